@@ -48,7 +48,7 @@ fn drift_table(stage: &mut Stage) -> Result<String> {
         for kind in kinds.iter().filter(|kind| kind.host == host) {
             let _ = writeln!(
                 script,
-                "( {}\n) >/dev/null || {{ echo \"not done: {}\"; exit 1; }}",
+                "( {}\n) >/dev/null || {{ echo \"not done: {}\" >&2; exit 1; }}",
                 kind.by_hand, kind.name
             );
         }

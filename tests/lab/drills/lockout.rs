@@ -181,7 +181,7 @@ fn without_us(stage: &mut Stage) -> Result<f64> {
     put(stage, &step(LOGINS, "0644", "Port 2222"))?;
     let call = stage.folder.hacluster(&stage.lab, seconds(9), &["apply", "--auto-approve"]).start()?;
     let listens = |stage: &Stage, port: u16| {
-        let said = stage.lab.sh("nas", "ss -Hltn")?;
+        let said = stage.lab.enter("nas", "ss -Hltn")?;
         ensure!(said.lines().any(|l| l.contains(&format!("0.0.0.0:{port} "))), "{port} is shut: {said}");
         Ok(())
     };

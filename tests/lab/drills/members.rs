@@ -104,7 +104,7 @@ fn replaced(stage: &mut Stage, cluster: &Cluster) -> Result<String> {
         "- etcd_members:",
         "node4",
         "4 of 5 healthy",
-        "+ etcd_member:node3",
+        "+ etcd_member  node3",
         "etcd does without node4; votes: 5 before, 4 after; votes that may be lost: at least 1 before, 1 after",
     ];
     ensure!(told.iter().all(|part| planned.contains(part)), "the plan:\n{planned}");
