@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 use crate::expand::Resource;
+use crate::facts::Facts;
 use crate::group::GroupId;
 use crate::resource::{Change, Fields, Kind, OnChange, runs_otherwise, sealed};
 
@@ -44,9 +45,10 @@ pub struct Head {
 }
 
 impl Head {
-    /// `None` where `Ledger::read` has none either.
-    pub fn read(text: Option<&str>) -> Option<Self> {
-        let head: Self = serde_json::Deserializer::from_str(text?).into_iter().next()?.ok()?;
+    /// `None` where `Ledger::of` has none either.
+    pub fn of(host: &Facts) -> Option<Self> {
+        let text = host.ledger.as_ref()?.text();
+        let head: Self = serde_json::Deserializer::from_str(&text).into_iter().next()?.ok()?;
         (head.version <= VERSION).then_some(head)
     }
 }
@@ -85,7 +87,7 @@ impl Owned {
         let sysctl = matches!(resource.kind, Kind::Sysctl(_));
         Some(Self {
             kind: resource.kind.undo()?,
-            playbook: resource.playbook.clone(),
+            playbook: resource.playbook.to_string(),
             before: was_there(&resource.kind, change),
             was: have.filter(|_| sysctl).and_then(|have| have.get("value").cloned()),
             group: resource.group.filter(|_| resource.rolling && !resource.guest),
@@ -122,6 +124,11 @@ impl Ledger {
     pub fn knows(&self, label: &str) -> bool {
         let named = |id: &String| id.split_once('/').is_some_and(|(_, rest)| rest == label);
         self.owned.keys().chain(self.resources.keys()).any(named)
+    }
+
+    /// The one that a host showed.
+    pub fn of(host: &Facts) -> Option<Self> {
+        Self::read(Some(&host.ledger.as_ref()?.text()))
     }
 
     /// Its text with its key behind. `None` where there is none or it cannot be read:

@@ -8,6 +8,7 @@
 pub mod plain_file;
 pub mod replace;
 pub mod shared;
+pub mod compressed;
 pub mod shell;
 pub mod sql;
 pub mod postgres_settings;

@@ -6,9 +6,30 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 /// One of many equal ones. Who changes it gets a copy of his own first.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Shared<T>(Arc<T>);
+
+impl<T: PartialEq> Shared<T> {
+    /// Gives up its own copy where one of `others` is equal.
+    pub fn share<'a>(&mut self, mut others: impl Iterator<Item = &'a Self>)
+    where
+        T: 'a,
+    {
+        if let Some(equal) = others.find(|other| *other == self) {
+            self.0 = Arc::clone(&equal.0);
+        }
+    }
+}
+
+impl<'a, T> IntoIterator for &'a Shared<Vec<T>> {
+    type Item = &'a T;
+    type IntoIter = std::slice::Iter<'a, T>;
+
+    fn into_iter(self) -> Self::IntoIter {
+        self.0.iter()
+    }
+}
 
 impl<T> From<T> for Shared<T> {
     fn from(one: T) -> Self {
@@ -27,5 +48,19 @@ impl<T> Deref for Shared<T> {
 impl<T: Clone> DerefMut for Shared<T> {
     fn deref_mut(&mut self) -> &mut T {
         Arc::make_mut(&mut self.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn equal_ones_are_one_until_one_changes() {
+        let (others, mut own) = ([1, 2].map(Shared::from), Shared::from(2));
+        own.share(others.iter());
+        assert!(Arc::ptr_eq(&own.0, &others[1].0));
+        *own = 3;
+        assert_eq!((*own, *others[1]), (3, 2));
     }
 }

@@ -78,7 +78,7 @@ impl Cluster {
         let at = self.resources.iter().position(|r| r.id == id).unwrap();
         let node = graph.order.iter().find(|node| graph.dag[**node] == Node::Resource(at)).unwrap();
         let done = |(from, edge): (_, Edge)| match &graph.dag[from] {
-            Node::Done(host, playbook) if playbook == before => Some((host.clone(), edge.soft)),
+            Node::Done(host, playbook) if playbook == before => Some((host.to_string(), edge.soft)),
             _ => None,
         };
         let mut hosts: Vec<(String, bool)> = graph.predecessors(*node).filter_map(done).collect();

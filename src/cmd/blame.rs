@@ -98,7 +98,7 @@ impl<'a> Blame<'a> {
 
     /// Whether its step would be another; `None` where that cannot be told.
     fn differs(&self, assessment: &Assessment, former: &Former) -> Option<bool> {
-        let Some(step) = former.steps.get(&assessment.id) else { return Some(true) };
+        let Some(step) = former.steps.get(&*assessment.id) else { return Some(true) };
         let facts = self.observed.facts.get(&assessment.host)?;
         let now = self.wanted(&self.world.resources[assessment.index], facts).ok()?;
         match self.wanted(step, facts) {
@@ -132,7 +132,7 @@ impl<'a> Blame<'a> {
         let inventory = self.world.inventory.with(values)?;
         let context = unlock::context(&inventory, self.world.secrets.as_deref());
         let steps = expand(&self.world.playbooks, &context, &self.world.renderer).ok()?;
-        let steps = steps.into_iter().map(|step| (step.id.clone(), step)).collect();
+        let steps = steps.into_iter().map(|step| (step.id.to_string(), step)).collect();
         Some(Former { flat: flat(&inventory), steps })
     }
 }

@@ -69,7 +69,7 @@ impl<'a> Describe<'a> {
     /// What was selected, and what waits because it was not.
     fn selection(&self) -> Option<Selected> {
         let waits = |(index, why): (&usize, &String)| Waiting {
-            id: self.world.resources[*index].id.clone(),
+            id: self.world.resources[*index].id.to_string(),
             why: why.clone(),
         };
         let words = Some(self.reading.words.clone()).filter(|words| !words.is_empty());
@@ -88,10 +88,10 @@ impl<'a> Describe<'a> {
         let text = assessment.kind.text().map(|(_, text)| text.expose());
         let fields = assessment.change.fields().iter();
         Action {
-            id: assessment.id.clone(),
+            id: assessment.id.to_string(),
             host: assessment.host.clone(),
             label: assessment.id.split_once('/').map_or("", |(_, label)| label).to_owned(),
-            playbook: resource.playbook.clone(),
+            playbook: resource.playbook.to_string(),
             sign,
             reason: self.reason(assessment, sign),
             fields: fields.filter(|field| field.name != "content").map(|field| self.field(field)).collect(),

@@ -122,7 +122,7 @@ pub(super) fn judge(
 }
 
 fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> Finding {
-    Finding { id: assessment.id.clone(), host: assessment.host.clone(), what, why, diff: None }
+    Finding { id: assessment.id.to_string(), host: assessment.host.clone(), what, why, diff: None }
 }
 
 /// Files of others that set units of ours otherwise.
@@ -130,7 +130,7 @@ fn others(world: &World, observed: &Observed, selection: &Selection) -> Vec<Find
     let found = ownership::others(world, observed).into_iter();
     let chosen = found.filter(|(index, host, _)| selection.covers(&world.resources[*index], host));
     let say = |(index, host, path): (usize, String, String)| Finding {
-        id: world.resources[index].id.clone(),
+        id: world.resources[index].id.to_string(),
         host,
         what: vec![format!("{path} sets it otherwise, and is not hacluster's")],
         why: ownership::way_out(&path),

@@ -26,7 +26,7 @@ pub(super) fn drifted(world: &World, assessment: &Assessment, ledger: Option<&Le
     };
     let moved = ledger.map(|ledger| moved(assessment, ledger)).unwrap_or_default();
     // What was never applied, and stands there.
-    let last = ledger.and_then(|ledger| ledger.resources.get(&assessment.id));
+    let last = ledger.and_then(|ledger| ledger.resources.get(&*assessment.id));
     let applied = |field: &&Field| last.is_some_and(|last| last.contains_key(&field.name));
     let added = assessment.change.fields().iter().filter(|field| field.to.is_empty() && !applied(field));
     let added = added.map(|field| shown(world, field));

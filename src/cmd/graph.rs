@@ -17,6 +17,7 @@ use crate::expand::Resource;
 use crate::graph::{Component, Edge, Graph, Node};
 use crate::report::picture::Picture;
 use crate::report::ui::Ui;
+use crate::shared::Shared;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &GraphArgs) -> Result<Exit, Failure> {
     let world = World::load(globals, Vault::Shut)?;
@@ -57,8 +58,8 @@ fn dot(graph: &Graph, resources: &[Resource]) -> String {
         let shape = if matches!(node, Node::Resource(_)) { "box" } else { "ellipse" };
         format!("label={:?}, shape={shape}", graph.label(index, resources))
     };
-    let edges = |_: &DiGraph<Node, Edge>, reference: EdgeReference<'_, Edge>| edge(reference.weight());
-    let nodes = |_: &DiGraph<Node, Edge>, (index, of): (NodeIndex, &Node)| node(index, of);
+    let edges = |_: &DiGraph<_, _>, reference: EdgeReference<'_, Shared<Edge>>| edge(reference.weight());
+    let nodes = |_: &DiGraph<_, _>, (index, of): (NodeIndex, &Node)| node(index, of);
     let dot = Dot::with_attr_getters(&graph.dag, &config, &edges, &nodes);
     format!("{dot:?}")
 }
@@ -66,8 +67,8 @@ fn dot(graph: &Graph, resources: &[Resource]) -> String {
 /// The same for programs: nodes by their number, in an order in which they can run.
 fn json(graph: &Graph, resources: &[Resource], components: &[Component]) -> Value {
     let node = |node: &NodeIndex| json!({ "id": node.index(), "label": graph.label(*node, resources) });
-    let edge = |edge: EdgeReference<'_, Edge>| {
-        let Edge { why, soft, .. } = edge.weight();
+    let edge = |edge: EdgeReference<'_, Shared<Edge>>| {
+        let Edge { why, soft, .. } = **edge.weight();
         json!({ "from": edge.source().index(), "to": edge.target().index(), "why": why, "soft": soft })
     };
     let edges: Vec<Value> = graph.dag.edge_references().map(edge).collect();

@@ -48,7 +48,7 @@ pub(super) fn members(world: &World, name: &str, address: Option<&str>) -> Vec<R
         let mut own = resource.clone();
         if known.is_none() {
             own.kind = renamed(&own.kind, &[(&like.name, name), (&like.address.to_string(), address?)])?;
-            own.hosts = vec![name.to_owned()];
+            own.hosts = vec![name.to_owned()].into();
         }
         Some(own)
     };

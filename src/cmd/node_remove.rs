@@ -54,7 +54,7 @@ async fn pending(ui: &Ui, world: &mut World, leaving: &Leaving<'_>) -> Result<Ve
     let reached = reach::handles(&leaving.reached);
     let reading = reading::read(world, ui, &reached, &reading::Asked::default(), &()).await?;
     let others = reading.chosen().filter(|a| a.host != leaving.name);
-    Ok(others.filter(|a| !a.kind.manage().takes_members_out()).map(|a| a.id.clone()).collect())
+    Ok(others.filter(|a| !a.kind.manage().takes_members_out()).map(|a| a.id.to_string()).collect())
 }
 
 /// Changes that are named; more are counted.

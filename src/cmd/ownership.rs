@@ -97,7 +97,7 @@ pub(super) fn refuse<'a>(chosen: impl Iterator<Item = &'a Assessment>) -> Result
     }
     let message = format!("{} of the files to write are there and are not hacluster's", ways.len());
     let failure = Failure::new(Reason::Foreign, message);
-    let failure = ways.iter().fold(failure, |failure, a| failure.hint(a.id.clone()));
+    let failure = ways.iter().fold(failure, |failure, a| failure.hint(a.id.to_string()));
     Err(failure.hint("nothing was changed; --adopt PATH takes one over, --adopt all takes over all"))
 }
 

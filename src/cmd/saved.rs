@@ -72,7 +72,7 @@ pub(super) fn fresh(world: &World, saved: &Saved, reading: &Reading) -> Result<(
     let mut moved = saved.moved(&reading.plan, secrets);
     for (index, why) in &reading.left_out {
         let id = &world.resources[*index].id;
-        if saved.ids().any(|other| &other == id) && !moved.contains(id) {
+        if saved.ids().any(|other| &other == id) && !moved.contains(&id.to_string()) {
             moved.push(format!("{id} ({why})"));
         }
     }

@@ -25,7 +25,9 @@ fn units(world: &World) -> impl Iterator<Item = (&str, &str, &Unit)> {
 /// Component, hosts that may be asked, and objects that it has in Kubernetes.
 fn manifests(world: &World) -> impl Iterator<Item = (&str, &[String], &Manifest)> {
     world.resources.iter().filter_map(|resource| match &resource.kind {
-        Kind::Manifest(manifest) => Some((resource.playbook.as_str(), &*resource.hosts, &**manifest)),
+        Kind::Manifest(manifest) => {
+            Some((resource.playbook.as_str(), resource.hosts.as_slice(), &**manifest))
+        }
         _ => None,
     })
 }

@@ -89,7 +89,7 @@ impl World {
             let own = resource.kind.manage().secret().map(str::to_owned);
             let read = read.iter().filter(|(component, _)| *component == resource.playbook);
             let names = own.into_iter().chain(read.map(|(_, name)| name.clone()));
-            names.map(|name| (name, resource.id.clone())).collect()
+            names.map(|name| (name, resource.id.to_string())).collect()
         };
         let mut lacking: Vec<(String, String)> = self.resources.iter().flat_map(needs).collect();
         lacking.retain(|(name, _)| secrets.get(name).is_none());
@@ -101,7 +101,7 @@ impl World {
         }
         let path = self.secrets_path();
         for (host, facts) in &observed.facts {
-            let ledger = Ledger::read(facts.ledger.as_deref()).unwrap_or_default();
+            let ledger = Ledger::of(facts).unwrap_or_default();
             let had = |(name, id): &&(String, String)| {
                 // A component may read one that nobody needed before.
                 let new = read.iter().any(|(_, read)| read == name) && !knew(&ledger, name);

@@ -33,7 +33,7 @@ pub(super) fn compose(
             let (first, mut names) = open.unwrap_or((position, Vec::new()));
             names.push(package);
             if let Some(step) = made.get_mut(first) {
-                step.ids.push(assessment.id.clone());
+                step.ids.push(assessment.id.to_string());
                 step.requires.extend(&requires);
                 step.script = Package::install(&names, &held(resources, &assessment.host));
             }
@@ -61,7 +61,7 @@ fn step(resources: &[Resource], assessment: &Assessment, requires: Vec<usize>, g
     let guard = guard.filter(|_| resource.confirm);
     let owes = resource.notifies.iter().filter_map(|(unit, on)| on.word().map(|word| (unit.clone(), word)));
     Step {
-        ids: vec![assessment.id.clone()],
+        ids: vec![assessment.id.to_string()],
         script: guard.map_or(script.clone(), |id| armed(id, unit.as_deref(), &script)),
         requires,
         owes: owes.collect(),

@@ -74,7 +74,7 @@ mod tests {
     use crate::resource::Field;
 
     fn assessment(kind: &Kind, change: Change) -> Assessment {
-        Assessment::new(0, "n1/x:y".to_owned(), "n1", kind.clone(), change)
+        Assessment::new(0, "n1/x:y".into(), "n1", kind.clone(), change)
     }
 
     #[test]

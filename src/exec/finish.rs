@@ -41,7 +41,7 @@ impl Worker<'_> {
             differs.partition(|a| matches!(a.change, Change::Unreadable(_)));
         let unread: Vec<_> = unread.into_iter().map(unknown).collect();
         summary.unreachable |= !unread.is_empty();
-        let left = left.iter().map(|a| a.id.clone()).collect();
+        let left = left.iter().map(|a| a.id.to_string()).collect();
         summary.left = if summary.interrupted { Vec::new() } else { left };
         summary.deferred.extend(unread);
         self.write_ledgers(&plan).await;
@@ -53,5 +53,5 @@ impl Worker<'_> {
 /// Nobody knows how this is, so it is no fault of its step.
 fn unknown(found: &Assessment) -> (String, String) {
     let why = found.change.held().unwrap_or_default();
-    (found.id.clone(), format!("could not be read after the run: {why}"))
+    (found.id.to_string(), format!("could not be read after the run: {why}"))
 }

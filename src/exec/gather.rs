@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use data_encoding::HEXLOWER;
-use tokio::sync::Semaphore;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use tokio::task::JoinSet;
 
 use super::event::{Event, Sink};
@@ -18,8 +19,8 @@ use crate::transport::{Connection, Dialer, ProbeText, Prober, Protection, Target
 /// frozen service up to 3 s each.
 const PROBE_LIMIT: Duration = Duration::from_mins(1);
 
-/// Hosts that are read at once. A small machine with more of them lets connections run out of time.
-const AT_ONCE: usize = 128;
+/// Hosts that are read at once. Each answer lies in memory until it is whole: 0.3 MB for 440 steps.
+const AT_ONCE: usize = 16;
 
 /// Most characters that are told of the last line a host's shell complained with.
 const LAST_WORDS: usize = 300;
@@ -81,22 +82,22 @@ pub async fn probe_all(
     needs: &BTreeMap<String, Needs>,
     sink: &dyn Sink,
 ) -> Gathered<Facts> {
-    let (mut tasks, turns) = (JoinSet::new(), Arc::new(Semaphore::new(AT_ONCE)));
-    for (host, needs) in needs {
-        let Some(prober) = probers.get(host).cloned() else { continue };
-        let (host, needs, turns) = (host.clone(), needs.clone(), Arc::clone(&turns));
-        tasks.spawn(async move {
-            let _turn = turns.acquire().await;
+    let mut waiting = needs.iter();
+    let (mut running, mut gathered) = (FuturesUnordered::new(), Gathered::<Facts>::default());
+    loop {
+        while running.len() < AT_ONCE
+            && let Some((host, needs)) = waiting.next()
+        {
+            let Some(prober) = probers.get(host) else { continue };
             let start = Instant::now();
-            (host, probe(&prober, &needs).await, start.elapsed())
-        });
-    }
-    let mut gathered = Gathered::default();
-    while let Some(Ok((host, result, took))) = tasks.join_next().await {
-        if result.is_ok() {
+            running.push(async move { (host, probe(prober, needs).await, start.elapsed()) });
+        }
+        let Some((host, mut result, took)) = running.next().await else { break };
+        if let Ok(facts) = &mut result {
+            facts.paths.share(gathered.ok.values().map(|other| &other.paths));
             sink.event(Event::Probed { host: host.clone(), millis: millis(took) });
         }
-        gathered.add(host, result, sink);
+        gathered.add(host.clone(), result, sink);
     }
     gathered
 }

@@ -26,10 +26,10 @@ impl Worker<'_> {
             lock(&self.assessed).values().filter(|a| !deferred.contains_key(&a.index)).cloned().collect();
         let texts = self.texts(|host, ledger| {
             for assessment in assessed.iter().filter(|a| self.concerns(host, a) && a.change.is_work()) {
-                if !ledger.owned.contains_key(&assessment.id)
+                if !ledger.owned.contains_key(&*assessment.id)
                     && let Some(owned) = self.owned(assessment)
                 {
-                    ledger.owned.insert(assessment.id.clone(), owned);
+                    ledger.owned.insert(assessment.id.to_string(), owned);
                 }
             }
         });
@@ -72,11 +72,11 @@ impl Worker<'_> {
 
     fn reached(&self, ledger: &mut Ledger, assessment: &Assessment) {
         let want = assessment.want();
-        ledger.resources.insert(assessment.id.clone(), ledger.protect(&want));
+        ledger.resources.insert(assessment.id.to_string(), ledger.protect(&want));
         if let Some(newer) = self.owned(assessment) {
-            let known = ledger.owned.get(&assessment.id);
+            let known = ledger.owned.get(&*assessment.id);
             let owned = known.map_or(newer.clone(), |known| known.renewed(newer));
-            ledger.owned.insert(assessment.id.clone(), owned);
+            ledger.owned.insert(assessment.id.to_string(), owned);
         }
     }
 
@@ -98,7 +98,7 @@ impl Worker<'_> {
             if self.touched.as_ref().is_some_and(|touched| !touched.contains(host)) {
                 continue;
             }
-            let old = Ledger::read(facts.ledger.as_deref());
+            let old = Ledger::of(facts);
             let mut ledger = old.clone().unwrap_or_else(|| Ledger::new(&self.cluster, String::new()));
             ledger.version = VERSION;
             if ledger.salt.is_empty() {

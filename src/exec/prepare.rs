@@ -125,7 +125,7 @@ impl Apply<'_> {
         }
         let left_out = self.left_out(&plan);
         let foreign = plan.in_the_way().filter(|a| !left_out.contains_key(&a.index));
-        let foreign: Vec<String> = foreign.map(|a| a.id.clone()).collect();
+        let foreign: Vec<String> = foreign.map(|a| a.id.to_string()).collect();
         if !foreign.is_empty() {
             return Err(ApplyError::Foreign(foreign.join(", ")));
         }

@@ -101,8 +101,8 @@ impl Worker<'_> {
                 && !summary.failed.iter().any(|(other, _)| other == id)
             {
                 summary.changed = summary.changed.saturating_sub(1);
-                summary.deeds.remove(id);
-                summary.failed.push((id.clone(), why));
+                summary.deeds.remove(id.as_str());
+                summary.failed.push((id.to_string(), why));
             }
         }
     }

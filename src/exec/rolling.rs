@@ -109,9 +109,9 @@ impl Worker<'_> {
         let formation = if group.formed(&self.view()) { Formation::Together } else { group.formation() };
         for turn in formation.turns(by_host) {
             let first = outcomes.iter().find(|(_, outcome)| *outcome != Outcome::Changed);
-            let first = first.map(|(first, _)| self.planner.resources[*first].id.clone());
+            let first = first.map(|(first, _)| self.planner.resources[*first].id.to_string());
             if let Some(because) = first.or_else(|| self.may_leave(group).then(|| STOPPED.to_owned())) {
-                let skipped = |index: &usize| (*index, Outcome::Skipped { because: because.clone() });
+                let skipped = |index: &usize| (*index, Outcome::Skipped { because: because.to_string() });
                 outcomes
                     .extend(turn.iter().flat_map(|(_, rest)| rest.iter().map(skipped)).collect::<Vec<_>>());
                 continue;

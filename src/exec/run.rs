@@ -120,7 +120,7 @@ impl<'a> Apply<'a> {
         let waited = Box::pin(drive(&worker, &mut schedule, &mut summary, limit, &mut stops)).await;
         summary.aborted = !waited;
         for (index, because) in deferred {
-            summary.deferred.push((worker.planner.resources[index].id.clone(), because));
+            summary.deferred.push((worker.planner.resources[index].id.to_string(), because));
         }
         if waited {
             Box::pin(last_look(worker, &mut summary, &mut stops)).await?;
@@ -180,7 +180,7 @@ impl<'a> Apply<'a> {
         let outvoted = outvoted(self.planner.resources, |host| lock.fences.contains_key(host));
         for (index, resource) in self.planner.resources.iter().enumerate() {
             let outvoted = outvoted.as_ref().filter(|_| resource.group.is_some());
-            if let Some(why) = self.plan.deferred.get(&resource.id).or(outvoted) {
+            if let Some(why) = self.plan.deferred.get(&*resource.id).or(outvoted) {
                 deferred.insert(index, why.clone());
             }
         }

@@ -161,7 +161,7 @@ fn left(worker: &Worker<'_>, schedule: &Schedule<'_>, summary: &mut Summary) {
             (State::Ended(_), _) => continue,
         };
         if worker.assessment(index).is_some_and(|a| !a.change.is_none()) {
-            summary.skipped.push((worker.planner.resources[index].id.clone(), why));
+            summary.skipped.push((worker.planner.resources[index].id.to_string(), why));
         }
     }
 }

@@ -52,7 +52,7 @@ impl Schedule<'_> {
         let waiting = |node: &NodeIndex| *self.state(*node) == State::Waiting;
         let nodes: Vec<NodeIndex> = self.alike(*index).filter(waiting).collect();
         for node in nodes {
-            self.stopped.insert(node, self.resources[*index].id.clone());
+            self.stopped.insert(node, self.resources[*index].id.to_string());
         }
     }
 
@@ -74,7 +74,7 @@ impl Schedule<'_> {
             .map(|(node, _)| node)
             .collect();
         for node in nodes {
-            self.stopped.insert(node, because.clone());
+            self.stopped.insert(node, because.to_string());
         }
     }
 
@@ -84,7 +84,7 @@ impl Schedule<'_> {
         let Some((index, _)) = failed.filter(|_| self.fail_fast) else { return };
         let what = match work {
             Work::Gate { group, .. } => format!("cluster/gate:{}", group.word()),
-            _ => self.resources[*index].id.clone(),
+            _ => self.resources[*index].id.to_string(),
         };
         self.halted.get_or_insert(what);
     }

@@ -33,8 +33,8 @@ pub struct Summary {
 
 impl Summary {
     pub(super) fn skip(&mut self, step: &Resource, because: &str) {
-        *self.skipped_of.entry(step.playbook.clone()).or_default() += 1;
-        self.skipped.push((step.id.clone(), because.to_owned()));
+        *self.skipped_of.entry(step.playbook.to_string()).or_default() += 1;
+        self.skipped.push((step.id.to_string(), because.to_owned()));
     }
 
     /// Added, changed, removed: as the plan counts.

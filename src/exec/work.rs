@@ -80,18 +80,24 @@ impl Worker<'_> {
             Outcome::Skipped { .. } | Outcome::Deferred { .. } if nothing_to_do => return,
             Outcome::Changed => {
                 summary.changed += 1;
-                summary.deeds.extend(deed.map(|deed| (id.clone(), deed)));
+                summary.deeds.extend(deed.map(|deed| (id.to_string(), deed)));
             }
-            Outcome::Failed { why } => summary.failed.push((id.clone(), why.clone())),
+            Outcome::Failed { why } => summary.failed.push((id.to_string(), why.clone())),
             Outcome::Skipped { because } => summary.skip(&self.planner.resources[index], because),
-            Outcome::Deferred { because } => summary.deferred.push((id.clone(), because.clone())),
+            Outcome::Deferred { because } => summary.deferred.push((id.to_string(), because.clone())),
         }
         let outcome_word = journal::word(outcome).to_owned();
-        let record = Record::StepEnded { id: id.clone(), outcome: outcome_word, time: now() };
+        let record = Record::StepEnded { id: id.to_string(), outcome: outcome_word, time: now() };
         self.written(lock(&self.journal).note(&record));
         let host = self.assessment(index).map(|a| a.host).unwrap_or_default();
         let millis = lock(&self.took).get(&index).copied().unwrap_or_default();
-        self.sink.event(Event::StepEnded { host, id, outcome: outcome.clone(), deed, millis });
+        self.sink.event(Event::StepEnded {
+            host,
+            id: id.to_string(),
+            outcome: outcome.clone(),
+            deed,
+            millis,
+        });
     }
 
     pub(super) fn record(&self, record: &Record) {
@@ -140,7 +146,9 @@ impl Worker<'_> {
         for (index, requires) in steps {
             let because = requires.iter().find(|r| out.iter().any(|(other, _)| other == *r));
             let outcome = match (self.assessment(*index).map(|a| a.change), because) {
-                (_, Some(first)) => Outcome::Skipped { because: self.planner.resources[*first].id.clone() },
+                (_, Some(first)) => {
+                    Outcome::Skipped { because: self.planner.resources[*first].id.to_string() }
+                }
                 (Some(Change::Late(why) | Change::Unreadable(why) | Change::Refused(why)), _) => {
                     Outcome::Failed { why }
                 }

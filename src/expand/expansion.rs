@@ -1,8 +1,9 @@
 //! Owns the walk: which step runs on which host for which item, and what two
 //! steps may not both say. Must not know what a step's strings become.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 
+use arcstr::ArcStr;
 use minijinja::context;
 use minijinja::value::{Serde, Value};
 use serde_json::Value as Json;
@@ -13,6 +14,7 @@ use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::resource::paths::fault;
 use crate::resource::{Kind, OnChange};
+use crate::shared::Shared;
 use crate::span::Place;
 
 /// Most items that a step is done for on one host.
@@ -26,9 +28,9 @@ pub(super) struct Expansion<'a> {
     /// The members of the playbook's group are those of another one.
     pub(super) guest: bool,
     /// Where each id stands.
-    seen: BTreeMap<String, usize>,
+    seen: HashMap<ArcStr, usize>,
     /// One playbook's kinds by step and filled strings.
-    pub(super) known: HashMap<(String, Json), Kind>,
+    pub(super) known: HashMap<(ArcStr, Json), Kind>,
 }
 
 /// One step on one host, for one item.
@@ -36,6 +38,8 @@ pub(super) struct Spot<'a> {
     pub(super) playbook: &'a Playbook,
     pub(super) step: &'a Step,
     host: &'a str,
+    /// The same as a list, which all its resources share.
+    hosts: &'a Shared<Vec<String>>,
     item: Option<&'a Json>,
     pub(super) context: Value,
 }
@@ -47,7 +51,7 @@ impl<'a> Expansion<'a> {
             renderer,
             resources: Vec::new(),
             guest: false,
-            seen: BTreeMap::new(),
+            seen: HashMap::new(),
             known: HashMap::new(),
         }
     }
@@ -60,8 +64,9 @@ impl<'a> Expansion<'a> {
             return Ok(());
         }
         let all = self.list(playbook.each.as_ref(), playbook, &context)?;
+        let hosts = &Shared::from(vec![name.to_owned()]);
         for step in &playbook.steps {
-            let spot = |item, context| Spot { playbook, step, host: name, item, context };
+            let spot = |item, context| Spot { playbook, step, host: name, hosts, item, context };
             if (playbook.each.is_some() || step.each.is_some()) && step.uses_item {
                 let own = step.each.as_ref().map(|each| self.list(Some(each), playbook, &context));
                 for item in own.transpose()?.as_ref().unwrap_or(&all) {
@@ -129,14 +134,14 @@ impl<'a> Expansion<'a> {
         let item = item.map(|item| item["name"].as_str().map_or_else(|| item.to_string(), str::to_owned));
         let owner = if once.is_some() { "cluster" } else { spot.host };
         let suffix = item.as_ref().filter(|i| !kind.label().contains(*i)).map(|i| format!("@{i}"));
-        let id = format!("{owner}/{}{}", kind.label(), suffix.unwrap_or_default());
+        let id = ArcStr::from(format!("{owner}/{}{}", kind.label(), suffix.unwrap_or_default()));
         if let Some(first) = self.seen.get(&id) {
             return self.again(spot, &kind, *first);
         }
         self.seen.insert(id.clone(), self.resources.len());
         self.resources.push(Resource {
             id,
-            hosts: vec![spot.host.to_owned()],
+            hosts: spot.hosts.clone(),
             once,
             kind,
             playbook: spot.playbook.name.clone(),

@@ -5,8 +5,8 @@ mod expansion;
 mod fill;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
+use arcstr::ArcStr;
 use minijinja::context;
 use minijinja::value::{Serde, Value};
 use serde_json::Value as Json;
@@ -19,6 +19,7 @@ use crate::release::programs;
 use crate::render::{RenderError, Renderer};
 use crate::resource::{Gone, Kind, OnChange, ResolveError, Resolver};
 use crate::secrets::Secrets;
+use crate::shared::Shared;
 use crate::span::{Place, Source};
 
 /// One resource, with where it comes from and what it is tied to.
@@ -26,13 +27,13 @@ use crate::span::{Place, Source};
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct Resource {
     /// `node1/file:/etc/hosts`, or `cluster/wait:...` where it runs once.
-    pub id: String,
+    pub id: ArcStr,
     /// Where it runs; for one that runs once, where it may.
-    pub hosts: Vec<String>,
+    pub hosts: Shared<Vec<String>>,
     pub once: Option<Once>,
     pub kind: Kind,
-    pub playbook: String,
-    pub step: String,
+    pub playbook: ArcStr,
+    pub step: ArcStr,
     pub item: Option<String>,
     pub phase: Phase,
     pub rolling: bool,
@@ -54,12 +55,12 @@ impl Resource {
     /// What a host's ledger holds and no step asks for.
     pub fn gone(id: &str, host: &str, gone: Gone, playbook: &str) -> Self {
         Self {
-            id: id.to_owned(),
-            hosts: vec![host.to_owned()],
+            id: id.into(),
+            hosts: vec![host.to_owned()].into(),
             once: None,
             kind: Kind::Gone(gone.into()),
-            playbook: playbook.to_owned(),
-            step: String::new(),
+            playbook: playbook.into(),
+            step: ArcStr::new(),
             item: None,
             phase: Phase::Configure,
             rolling: false,
@@ -174,8 +175,9 @@ pub fn expand(
     let mut work = expansion::Expansion::new(context, renderer);
     let mut problems = Vec::new();
     for playbook in playbooks {
-        let hosts_it =
-            |other: &&Playbook| playbook.needs.contains(&other.name) && other.group == playbook.group;
+        let hosts_it = |other: &&Playbook| {
+            playbook.needs.iter().any(|name| *name == other.name) && other.group == playbook.group
+        };
         work.known.clear();
         work.guest = playbook.group.is_some() && playbooks.iter().any(|other| hosts_it(&other));
         for host in context["hosts"].as_array().into_iter().flatten() {
@@ -193,7 +195,7 @@ pub fn expand(
 
 /// What must be confirmed counts from when a unit reads it; one host at a time.
 fn confirm_units(resources: &mut [Resource]) {
-    let notified = |r: &Resource| -> Vec<(Vec<String>, String)> {
+    let notified = |r: &Resource| -> Vec<_> {
         r.notifies.iter().map(|(unit, _)| (r.hosts.clone(), unit.clone())).collect()
     };
     let units: BTreeSet<_> = resources.iter().filter(|r| r.confirm).flat_map(notified).collect();
@@ -207,14 +209,14 @@ fn confirm_units(resources: &mut [Resource]) {
 
 /// What a unit must know of its host's other steps.
 fn surround_units(resources: &mut [Resource]) {
-    let mut files: BTreeMap<Vec<String>, Vec<String>> = BTreeMap::new();
+    let mut files: BTreeMap<_, Shared<Vec<String>>> = BTreeMap::new();
     for resource in resources.iter() {
         if let Kind::File(file) = &resource.kind {
             files.entry(resource.hosts.clone()).or_default().push(file.path.clone());
         }
     }
-    let files: BTreeMap<Vec<String>, Arc<[String]>> =
-        files.into_iter().map(|(hosts, paths)| (hosts, paths.into())).collect();
+    let distinct: BTreeSet<_> = files.values().cloned().collect();
+    files.values_mut().for_each(|paths| paths.share(distinct.iter()));
     for resource in resources {
         if let Kind::Unit(unit) = &mut resource.kind {
             unit.ours = files.get(&resource.hosts).cloned().unwrap_or_default();

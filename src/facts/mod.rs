@@ -28,12 +28,15 @@ pub(crate) use crate::reading::missing;
 pub use crate::reading::{Fact, Health, Known, Tally};
 
 use crate::component::services::ServiceFacts;
+use crate::compressed::Compressed;
+use crate::shared::Shared;
 
 /// Everything one probe told about one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Facts {
     pub identity: Identity,
-    pub paths: BTreeMap<String, Fact<PathFact>>,
+    /// Hosts of one role mostly have them alike.
+    pub paths: Shared<BTreeMap<String, Fact<PathFact>>>,
     /// SHA-256 of regular files, lower-case hex.
     pub hashes: BTreeMap<String, Fact<String>>,
     pub contents: BTreeMap<String, Fact<String>>,
@@ -61,7 +64,7 @@ pub struct Facts {
     /// Units that owe a `restart` or `reload`.
     pub debts: BTreeMap<String, String>,
     /// The ledger's text, as found, and its key.
-    pub ledger: Option<String>,
+    pub ledger: Option<Compressed>,
     /// What its services said.
     pub services: ServiceFacts,
     /// Who else is on its network.
@@ -74,7 +77,7 @@ impl Facts {
     /// Takes over every reading of `newer`; what it did not ask stays.
     pub fn merge(&mut self, newer: Self) {
         self.identity = newer.identity;
-        self.paths.extend(newer.paths);
+        self.paths.extend(BTreeMap::clone(&newer.paths));
         self.hashes.extend(newer.hashes);
         self.contents.extend(newer.contents);
         self.packages.extend(newer.packages);

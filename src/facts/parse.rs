@@ -8,6 +8,7 @@ use super::lines::Preferred;
 use super::needs::Needs;
 use super::rows::UnitFact;
 use super::{Fact, Facts, lan, lines, missing};
+use crate::compressed::Compressed;
 use crate::reading::{GETENT, NOT_THERE, SOME, TIMED_OUT};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -56,8 +57,8 @@ pub fn parse(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, ParseError
     let mut facts = Facts {
         identity: lines::identity(identity.rows()),
         debts: debts.rows().filter_map(lines::pair).collect(),
-        ledger: Some(ledger.to_owned()).filter(|text| !text.trim().is_empty()),
-        paths: keyed(&needs.paths, get("paths"), &SOME, path),
+        ledger: Some(ledger).filter(|text| !text.trim().is_empty()).map(Compressed::new),
+        paths: keyed(&needs.paths, get("paths"), &SOME, path).into(),
         hashes: keyed(&needs.hashes, get("hashes"), &SOME, lines::hash_row),
         packages: keyed(&needs.packages, get("packages"), &SOME, lines::package_row),
         users: keyed(&needs.users, get("users"), &GETENT, lines::user_row),

@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use petgraph::graph::{DiGraph, NodeIndex};
 
-use super::{Edge, Node};
+use super::{Dag, Edge, Node};
 use crate::expand::Resource;
 use crate::group::GroupId;
 use crate::playbook::{Phase, Playbook, Step, StepKind};
 use crate::resource::Kind;
+use crate::shared::Shared;
 
 /// All nodes and edges.
-pub(super) fn dag(resources: &[Resource], playbooks: &[Playbook]) -> DiGraph<Node, Edge> {
+pub(super) fn dag(resources: &[Resource], playbooks: &[Playbook]) -> Dag {
     let mut builder = Builder::new(resources, playbooks);
     builder.phases();
     builder.gates();
@@ -26,10 +27,11 @@ pub(super) fn dag(resources: &[Resource], playbooks: &[Playbook]) -> DiGraph<Nod
 pub(super) struct Builder<'a> {
     pub(super) resources: &'a [Resource],
     playbooks: &'a [Playbook],
-    dag: DiGraph<Node, Edge>,
+    dag: Dag,
     pub(super) nodes: Vec<NodeIndex>,
     others: BTreeMap<Node, NodeIndex>,
     edges: BTreeSet<(NodeIndex, NodeIndex)>,
+    reasons: BTreeMap<(&'static str, bool), Shared<Edge>>,
     /// Edges that each playbook's users get, found once.
     needed: BTreeMap<&'a str, Vec<(NodeIndex, Edge)>>,
     /// Those that have members.
@@ -43,7 +45,7 @@ impl<'a> Builder<'a> {
         let (others, edges, needed) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
         let members = resources.iter().filter(|resource| resource.rolling && resource.makes_member());
         let groups = members.filter_map(|resource| resource.group).collect();
-        Self { resources, playbooks, dag, nodes, others, edges, needed, groups }
+        Self { resources, playbooks, dag, nodes, others, edges, reasons: BTreeMap::new(), needed, groups }
     }
 
     /// What steps ask for.
@@ -63,16 +65,17 @@ impl<'a> Builder<'a> {
 
     pub(super) fn edge(&mut self, from: NodeIndex, to: NodeIndex, why: &'static str, soft: bool) {
         if from != to && self.edges.insert((from, to)) {
-            self.dag.add_edge(from, to, Edge { why, soft });
+            let edge = self.reasons.entry((why, soft)).or_insert_with(|| Edge { why, soft }.into());
+            self.dag.add_edge(from, to, edge.clone());
         }
     }
 
     /// prepare, then packages, then configure, on each host.
     fn phases(&mut self) {
         for (index, resource) in self.wanted() {
-            let Some(host) = resource.host().map(str::to_owned) else { continue };
-            let prepared = self.node(Node::Phase(host.clone(), Phase::Prepare));
-            let installed = self.node(Node::Phase(host, Phase::Packages));
+            let Some(host) = resource.host() else { continue };
+            let prepared = self.node(Node::Phase(host.into(), Phase::Prepare));
+            let installed = self.node(Node::Phase(host.into(), Phase::Packages));
             let node = self.nodes[index];
             self.edge(prepared, installed, "packages come after prepare", false);
             match resource.phase {
@@ -127,16 +130,16 @@ impl<'a> Builder<'a> {
                 continue;
             }
             for host in &resource.hosts {
-                let done = self.node(Node::Done(host.clone(), playbook.name.clone()));
+                let done = self.node(Node::Done(host.into(), playbook.name.clone()));
                 if resource.once.is_none() {
                     self.edge(node, done, "it is part of the playbook", false);
                 }
                 for needed in &playbook.needs {
-                    let needed_done = self.node(Node::Done(host.clone(), needed.clone()));
+                    let needed_done = self.node(Node::Done(host.into(), needed.into()));
                     self.edge(needed_done, node, "its playbook needs that one", resource.once.is_some());
                 }
             }
-            for needed in playbooks.iter().filter(|p| playbook.needs.contains(&p.name)) {
+            for needed in playbooks.iter().filter(|p| playbook.needs.iter().any(|name| *name == p.name)) {
                 self.needs_group(node, needed);
             }
         }
@@ -167,7 +170,7 @@ impl<'a> Builder<'a> {
             } else if needed.everywhere {
                 // A host that cannot be reached must not hold up the others.
                 for host in other.hosts.iter().filter(|host| hosts.insert(*host)) {
-                    let done = self.node(Node::Done(host.clone(), needed.name.clone()));
+                    let done = self.node(Node::Done(host.into(), needed.name.clone()));
                     edges.push((done, Edge { why: "its playbook needs that one everywhere", soft: true }));
                 }
             }
@@ -181,13 +184,12 @@ impl<'a> Builder<'a> {
         for (index, resource) in self.wanted() {
             by_step.entry((&resource.playbook, &resource.step)).or_default().push(index);
         }
+        let steps = |of: &'a Playbook| of.steps.iter().map(move |step| ((&of.name, &step.name), step));
+        let steps: BTreeMap<_, &Step> = self.playbooks.iter().flat_map(steps).collect();
         for (index, resource) in self.wanted() {
-            let Some(playbook) = self.playbooks.iter().find(|p| p.name == resource.playbook) else {
-                continue;
-            };
-            let Some(step) = playbook.steps.iter().find(|s| s.name == resource.step) else { continue };
+            let Some(step) = steps.get(&(&resource.playbook, &resource.step)) else { continue };
             for (name, why) in said(step) {
-                for other in by_step.get(&(playbook.name.as_str(), name)).into_iter().flatten() {
+                for other in by_step.get(&(resource.playbook.as_str(), name)).into_iter().flatten() {
                     let (this, that) = (self.nodes[index], self.nodes[*other]);
                     let other = &self.resources[*other];
                     if !together(resource, other) {

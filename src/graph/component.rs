@@ -40,7 +40,7 @@ impl Component {
         let component = |playbook: &&Playbook| {
             let (steps, hosts) = found.get(&*playbook.name).cloned().unwrap_or_default();
             Self {
-                name: playbook.name.clone(),
+                name: playbook.name.to_string(),
                 title: playbook.title.clone(),
                 hosts,
                 steps,

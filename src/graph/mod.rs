@@ -7,6 +7,7 @@ mod removal;
 
 use std::collections::BTreeSet;
 
+use arcstr::ArcStr;
 use petgraph::Direction;
 use petgraph::algo::{tarjan_scc, toposort};
 use petgraph::graph::{DiGraph, NodeIndex};
@@ -18,20 +19,21 @@ use crate::expand::Resource;
 use crate::group::GroupId;
 use crate::playbook::{Phase, Playbook};
 use crate::problem::{Problem, Problems};
+use crate::shared::Shared;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Node {
     /// Index into the resources.
     Resource(usize),
     /// Everything of a host up to this phase is done.
-    Phase(String, Phase),
+    Phase(ArcStr, Phase),
     /// A playbook is done on a host.
-    Done(String, String),
+    Done(ArcStr, ArcStr),
     /// A group is healthy.
     Gate(GroupId),
     /// On a host, what is no more asked for is gone up to this rank; with the first,
     /// all that is asked for is done.
-    Gone(String, u8),
+    Gone(ArcStr, u8),
 }
 
 /// Why one node waits for another.
@@ -42,9 +44,12 @@ pub struct Edge {
     pub soft: bool,
 }
 
+/// Its edges have a few reasons among them.
+type Dag = DiGraph<Node, Shared<Edge>>;
+
 #[derive(Debug)]
 pub struct Graph {
-    pub dag: DiGraph<Node, Edge>,
+    pub dag: Dag,
     /// Predecessors come before their successors; stable from run to run.
     pub order: Vec<NodeIndex>,
 }
@@ -87,7 +92,7 @@ impl Graph {
     }
 
     pub fn predecessors(&self, node: NodeIndex) -> impl Iterator<Item = (NodeIndex, Edge)> {
-        self.dag.edges_directed(node, Direction::Incoming).map(|e| (e.source(), *e.weight()))
+        self.dag.edges_directed(node, Direction::Incoming).map(|e| (e.source(), **e.weight()))
     }
 
     /// All of a host that is asked for comes before what goes there; neither needs
@@ -107,7 +112,7 @@ impl Graph {
             }
         }
         let node = |index: NodeIndex, node: &Node| kept.contains(&index).then(|| node.clone());
-        let dag = self.dag.filter_map(node, |_, edge| Some(*edge));
+        let dag = self.dag.filter_map(node, |_, edge| Some(edge.clone()));
         // A part of what has an order has one too.
         let order = toposort(&dag, None).unwrap_or_default();
         Self { dag, order }
@@ -116,7 +121,7 @@ impl Graph {
     /// What a node is called where people read it.
     pub fn label(&self, node: NodeIndex, resources: &[Resource]) -> String {
         match &self.dag[node] {
-            Node::Resource(index) => resources[*index].id.clone(),
+            Node::Resource(index) => resources[*index].id.to_string(),
             Node::Phase(host, phase) => format!("{host}/phase:{phase:?}").to_lowercase(),
             Node::Done(host, playbook) => format!("{host}/playbook:{playbook}"),
             Node::Gate(group) => format!("cluster/gate:{}", group.word()),
@@ -126,7 +131,7 @@ impl Graph {
 }
 
 /// Names a whole circle, in order, at the step it begins with.
-fn cycle(dag: &DiGraph<Node, Edge>, resources: &[Resource]) -> Problem {
+fn cycle(dag: &Dag, resources: &[Resource]) -> Problem {
     let circle = tarjan_scc(dag).into_iter().find(|scc| scc.len() > 1).unwrap_or_default();
     let steps: Vec<&Resource> = circle
         .iter()

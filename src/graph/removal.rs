@@ -61,7 +61,7 @@ impl<'a> Builder<'a> {
     /// What a group's members share, after all that is asked for there: what a new owner
     /// has is not the old one's any more.
     fn inside(&mut self, gone: &[(usize, &'a Resource, &'a Kind)]) {
-        let begin = Node::Gone("cluster".to_owned(), BEGIN);
+        let begin = Node::Gone("cluster".into(), BEGIN);
         for (index, resource, _) in gone {
             let begin = self.node(begin.clone());
             self.edge(begin, self.nodes[*index], "what is asked for comes first", false);
@@ -83,17 +83,17 @@ impl<'a> Builder<'a> {
         let wanted: Vec<(usize, String)> =
             self.wanted().filter_map(|(index, r)| Some((index, r.host()?.to_owned()))).collect();
         for (index, host) in wanted {
-            let begin = self.node(Node::Gone(host, BEGIN));
+            let begin = self.node(Node::Gone(host.into(), BEGIN));
             self.edge(self.nodes[index], begin, "what is asked for comes first", false);
         }
     }
 
     fn ranked(&mut self, node: NodeIndex, resource: &Resource, rank: u8) {
         let host = &resource.hosts[0];
-        let begin = self.node(Node::Gone(host.clone(), BEGIN));
+        let begin = self.node(Node::Gone(host.into(), BEGIN));
         self.edge(begin, node, "what is asked for comes first", false);
         for earlier in 1..=LAST {
-            let passed = self.node(Node::Gone(host.clone(), earlier));
+            let passed = self.node(Node::Gone(host.into(), earlier));
             if earlier < rank {
                 self.edge(passed, node, "the reverse of how they came", true);
             } else if earlier == rank {
@@ -113,7 +113,7 @@ impl<'a> Builder<'a> {
             let hosts: Vec<String> =
                 self.wanted().filter_map(|(_, other)| other.host().map(str::to_owned)).collect();
             for other in hosts {
-                let begin = self.node(Node::Gone(other, BEGIN));
+                let begin = self.node(Node::Gone(other.into(), BEGIN));
                 self.edge(begin, node, "what is asked for comes first", true);
             }
         }
@@ -134,7 +134,7 @@ impl<'a> Builder<'a> {
     }
 
     fn early_edges(&mut self, node: NodeIndex, resource: &Resource) {
-        let installed = self.node(Node::Phase(resource.hosts[0].clone(), Phase::Packages));
+        let installed = self.node(Node::Phase(resource.hosts[0].as_str().into(), Phase::Packages));
         self.edge(installed, node, "packages come first", false);
         for index in self.notified(resource) {
             self.edge(node, self.nodes[index], "it was its configuration", true);

@@ -1,15 +1,14 @@
 //! Owns the judgement of one resource on one host: filled in, then compared.
 //! Must not know the order of resources.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
+use arcstr::ArcStr;
+use data_encoding::HEXLOWER;
 
-use super::Unreachable;
 use super::lint::lint;
+use super::observed::Observed;
 use crate::expand::Resource;
-use crate::facts::{Facts, View};
+use crate::facts::Facts;
 use crate::graph::Graph;
-use crate::ledger::{Head, Ledger};
 use crate::problem::Problems;
 use crate::render::Renderer;
 use crate::resource::{Change, Field, Fields, Have, Kind, ResolveError, Unit, owed, owed_for};
@@ -17,79 +16,6 @@ use crate::secrets::Secrets;
 
 /// What a debt becomes once what it comes from is done.
 pub const AFTER: &str = "current, after ";
-
-/// What the probes brought.
-#[derive(Debug, Default)]
-pub struct Observed {
-    pub facts: BTreeMap<String, Facts>,
-    /// Hosts that take no part, and why.
-    pub unreachable: BTreeMap<String, Unreachable>,
-    pub view: View,
-    /// Hosts that did not answer when they were asked last.
-    quiet: BTreeSet<String>,
-    /// Those ledgers that somebody asked for: where nothing is to be done, nobody does.
-    read: BTreeMap<String, OnceLock<Option<Ledger>>>,
-}
-
-impl Observed {
-    pub fn new(facts: BTreeMap<String, Facts>, unreachable: BTreeMap<String, Unreachable>, now: u64) -> Self {
-        let mut observed = Self { facts, unreachable, ..Self::default() };
-        observed.update(BTreeMap::new(), now);
-        observed
-    }
-
-    /// What a host says was applied there.
-    pub fn ledger(&self, host: &str) -> Option<&Ledger> {
-        let text = self.facts.get(host)?.ledger.as_deref();
-        self.read.get(host)?.get_or_init(|| Ledger::read(text)).as_ref()
-    }
-
-    /// The same of each host that answers. They are large: one is read when it is its turn,
-    /// and none is kept.
-    pub fn ledgers(&self) -> impl Iterator<Item = (&str, Ledger)> {
-        self.facts.iter().filter_map(|(host, facts)| Some((&**host, Ledger::read(facts.ledger.as_deref())?)))
-    }
-
-    /// What is asked of every ledger, likewise.
-    pub fn heads(&self) -> impl Iterator<Item = (&str, Head)> {
-        self.facts.iter().filter_map(|(host, facts)| Some((&**host, Head::read(facts.ledger.as_deref())?)))
-    }
-
-    /// Takes over that some hosts do not answer any more.
-    pub fn lose(&mut self, hosts: BTreeMap<String, Unreachable>) {
-        self.facts.retain(|host, _| !hosts.contains_key(host));
-        self.unreachable.extend(hosts);
-    }
-
-    /// Takes over newer readings, and that some hosts gave none: what their
-    /// members said before counts no more, only that they hold data.
-    pub fn renew(
-        &mut self,
-        newer: BTreeMap<String, Facts>,
-        silent: &BTreeMap<String, Unreachable>,
-        now: u64,
-    ) {
-        self.quiet.extend(silent.keys().cloned());
-        for (_, facts) in self.facts.iter_mut().filter(|(host, _)| silent.contains_key(*host)) {
-            facts.services.forget_members();
-        }
-        self.update(newer, now);
-    }
-
-    /// Takes over newer readings of some hosts.
-    pub fn update(&mut self, newer: BTreeMap<String, Facts>, now: u64) {
-        for (host, facts) in newer {
-            self.quiet.remove(&host);
-            self.read.remove(&host);
-            self.facts.entry(host).or_default().merge(facts);
-        }
-        for host in self.facts.keys() {
-            self.read.entry(host.clone()).or_default();
-        }
-        let silent = self.unreachable.keys().chain(&self.quiet).cloned().collect();
-        self.view = View::fold(&self.facts, silent, now);
-    }
-}
 
 /// Everything the judgement of a resource depends on.
 #[derive(Debug, Clone, Copy)]
@@ -117,7 +43,7 @@ pub enum Foreign {
 pub struct Assessment {
     /// Index into the resources.
     pub index: usize,
-    pub id: String,
+    pub id: ArcStr,
     pub host: String,
     /// The kind with content filled in.
     pub kind: Kind,
@@ -129,9 +55,9 @@ pub struct Assessment {
     /// Whose the thing is that it would overwrite.
     pub foreign: Foreign,
     /// Why it stays although nothing asks for it any more.
-    pub stays: Option<String>,
+    pub stays: Option<ArcStr>,
     /// Hash of a file's content where that stays: the text is nobody's business any more.
-    pub(super) settled: Option<String>,
+    pub(super) settled: Option<[u8; 32]>,
 }
 
 impl Planner<'_> {
@@ -171,7 +97,7 @@ impl Planner<'_> {
             lint(resource, &assessment.kind, self.renderer, self.secrets)?;
         }
         if let Have::Fields(fields) = have {
-            assessment.stays = stays(&assessment.kind, facts);
+            assessment.stays = stays(&assessment.kind, facts).map(ArcStr::from);
             assessment.have = Some(fields);
         }
         assessment.change = change;
@@ -186,7 +112,7 @@ fn stays(kind: &Kind, facts: &Facts) -> Option<String> {
 }
 
 impl Assessment {
-    pub fn new(index: usize, id: String, host: &str, kind: Kind, change: Change) -> Self {
+    pub fn new(index: usize, id: ArcStr, host: &str, kind: Kind, change: Change) -> Self {
         Self {
             index,
             id,
@@ -201,11 +127,14 @@ impl Assessment {
         }
     }
 
-    /// Of a file that is as it should be only the hash is kept: hundreds of hosts with hundreds
-    /// of files each must not all lie in memory.
+    /// Of a plain thing that is as it should be no more than a hash is kept: hundreds of hosts
+    /// with hundreds of files each must not all lie in memory.
     pub(super) fn settle(&mut self, unfilled: &Kind) {
-        if let (Change::None, false, Kind::File(_)) = (&self.change, self.lacks_secrets, &self.kind) {
-            self.settled = self.have.take().and_then(|mut have| have.remove("content"));
+        use Kind::{Directory, File, Group, Package, User};
+        let plain = matches!(self.kind, File(_) | Directory(_) | Package(_) | User(_) | Group(_));
+        if plain && self.change.is_none() && !self.lacks_secrets {
+            let hash = self.have.take().and_then(|mut have| have.remove("content"));
+            self.settled = hash.and_then(|hash| HEXLOWER.decode(hash.as_bytes()).ok()?.try_into().ok());
             self.kind = unfilled.clone();
         }
     }
@@ -213,7 +142,7 @@ impl Assessment {
     /// What its host is to hold.
     pub fn want(&self) -> Fields {
         let mut want = self.kind.manage().want().unwrap_or_default();
-        want.extend(self.settled.as_ref().map(|hash| ("content".to_owned(), hash.clone())));
+        want.extend(self.settled.as_ref().map(|hash| ("content".to_owned(), HEXLOWER.encode(hash))));
         want
     }
 

@@ -34,7 +34,7 @@ pub fn cause(assessment: &Assessment, ledger: Option<&Ledger>) -> Cause {
         return Cause::Drift;
     }
     let Some(ledger) = ledger else { return Cause::Pending };
-    let Some(last) = ledger.resources.get(&assessment.id) else { return Cause::Pending };
+    let Some(last) = ledger.resources.get(&*assessment.id) else { return Cause::Pending };
     let want = ledger.protect(&assessment.want());
     let have = ledger.protect(&assessment.have.clone().unwrap_or_default());
     let moved = differs(last, &have);
@@ -63,7 +63,7 @@ fn differs(last: &Fields, other: &Fields) -> bool {
 /// alone: `from` was applied, `to` is there. For resources whose content cannot
 /// be known without the secrets. Contents stand as words, never as hashes.
 pub fn moved(assessment: &Assessment, ledger: &Ledger) -> Vec<Field> {
-    let Some(last) = ledger.resources.get(&assessment.id) else { return Vec::new() };
+    let Some(last) = ledger.resources.get(&*assessment.id) else { return Vec::new() };
     let have = ledger.protect(&assessment.have.clone().unwrap_or_default());
     let field = |(name, from): (&String, &String)| {
         let to = have.get(name).cloned().unwrap_or_default();
@@ -89,7 +89,7 @@ pub fn reason(
             "the host moved away from what was last applied".to_owned()
         }
         (Cause::Unknown, _) | (Cause::Pending, None) => FIRST.to_owned(),
-        (Cause::Pending, Some(ledger)) if !ledger.resources.contains_key(&assessment.id) => FIRST.to_owned(),
+        (Cause::Pending, Some(ledger)) if !ledger.resources.contains_key(&*assessment.id) => FIRST.to_owned(),
         (cause, Some(ledger)) => {
             let changed = changed(ledger);
             let why = if changed.is_empty() {
@@ -146,7 +146,7 @@ mod tests {
         };
         let key = describe(&pem).unwrap().public_key;
         Facts {
-            paths: [file("/c.crt", "0644"), file("/c.key", "0640")].into(),
+            paths: std::collections::BTreeMap::from([file("/c.crt", "0644"), file("/c.key", "0640")]).into(),
             public_keys: [("/c.key".to_owned(), Fact::Present(key))].into(),
             contents: [("/c.crt".to_owned(), Fact::Present(pem))].into(),
             ..Facts::default()
@@ -162,7 +162,7 @@ mod tests {
         let kind = asked(secrets, blind);
         let Have::Fields(have) = kind.manage().have(found, &view) else { panic!("no certificate") };
         let change = kind.manage().diff(found, &view);
-        let assessment = Assessment::new(0, ID.to_owned(), "n1", kind, change);
+        let assessment = Assessment::new(0, ID.into(), "n1", kind, change);
         let assessment = Assessment { have: Some(have), lacks_secrets: blind, ..assessment };
         verdict(&assessment, Some(&ledger))
     }

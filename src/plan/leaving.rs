@@ -62,7 +62,13 @@ mod tests {
             let gone = Gone { kind, reason: String::new(), fate };
             let mut resource = Resource::gone(&id, host, gone, "own");
             (resource.group, resource.rolling) = (Some(*group), *rolling);
-            plan.assessments.push(Assessment::new(index, id, host, resource.kind.clone(), Change::Remove));
+            plan.assessments.push(Assessment::new(
+                index,
+                id.into(),
+                host,
+                resource.kind.clone(),
+                Change::Remove,
+            ));
             resources.push(resource);
         }
         sentences(&plan, &resources, &view()).join("\n")
@@ -138,7 +144,7 @@ mod tests {
         let ids = Field { name: "removes".to_owned(), from: String::new(), to: "NAS-A NAS-B".to_owned() };
         let kind: Kind = serde_json::from_value(kind).unwrap();
         let id = format!("node1/{}", kind.label());
-        let assessments = vec![Assessment::new(0, id, "node1", kind, Change::Update(vec![ids]))];
+        let assessments = vec![Assessment::new(0, id.into(), "node1", kind, Change::Update(vec![ids]))];
         let said = sentences(&Plan { assessments, ..Plan::default() }, &[], &view());
         let votes = "votes: 5 before, 3 after; votes that may be lost: 1 before, 0 after";
         assert_eq!(said, [format!("etcd does without nas-a, nas-b; {votes}")]);

@@ -8,6 +8,7 @@ mod effects;
 mod foreign;
 mod lint;
 mod leaving;
+mod observed;
 mod outdated;
 mod saved;
 mod selection;
@@ -19,9 +20,10 @@ mod walk;
 use std::collections::BTreeMap;
 
 pub use crate::component::Systems;
-pub use assess::{AFTER, Assessment, Foreign, Observed, Planner};
+pub use assess::{AFTER, Assessment, Foreign, Planner};
 pub use cause::{Cause, FIRST, cause, moved, reason};
 pub use effects::effects;
+pub use observed::Observed;
 pub use outdated::Outdated;
 pub use saved::{Allowed, Basis, Parts, Saved, SavedChange, Stale};
 pub use selection::{Selection, Unknown, Wish};
@@ -86,7 +88,7 @@ impl Plan {
     /// answer any more is deferred there, and that is all.
     pub fn moved(&self, newer: &Self) -> Option<String> {
         let by_id = |plan: &Self| -> BTreeMap<String, Change> {
-            plan.changes().map(|a| (a.id.clone(), a.change.clone())).collect()
+            plan.changes().map(|a| (a.id.to_string(), a.change.clone())).collect()
         };
         let (old, new) = (by_id(self), by_id(newer));
         let known = |id: &&String| !newer.deferred.contains_key(*id);

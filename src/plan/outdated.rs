@@ -69,7 +69,10 @@ mod tests {
         let facts = |secrets: Option<&Secrets>| {
             let given = secrets.and_then(|secrets| secrets.generation()).map(str::to_owned);
             let ledger = Ledger { secrets: given, ..Ledger::new("cold", "salt".into()) };
-            Facts { ledger: serde_json::to_string(&ledger).ok(), ..Facts::default() }
+            Facts {
+                ledger: serde_json::to_string(&ledger).ok().map(crate::compressed::Compressed::new),
+                ..Facts::default()
+            }
         };
         let all = given.iter().map(|(host, secrets)| ((*host).to_owned(), facts(*secrets)));
         Observed::new(all.collect(), BTreeMap::new(), 1)

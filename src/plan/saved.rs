@@ -93,7 +93,7 @@ impl Saved {
         let key = Key::new(&salt, basis.secrets);
         let parts = basis.parts.iter().map(|(name, text)| (name.clone(), key.digest(name, text)));
         let change = |a: &Assessment| SavedChange {
-            id: a.id.clone(),
+            id: a.id.to_string(),
             action: word(&a.change).to_owned(),
             digest: key.digest(&a.id, &told(a)),
         };
@@ -168,8 +168,8 @@ impl Saved {
     /// nothing any more was done, one on a host that is away waits; neither moved.
     pub fn moved(&self, plan: &Plan, secrets: &Secrets) -> Vec<String> {
         let key = Key::new(&self.salt, secrets);
-        let now: BTreeMap<&String, &Assessment> = plan.assessments.iter().map(|a| (&a.id, a)).collect();
-        let moved = |change: &&SavedChange| match now.get(&change.id) {
+        let now: BTreeMap<&str, &Assessment> = plan.assessments.iter().map(|a| (&*a.id, a)).collect();
+        let moved = |change: &&SavedChange| match now.get(&*change.id) {
             None => !plan.deferred.contains_key(&change.id),
             Some(a) if a.change.is_none() => false,
             // What it would be was left open when the plan was read.

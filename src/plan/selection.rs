@@ -102,7 +102,7 @@ impl Selection {
         if self.hosts.as_ref().is_some_and(|hosts| !hosts.contains(host)) {
             return Some(format!("{host} was not selected with --on"));
         }
-        if self.saved.as_ref().is_some_and(|saved| !saved.contains(&resource.id)) {
+        if self.saved.as_ref().is_some_and(|saved| !saved.contains(&*resource.id)) {
             return Some("it is not in the saved plan".to_owned());
         }
         let pattern = self.wish.exclude.iter().find(|pattern| means(pattern, resource))?;
@@ -115,7 +115,7 @@ impl Selection {
 fn names(resource: &Resource) -> [String; 4] {
     let label = resource.id.split_once('/').map_or("", |(_, label)| label);
     let step = format!("{}/{}", resource.playbook, resource.step);
-    [resource.id.clone(), label.to_owned(), resource.playbook.clone(), step]
+    [resource.id.to_string(), label.to_owned(), resource.playbook.to_string(), step]
 }
 
 fn means(pattern: &str, resource: &Resource) -> bool {

@@ -14,7 +14,7 @@ use crate::secrets::Secrets;
 
 fn judged(kind: Value, change: Change) -> Assessment {
     let kind: Kind = serde_json::from_value(kind).unwrap();
-    Assessment::new(0, format!("a/{}", kind.label()), "a", kind, change)
+    Assessment::new(0, format!("a/{}", kind.label()).into(), "a", kind, change)
 }
 
 fn update(name: &str) -> Change {
@@ -40,7 +40,7 @@ fn the_first_time_of_a_resource_is_told_as_such() {
     let (file, mut ledger) = (judged(file(), update("content")), Ledger::new("cold", "salt".into()));
     assert_eq!(reason(&file, Some(&ledger), &changed), FIRST);
     let last = Fields::from([("content".to_owned(), "c".to_owned())]);
-    ledger.resources.insert(file.id.clone(), last);
+    ledger.resources.insert(file.id.to_string(), last);
     assert_eq!(reason(&file, Some(&ledger), &changed), "because a changed; the host moved too");
 }
 

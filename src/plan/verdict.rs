@@ -42,7 +42,7 @@ pub fn verdict(assessment: &Assessment, ledger: Option<&Ledger>) -> Verdict {
 /// Without the secrets: the host against the ledger, and of the configuration
 /// what can be known.
 fn blind(assessment: &Assessment, ledger: Option<&Ledger>) -> Verdict {
-    let last = ledger.and_then(|ledger| Some((ledger, ledger.resources.get(&assessment.id)?)));
+    let last = ledger.and_then(|ledger| Some((ledger, ledger.resources.get(&*assessment.id)?)));
     let Some((ledger, last)) = last else { return Verdict::Pending };
     let want = ledger.protect(&assessment.want());
     let edited = want.iter().any(|(name, value)| last.get(name) != Some(value));
@@ -76,11 +76,7 @@ mod tests {
     /// A file whose content needs secrets, as found on the host.
     fn blind_file(have: Option<Fields>) -> Assessment {
         let kind = Kind::File(File::literal("/etc/a", "").into());
-        Assessment {
-            have,
-            lacks_secrets: true,
-            ..Assessment::new(0, ID.to_owned(), "n1", kind, Change::None)
-        }
+        Assessment { have, lacks_secrets: true, ..Assessment::new(0, ID.into(), "n1", kind, Change::None) }
     }
 
     #[test]
@@ -122,7 +118,7 @@ mod tests {
         kept.resources.insert("n1/unit:a".to_owned(), last);
         let owes = row(Unit::CONFIGURATION, "owes a restart", "current");
         let mut found = Assessment {
-            id: "n1/unit:a".to_owned(),
+            id: "n1/unit:a".into(),
             kind: Kind::Unit(unit.into()),
             change: Change::Update(vec![owes.clone()]),
             have: Some(unit_fields("owes a restart")),

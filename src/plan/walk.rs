@@ -75,7 +75,7 @@ impl Walk<'_> {
     fn defer(&mut self, resource: &Resource) {
         let why = resource.hosts.iter().find_map(|host| self.observed.unreachable.get(host));
         let why = why.map(|away| away.why.clone()).unwrap_or_default();
-        self.plan.deferred.insert(resource.id.clone(), why);
+        self.plan.deferred.insert(resource.id.to_string(), why);
     }
 
     /// What is judged by facts that others make is known when those are done.

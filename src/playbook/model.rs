@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use arcstr::ArcStr;
 use serde::Deserialize;
 
 use crate::group::GroupId;
@@ -14,7 +15,7 @@ use crate::span::{Place, Source};
 /// The steps of one component.
 #[derive(Debug, Clone)]
 pub struct Playbook {
-    pub name: String,
+    pub name: ArcStr,
     pub title: String,
     /// The role that hosts must have.
     pub on: String,
@@ -46,7 +47,7 @@ pub struct Cause {
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub struct Step {
-    pub name: String,
+    pub name: ArcStr,
     pub phase: Phase,
     /// Steps whose end of any kind it waits for.
     pub after: Vec<(String, Range<usize>)>,

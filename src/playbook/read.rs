@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use arcstr::ArcStr;
 use serde::Deserialize;
 use serde::de::{IgnoredAny, IntoDeserializer};
 use toml::Spanned;
@@ -18,6 +19,7 @@ use crate::release::RELEASES;
 use crate::resource::each_kind;
 #[allow(clippy::wildcard_imports, reason = "the list of kinds has a type each")]
 use crate::resource::*;
+use crate::shared::Shared;
 use crate::span::{Place, Source};
 
 type Text = Spanned<String>;
@@ -44,7 +46,7 @@ struct Document {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Header {
-    name: String,
+    name: ArcStr,
     title: String,
     /// Without it the component has a role of its own.
     on: Option<Text>,
@@ -72,7 +74,7 @@ macro_rules! raw_step {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
         struct RawStep {
-            name: String,
+            name: ArcStr,
             #[serde(default)]
             phase: Phase,
             #[serde(default)]
@@ -93,7 +95,7 @@ macro_rules! raw_step {
             each: Option<Text>,
             package: Option<PackageList>,
             sysctl: Option<BTreeMap<String, String>>,
-            $($word: Option<$kind>,)*
+            $($word: Option<Shared<$kind>>,)*
         }
 
         impl RawStep {
@@ -101,7 +103,7 @@ macro_rules! raw_step {
                 let mut kinds = Vec::new();
                 kinds.extend(self.package.take().map(StepKind::Packages));
                 kinds.extend(self.sysctl.take().map(StepKind::Sysctls));
-                $(kinds.extend(self.$word.take().map(|one| StepKind::One(Kind::$kind(one.into()))));)*
+                $(kinds.extend(self.$word.take().map(|one| StepKind::One(Kind::$kind(one))));)*
                 kinds
             }
         }
@@ -142,7 +144,7 @@ pub(super) fn playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
         need_places: needs().map(Text::span).collect(),
         needs: needs().map(|name| name.get_ref().clone()).collect(),
         on_place: header.on.as_ref().map_or_else(|| span.clone(), Text::span),
-        on: header.on.map_or_else(|| header.name.clone(), Text::into_inner),
+        on: header.on.map_or_else(|| header.name.to_string(), Text::into_inner),
         name: header.name,
         title: header.title,
         everywhere: header.everywhere,

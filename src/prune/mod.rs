@@ -96,7 +96,7 @@ fn shared_removals(
     let removal = |(entry, fate)| {
         let reason = "it is not declared any more".to_owned();
         let mut resource = removal(wanted, first, entry, fate, reason);
-        resource.hosts.clone_from(&hosts);
+        resource.hosts = hosts.clone().into();
         (resource.once, resource.group) = (Some(Once::Leader), Some(group));
         resource
     };

@@ -1,8 +1,6 @@
 //! Owns the kind `unit`: a systemd unit's state, enablement, mask, and the
 //! restart it may owe. Must not know what the unit serves.
 
-use std::sync::Arc;
-
 use serde::{Deserialize, Serialize};
 
 use super::change::{self, Change, Field, Fields, Have, fields, owed, owes};
@@ -10,6 +8,7 @@ use super::unit_state::{OnChange, State};
 use super::update::overdue;
 use super::{Live, Manage, Prerequisite, ResolveError, Resolver, Script};
 use crate::facts::{Fact, Facts, Needs, UnitFact, View};
+use crate::shared::Shared;
 use crate::shell::quote;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -43,7 +42,7 @@ pub struct Unit {
     pub reads: Vec<String>,
     /// Files that hacluster keeps on its host.
     #[serde(skip)]
-    pub ours: Arc<[String]>,
+    pub ours: Shared<Vec<String>>,
     /// Files of others that may go, or `all`.
     #[serde(skip)]
     pub adopt: Vec<String>,

@@ -109,16 +109,16 @@ impl Effects {
 
     fn of(cluster: &Cluster) -> Self {
         let resources = cluster.resources.iter();
-        let all = resources.map(|resource| (resource.id.clone(), Self::resource(cluster, resource)));
+        let all = resources.map(|resource| (resource.id.to_string(), Self::resource(cluster, resource)));
         Self(all.chain([(String::new(), Self::hosts(cluster))]).collect())
     }
 
     /// Looks first where a table has its effects most likely: to render all takes a second.
     fn differ(&self, cluster: &Cluster, table: &str) -> bool {
         let (near, far): (Vec<_>, Vec<_>) =
-            cluster.resources.iter().partition(|resource| table.starts_with(&resource.playbook));
+            cluster.resources.iter().partition(|resource| table.starts_with(&*resource.playbook));
         let differs = |resource: &&Resource| {
-            self.0.get(&resource.id).is_none_or(|before| *before != Self::resource(cluster, resource))
+            self.0.get(&*resource.id).is_none_or(|before| *before != Self::resource(cluster, resource))
         };
         self.0.len() != cluster.resources.len() + 1
             || self.0[""] != Self::hosts(cluster)

@@ -86,7 +86,7 @@ impl Case {
         let reading = self.read(&mut world, hosts, &asked).await.unwrap();
         saved::fresh(&world, &saved, &reading).map_err(said)?;
         ownership::refuse(reading.chosen()).map_err(|failure| failure.message)?;
-        Ok(reading.chosen().map(|a| a.id.clone()).collect())
+        Ok(reading.chosen().map(|a| a.id.to_string()).collect())
     }
 }
 

@@ -14,7 +14,10 @@ use crate::secret::Secret;
 use crate::secrets::Secrets;
 
 fn observed(answer: &[(&str, Option<&str>)], away: &[&str]) -> Observed {
-    let facts = |ledger: Option<&str>| Facts { ledger: ledger.map(str::to_owned), ..Facts::default() };
+    let facts = |ledger: Option<&str>| Facts {
+        ledger: ledger.map(crate::compressed::Compressed::new),
+        ..Facts::default()
+    };
     let answer = answer.iter().map(|(name, ledger)| ((*name).to_owned(), facts(*ledger))).collect();
     let away = away
         .iter()

@@ -16,7 +16,7 @@ use crate::playbook;
 
 /// Resources on one host, which does not answer.
 fn away(world: &World, host: &str) -> BTreeMap<usize, String> {
-    let there = world.resources.iter().enumerate().filter(|(_, resource)| resource.hosts == [host]);
+    let there = world.resources.iter().enumerate().filter(|(_, resource)| *resource.hosts == [host]);
     there.map(|(index, _)| (index, format!("{host} does not answer"))).collect()
 }
 

@@ -11,7 +11,10 @@ use crate::plan::Observed;
 fn refused(world: &World) -> String {
     let needs = crate::expand::needs(&world.resources);
     let empty = |(host, needs): (&String, &crate::facts::Needs)| {
-        (host.clone(), crate::facts::Facts { paths: absent(&needs.paths), ..crate::facts::Facts::default() })
+        (
+            host.clone(),
+            crate::facts::Facts { paths: absent(&needs.paths).into(), ..crate::facts::Facts::default() },
+        )
     };
     let observed = Observed::new(needs.iter().map(empty).collect(), BTreeMap::new(), 1);
     match world.planner().plan(&observed) {

@@ -54,7 +54,7 @@ fn fresh(needs: &Needs) -> Facts {
         Identity { interfaces: vec![Interface { name: "eth0".into(), addresses }], ..Identity::default() };
     Facts {
         identity,
-        paths: absent(needs.paths),
+        paths: absent(needs.paths).into(),
         hashes: absent(needs.hashes),
         contents: absent(needs.contents),
         packages: absent(needs.packages),

@@ -96,6 +96,6 @@ async fn the_key_of_the_ledger_lies_in_a_file_of_its_own_only() {
     let plan = lab.plan().await;
     for file in plan.assessments.iter().filter(|a| a.id.contains("n1/file")) {
         let want = file.want();
-        assert_eq!(ledger.resources[&file.id], ledger.protect(&want), "{}", file.id);
+        assert_eq!(ledger.resources[&*file.id], ledger.protect(&want), "{}", file.id);
     }
 }

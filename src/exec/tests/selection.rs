@@ -34,7 +34,7 @@ fn split(
     let left_out = world.planner().left_out(selection, plan, view);
     let chosen = world.planner().without(plan, &left_out, view);
     let waiting = left_out.into_iter().map(|(index, why)| (world.id(index).to_owned(), why));
-    (chosen.changes().map(|a| a.id.clone()).collect(), waiting.collect())
+    (chosen.changes().map(|a| a.id.to_string()).collect(), waiting.collect())
 }
 
 const CHAIN: &str = r#"
@@ -64,7 +64,8 @@ fn flags_select_with_what_is_stood_on() {
     let done = |flags: [&str; 3], changed: &[&str]| {
         let (chosen, waiting) = split(&world, &world.select(flags), &plan(&world, changed), &View::default());
         let letters = |host: &str| -> String {
-            let of_host = world.resources.iter().filter(|r| r.hosts[0] == host && chosen.contains(&r.id));
+            let of_host =
+                world.resources.iter().filter(|r| r.hosts[0] == host && chosen.contains(&r.id.to_string()));
             let letter = |step: &str| steps.iter().find(|(name, _)| *name == step).unwrap().1;
             of_host.map(|resource| letter(&resource.step)).collect()
         };

@@ -64,7 +64,10 @@ fn a_program_is_gone_where_a_folder_lies() {
     let is = |kind: PathType| {
         let path =
             PathFact { kind, mode: "0755".into(), owner: "root".into(), group: "root".into(), target: None };
-        Facts { paths: [("/a".to_owned(), Fact::Present(path))].into(), ..Facts::default() }
+        Facts {
+            paths: std::collections::BTreeMap::from([("/a".to_owned(), Fact::Present(path))]).into(),
+            ..Facts::default()
+        }
     };
     assert_eq!(of.manage().left(&is(PathType::Directory), &View::default()), Some(Have::Absent));
     assert_eq!(of.manage().left(&is(PathType::File), &View::default()), None);

@@ -20,7 +20,7 @@ fn of_a_seeded_file_the_content_is_its_services() {
             target: None,
         };
         let host = Facts {
-            paths: [("/a".to_owned(), Fact::Present(path))].into(),
+            paths: std::collections::BTreeMap::from([("/a".to_owned(), Fact::Present(path))]).into(),
             hashes: [("/a".to_owned(), Fact::Present("0a".to_owned()))].into(),
             ..Facts::default()
         };
