@@ -122,7 +122,7 @@ impl Cluster {
     /// The same on a host that is otherwise.
     fn text_on(&self, id: &str, change: impl FnOnce(&mut Facts)) -> String {
         let Kind::File(file) = self.kind(id, change) else { panic!("{id} is no file") };
-        self.secrets.mask(file.text.as_ref().unwrap().expose())
+        self.secrets.mask().hide(file.text.as_ref().unwrap().expose())
     }
 }
 
@@ -243,7 +243,7 @@ fn each_application_has_objects_of_its_own() {
         let Kind::Manifest(made) = cluster.kind(&format!("cluster/manifest:{name}"), |_| ()) else {
             panic!("{name}")
         };
-        let text = cluster.secrets.mask(made.text.as_ref().unwrap().expose());
+        let text = cluster.secrets.mask().hide(made.text.as_ref().unwrap().expose());
         assert!(text.contains(own) && !text.contains(other), "{text}");
         assert_eq!(text.contains("DATABASE_URL"), name == "shop");
     }

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 
 /// Let another member lead PostgreSQL.
 ///
-/// Nobody can write for about 3 s. Without a name the best standby leads.
+/// Nobody can write for about 1 s. Without a name the best standby leads.
 #[derive(Debug, Args)]
 pub struct SwitchoverArgs {
     /// Who leads afterwards.

@@ -5,10 +5,10 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use super::moved::{Flat, Moved, moved};
+use super::moved::{Flat, Moved, flat, moved};
 use super::reads::reads;
 use super::unlock;
-use super::world::{World, flat};
+use super::world::World;
 use crate::expand::{Resource, expand};
 use crate::facts::Facts;
 use crate::ledger::Ledger;

@@ -16,6 +16,7 @@ use crate::facts::{Facts, Needs};
 use crate::graph::Node;
 use crate::group::{GroupId, Handover, Refusal};
 use crate::plan::Observed;
+use crate::report::ui::Ui;
 use crate::resource::{Kind, Script};
 use crate::transport::Connection;
 
@@ -86,11 +87,19 @@ impl Leaving<'_> {
     }
 
     /// Another one leads in every group when this ends.
-    pub(super) async fn hand_over(&mut self, world: &World, retirement: &Retirement) -> Result<(), Failure> {
+    pub(super) async fn hand_over(
+        &mut self,
+        ui: &Ui,
+        world: &World,
+        retirement: &Retirement,
+    ) -> Result<(), Failure> {
         for group in self.groups() {
             let refused = |why: Refusal| self.refusal(&why.says);
             let Some(handover) = self.handover(group).map_err(refused)? else { continue };
             let script = self.script(world, group, &handover)?;
+            for remark in retirement.announce(group).await {
+                ui.say(&format!("{remark}\n"))?;
+            }
             retirement.hand_over(&script).await.map_err(apply::failure)?;
             self.await_leader(group, &handover).await?;
         }

@@ -44,6 +44,11 @@ async fn ask(ui: &Ui, world: &World, wish: Wish<'_>) -> Result<(), Failure> {
     let asked = wish.asked(world, &observed, &leader)?;
     let hosts = LockedHosts::lock(&reached.ok, asked.word).await.map_err(apply::failure)?;
     let started = Instant::now();
+    if let Wish::Switchover(_) = wish {
+        for remark in hosts.announce(GroupId::PATRONI, &leader).await {
+            ui.say(&format!("{remark}\n"))?;
+        }
+    }
     let script = format!("patronictl -c /etc/patroni/config.yml {} 2>&1", asked.call);
     let failed = |why: &str| Failure::new(Reason::Host, format!("{leader}: {}", why.trim()));
     let output = hosts.run(&leader, &script, LIMIT).await.map_err(|why| failed(&why))?;

@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 
 use serde_json::Value as Json;
 
+use crate::inventory::Inventory;
+use crate::ledger::flatten;
+
 /// Paths and their values as JSON.
 pub(super) type Flat = BTreeMap<String, String>;
 
@@ -57,4 +60,14 @@ fn items(path: &str, old: Option<&Json>, new: Option<&Json>) -> Option<Vec<Moved
     let with = |was: &Json| Json::Array(new.iter().chain([was]).cloned().collect());
     found.extend(gone.map(|was| Moved { path: path.to_owned(), before: Some(with(was)) }));
     Some(found)
+}
+
+/// What is written in an inventory, with its defaults, and nothing that follows from it.
+pub(super) fn flat(inventory: &Inventory) -> Flat {
+    let mut context = inventory.context();
+    if let Some(tables) = context.as_object_mut() {
+        tables.remove("hosts");
+        tables.remove("computed");
+    }
+    flatten(&context)
 }

@@ -27,7 +27,7 @@ async fn hand_over(ui: &Ui, world: &World, name: &str) -> Result<(), Failure> {
     let retirement = Retirement::begin(&leaving.reached.ok, name, "node hand-over").await;
     let retirement = retirement.map_err(apply::failure)?.ok_or_else(away)?;
     ui.say(&leaving.leads())?;
-    leaving.hand_over(world, &retirement).await?;
+    leaving.hand_over(ui, world, &retirement).await?;
     Ok(ui.done(&format!(
         "{name} leads nothing, and the others can do without it. You may restart it or switch it off.\n"
     ))?)

@@ -45,7 +45,7 @@ async fn stop(ui: &Ui, world: &mut World, args: &RemoveArgs) -> Result<(), Failu
     let retirement =
         Retirement::begin(&leaving.reached.ok, leaving.name, "node remove").await.map_err(apply::failure)?;
     let Some(retirement) = retirement else { return Ok(()) };
-    leaving.hand_over(world, &retirement).await?;
+    leaving.hand_over(ui, world, &retirement).await?;
     retirement.stop(&leaving.units).await.map_err(apply::failure)
 }
 

@@ -1,7 +1,7 @@
 //! Owns one reading of all hosts and the plan made of it. Holds probers only:
 //! nothing here can write to a host.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::time::Instant;
 
 use super::world::World;
@@ -104,12 +104,14 @@ pub(super) async fn read(
     let refusals = Vec::new();
     let reading = Reading { observed, read, plan, left_out, effects, words, contents, refusals };
     let mut reading = reading.select(world, &asked.selection);
-    let strangers = address_conflicts::look(world, &reading.observed, reading.chosen(), reached, sink).await;
+    let (strangers, first) = tokio::join!(
+        address_conflicts::look(world, &reading.observed, reading.chosen(), reached, sink),
+        first_look::look(world, &reading.observed, reading.chosen(), reached),
+    );
     reading.refusals = preflight::asserted(reading.plan.changes());
     reading.refusals.extend(preflight::unfit(&reading.observed, reading.chosen()));
     reading.refusals.extend(strangers.refusals);
     reading.refusals.extend(requirements::interfaces(world, &reading.observed, reading.chosen()));
-    let first = first_look::look(world, &reading.observed, reading.chosen(), reached).await;
     reading.refusals.extend(first);
     reading.refusals.extend(requirements::other_major(world, &reading.observed, reading.chosen()));
     reading.effects.extend(strangers.remarks);
@@ -133,8 +135,9 @@ pub(super) async fn prune(
 
 /// Names of the hosts that have something to hold; all where the cluster itself goes.
 pub(super) fn names(world: &World) -> Vec<&str> {
-    let held = |name: &str| world.goes || world.resources.iter().any(|r| r.hosts.iter().any(|h| h == name));
-    world.hosts.iter().map(|host| host.name.as_str()).filter(|name| held(name)).collect()
+    let holders: HashSet<&String> = world.resources.iter().flat_map(|resource| &resource.hosts).collect();
+    let hosts = world.hosts.iter().filter(|host| world.goes || holders.contains(&host.name));
+    hosts.map(|host| host.name.as_str()).collect()
 }
 
 /// What the files hold whose content would change, and what dry runs say.

@@ -69,7 +69,7 @@ fn template_for(ui: &Ui, world: &World, args: &Wanted<'_>) -> Result<Exit, Failu
     let named = found.len() > 1;
     for resource in found {
         let text = resource.render(&renderer, args.template, &facts).map_err(failure)?;
-        let text = clean(&secrets.mask(&text));
+        let text = clean(&secrets.mask().hide(&text));
         ui.json(&json!({ "type": "rendered", "id": resource.id, "template": args.template, "text": text }))?;
         if named {
             ui.note(&format!("# {}", resource.id));

@@ -208,6 +208,7 @@ impl World {
     fn hold(&mut self, secrets: Secrets) {
         let secrets = Arc::new(secrets);
         self.renderer = self.renderer_with(Some(Arc::clone(&secrets)));
+        self.mask = secrets.mask();
         self.secrets = Some(secrets);
     }
 

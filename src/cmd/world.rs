@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use super::moved::flat;
 use super::unlock::{self, Vault};
 use super::{beside, limits, pins};
 use crate::cli::{Globals, SelectArgs};
@@ -12,12 +13,11 @@ use crate::error::{Failure, Reason};
 use crate::expand::{Resource, expand};
 use crate::graph::{Component, Graph};
 use crate::inventory::{self, Host, Inventory, Sketch, VirtualRouter};
-use crate::ledger::flatten;
 use crate::plan::{Observed, Planner, Selection, Systems, Wish};
 use crate::playbook::{self, Playbook};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
-use crate::secrets::{Secrets, Store};
+use crate::secrets::{Mask, Secrets, Store};
 
 /// Everything that follows from the files.
 #[derive(Debug)]
@@ -29,6 +29,7 @@ pub(super) struct World {
     pub(super) graph: Graph,
     pub(super) renderer: Renderer,
     pub(super) secrets: Option<Arc<Secrets>>,
+    pub(super) mask: Mask,
     pub(super) store: Store,
     /// Why secrets that are there were not read.
     pub(super) blind: Option<String>,
@@ -80,6 +81,7 @@ impl World {
             playbooks,
             resources,
             renderer,
+            mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
             secrets,
             store,
             blind,
@@ -101,6 +103,7 @@ impl World {
             resources: Vec::new(),
             renderer: Renderer::new(None, None),
             secrets: None,
+            mask: Mask::default(),
             store: unlock::store(globals, &inventory),
             blind: None,
             goes: false,
@@ -212,9 +215,9 @@ impl World {
         })
     }
 
-    /// Secrets and escape sequences taken out of a text that people will read.
+    /// Secrets taken out of a text that people will read.
     pub(super) fn masked(&self, text: &str) -> String {
-        self.secrets.as_ref().map_or_else(|| text.to_owned(), |secrets| secrets.mask(text))
+        self.mask.hide(text)
     }
 
     /// What the cluster is made of, in the order in which it builds upon each other; the
@@ -227,16 +230,6 @@ impl World {
         let resources = self.resources.iter().enumerate();
         Component::all(&playbooks, resources.filter(|(index, _)| asked(*index)).map(|(_, resource)| resource))
     }
-}
-
-/// What is written in an inventory, with its defaults, and nothing that follows from it.
-pub(super) fn flat(inventory: &Inventory) -> BTreeMap<String, String> {
-    let mut context = inventory.context();
-    if let Some(tables) = context.as_object_mut() {
-        tables.remove("hosts");
-        tables.remove("computed");
-    }
-    flatten(&context)
 }
 
 /// What was read, or its problems among the others.

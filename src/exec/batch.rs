@@ -30,7 +30,7 @@ pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy:
     let (nonce, run) = (running.nonce.as_str(), running.run.as_str());
     let mut text = format!(
         "{ALONE}\nrm -f -- \"$0\"\nHAC_TMP=/run/hacluster/{unit}.tmp\nHAC_RUN={}\nexport HAC_RUN HAC_TMP\nhac_proxy={}\numask 022\nmkdir -p /run/hacluster /var/lib/hacluster\n\
-         exec 9>/run/hacluster/step.lock\nflock 9\nrm -f /run/hacluster/enable\nrm -rf \"$HAC_TMP\"\nmkdir -m 0700 \"$HAC_TMP\"\n\
+         exec 9>/run/hacluster/step.lock\nflock 9\nrm -rf /run/hacluster/enable \"$HAC_TMP\"\nmkdir -m 0700 \"$HAC_TMP\"\n\
          hac_nonce={nonce}\n{PRELUDE}\n",
         quote(run),
         quote(proxy.unwrap_or_default()),
@@ -96,7 +96,7 @@ pub(super) fn launch(body: &str, unit: &str, seconds: u64) -> String {
          systemd-run --quiet --collect --wait --unit={unit} --property=RuntimeMaxSec={seconds} \
          --property=\"ExecStopPost=/bin/rm -rf $hac.sh $hac.tmp\" sh -c \"exec sh $hac.sh >$hac.out 2>&1\" </dev/null &\n\
          else\nsetsid sh -c 'timeout -k 5 {seconds} sh \"$1.sh\" >\"$1.out\" 2>&1; rm -rf \"$1.sh\" \"$1.tmp\"' sh \"$hac\" </dev/null &\nfi\nhac_pid=$!\n\
-         tail -n +1 -f -s 0.05 --pid=\"$hac_pid\" \"$hac.out\"\nwait \"$hac_pid\"\nhac_status=$?\n\
+         tail -n +1 -f -s 0.02 --pid=\"$hac_pid\" \"$hac.out\"\nwait \"$hac_pid\"\nhac_status=$?\n\
          rm -rf \"$hac.sh\" \"$hac.tmp\"\nexit $hac_status\n"
     )
 }

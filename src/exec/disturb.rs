@@ -4,6 +4,7 @@
 
 use std::time::{Duration, Instant};
 
+use super::announce::announce;
 use super::batch::Step;
 use super::event::{Event, Outcome};
 use super::journal::{self, Record};
@@ -116,6 +117,9 @@ impl Worker<'_> {
         let id = format!("cluster/{word}:{from} to {to}");
         self.sink.event(Event::Note { text: format!("{word}: {from} hands over to {to}") });
         let step = Step { ids: vec![id.clone()], script, requires: Vec::new(), owes: Vec::new() };
+        for text in announce(&self.links.all(), group, host).await {
+            self.sink.event(Event::Note { text });
+        }
         let receipts = self.send(host, &[step]).await?;
         let status = receipts.first().and_then(|receipt| receipt.status);
         let outcome = match (status, receipts.first()) {

@@ -1,21 +1,32 @@
 //! Owns when a host was changed last, and when all members of groups were read last: a reading
 //! counts for whoever waits if it began after the change. Must not know what was read.
 
+use std::collections::BTreeMap;
 use std::sync::Mutex;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::mutex::lock;
+use crate::group::GroupId;
+
+/// A reading of healthy members takes a fifth of this.
+const JUST_NOW: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(super) struct Freshness {
     changed: Mutex<Instant>,
+    /// The first and the last of the readings in a row that found a group healthy.
+    healthy: Mutex<BTreeMap<GroupId, (Instant, Instant)>>,
     /// Whoever reads holds it meanwhile.
     pub read: tokio::sync::Mutex<Option<Instant>>,
 }
 
 impl Default for Freshness {
     fn default() -> Self {
-        Self { changed: Mutex::new(Instant::now()), read: tokio::sync::Mutex::default() }
+        Self {
+            changed: Mutex::new(Instant::now()),
+            healthy: Mutex::default(),
+            read: tokio::sync::Mutex::default(),
+        }
     }
 }
 
@@ -23,10 +34,63 @@ impl Freshness {
     /// A host is other than it was.
     pub(super) fn change(&self) {
         *lock(&self.changed) = Instant::now();
+        lock(&self.healthy).clear();
+    }
+
+    /// Takes over what a reading found that `began` then.
+    pub(super) fn saw(&self, began: Instant, healthy: impl Fn(GroupId) -> bool) {
+        for group in GroupId::ALL {
+            if began > self.changed() && healthy(group) {
+                lock(&self.healthy).entry(group).or_insert((began, began)).1 = began;
+            } else {
+                lock(&self.healthy).remove(&group);
+            }
+        }
+    }
+
+    /// Readings at least `apart` found it healthy since the last change, the newest just now.
+    pub(super) fn steady(&self, group: GroupId, apart: Duration) -> bool {
+        let seen = lock(&self.healthy).get(&group).copied();
+        seen.is_some_and(|(first, last)| last - first >= apart && last.elapsed() < JUST_NOW)
     }
 
     /// When that was last.
     pub(super) fn changed(&self) -> Instant {
         *lock(&self.changed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const APART: Duration = Duration::from_secs(10);
+
+    /// After readings that are `APART` from each other.
+    fn after(readings: &[bool]) -> Freshness {
+        let freshness = Freshness::default();
+        for (number, healthy) in (1..).zip(readings) {
+            freshness.saw(freshness.changed() + APART * number, |_| *healthy);
+        }
+        freshness
+    }
+
+    #[test]
+    fn a_group_is_steady_after_two_healthy_readings_in_a_row() {
+        let steady = |readings| after(readings).steady(GroupId::ETCD, APART);
+        assert!(steady(&[false, true, true]));
+        assert!(!steady(&[true]) && !steady(&[true, false, true]) && !steady(&[true, true, false]));
+    }
+
+    #[test]
+    fn readings_before_a_change_and_old_ones_do_not_count() {
+        let (freshness, before) = (after(&[true, true]), Instant::now());
+        freshness.change();
+        assert!(!freshness.steady(GroupId::ETCD, APART));
+        freshness.saw(before, |_| true);
+        assert!(!freshness.steady(GroupId::ETCD, Duration::ZERO));
+        let old = before.checked_sub(JUST_NOW).unwrap();
+        lock(&freshness.healthy).insert(GroupId::ETCD, (old, old));
+        assert!(!freshness.steady(GroupId::ETCD, Duration::ZERO));
     }
 }

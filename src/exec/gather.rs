@@ -21,6 +21,8 @@ const PROBE_LIMIT: Duration = Duration::from_mins(1);
 
 /// Hosts that are read at once. Each answer lies in memory until it is whole: 0.3 MB for 440 steps.
 const AT_ONCE: usize = 16;
+/// Silent hosts take time and no memory: each one that failed lets three more in, up to this.
+const AT_MOST: usize = 128;
 
 /// Most characters that are told of the last line a host's shell complained with.
 const LAST_WORDS: usize = 300;
@@ -85,7 +87,7 @@ pub async fn probe_all(
     let mut waiting = needs.iter();
     let (mut running, mut gathered) = (FuturesUnordered::new(), Gathered::<Facts>::default());
     loop {
-        while running.len() < AT_ONCE
+        while running.len() < AT_MOST.min(AT_ONCE + 3 * gathered.failed.len())
             && let Some((host, needs)) = waiting.next()
         {
             let Some(prober) = probers.get(host) else { continue };
@@ -93,6 +95,9 @@ pub async fn probe_all(
             running.push(async move { (host, probe(prober, needs).await, start.elapsed()) });
         }
         let Some((host, mut result, took)) = running.next().await else { break };
+        for text in probers[host].notes() {
+            sink.event(Event::Note { text });
+        }
         if let Ok(facts) = &mut result {
             facts.paths.share(gathered.ok.values().map(|other| &other.paths));
             sink.event(Event::Probed { host: host.clone(), millis: millis(took) });

@@ -1,6 +1,7 @@
 //! Owns what is remembered of earlier runs: from their journals. Must not know how one goes on.
 
 use std::fs;
+use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
 use serde::Serialize;
@@ -33,7 +34,9 @@ pub fn history(state: &Path, cluster: &str) -> Vec<Past> {
 /// The inventory that the newest run applied.
 pub fn applied(state: &Path, cluster: &str) -> Option<String> {
     let files = fs::read_dir(runs(state, cluster)).ok()?.flatten().map(|file| file.path());
-    Some(read(&fs::read(files.max()?).ok()?)?.text).filter(|text| !text.is_empty())
+    // Its first record has it; megabytes may follow.
+    let first = BufReader::new(fs::File::open(files.max()?).ok()?).split(b'\n').next()?.ok()?;
+    Some(read(&first)?.text).filter(|text| !text.is_empty())
 }
 
 fn read(bytes: &[u8]) -> Option<Past> {

@@ -143,7 +143,7 @@ pub(super) fn puts(run: &str, fence: u64, ledger: &Ledger) -> String {
     format!(
         "HAC_RUN={}\nread -r hac_fence <{STATE}/fence\n\
          [ \"$hac_fence\" = {fence} ] || {{ echo 'another hacluster run took over' >&2; exit 1; }}\n\
-         umask 077\nmkdir -p {STATE}\n{PRELUDE}\nset -e\nkey={}\n\
+         umask 077\n{PRELUDE}\nhac_keep() {{ :; }}\nset -e\nkey={}\n\
          if [ \"$(cat {STATE}/{LEDGER_KEY} 2>/dev/null)\" != \"$key\" ]; then\n\
          printf '%s\\n' \"$key\" >{STATE}/.{LEDGER_KEY}\nsync {STATE}/.{LEDGER_KEY}\n\
          mv -fT {STATE}/.{LEDGER_KEY} {STATE}/{LEDGER_KEY}\nfi\n\

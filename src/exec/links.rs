@@ -21,6 +21,10 @@ impl Links {
         lock(&self.open).get(host).cloned()
     }
 
+    pub(super) fn all(&self) -> BTreeMap<String, Arc<Connection>> {
+        lock(&self.open).clone()
+    }
+
     /// Connects to a host again, for everything that follows. The lock there
     /// went with the old connection: from now on only its counter guards us.
     pub(super) async fn reopen(&self, host: &str) -> Option<Arc<Connection>> {

@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::announce::announce;
 use super::error::ApplyError;
 use super::lock::{self, Lock, run_id, who};
+use crate::group::GroupId;
 use crate::transport::{Connection, Output};
 
 /// Hosts that no other run works on meanwhile.
@@ -21,6 +23,12 @@ impl LockedHosts {
     pub async fn lock(links: &BTreeMap<String, Arc<Connection>>, command: &str) -> Result<Self, ApplyError> {
         let lock = lock::acquire(links, &who(command, &run_id()), &()).await?;
         Ok(Self { links: links.clone(), _lock: lock })
+    }
+
+    /// Tells all that `leader` is about to hand over. Returns a sentence for each host that
+    /// did not get ready.
+    pub async fn announce(&self, group: GroupId, leader: &str) -> Vec<String> {
+        announce(&self.links, group, leader).await
     }
 
     /// How `script` ended; an error where that is not known.

@@ -1,6 +1,7 @@
 //! Owns looks at groups: how long their health is waited for, and that one reading of all members
 //! serves everybody who waits. Must not know what was done to them.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::event::Event;
@@ -9,18 +10,31 @@ use super::last_words::LastWords;
 use super::mutex::lock;
 use super::summary::{STOPPED, now};
 use super::work::Worker;
+use crate::facts::Needs;
 use crate::group::GroupId;
 
 /// Seconds a member may take to be well with what is not proved yet.
 pub(super) const PROOF_SECONDS: u64 = if cfg!(test) { 3 } else { 20 };
 /// Between two looks at a group, at least.
-const LOOK: Duration = Duration::from_millis(400);
+pub(super) const LOOK: Duration = Duration::from_millis(400);
 /// A gate passes after this many healthy looks in a row.
 const LOOKS: u32 = 2;
 
 /// Between two looks at slow hosts, they have as long for their own work as a look took.
 pub(super) async fn pause(look: Instant) {
     tokio::time::sleep(look.elapsed().max(LOOK)).await;
+}
+
+/// What must be probed on each host to judge a group.
+pub(super) fn group_needs(resources: &[crate::expand::Resource]) -> BTreeMap<String, Needs> {
+    let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
+    for (host, all) in crate::expand::needs(resources) {
+        let group = all.of_groups();
+        if group != Needs::default() {
+            needs.insert(host, group);
+        }
+    }
+    needs
 }
 
 impl Worker<'_> {
@@ -38,6 +52,8 @@ impl Worker<'_> {
         let began = Instant::now();
         let gathered = probe_all(&self.links.probers(), &self.group_needs, &()).await;
         lock(&self.observed).renew(gathered.ok, &gathered.failed, now());
+        let view = self.view();
+        self.freshness.saw(began, |group| group.healthy(&view));
         *newest = Some(began);
         began
     }
@@ -75,7 +91,8 @@ impl Worker<'_> {
                 return Err(format!("{what} was not healthy after {waited} s: {state}"));
             }
             self.sink.event(Event::waiting(what, state));
-            pause(look).await;
+            // Who is well needs no time for its own work.
+            pause(if passed > 0 { Instant::now() } else { look }).await;
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Owns what touches hosts: reading them, and carrying out a plan. Must not
 //! print: everything that happens is an event.
 
+mod announce;
 mod batch;
 mod prepare;
 mod bring;

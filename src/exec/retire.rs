@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::error::ApplyError;
 use super::locked_hosts::LockedHosts;
+use crate::group::GroupId;
 use crate::resource::Script;
 use crate::shell::words;
 use crate::transport::Connection;
@@ -35,6 +36,11 @@ impl Retirement {
         }
         let hosts = LockedHosts::lock(links, command).await?;
         Ok(Some(Self { host: host.to_owned(), hosts }))
+    }
+
+    /// As [`LockedHosts::announce`].
+    pub async fn announce(&self, group: GroupId) -> Vec<String> {
+        self.hosts.announce(group, &self.host).await
     }
 
     /// Gives away what it leads.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::join_all;
 
 use super::event::{Event, Outcome};
-use super::look::pause;
+use super::look::{LOOK, pause};
 use super::mutex::lock;
 use super::summary::STOPPED;
 use super::work::Worker;
@@ -141,28 +141,38 @@ impl Worker<'_> {
     /// Starts members on one host and waits until they do their part.
     pub(super) async fn start(&self, group: GroupId, host: &str, indices: &[usize]) -> Vec<(usize, Outcome)> {
         let steps: Vec<(usize, Vec<usize>)> = indices.iter().map(|index| (*index, Vec::new())).collect();
-        let mut outcomes = self.batch(host, &steps).await;
-        for (index, outcome) in &mut outcomes {
-            let resource = &self.planner.resources[*index];
-            let left = matches!(resource.kind, Kind::Gone(_));
-            if *outcome == Outcome::Changed
-                && let Err(why) = self.await_member(group, host, resource.item.as_deref(), left).await
-            {
-                if why == STOPPED {
-                    let text =
-                        format!("{} is done; whether its member is well was not waited for", resource.id);
-                    self.sink.event(Event::Note { text });
-                } else {
-                    *outcome = Outcome::Failed { why };
-                }
+        let outcomes = self.batch(host, &steps).await.into_iter();
+        join_all(outcomes.map(|(index, outcome)| async move {
+            (
+                index,
+                if outcome == Outcome::Changed { self.started(group, host, index).await } else { outcome },
+            )
+        }))
+        .await
+    }
+
+    /// How a step ends that changed its member.
+    async fn started(&self, group: GroupId, host: &str, index: usize) -> Outcome {
+        let resource = &self.planner.resources[index];
+        let left = matches!(resource.kind, Kind::Gone(_));
+        match self.await_member(group, host, resource.item.as_deref(), left).await {
+            Ok(()) => Outcome::Changed,
+            Err(why) if why == STOPPED => {
+                let text = format!("{} is done; whether its member is well was not waited for", resource.id);
+                self.sink.event(Event::Note { text });
+                Outcome::Changed
             }
+            Err(why) => Outcome::Failed { why },
         }
-        outcomes
     }
 
     /// The group's health: quorum, not every member.
     pub(super) async fn gate(&self, group: GroupId) -> Vec<(usize, Outcome)> {
         let what = format!("{} (the group)", group.word());
+        if self.freshness.steady(group, LOOK) {
+            self.sink.event(Event::Healthy { what, millis: 0 });
+            return vec![(0, Outcome::Unchanged)];
+        }
         match self.look_until(&what, group, |worker| group.healthy(&worker.view())).await {
             Ok(()) => vec![(0, Outcome::Unchanged)],
             Err(why) => {

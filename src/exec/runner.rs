@@ -10,7 +10,7 @@ use super::event::{Event, Sink};
 use super::links::Links;
 use super::receipt::{Line, Reader, Receipt};
 use crate::facts::Running;
-use crate::secrets::Secrets;
+use crate::secrets::Mask;
 use crate::transport::{Connection, Output, TransportError};
 use crate::veil::{Veil, veil};
 
@@ -27,7 +27,7 @@ pub(super) struct Lane<'a> {
     pub links: &'a Links,
     pub run: &'a str,
     pub fence: Option<u64>,
-    pub secrets: Option<&'a Secrets>,
+    pub known: Mask,
     /// Through which the host downloads.
     pub proxy: Option<String>,
     /// What one step may take.
@@ -82,11 +82,7 @@ impl Lane<'_> {
 
     /// What a host printed, without the secrets, known ones and others.
     fn mask(&self, text: &str) -> String {
-        veil(&self.known(text))
-    }
-
-    fn known(&self, text: &str) -> String {
-        self.secrets.map_or_else(|| text.to_owned(), |secrets| secrets.mask(text))
+        veil(&self.known.hide(text))
     }
 
     /// The next line of a batch's output, likewise. Secrets have more than one line; those
@@ -95,7 +91,7 @@ impl Lane<'_> {
         if reader.is_own(line) {
             *veil = Veil::default();
         }
-        veil.line(&self.known(line))
+        veil.line(&self.known.hide(line))
     }
 
     /// A connection that was lost while nobody used it is made anew, once.

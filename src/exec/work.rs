@@ -25,6 +25,7 @@ use super::task::Work;
 use crate::facts::{Needs, View};
 use crate::plan::{Assessment, Observed, Planner, Selection};
 use crate::resource::Change;
+use crate::secrets::Secrets;
 
 pub(super) struct Worker<'a> {
     pub planner: Planner<'a>,
@@ -72,7 +73,7 @@ impl Worker<'_> {
 
     /// Writes down and tells how a step ended; `commit` follows.
     pub(super) fn ended(&self, index: usize, outcome: &Outcome, summary: &mut Summary) {
-        let id = self.planner.resources[index].id.clone();
+        let id = self.planner.resources[index].id.to_string();
         let deed = lock(&self.deeds).get(&index).copied().filter(|_| *outcome == Outcome::Changed);
         let nothing_to_do = self.assessment(index).is_some_and(|a| a.change.is_none());
         match outcome {
@@ -80,24 +81,18 @@ impl Worker<'_> {
             Outcome::Skipped { .. } | Outcome::Deferred { .. } if nothing_to_do => return,
             Outcome::Changed => {
                 summary.changed += 1;
-                summary.deeds.extend(deed.map(|deed| (id.to_string(), deed)));
+                summary.deeds.extend(deed.map(|deed| (id.clone(), deed)));
             }
-            Outcome::Failed { why } => summary.failed.push((id.to_string(), why.clone())),
+            Outcome::Failed { why } => summary.failed.push((id.clone(), why.clone())),
             Outcome::Skipped { because } => summary.skip(&self.planner.resources[index], because),
-            Outcome::Deferred { because } => summary.deferred.push((id.to_string(), because.clone())),
+            Outcome::Deferred { because } => summary.deferred.push((id.clone(), because.clone())),
         }
         let outcome_word = journal::word(outcome).to_owned();
-        let record = Record::StepEnded { id: id.to_string(), outcome: outcome_word, time: now() };
+        let record = Record::StepEnded { id: id.clone(), outcome: outcome_word, time: now() };
         self.written(lock(&self.journal).note(&record));
         let host = self.assessment(index).map(|a| a.host).unwrap_or_default();
         let millis = lock(&self.took).get(&index).copied().unwrap_or_default();
-        self.sink.event(Event::StepEnded {
-            host,
-            id: id.to_string(),
-            outcome: outcome.clone(),
-            deed,
-            millis,
-        });
+        self.sink.event(Event::StepEnded { host, id, outcome: outcome.clone(), deed, millis });
     }
 
     pub(super) fn record(&self, record: &Record) {
@@ -227,7 +222,7 @@ impl Worker<'_> {
             links: &self.links,
             run: &self.run,
             fence: self.lock.fences.get(host).copied(),
-            secrets: self.planner.secrets,
+            known: self.planner.secrets.map(Secrets::mask).unwrap_or_default(),
             proxy: self.inventory.get("network.proxy").and_then(|text| serde_json::from_str(text).ok()),
             step_timeout: self.step_timeout,
         };
@@ -235,18 +230,6 @@ impl Worker<'_> {
         self.freshness.change();
         receipts.map_err(|error| error.to_string())
     }
-}
-
-/// What must be probed on each host to judge a group.
-pub(super) fn group_needs(resources: &[crate::expand::Resource]) -> BTreeMap<String, Needs> {
-    let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
-    for (host, all) in crate::expand::needs(resources) {
-        let group = all.of_groups();
-        if group != Needs::default() {
-            needs.insert(host, group);
-        }
-    }
-    needs
 }
 
 /// A step without a receipt: what it required failed, or the batch was cut.

@@ -29,7 +29,7 @@ pub(super) struct Expansion<'a> {
     pub(super) guest: bool,
     /// Where each id stands.
     seen: HashMap<ArcStr, usize>,
-    /// One playbook's kinds by step and filled strings.
+    /// One playbook's kinds by step and filled strings; by null where nothing is filled in.
     pub(super) known: HashMap<(ArcStr, Json), Kind>,
 }
 

@@ -26,13 +26,18 @@ impl Expansion<'_> {
 
     /// Hosts whose strings come out alike share one.
     fn one(&mut self, kind: &Kind, Spot { step, context, .. }: &Spot<'_>) -> Result<Kind, Problems> {
+        let everywhere = (step.name.clone(), Json::Null);
+        if let Some(kind) = self.known.get(&everywhere) {
+            return Ok(kind.clone());
+        }
         let alike = (step.name.clone(), self.filled(kind, &step.place, context)?);
         if let Some(kind) = self.known.get(&alike) {
             return Ok(kind.clone());
         }
+        let literal = serde_json::to_value(kind).is_ok_and(|written| written == alike.1);
         let mut kind: Kind = read(&alike.1, &step.place)?;
         kind.manage_mut().belongs_to(&step.name);
-        self.known.insert(alike, kind.clone());
+        self.known.insert(if literal { everywhere } else { alike }, kind.clone());
         Ok(kind)
     }
 

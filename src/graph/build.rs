@@ -1,7 +1,7 @@
 //! Owns the edges: phases, gates, what playbooks need, what steps say.
 //! Must not know what is found to be a circle.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use petgraph::graph::{DiGraph, NodeIndex};
 
@@ -208,7 +208,7 @@ impl<'a> Builder<'a> {
 
     /// A file after its directory, its owner and group; a unit after its file.
     fn implied(&mut self) {
-        let mut by_label: BTreeMap<(&str, String), usize> = BTreeMap::new();
+        let mut by_label: HashMap<(&str, String), usize> = HashMap::with_capacity(self.resources.len());
         // No host is called so: what runs once is before and after its like only.
         let place = |resource: &'a Resource| resource.host().unwrap_or("cluster");
         for (index, resource) in self.wanted() {

@@ -1,12 +1,14 @@
 //! Owns the quorum groups: what every kind of group can say of itself, and the list of
 //! them. Pure functions over the view. Must not know how a gate is run.
 
+mod handover;
 mod id;
 mod refusal;
 pub(crate) mod seen;
 
 pub use crate::component::patroni::restart_sequence::{RestartStep, assume, simulate};
 pub use crate::component::patroni::waiting::{Waiting, waiting};
+pub use handover::{Announcement, Handover};
 pub use id::GroupId;
 pub use refusal::{Reason, Refusal};
 
@@ -37,20 +39,6 @@ impl Formation {
             Self::InTurn => members.into_iter().map(|member| vec![member]).collect(),
         }
     }
-}
-
-/// Leadership that goes from one member to another.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Handover {
-    /// What the group's manual calls it.
-    pub word: &'static str,
-    /// Names of members.
-    pub from: String,
-    pub to: String,
-    /// What `to` is called where the leader is asked for it.
-    pub to_id: String,
-    /// What it costs those who use the group; empty where nothing.
-    pub cost: &'static str,
 }
 
 /// Who leaves a group for good.
@@ -108,6 +96,11 @@ pub trait Group: Sync {
     /// Who leads instead before the member on `host` is disturbed; `None` where
     /// that is not needed, an error where nobody can.
     fn hands_over(&self, host: &str, member: Option<&str>, view: &View) -> Result<Option<Handover>, Refusal>;
+
+    /// How hosts get ready for a handover; `None` where clients notice none.
+    fn announcement(&self) -> Option<Announcement> {
+        None
+    }
 
     /// Why disturbing the members on `host` now would do harm; `None` where it would not.
     fn refuses(&self, host: &str, member: Option<&str>, view: &View) -> Option<Refusal>;

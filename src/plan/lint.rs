@@ -50,6 +50,6 @@ fn problem(
     let place = place.unwrap_or_else(|| resource.place.clone());
     let at = if finding.line > 0 { format!(", line {}", finding.line) } else { String::new() };
     let said = format!("{}{at}, would be wrong: {}", resource.id, finding.what);
-    let said = secrets.map_or_else(|| said.clone(), |secrets| secrets.mask(&said));
+    let said = secrets.map_or_else(|| said.clone(), |secrets| secrets.mask().hide(&said));
     Problem::error(&place.source, "HAC-E096", place.span, said).help(finding.fix.clone())
 }

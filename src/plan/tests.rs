@@ -107,7 +107,7 @@ fn a_file_of_a_package_is_nobodys() {
 #[test]
 fn of_a_file_that_stays_only_the_hash_is_kept() {
     let kept = |change: Change, lacks_secrets: bool| {
-        let have = Some([("content".to_owned(), "0a".to_owned())].into());
+        let have = Some([("content".to_owned(), "0a".repeat(32))].into());
         let mut of = Assessment { have, lacks_secrets, ..judged(file(), change) };
         let unfilled = of.kind.clone();
         let Kind::File(file) = &mut of.kind else { panic!() };
@@ -116,7 +116,7 @@ fn of_a_file_that_stays_only_the_hash_is_kept() {
         (of.kind.text().is_some(), of.want().remove("content").unwrap())
     };
     let (text, hash) = kept(Change::None, false);
-    assert_eq!((text, hash.as_str()), (false, "0a"));
+    assert_eq!((text, hash), (false, "0a".repeat(32)));
     assert!(kept(update("content"), false).0 && kept(Change::None, true).0);
 }
 

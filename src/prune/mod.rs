@@ -6,7 +6,7 @@ mod object;
 mod reason;
 mod shared;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use crate::expand::Resource;
 use crate::group::GroupId;
@@ -104,9 +104,14 @@ fn shared_removals(
 }
 
 fn unwanted<'a>(wanted: &Wanted<'_>, host: &str, ledger: &'a Ledger) -> Vec<Entry<'a>> {
+    let asked: HashSet<&str> = wanted.on(host).map(|resource| resource.id.as_str()).collect();
+    let ids = ledger.owned.keys().chain(ledger.resources.keys());
+    let ids: BTreeSet<&String> = ids.filter(|id| !asked.contains(id.as_str())).collect();
+    if ids.is_empty() {
+        return Vec::new();
+    }
     let mut taken: BTreeSet<String> =
         wanted.on(host).flat_map(|resource| object::objects(&resource.kind)).collect();
-    let ids: BTreeSet<&String> = ledger.owned.keys().chain(ledger.resources.keys()).collect();
     let mut entries = Vec::new();
     for id in ids {
         let Some((host, label)) = id.split_once('/') else { continue };

@@ -95,22 +95,23 @@ END
     export HAC_HELD PATH
 }
 
-# hac_enable UNIT: starts at boot. Done at the end of the batch, for all in one
-# call: after each such call systemd reads all units again, which takes 0.15 s.
+# hac_enable UNIT: starts at boot. systemd must read all units again for that, which takes
+# 0.15 s: so it waits until that is due anyway, or for the end of the batch.
 hac_enable() {
     printf '%s\n' "$1" >>"$HAC_RUNTIME/enable"
 }
 
-# hac_settle: the end of a batch.
+# hac_settle: systemd knows all that was put and enabled so far.
 hac_settle() {
-    # Of units that no step starts, restarts or reloads systemd has to read it, too.
-    [ ! -e "$HAC_RUNTIME/reload" ] || hac_reload_units ''
-    [ -s "$HAC_RUNTIME/enable" ] || return 0
-    # One that cannot be enabled keeps the others from it in a call for all; the
-    # second reading names it.
-    xargs -d '\n' systemctl --quiet enable <"$HAC_RUNTIME/enable" ||
-        xargs -d '\n' -n 1 systemctl --quiet enable <"$HAC_RUNTIME/enable"
-    rm -f "$HAC_RUNTIME/enable"
+    if [ -s "$HAC_RUNTIME/enable" ]; then
+        : >"$HAC_RUNTIME/reload"
+        # One that cannot be enabled keeps the others from it in a call for all; the
+        # second reading names it.
+        xargs -d '\n' systemctl --quiet --no-reload enable <"$HAC_RUNTIME/enable" ||
+            xargs -d '\n' -n 1 systemctl --quiet --no-reload enable <"$HAC_RUNTIME/enable" || :
+        : >"$HAC_RUNTIME/enable"
+    fi
+    [ ! -e "$HAC_RUNTIME/reload" ] || { systemctl daemon-reload && rm -f "$HAC_RUNTIME/reload"; }
 }
 
 # hac_ask UNIT: hac_answer is what systemd says of it, which is asked once in a step. Where
@@ -125,7 +126,7 @@ hac_ask() {
 # it does not see the first drop-in of a unit, so what was put is remembered.
 hac_reload_units() {
     if [ -e "$HAC_RUNTIME/reload" ]; then
-        systemctl daemon-reload && rm -f "$HAC_RUNTIME/reload"
+        hac_settle
         return
     fi
     hac_ask "$1"

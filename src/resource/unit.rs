@@ -185,7 +185,6 @@ impl Manage for Unit {
             calls.push(format!("systemctl unmask {name}"));
         }
         calls.extend(self.drop_others(change));
-        calls.push(format!("hac_reload_units {name}"));
         match change.to("enabled").and(self.enabled) {
             Some(true) => calls.push(format!("hac_enable {name}")),
             // One call removes only its own kind of link.
@@ -194,6 +193,7 @@ impl Manage for Unit {
             }
             None => {}
         }
+        calls.push(format!("hac_reload_units {name}"));
         if from("state") == Some("failed") {
             // A unit that failed too often in a row refuses to start.
             calls.push(format!("systemctl reset-failed {name}"));

@@ -4,6 +4,7 @@
 mod change;
 mod disk;
 mod forms;
+mod mask;
 mod store;
 mod succession;
 
@@ -12,6 +13,7 @@ use std::collections::BTreeMap;
 use rand::distr::{Alphanumeric, SampleString as _};
 
 pub use change::number;
+pub use mask::Mask;
 pub use store::{Form, Keys, Store};
 pub use succession::{Stage, Succession};
 
@@ -159,8 +161,8 @@ impl Secrets {
         self.values.iter().map(|(k, v)| (k.as_str(), v))
     }
 
-    /// Replaces every secret in `text` by its name, in whatever form it stands there.
-    pub fn mask(&self, text: &str) -> String {
+    /// Hides all of them, also those of before.
+    pub fn mask(&self) -> Mask {
         let values = self.iter().map(|(name, value)| (name.to_owned(), value.expose()));
         let previous = self.previous.iter().flat_map(|(name, list)| {
             list.iter().map(move |value| (format!("{name}, before"), value.expose()))
@@ -169,15 +171,7 @@ impl Secrets {
         let other = self.succession.iter().map(|succession| &succession.other);
         let key = other.chain([&self.authority]).flat_map(|authority| authority.key_pem.expose().lines());
         let key = key.filter(|line| !line.starts_with("-----"));
-        let all = values.chain(previous).chain(key.map(|line| ("authority key".to_owned(), line)));
-        let mut all: Vec<(String, String)> = all
-            .flat_map(|(name, value)| forms::forms(value).into_iter().map(move |form| (form, name.clone())))
-            .collect();
-        // One may begin as another does: the longer one first, or its end would be seen.
-        all.sort_by_key(|(form, _)| std::cmp::Reverse(form.len()));
-        all.iter().fold(text.to_owned(), |text, (form, name)| {
-            if text.contains(form) { text.replace(form, &format!("({name})")) } else { text }
-        })
+        Mask::new(values.chain(previous).chain(key.map(|line| ("authority key".to_owned(), line))))
     }
 }
 
@@ -189,11 +183,11 @@ mod tests {
     fn masks_values_by_name() {
         let made = Secrets::generate("cold", 1_790_000_000).unwrap();
         let value = made.get("etcd.root").unwrap().expose().to_owned();
-        assert_eq!(made.mask(&format!("password: {value}\n")), "password: (etcd.root)\n");
+        assert_eq!(made.mask().hide(&format!("password: {value}\n")), "password: (etcd.root)\n");
         let key = made.authority.key_pem.expose().lines().nth(1).unwrap();
-        assert_eq!(made.mask(key), "(authority key)");
+        assert_eq!(made.mask().hide(key), "(authority key)");
         let two = made.set("a", Secret::new("beginning")).set("b", Secret::new("beginning and end"));
-        assert_eq!(two.mask("beginning and end, beginning"), "(b), (a)");
+        assert_eq!(two.mask().hide("beginning and end, beginning"), "(b), (a)");
     }
 
     #[test]

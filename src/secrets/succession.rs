@@ -152,7 +152,7 @@ mod tests {
             let keys = secrets.succession.iter().map(|succession| &succession.other.key_pem);
             for key in keys.chain([&secrets.authority.key_pem]) {
                 let line = key.expose().lines().nth(1).unwrap();
-                assert_eq!(secrets.mask(line), "(authority key)");
+                assert_eq!(secrets.mask().hide(line), "(authority key)");
             }
         }
     }

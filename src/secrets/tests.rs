@@ -167,7 +167,7 @@ fn old_values_of_the_clusters_own_are_kept_until_they_are_settled() {
     assert_eq!(chosen.known("postgres-app").len(), 1);
     store.create(&chosen).unwrap();
     assert_eq!(store.load().unwrap(), Some(chosen.clone()));
-    assert_eq!(chosen.mask(first.expose()), "(etcd.root, before)");
+    assert_eq!(chosen.mask().hide(first.expose()), "(etcd.root, before)");
     let settled = chosen.settled().unwrap();
     assert_eq!(settled.known("etcd.root"), [Secret::new("chosen by somebody")]);
     assert!(settled.settled().is_none());

@@ -10,8 +10,10 @@ use std::time::Duration;
 
 use super::Connection;
 use super::bootstrap::Stdin;
+use super::dial::Dialer;
 use super::error::TransportError;
 use super::output::Output;
+use super::target::Target;
 use crate::shell::quote;
 
 /// First word of the line the wrapper prints before the body's output.
@@ -64,28 +66,64 @@ pub struct Probed {
 /// A connection that can only probe.
 #[derive(Debug, Clone)]
 pub struct Prober {
-    connection: Arc<Connection>,
+    way: Way,
     guarded: bool,
+}
+
+#[derive(Debug, Clone)]
+enum Way {
+    Open(Arc<Connection>),
+    /// A login for each probe.
+    OnDemand(Arc<Target>, Dialer),
 }
 
 impl Prober {
     /// What it runs cannot write, wherever the host can see to that.
     pub fn new(connection: Arc<Connection>) -> Self {
-        Self { connection, guarded: true }
+        Self { way: Way::Open(connection), guarded: true }
+    }
+
+    /// The same, but it is connected only while a probe runs.
+    pub fn on_demand(target: Target, dialer: &Dialer) -> Self {
+        Self { way: Way::OnDemand(Arc::new(target), dialer.clone()), guarded: true }
+    }
+
+    /// As [`Dialer::notes`], of its own logins.
+    pub fn notes(&self) -> Vec<String> {
+        match &self.way {
+            Way::Open(_) => Vec::new(),
+            Way::OnDemand(_, dialer) => dialer.notes(),
+        }
     }
 
     /// For readings between changes of one run, many and small: without the mount
     /// namespace, which costs a quarter of such a reading.
     pub fn between_changes(connection: Arc<Connection>) -> Self {
-        Self { connection, guarded: false }
+        Self { way: Way::Open(connection), guarded: false }
     }
 
     /// Runs a probe. It is killed on the host when this future is dropped, the
     /// limit passes, or the connection ends.
     pub async fn probe(&self, text: &ProbeText, limit: Duration) -> Result<Probed, TransportError> {
+        match &self.way {
+            Way::Open(connection) => self.over(connection, text, limit).await,
+            Way::OnDemand(target, dialer) => {
+                let connection = Box::pin(Connection::open(target, dialer)).await?;
+                let probed = self.over(&connection, text, limit).await;
+                connection.close().await;
+                probed
+            }
+        }
+    }
+
+    async fn over(
+        &self,
+        connection: &Connection,
+        text: &ProbeText,
+        limit: Duration,
+    ) -> Result<Probed, TransportError> {
         let script = text.wrapped(limit, self.guarded);
-        let output = self.connection.execute(&script, Stdin::Watched, limit, None).await?;
-        Ok(read(output))
+        connection.execute(&script, Stdin::Watched, limit, None).await.map(read)
     }
 }
 

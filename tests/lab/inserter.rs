@@ -171,6 +171,13 @@ impl Log {
         self.acks.len()
     }
 
+    /// Inserts that met an error or waited too long: their numbers are missing among the answers.
+    pub fn failed(&self) -> u64 {
+        let mut ids: Vec<u64> = self.acks.iter().map(|ack| ack.id).collect();
+        ids.sort_unstable();
+        ids.windows(2).map(|pair| pair[1] - pair[0] - 1).sum()
+    }
+
     /// The longest time between two answers from `since` on. Without answers on
     /// both sides of it nothing was measured.
     pub fn gap(&self, since: f64) -> Result<f64> {

@@ -39,6 +39,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         priority 100
         # All others are in FAULT, so there is nobody to wait for.
         advert_int 0.1
+        down_timer_adverts 1
         nopreempt
         unicast_src_ip 192.168.15.101
         unicast_peer {

@@ -102,6 +102,7 @@ fn patroni_settings_of_a_node() {
 
     postgresql:
       callbacks: {on_role_change: /etc/patroni/role-changed, on_start: /etc/patroni/role-changed, on_stop: /etc/patroni/role-changed}
+      before_stop: /etc/patroni/switchover before-stop
       listen: 0.0.0.0:5432
       connect_address: 192.168.15.101:5432
       use_unix_socket: true

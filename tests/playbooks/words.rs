@@ -100,7 +100,7 @@ impl Effects {
             _ => cluster.resolve(resource, &cluster.facts(&resource.hosts[0])),
         };
         let text = if let Kind::File(file) = &kind {
-            file.text.as_ref().map(|text| cluster.secrets.mask(text.expose()))
+            file.text.as_ref().map(|text| cluster.secrets.mask().hide(text.expose()))
         } else {
             None
         };

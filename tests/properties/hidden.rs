@@ -50,15 +50,15 @@ proptest! {
     fn a_known_secret_is_masked_in_every_form(value in VALUE, around in "[a-z]{0,5}", user in "[a-z]{1,6}") {
         let secrets = Secrets::generate("cold", 1_790_000_000).unwrap().set("app", Secret::new(value.clone()));
         for form in forms(&value) {
-            let masked = secrets.mask(&format!("{around} {form} {around}\n{form}\n"));
+            let masked = secrets.mask().hide(&format!("{around} {form} {around}\n{form}\n"));
             prop_assert!(!masked.contains(&form), "{masked}");
         }
         let basic = BASE64.encode(format!("{user}:{value}").as_bytes());
-        let masked = secrets.mask(&format!("Authorization: {basic}"));
+        let masked = secrets.mask().hide(&format!("Authorization: {basic}"));
         // What is left of it holds no three characters of the value.
         prop_assert!(masked.len() < basic.len() / 2 + 40, "{masked}");
         let url = BASE64URL_NOPAD.encode(value.as_bytes());
-        prop_assert!(!secrets.mask(&url).contains(&url));
+        prop_assert!(!secrets.mask().hide(&url).contains(&url));
     }
 
     #[test]
@@ -76,8 +76,8 @@ proptest! {
         let old_form = &forms(&old)[form];
         let mut lines = vec!["port: 1".to_owned(), "host: b".to_owned()];
         lines.insert(at.min(2), place.replace('X', old_form));
-        let masked = secrets.mask(&new_text);
-        let hidden = hide_alike(&secrets.mask(&lines.join("\n")), &new_text, &masked);
+        let masked = secrets.mask().hide(&new_text);
+        let hidden = hide_alike(&secrets.mask().hide(&lines.join("\n")), &new_text, &masked);
         let shown = unified(&veil(&hidden), &veil(&masked));
         prop_assert!(!shown.contains(old_form.as_str()) && !shown.contains(&new), "{shown}");
         // It is a diff all the same.

@@ -183,7 +183,7 @@ async fn the_file_is_for_its_owner_and_tells_no_content() {
     let text = fs::read_to_string(case.path()).unwrap();
     assert_eq!(fs::metadata(case.path()).unwrap().permissions().mode() & 0o777, 0o600);
     let secrets = case.old.secrets.as_ref().unwrap();
-    assert_eq!(secrets.mask(&text), text);
+    assert_eq!(secrets.mask().hide(&text), text);
     for told in ["10.0.0.1", "0000000000", "by hand", "password older"] {
         assert!(!text.contains(told), "{told}: {text}");
     }

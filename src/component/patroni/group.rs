@@ -7,10 +7,10 @@ use super::waiting::{Waiting, waiting};
 use crate::component::patroni::facts::{PatroniRow, PatroniView};
 use crate::facts::{Health, View};
 use crate::group::seen::{Seen, tell};
-use crate::group::{Formation, Group, Handover, Left, Reason, Refusal};
+use crate::group::{Announcement, Formation, Group, Handover, Left, Reason, Refusal};
 
 /// What a switchover costs; measured.
-const COST: &str = "nobody can write for about 3 s";
+const COST: &str = "nobody can write for about 1 s";
 /// Bytes a member may lag and still take over at once: more would be waited for
 /// while nobody writes.
 const LAG: u64 = 1 << 20;
@@ -211,6 +211,15 @@ impl Group for Patroni {
         };
         let (from, to) = (patroni.name(host).to_owned(), patroni.name(to).to_owned());
         Ok(Some(Handover { word: "switchover", from, to_id: to.clone(), to, cost: COST }))
+    }
+
+    /// Playbooks bring these programs: a host may have neither.
+    fn announcement(&self) -> Option<Announcement> {
+        Some(Announcement {
+            leader: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover checkpoint",
+            everyone: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover announce\n\
+                       [ ! -x /usr/local/sbin/pgbouncer-pause ] || /usr/local/sbin/pgbouncer-pause",
+        })
     }
 
     fn without(&self, left: &Left, view: &View) -> Option<String> {

@@ -190,7 +190,7 @@ fn gap(one: &RestartStep, address: Option<&str>) -> Option<String> {
     match one {
         RestartStep::Handover(Handover { word, from, to, .. }) => {
             let moves = address.map(|a| format!("{a} moves from {from} to {to}; ")).unwrap_or_default();
-            Some(format!("{moves}nobody can write during the {word}, for about 3 s"))
+            Some(format!("{moves}nobody can write during the {word}, for about 1 s"))
         }
         RestartStep::InPlace(host) => {
             let stays = address.map(|a| format!(", and {a} is away for that time")).unwrap_or_default();

@@ -30,8 +30,7 @@ fn components(stage: &mut Stage) -> Result<String> {
     for name in OFF {
         stage.folder.edit(&format!("[{name}]\nenabled = false"), &format!("[{name}]"))?;
     }
-    let file = read(&stage.folder.path("cluster.toml"))?;
-    stage.folder.write("cluster.toml", &format!("{file}{USER}"))?;
+    add_user(stage)?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
@@ -43,6 +42,12 @@ fn components(stage: &mut Stage) -> Result<String> {
     own(stage)?;
     removed(stage)?;
     Ok(format!("applied in {:.1} s; {gaps}", applied.took.as_secs_f64()))
+}
+
+/// The user `app`, with a database of that name.
+pub(super) fn add_user(stage: &Stage) -> Result {
+    let file = read(&stage.folder.path("cluster.toml"))?;
+    stage.folder.write("cluster.toml", &format!("{file}{USER}")).map(drop)
 }
 
 /// What a program of this machine says inside the lab's network.

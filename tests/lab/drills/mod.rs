@@ -66,6 +66,7 @@ mod stopped;
 mod storm;
 mod storm_faults;
 mod strangers;
+mod switchover;
 mod timescaledb;
 mod told;
 mod trial;
@@ -87,7 +88,7 @@ pub fn lanes() -> [Vec<Drill>; 2] {
 pub const LAST: &[Drill] = secret::DRILLS;
 
 /// K3s alone wants hosts as new, and so does the first apply after it.
-const FIRST: [&[Drill]; 27] = [
+const FIRST: [&[Drill]; 28] = [
     k3s_objects::DRILLS,
     database::DRILLS,
     idempotent::DRILLS,
@@ -115,6 +116,7 @@ const FIRST: [&[Drill]; 27] = [
     budget::DRILLS,
     sentinel::DRILLS,
     rolling::DRILLS,
+    switchover::DRILLS,
 ];
 
 /// Those on hosts as new come first: what comes after them would have to make its

@@ -1,0 +1,39 @@
+//! Owns that hosts hear of a handover before it begins. Must not know what they do about it.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use crate::group::GroupId;
+use crate::transport::Connection;
+
+/// A leader may have to write all its memory to a slow disk.
+const LEADER: Duration = Duration::from_mins(5);
+/// Clients may wait meanwhile, so a silent host is soon left out.
+const EVERYONE: Duration = Duration::from_secs(5);
+
+/// Runs the group's announcement. Returns a sentence for each host that did not get ready.
+pub(super) async fn announce(
+    links: &BTreeMap<String, Arc<Connection>>,
+    group: GroupId,
+    leader: &str,
+) -> Vec<String> {
+    let Some(scripts) = group.announcement() else { return Vec::new() };
+    let first = match links.get(leader) {
+        Some(link) => tell(leader, link, scripts.leader, LEADER).await,
+        None => None,
+    };
+    let all = join_all(links.iter().map(|(host, link)| tell(host, link, scripts.everyone, EVERYONE))).await;
+    first.into_iter().chain(all.into_iter().flatten()).collect()
+}
+
+async fn tell(host: &str, link: &Connection, script: &str, limit: Duration) -> Option<String> {
+    let why = match link.run(script, limit, None).await {
+        Ok(output) if output.success() => return None,
+        Ok(output) => output.complaint(),
+        Err(error) => error.to_string(),
+    };
+    Some(format!("{host}: clients may notice the change of the leader: {why}"))
+}
