@@ -29,6 +29,7 @@ mod put_badly;
 mod put_block;
 mod removals;
 mod resources;
+mod settle;
 mod shell;
 mod synced;
 

@@ -37,3 +37,25 @@ async fn tell(host: &str, link: &Connection, script: &str, limit: Duration) -> O
     };
     Some(format!("{host}: clients may notice the change of the leader: {why}"))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::transport::Output;
+    use crate::transport::fake::Fake;
+
+    #[tokio::test]
+    async fn the_leader_gets_ready_first_and_a_host_that_does_not_is_named() {
+        let busy = Output { status: 1, stderr: b"still at work".to_vec(), ..Output::default() };
+        let hosts =
+            [("a", Output::default()), ("b", busy)].map(|(name, said)| (name, Fake::new(name).on("", said)));
+        let links =
+            hosts.clone().map(|(name, fake)| (name.to_owned(), Arc::new(Connection::Fake(fake)))).into();
+        assert_eq!(announce(&links, GroupId::ETCD, "a").await, [""; 0]);
+        let said = announce(&links, GroupId::PATRONI, "a").await;
+        assert_eq!(said, ["b: clients may notice the change of the leader: still at work"]);
+        let scripts = GroupId::PATRONI.announcement().unwrap();
+        assert_eq!(hosts[0].1.calls(), [scripts.leader, scripts.everyone]);
+        assert_eq!(hosts[1].1.calls(), [scripts.everyone]);
+    }
+}

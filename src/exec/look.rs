@@ -67,7 +67,7 @@ impl Worker<'_> {
         let started = Instant::now();
         let seconds = if self.proving(group) { PROOF_SECONDS } else { group.patience() };
         let (mut seen, mut moved, mut caught_up) = (self.freshness.changed(), started, 0);
-        let (mut passed, mut last_words) = (0, LastWords::since(started));
+        let (mut passed, mut took, mut last_words) = (0, Duration::ZERO, LastWords::since(started));
         loop {
             let look = Instant::now();
             seen = self.look_after(seen).await;
@@ -91,8 +91,9 @@ impl Worker<'_> {
                 return Err(format!("{what} was not healthy after {waited} s: {state}"));
             }
             self.sink.event(Event::waiting(what, state));
-            // Who is well needs no time for its own work.
-            pause(if passed > 0 { Instant::now() } else { look }).await;
+            // Slow hosts are slow each time. One slow look met a service that was starting.
+            let before = std::mem::replace(&mut took, look.elapsed());
+            tokio::time::sleep(took.min(before).max(LOOK)).await;
         }
     }
 }

@@ -111,7 +111,7 @@ impl Worker<'_> {
             let first = outcomes.iter().find(|(_, outcome)| *outcome != Outcome::Changed);
             let first = first.map(|(first, _)| self.planner.resources[*first].id.to_string());
             if let Some(because) = first.or_else(|| self.may_leave(group).then(|| STOPPED.to_owned())) {
-                let skipped = |index: &usize| (*index, Outcome::Skipped { because: because.to_string() });
+                let skipped = |index: &usize| (*index, Outcome::Skipped { because: because.clone() });
                 outcomes
                     .extend(turn.iter().flat_map(|(_, rest)| rest.iter().map(skipped)).collect::<Vec<_>>());
                 continue;

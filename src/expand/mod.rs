@@ -216,7 +216,9 @@ fn surround_units(resources: &mut [Resource]) {
         }
     }
     let distinct: BTreeSet<_> = files.values().cloned().collect();
-    files.values_mut().for_each(|paths| paths.share(distinct.iter()));
+    for paths in files.values_mut() {
+        paths.share(distinct.iter());
+    }
     for resource in resources {
         if let Kind::Unit(unit) = &mut resource.kind {
             unit.ours = files.get(&resource.hosts).cloned().unwrap_or_default();

@@ -98,6 +98,11 @@ END
 # hac_enable UNIT: starts at boot. systemd must read all units again for that, which takes
 # 0.15 s: so it waits until that is due anyway, or for the end of the batch.
 hac_enable() {
+    # Its package may have done so since the plan was made.
+    hac_ask "$1"
+    for hac_one in $hac_answer; do
+        [ "$hac_one" != UnitFileState=enabled ] || return 0
+    done
     printf '%s\n' "$1" >>"$HAC_RUNTIME/enable"
 }
 
@@ -119,7 +124,7 @@ hac_settle() {
 hac_ask() {
     [ "${hac_asked:-}" != "$1" ] || return 0
     hac_asked=$1
-    hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState "$1") || :
+    hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState,UnitFileState "$1") || :
 }
 
 # hac_reload_units UNIT: systemd reads changed unit files where it must. Before 254

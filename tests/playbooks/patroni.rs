@@ -1,13 +1,12 @@
 //! Patroni's settings, on a host and in etcd.
 
+mod dcs;
 mod hand_back;
+mod switchover;
 
 use hacluster::expand::Resource;
-use hacluster::facts::Facts;
-use hacluster::render::Renderer;
-use hacluster::resource::Kind;
 
-use super::{Cluster, NOW, lab_with};
+use super::{Cluster, lab_with};
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "one file, shown whole")]
@@ -87,6 +86,7 @@ fn patroni_settings_of_a_node() {
               "wal_level": "replica",
               "wal_log_hints": "on",
               "wal_receiver_timeout": "10s",
+              "wal_retrieve_retry_interval": "1s",
               "wal_sender_timeout": "10s"
             }
           }
@@ -164,33 +164,6 @@ fn patroni_settings_of_the_nas_differ_by_name_address_and_tags() {
 }
 
 #[test]
-fn settings_of_the_whole_cluster_are_the_same_json_at_both_places() {
-    let cluster = lab_with(
-        "preset  = \"fast\"",
-        "parameters = { work_mem = \"8MB\", jit = false }\nmax_connections = 150",
-    );
-    let id = "cluster/patroni_config:settings of the whole cluster";
-    let Kind::PatroniConfig(config) = cluster.kind(id, |_| ()) else { panic!("{id}") };
-    let postgresql = &config.config["postgresql"];
-    assert_eq!(postgresql["parameters"]["work_mem"], "8MB");
-    assert_eq!(postgresql["parameters"]["jit"], "off");
-    assert_eq!(postgresql["parameters"]["max_connections"], 150);
-    assert_eq!(config.config["ttl"], 30);
-    let id = "node1/postgres_in_force:what is in force";
-    let Kind::PostgresInForce(live) = cluster.kind(id, |_| ()) else { panic!("{id}") };
-    assert_eq!(live.config["cluster"], config.config);
-    let yaml = cluster.text("node1/file:/etc/patroni/config.yml");
-    let local = yaml.split_once("\n  parameters:\n").unwrap().1.split_once("\n\n").unwrap().0;
-    let member = live.config["member"].as_object().unwrap();
-    for line in local.lines() {
-        let (name, value) = line.trim().split_once(": ").unwrap();
-        assert_eq!(member[name], value.trim_matches('"'), "{name}");
-    }
-    let embedded = yaml.split_once("  dcs:\n").unwrap().1.split_once("  initdb:").unwrap().0;
-    assert_eq!(serde_json::from_str::<serde_json::Value>(embedded).unwrap(), config.config);
-}
-
-#[test]
 fn a_database_with_timescaledb_has_it_on_every_member() {
     let installed = |cluster: &Cluster| {
         let config = cluster.text("nas/file:/etc/patroni/config.yml");
@@ -231,20 +204,4 @@ fn the_leader_is_never_restarted_by_a_setting() {
             assert_eq!(said, ("patroni.service", Some("reload")), "{}", resource.id);
         }
     }
-}
-
-#[test]
-fn a_template_that_gives_no_json_is_told_with_its_line() {
-    let overrides = tempfile::tempdir().unwrap();
-    std::fs::create_dir(overrides.path().join("patroni")).unwrap();
-    std::fs::write(overrides.path().join("patroni/dcs.json.j2"), "{\n  \"ttl\": 30,\n}\n").unwrap();
-    let cluster = Cluster::lab();
-    let renderer = Renderer::new(Some(overrides.path()), None);
-    let of_cluster = |r: &&Resource| matches!(r.kind, Kind::PatroniConfig(_));
-    let resource = cluster.resources.iter().find(of_cluster).unwrap();
-    let error = resource.resolve(&renderer, None, &Facts::default(), NOW).unwrap_err().to_string();
-    assert!(
-        error.starts_with("patroni/dcs.json.j2, rendered:3:1: error[HAC-E080]: this is no JSON"),
-        "{error}"
-    );
 }

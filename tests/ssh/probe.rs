@@ -1,10 +1,11 @@
 //! Owns what a probe cannot do: write, linger, touch the host's own mounts.
 
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hacluster::transport::local::Local;
-use hacluster::transport::{Connection, ProbeText, Prober, Protection};
+use hacluster::transport::{Connection, Dialer, ProbeText, Prober, Protection};
 
 use super::daemon::{Daemon, SECONDS, eventually, is_running};
 
@@ -68,4 +69,18 @@ async fn a_local_probe_is_protected_too() {
     let answer = prober.probe(&text, SECONDS(10)).await.unwrap();
     assert_eq!(answer.protection, Protection::ReadOnly, "run as root");
     assert_eq!(answer.output.stdout_text(), "1\n");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_prober_on_demand_is_connected_only_while_it_probes() {
+    let daemon = Daemon::start();
+    let prober = Prober::on_demand(daemon.target(), &Dialer::default());
+    let filter = format!("dport = :{}", daemon.port);
+    let text = ProbeText::read_only(format!("ss -Htn state established {filter} | wc -l"));
+    let open = || Command::new("ss").args(["-Htn", "state", "established", &filter]).output().unwrap().stdout;
+    for _ in 0..2 {
+        let answer = prober.probe(&text, SECONDS(10)).await.unwrap();
+        assert_eq!((&*answer.output.stdout_text(), answer.protection), ("1\n", Protection::ReadOnly));
+        eventually("hung up", || open().is_empty()).await;
+    }
 }

@@ -16,6 +16,7 @@ const FIGURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/exec/tests/count
 const TEMPLATE: &str = include_str!("../../../tests/bench/work/service.conf.j2");
 /// What built the program when they were written.
 const COMPILER: &str = "rustc 1.95.";
+const SIZES: &str = "HACLUSTER_COUNTED_SIZES";
 const SIZE: &str = "HACLUSTER_COUNTED";
 
 /// So many hosts with so many steps each.
@@ -59,15 +60,17 @@ fn a_cluster_with_many_steps_has_converged() {
     assert!(plan(&world, &observed).is_empty());
 }
 
+/// The largest size takes minutes: `tests/all` names it in the full tier.
 #[test]
 fn a_plan_computes_as_much_as_it_did() {
-    let before: BTreeMap<String, u64> = toml::from_str(&fs::read_to_string(FIGURES).unwrap()).unwrap();
-    let now: BTreeMap<String, u64> = before.keys().map(|size| (size.clone(), counted(size))).collect();
-    if std::env::var("HACLUSTER_CASES").is_ok_and(|word| word == "update") {
-        return fs::write(FIGURES, toml::to_string(&now).unwrap()).unwrap();
-    }
-    for (size, now) in now {
-        let was = before[&size];
+    let mut figures: BTreeMap<String, u64> = toml::from_str(&fs::read_to_string(FIGURES).unwrap()).unwrap();
+    for size in std::env::var(SIZES).as_deref().unwrap_or("4x44 16x44").split(' ') {
+        let now = counted(size);
+        if std::env::var("HACLUSTER_CASES").is_ok_and(|word| word == "update") {
+            figures.insert(size.to_owned(), now);
+            fs::write(FIGURES, toml::to_string(&figures).unwrap()).unwrap();
+        }
+        let was = figures[size];
         assert!(
             now.abs_diff(was) * 100 <= was * may_differ(),
             "{size}: {now} million instructions, {was} before"

@@ -8,7 +8,7 @@ ROUNDS_RIVALS=${HACLUSTER_BENCH_ROUNDS:-3} # of runs that take up to a minute
 ROUNDS_SCALE=${HACLUSTER_BENCH_ROUNDS:-3}
 COUNTS=(4 16 64)
 STEPS=(44 440)
-MANY=(256)
+MANY=(256 1000)
 
 BINARY=${HACLUSTER_BENCH_BINARY:-$ROOT/target/release/hacluster}
 # hac FOLDER COMMAND...: as an operator would, in the lab's network

@@ -89,6 +89,7 @@ report_scale() {
             "$(of "$(slope plan "$steps" 16 64)" "$(slope plan "$steps" 4 16)")" 2 ' ×'
         target "memory at 64 hosts, $steps steps" 48 "$(megabytes "64-$steps")" 1 ' MB'
     done
+    ! have plan-4-440 || target 'no-op plan, 4 hosts with 440 steps, against the floor' 0.6 "$(ratio plan-4-440 floor-4-440)" 2 ' ×'
     report_many
 }
 

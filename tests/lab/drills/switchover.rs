@@ -1,4 +1,4 @@
-//! Owns what an application notices of a planned switchover: a short gap, and behind PgBouncer
+//! Owns what an application notices of a planned switchover: a short gap, and behind a pool
 //! no error.
 
 use std::time::Instant;

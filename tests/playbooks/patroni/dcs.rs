@@ -1,0 +1,51 @@
+//! The settings of the whole cluster, which Patroni keeps in etcd.
+
+use hacluster::expand::Resource;
+use hacluster::facts::Facts;
+use hacluster::render::Renderer;
+use hacluster::resource::Kind;
+
+use crate::playbooks::{Cluster, NOW, lab_with};
+
+#[test]
+fn settings_of_the_whole_cluster_are_the_same_json_at_both_places() {
+    let cluster = lab_with(
+        "preset  = \"fast\"",
+        "parameters = { work_mem = \"8MB\", jit = false }\nmax_connections = 150",
+    );
+    let id = "cluster/patroni_config:settings of the whole cluster";
+    let Kind::PatroniConfig(config) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+    let postgresql = &config.config["postgresql"];
+    assert_eq!(postgresql["parameters"]["work_mem"], "8MB");
+    assert_eq!(postgresql["parameters"]["jit"], "off");
+    assert_eq!(postgresql["parameters"]["max_connections"], 150);
+    assert_eq!(config.config["ttl"], 30);
+    let id = "node1/postgres_in_force:what is in force";
+    let Kind::PostgresInForce(live) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+    assert_eq!(live.config["cluster"], config.config);
+    let yaml = cluster.text("node1/file:/etc/patroni/config.yml");
+    let local = yaml.split_once("\n  parameters:\n").unwrap().1.split_once("\n\n").unwrap().0;
+    let member = live.config["member"].as_object().unwrap();
+    for line in local.lines() {
+        let (name, value) = line.trim().split_once(": ").unwrap();
+        assert_eq!(member[name], value.trim_matches('"'), "{name}");
+    }
+    let embedded = yaml.split_once("  dcs:\n").unwrap().1.split_once("  initdb:").unwrap().0;
+    assert_eq!(serde_json::from_str::<serde_json::Value>(embedded).unwrap(), config.config);
+}
+
+#[test]
+fn a_template_that_gives_no_json_is_told_with_its_line() {
+    let overrides = tempfile::tempdir().unwrap();
+    std::fs::create_dir(overrides.path().join("patroni")).unwrap();
+    std::fs::write(overrides.path().join("patroni/dcs.json.j2"), "{\n  \"ttl\": 30,\n}\n").unwrap();
+    let cluster = Cluster::lab();
+    let renderer = Renderer::new(Some(overrides.path()), None);
+    let of_cluster = |r: &&Resource| matches!(r.kind, Kind::PatroniConfig(_));
+    let resource = cluster.resources.iter().find(of_cluster).unwrap();
+    let error = resource.resolve(&renderer, None, &Facts::default(), NOW).unwrap_err().to_string();
+    assert!(
+        error.starts_with("patroni/dcs.json.j2, rendered:3:1: error[HAC-E080]: this is no JSON"),
+        "{error}"
+    );
+}
