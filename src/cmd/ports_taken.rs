@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::world::World;
+use crate::expand::Resource;
 use crate::facts::{Fact, Facts};
 use crate::inventory::{Host, Port, ports};
 use crate::resource::Kind;
@@ -41,14 +42,16 @@ impl<'s> Listener<'s> {
 /// A sentence for each port that another program has. `starts` are the playbooks whose
 /// units begin there.
 pub(super) fn taken(world: &World, host: &Host, starts: &BTreeSet<&str>, facts: &Facts) -> Vec<String> {
-    let ours: BTreeSet<String> = world
-        .resources
-        .iter()
-        .filter(|resource| resource.host() == Some(&host.name))
-        .filter_map(
-            |resource| if let Kind::Unit(unit) = &resource.kind { Some(unit.full_name()) } else { None },
-        )
-        .collect();
+    let unit = |resource: &Resource| {
+        let kind = match &resource.kind {
+            // A playbook that changes its program sees to the port itself.
+            Kind::Gone(gone) if starts.contains(&*resource.playbook) => &gone.kind,
+            kind => kind,
+        };
+        if let Kind::Unit(unit) = kind { Some(unit.full_name()) } else { None }
+    };
+    let here = world.resources.iter().filter(|resource| resource.host() == Some(&host.name));
+    let ours: BTreeSet<String> = here.filter_map(unit).collect();
     let said = facts.asks.get(ASK).and_then(Fact::present).map_or("", String::as_str);
     let strange = |listener: &Listener<'_>| !ours.contains(listener.unit) && listener.is_in_the_way(host);
     let strangers: Vec<Listener<'_>> = said.lines().filter_map(Listener::read).filter(strange).collect();
@@ -86,6 +89,7 @@ fn starter(role: &str) -> &str {
 mod tests {
     use super::*;
     use crate::cmd::tests::load;
+    use crate::resource::{Fate, Gone};
 
     #[test]
     fn whoever_has_a_port_is_named_with_the_way_out() {
@@ -106,5 +110,19 @@ mod tests {
         node1: PostgreSQL needs port 5432, and postgres of postgresql@17-main.service has it (process 812): `systemctl disable --now postgresql@17-main.service` there stops it, or write another postgres.port
         ");
         assert_eq!(taken(&["base"]), "", "we are logged in through port 22");
+    }
+
+    #[test]
+    fn the_program_that_a_playbook_had_before_is_no_stranger() {
+        let said = Fact::Present("0.0.0.0 53 unbound 9 unbound.service".to_owned());
+        let facts = Facts { asks: [(ASK.to_owned(), said)].into(), ..Facts::default() };
+        let refusals = |playbook| {
+            let mut world = load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
+            let kind = serde_json::from_str(r#"{"unit": {"name": "unbound"}}"#).unwrap();
+            let gone = Gone { kind, reason: String::new(), fate: Fate::Removed { with: BTreeSet::new() } };
+            world.resources.push(Resource::gone("node1/unit:unbound", "node1", gone, playbook));
+            taken(&world, &world.hosts[0], &["dns"].into(), &facts).len()
+        };
+        assert_eq!((refusals("dns"), refusals("another")), (0, 1));
     }
 }

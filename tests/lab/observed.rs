@@ -104,7 +104,7 @@ fn watched(stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result<String>) -
     let looks = watch.finish(down);
     let (seen, looks) = (seen?, looks?);
     let excused = if down.is_empty() { String::new() } else { format!(", excused: {}", down.join(", ")) };
-    Ok(format!("{seen}, {looks} looks{excused}"))
+    Ok(format!("{seen}, watched {looks:.0} % of the time{excused}"))
 }
 
 fn under_load(stage: &mut Stage, work: fn(&mut Stage) -> Result<String>) -> Result<String> {

@@ -42,8 +42,8 @@ postgresql:
     - host replication repl 192.168.15.0/24 md5
     - host all all 192.168.15.0/24 md5
   authentication:
-    superuser: { username: postgres, password: "by hand" }
-    replication: { username: repl, password: "repl pass" }
+    superuser: { username: postgres, password: "chosen w7Kq2 once" }
+    replication: { username: repl, password: "repl x4Rz9 pass" }
 X
 chown postgres /etc/patroni/config.yml
 chmod 600 /etc/patroni/config.yml
