@@ -40,7 +40,7 @@ const VALUES: [&str; 9] = [
 const PASSWORD: &str = "'; CALL p; ' \" \\ $(CALL p) `CALL p` : #";
 
 /// Keys of tables that are off: nobody looks at their text.
-const FREE: [&str; 3] = ["image", "endpoint", "bucket"];
+const FREE: [&str; 4] = ["image", "endpoint", "bucket", "url"];
 /// Takes any text, and any number of them.
 const PARAMETER: &str = "drill.a";
 const CONTENT: &str = "/etc/drill-hostile";
