@@ -31,6 +31,12 @@ impl<'a, T> IntoIterator for &'a Shared<Vec<T>> {
     }
 }
 
+impl<A, T: FromIterator<A>> FromIterator<A> for Shared<T> {
+    fn from_iter<I: IntoIterator<Item = A>>(items: I) -> Self {
+        T::from_iter(items).into()
+    }
+}
+
 impl<T> From<T> for Shared<T> {
     fn from(one: T) -> Self {
         Self(Arc::new(one))

@@ -99,7 +99,7 @@ impl<'a> Blame<'a> {
     /// Whether its step would be another; `None` where that cannot be told.
     fn differs(&self, assessment: &Assessment, former: &Former) -> Option<bool> {
         let Some(step) = former.steps.get(&*assessment.id) else { return Some(true) };
-        let facts = self.observed.facts.get(&assessment.host)?;
+        let facts = self.observed.facts.get(&*assessment.host)?;
         let now = self.wanted(&self.world.resources[assessment.index], facts).ok()?;
         match self.wanted(step, facts) {
             Ok(wanted) => Some(wanted != now),

@@ -89,7 +89,7 @@ impl<'a> Describe<'a> {
         let fields = assessment.change.fields().iter();
         Action {
             id: assessment.id.to_string(),
-            host: assessment.host.clone(),
+            host: assessment.host.to_string(),
             label: assessment.id.split_once('/').map_or("", |(_, label)| label).to_owned(),
             playbook: resource.playbook.to_string(),
             sign,
@@ -169,7 +169,7 @@ pub(super) fn changed_text(world: &World, contents: &Contents, assessment: &Asse
         return changed_parts(world, contents, assessment);
     };
     let masked = world.masked(new);
-    let old = contents.get(&(assessment.host.clone(), path.to_owned()))?;
+    let old = contents.get(&(assessment.host.to_string(), path.to_owned()))?;
     let lines = matches!(assessment.kind, Kind::Block(_)).then(|| Block::lines(old).unwrap_or_default());
     let old = lines.as_ref().unwrap_or(old);
     let old = diff::hide_alike(&world.masked(old), new, &masked);
@@ -179,7 +179,7 @@ pub(super) fn changed_text(world: &World, contents: &Contents, assessment: &Asse
 /// The same of things that are no file, as their host foretold it.
 fn changed_parts(world: &World, contents: &Contents, assessment: &Assessment) -> Option<String> {
     let manage = assessment.kind.manage();
-    let said = contents.get(&(assessment.host.clone(), manage.dry_run()?.0))?;
+    let said = contents.get(&(assessment.host.to_string(), manage.dry_run()?.0))?;
     let mut lines = Vec::new();
     for part in manage.parts(said) {
         lines.push(world.masked(&part.title));

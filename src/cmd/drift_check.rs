@@ -122,7 +122,7 @@ pub(super) fn judge(
 }
 
 fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> Finding {
-    Finding { id: assessment.id.to_string(), host: assessment.host.clone(), what, why, diff: None }
+    Finding { id: assessment.id.to_string(), host: assessment.host.to_string(), what, why, diff: None }
 }
 
 /// Files of others that set units of ours otherwise.

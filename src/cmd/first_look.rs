@@ -7,6 +7,7 @@ use super::world::World;
 use super::{data_folders, package_trial, ports_taken};
 use crate::exec::{Gathered, probe_all};
 use crate::facts::Needs;
+use crate::inventory::Host;
 use crate::plan::{Assessment, Observed};
 use crate::resource::{Change, Kind};
 use crate::transport::Prober;
@@ -29,18 +30,20 @@ pub(super) async fn look<'a>(
 ) -> Vec<String> {
     let begins = begins(world, chosen);
     let folders = |host: &str| data_folders::new(world, observed, host);
-    let ask = |(host, begins): (&&str, &Begins<'_>)| {
-        let mut needs = Needs::default();
+    let ask = |host: &Host| {
+        let (begins, mut needs) = (begins.get(&*host.name)?, Needs::default());
         if !begins.packages.is_empty() {
             needs.asks.insert(package_trial::question(&begins.packages));
         }
-        if !begins.starts.is_empty() {
+        if !ports_taken::needed(world, host, &begins.starts).is_empty() {
             needs.asks.insert(ports_taken::ASK.to_owned());
-            needs.asks.extend(data_folders::question(&folders(host)));
         }
-        ((*host).to_owned(), needs)
+        if !begins.starts.is_empty() {
+            needs.asks.extend(data_folders::question(&folders(&host.name)));
+        }
+        (!needs.asks.is_empty()).then(|| (host.name.clone(), needs))
     };
-    let probed = probe_all(&reached.ok, &begins.iter().map(ask).collect(), &()).await.ok;
+    let probed = probe_all(&reached.ok, &world.hosts.iter().filter_map(ask).collect(), &()).await.ok;
     let mut against = Vec::new();
     for host in &world.hosts {
         let name = host.name.as_str();

@@ -97,6 +97,8 @@ mod tests;
 use std::ffi::OsString;
 use std::future::Future;
 
+use tokio::runtime::Builder;
+
 use crate::cli::{Cli, Command, Globals, NodeCommand, RestoreArgs, asks_for_json};
 use crate::error::{Exit, Failure, Reason};
 use crate::report::ui::{Ui, Wishes};
@@ -202,7 +204,17 @@ fn show(ui: &Ui, failure: &Failure) {
 
 /// Runs what contacts hosts.
 fn block_on<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
+    run_on(Builder::new_multi_thread(), future)
+}
+
+/// For a command that waits for no person while it is connected. Each further thread keeps the
+/// memory that answers took on their way.
+fn block_on_this_thread<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
+    run_on(Builder::new_current_thread(), future)
+}
+
+fn run_on<T>(mut runtime: Builder, future: impl Future<Output = T>) -> Result<T, Failure> {
+    let runtime = runtime.enable_all().build();
     let runtime =
         runtime.map_err(|error| Failure::new(Reason::Internal, format!("cannot start: {error}")))?;
     Ok(runtime.block_on(future))

@@ -165,7 +165,7 @@ pub(super) fn kept(plan: &Plan) -> Vec<String> {
 /// Hosts that were set up as part of another cluster: nothing is removed there.
 pub(super) fn other_clusters(own: &str, observed: &Observed) -> Vec<String> {
     let others = observed.heads().filter(|(_, ledger)| ledger.cluster != own);
-    let say = |(host, ledger): (&str, Head)| {
+    let say = |(host, ledger): (&str, &Head)| {
         format!("{host} was set up as part of cluster {}: nothing is removed there", ledger.cluster)
     };
     others.map(say).collect()

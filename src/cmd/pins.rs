@@ -7,6 +7,7 @@ use crate::expand::Resource;
 use crate::inventory::{Inventory, nearest};
 use crate::problem::Problem;
 use crate::resource::Kind;
+use crate::span::Place;
 
 /// Packages with a version that no step installs.
 pub(super) fn unused(inventory: &Inventory, resources: &[Resource]) -> Vec<Problem> {
@@ -38,7 +39,7 @@ pub(super) fn unpinned(inventory: &Inventory, resources: &[Resource]) -> Vec<Pro
         if download.needed().next().is_some() || !told.insert(path.clone()) {
             return None;
         }
-        let place = inventory.written(&path).unwrap_or_else(|| resource.place.clone());
+        let place = inventory.written(&path).unwrap_or_else(|| Place::clone(&resource.place));
         let mut there: Vec<&str> = download.files.iter().map(|file| &*file.version).collect();
         there.dedup();
         let message = format!("hosts cannot fetch {asked}: \"{}\" has no pinned file for it", resource.step);

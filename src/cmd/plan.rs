@@ -7,7 +7,7 @@ use super::describe::Describe;
 use super::reading::{self, Asked};
 use super::unlock::Vault;
 use super::world::World;
-use super::{block_on, ownership, page, reach, saved, validate};
+use super::{block_on_this_thread, ownership, page, reach, saved, validate};
 use crate::cli::{Globals, PlanArgs};
 use crate::error::{Exit, Failure};
 use crate::report::Reporter;
@@ -24,7 +24,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let asked = Asked { diff, allowed, selection };
     validate::warn(ui, &world)?;
     let reporter = Reporter::reading(ui);
-    let reading = block_on(async {
+    let reading = block_on_this_thread(async {
         let names = reading::names(&world);
         let reached = reach::survey(&world, &names, &reporter).await?;
         reading::read(&mut world, ui, &reached, &asked, &reporter).await

@@ -55,10 +55,6 @@ pub(super) fn taken(world: &World, host: &Host, starts: &BTreeSet<&str>, facts: 
     let said = facts.asks.get(ASK).and_then(Fact::present).map_or("", String::as_str);
     let strange = |listener: &Listener<'_>| !ours.contains(listener.unit) && listener.is_in_the_way(host);
     let strangers: Vec<Listener<'_>> = said.lines().filter_map(Listener::read).filter(strange).collect();
-    // Whoever has the login port answers us at this moment, so it is the right one.
-    let begins = |port: &&Port| {
-        port.protocol == "tcp" && port.number != host.ssh_port && starts.contains(starter(port.on))
-    };
     let sentence = |port: &Port| {
         let who = strangers.iter().find(|listener| listener.port == port.number)?;
         let unit = if who.unit.is_empty() { String::new() } else { format!(" of {}", who.unit) };
@@ -73,7 +69,16 @@ pub(super) fn taken(world: &World, host: &Host, starts: &BTreeSet<&str>, facts: 
             host.name, port.service, port.number, who.name, who.pid
         ))
     };
-    ports(&world.inventory, host).iter().filter(begins).filter_map(sentence).collect()
+    needed(world, host, starts).iter().filter_map(sentence).collect()
+}
+
+/// The ports that the units of `starts` are about to open.
+pub(super) fn needed(world: &World, host: &Host, starts: &BTreeSet<&str>) -> Vec<Port> {
+    // Whoever has the login port answers us at this moment, so it is the right one.
+    let begins = |port: &Port| {
+        port.protocol == "tcp" && port.number != host.ssh_port && starts.contains(starter(port.on))
+    };
+    ports(&world.inventory, host).into_iter().filter(begins).collect()
 }
 
 /// Whose unit listens for a role: Patroni starts PostgreSQL.

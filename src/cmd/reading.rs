@@ -146,12 +146,12 @@ pub(super) async fn contents(plan: &Plan, reached: &Gathered<Prober>) -> Content
     for assessment in plan.changes() {
         let written = matches!(assessment.change, Change::Create(_) | Change::Update(_));
         if let Some((question, text)) = assessment.kind.manage().dry_run().filter(|_| written) {
-            needs.entry(assessment.host.clone()).or_default().feed(question, text);
+            needs.entry(assessment.host.to_string()).or_default().feed(question, text);
         }
         let Some((path, _)) = assessment.kind.text() else { continue };
         let differs = |field: &crate::resource::Field| field.name == "content" && !field.from.is_empty();
         if assessment.change.fields().iter().any(differs) {
-            needs.entry(assessment.host.clone()).or_default().contents.insert(path.to_owned());
+            needs.entry(assessment.host.to_string()).or_default().contents.insert(path.to_owned());
         }
     }
     // A host that is lost now only loses its diffs: the plan was read already.

@@ -26,7 +26,7 @@ impl Worker<'_> {
             observed.update(gathered.ok, now());
             self.planner.plan(&observed)?
         };
-        let moved: Vec<_> = plan.changes().map(|a| (a.index, a.host.clone())).collect();
+        let moved: Vec<_> = plan.changes().map(|a| (a.index, a.host.to_string())).collect();
         self.recount(&moved, summary);
         let untouched = |id: &str| {
             let among = |list: &[(String, String)]| list.iter().any(|(other, _)| other == id);

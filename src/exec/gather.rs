@@ -99,7 +99,7 @@ pub async fn probe_all(
             sink.event(Event::Note { text });
         }
         if let Ok(facts) = &mut result {
-            facts.paths.share(gathered.ok.values().map(|other| &other.paths));
+            facts.share(gathered.ok.values());
             sink.event(Event::Probed { host: host.clone(), millis: millis(took) });
         }
         gathered.add(host.clone(), result, sink);

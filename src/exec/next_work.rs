@@ -30,10 +30,10 @@ impl Schedule<'_> {
         let room = self.busy.len() < self.parallelism.hosts;
         let work = self
             .gate()
-            .or_else(|| self.batch(view).filter(|_| room))
-            .or_else(|| self.late(view).filter(|_| room))
+            .or_else(|| room.then(|| self.batch(view))?)
+            .or_else(|| room.then(|| self.late(view))?)
             .or_else(|| self.form(view))
-            .or_else(|| self.roll(view).filter(|_| room))?;
+            .or_else(|| room.then(|| self.roll(view))?)?;
         match &work {
             Work::Batch { host, steps } => {
                 self.busy.insert(host.clone());
@@ -101,7 +101,9 @@ impl Schedule<'_> {
     /// Everything that can go in one script on a host that is free: a step whose
     /// predecessors are done or stand before it in the same script.
     fn batch(&self, view: &View) -> Option<Work> {
-        let hosts: BTreeSet<&String> = self.tasks.values().map(|t| &t.host).collect();
+        let waiting = self.resource_nodes().filter(|(node, _)| *self.state(*node) == State::Waiting);
+        let hosts: BTreeSet<&String> =
+            waiting.filter_map(|(_, index)| Some(&self.tasks.get(&index)?.host)).collect();
         // Who leads last: what goes wrong elsewhere does not come to it.
         let leaders = GroupId::serving(view);
         let (last, first): (Vec<&String>, Vec<&String>) =

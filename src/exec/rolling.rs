@@ -97,7 +97,7 @@ impl Worker<'_> {
         }
         let mut by_host: Vec<(String, Vec<usize>)> = Vec::new();
         for index in indices {
-            let Some(host) = self.assessment(*index).map(|a| a.host) else { continue };
+            let Some(host) = self.assessment(*index).map(|a| a.host.to_string()) else { continue };
             match by_host.iter_mut().find(|(h, _)| *h == host) {
                 Some((_, found)) => found.push(*index),
                 None => by_host.push((host, vec![*index])),

@@ -138,7 +138,7 @@ impl<'a> Apply<'a> {
         let update = |a: &&Assessment| matches!((&a.kind, &a.change), (Kind::Package(_), Change::Update(_)));
         for update in self.plan.changes().filter(update) {
             let limit = self.planner.resources[update.index].limit.clone();
-            parallelism.named.extend(limit.map(|limit| (limit, 1)));
+            parallelism.named.extend(limit.map(|limit| (limit.to_string(), 1)));
         }
         parallelism
     }
@@ -147,7 +147,7 @@ impl<'a> Apply<'a> {
         let task = |a: &Assessment| {
             let step = &self.planner.resources[a.index];
             let task = Task {
-                host: a.host.clone(),
+                host: a.host.to_string(),
                 changes: a.change.is_work(),
                 unknown: a.change.held().is_some(),
                 serial: serial(step, a),
@@ -199,7 +199,7 @@ impl<'a> Apply<'a> {
         let began = self.observed.view.clone();
         // A ledger is written where something was to be done.
         let chosen = self.plan.changes().filter(|a| !deferred.contains_key(&a.index));
-        let touched = (!self.selection.is_whole()).then(|| chosen.map(|a| a.host.clone()).collect());
+        let touched = (!self.selection.is_whole()).then(|| chosen.map(|a| a.host.to_string()).collect());
         let deeds = self.plan.assessments.iter().filter_map(|a| Some((a.index, Deed::of(a)?))).collect();
         Worker {
             planner: self.planner,

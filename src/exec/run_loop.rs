@@ -142,7 +142,7 @@ fn countdown(worker: &Worker<'_>, schedule: &Schedule<'_>, waited: Duration) -> 
         if matches!(schedule.state(node), State::Running)
             && let Some(assessment) = worker.assessment(index)
         {
-            *hosts.entry(assessment.host).or_default() += 1;
+            *hosts.entry(assessment.host.to_string()).or_default() += 1;
         }
     }
     let most = worker.step_timeout * hosts.values().copied().max().unwrap_or_default();

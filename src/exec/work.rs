@@ -90,7 +90,7 @@ impl Worker<'_> {
         let outcome_word = journal::word(outcome).to_owned();
         let record = Record::StepEnded { id: id.clone(), outcome: outcome_word, time: now() };
         self.written(lock(&self.journal).note(&record));
-        let host = self.assessment(index).map(|a| a.host).unwrap_or_default();
+        let host = self.assessment(index).map(|a| a.host.to_string()).unwrap_or_default();
         let millis = lock(&self.took).get(&index).copied().unwrap_or_default();
         self.sink.event(Event::StepEnded { host, id, outcome: outcome.clone(), deed, millis });
     }

@@ -41,7 +41,7 @@ pub(super) struct Spot<'a> {
     /// The same as a list, which all its resources share.
     hosts: &'a Shared<Vec<String>>,
     item: Option<&'a Json>,
-    pub(super) context: Value,
+    pub(super) context: Shared<Value>,
 }
 
 impl<'a> Expansion<'a> {
@@ -59,7 +59,7 @@ impl<'a> Expansion<'a> {
     pub(super) fn playbook(&mut self, playbook: &Playbook, host: &Json) -> Result<(), Problems> {
         let has_role = host["roles"].as_array().is_some_and(|roles| roles.iter().any(|r| r == &playbook.on));
         let Some(name) = host["name"].as_str().filter(|_| has_role) else { return Ok(()) };
-        let context = context! { host => Value::from(Serde(host)), ..self.context.clone() };
+        let context = Shared::from(context! { host => Value::from(Serde(host)), ..self.context.clone() });
         if !self.holds(playbook.when.as_ref(), playbook, &context)? {
             return Ok(());
         }
@@ -70,7 +70,7 @@ impl<'a> Expansion<'a> {
             if (playbook.each.is_some() || step.each.is_some()) && step.uses_item {
                 let own = step.each.as_ref().map(|each| self.list(Some(each), playbook, &context));
                 for item in own.transpose()?.as_ref().unwrap_or(&all) {
-                    self.step(&spot(Some(item), with_item(item, &context)))?;
+                    self.step(&spot(Some(item), with_item(item, &context).into()))?;
                 }
             } else {
                 self.step(&spot(None, context.clone()))?;
@@ -209,7 +209,7 @@ impl<'a> Expansion<'a> {
 
 /// A path that is written in a way that hides where it leads.
 fn check_paths(step: &Step, kind: &Kind) -> Result<(), Problems> {
-    let Place { source, span } = &step.place;
+    let Place { source, span } = &*step.place;
     let written = source.text.get(span.clone()).unwrap_or_default();
     let bad =
         kind.manage().paths().into_iter().find_map(|path| Some((path, fault(path, written.contains("{{"))?)));

@@ -44,11 +44,11 @@ pub struct Resource {
     pub group: Option<GroupId>,
     /// It only keeps to its group's order: the members are another playbook's.
     pub guest: bool,
-    pub limit: Option<String>,
+    pub limit: Option<ArcStr>,
     /// Units that owe something when this changes.
     pub notifies: Vec<(String, OnChange)>,
-    pub place: Place,
-    context: Value,
+    pub place: Shared<Place>,
+    context: Shared<Value>,
 }
 
 impl Resource {
@@ -70,8 +70,8 @@ impl Resource {
             guest: false,
             limit: None,
             notifies: Vec::new(),
-            place: Place { source: Source::new(format!("the ledger of {host}"), ""), span: 0..0 },
-            context: Value::UNDEFINED,
+            place: Place { source: Source::new(format!("the ledger of {host}"), ""), span: 0..0 }.into(),
+            context: Value::UNDEFINED.into(),
         }
     }
 
@@ -122,7 +122,7 @@ impl Resource {
         let programs = programs(facts, |table, key| self.setting(table, key));
         let known = context! { ..Value::from(Serde(&programs)), ..Value::from(Serde(&facts.identity)) };
         let host = context! { facts => known, ..host };
-        renderer.template(name, &context! { host => host, ..self.context.clone() })
+        renderer.template(name, &context! { host => host, ..Value::clone(&self.context) })
     }
 }
 
@@ -162,6 +162,11 @@ pub fn needs(resources: &[Resource]) -> BTreeMap<String, Needs> {
         for host in &resource.hosts {
             resource.kind.manage().needs(all.entry(host.clone()).or_default());
         }
+    }
+    let distinct: BTreeSet<_> =
+        all.values().flat_map(|needs| [&needs.paths, &needs.hashes]).cloned().collect();
+    for paths in all.values_mut().flat_map(|needs| [&mut needs.paths, &mut needs.hashes]) {
+        paths.share(distinct.iter());
     }
     all
 }

@@ -4,7 +4,6 @@
 # Standard input: after an empty item the name of a list, then its items.
 my ($nonce, $seconds, $missing, $shown) = @ARGV;
 my ($state, $run) = ('/var/lib/hacluster', '/run/hacluster');
-$| = 1;
 
 # Where a disk or a directory of users does not answer, the alarm ends all: what was not
 # said is unknown.
@@ -14,21 +13,34 @@ sub section {
     alarm $seconds + 1;
     my $status = $read->(@asked);
     print "\n$nonce end $name $status\n";
+    local $| = 1; # sends it whole: each write wakes sshd
 }
 
 sub lines { open my $file, '<', $_[0] or return; chomp(my @lines = <$file>); @lines }
 sub first { (lines @_)[0] // '' }
 sub names { opendir my $folder, $_[0] or return; sort grep { !/^\./ } readdir $folder }
 
+# How a piece of work ended: 0, 1 where it died, 124 where its time ran out.
+sub in_time {
+    local $SIG{ALRM} = sub { die "late\n" };
+    my $status = eval { alarm $seconds; $_[0]->(); 0 } // ($@ eq "late\n" ? 124 : 1);
+    alarm($status == 124 ? 1 : $seconds);
+    return $status;
+}
+
+our $complaints; # whether those of a program are read too
+
 # Its status, as timeout(1) gives it. An alarm outlives exec.
 sub program {
-    my $child = fork // return 1;
+    my $child = open(my $said, '-|') // return 1;
     if (!$child) {
         alarm $seconds;
+        open STDERR, '>&', \*STDOUT if $complaints;
         exec @_ or exit 127;
     }
-    waitpid $child, 0;
-    return $? == 14 ? 124 : $? & 127 ? 128 + ($? & 127) : $? >> 8;
+    my $late = in_time sub { while (my $line = <$said>) { print $line } };
+    close $said;
+    return $late || $? == 14 ? 124 : $? & 127 ? 128 + ($? & 127) : $? >> 8;
 }
 
 sub identity {
@@ -139,7 +151,7 @@ sub hashes {
             delete $asked{ $_->[2] };
         }
     }
-    open STDERR, '>&', \*STDOUT; # its complaints are read
+    local $complaints = 1;
     my $worst = 0;
     my @files = grep { $asked{$_} && -f } @_;
     while (my @some = splice @files, 0, 5000) {
@@ -154,10 +166,12 @@ sub packages {
         '-f=${Package}|${db:Status-Abbrev}|${Version}|${db-fsys:Last-Modified}\n', @_;
 }
 
+# units.pl stands before this text.
 sub units {
-    return program 'systemctl', 'show', '-p', join(',', qw(Id Names LoadState ActiveState SubState
-        UnitFileState NeedDaemonReload ExecMainStartTimestamp StateChangeTimestamp FragmentPath DropInPaths)),
-        '--', @_;
+    my @units = @_;
+    my $status = in_time sub { print show_units('/run/systemd/private', @units) };
+    return $status if $status != 1;
+    return program 'systemctl', 'show', '-p', join(',', @PROPERTIES, $STARTED), '--', @units;
 }
 
 # The rest of each is of no use: the first line counts. A dot in a name is a slash below

@@ -15,6 +15,8 @@ mod view;
 
 use std::collections::BTreeMap;
 
+use arcstr::ArcStr;
+
 pub use holder::{Holder, Running};
 pub use identity::{Disk, Identity, Interface};
 pub use lan::{LanFact, LanNeeds, VrrpRouter};
@@ -38,7 +40,7 @@ pub struct Facts {
     /// Hosts of one role mostly have them alike.
     pub paths: Shared<BTreeMap<String, Fact<PathFact>>>,
     /// SHA-256 of regular files, lower-case hex.
-    pub hashes: BTreeMap<String, Fact<String>>,
+    pub hashes: BTreeMap<ArcStr, Fact<String>>,
     pub contents: BTreeMap<String, Fact<String>>,
     pub packages: BTreeMap<String, Fact<PackageFact>>,
     pub units: BTreeMap<String, Fact<UnitFact>>,
@@ -74,6 +76,15 @@ pub struct Facts {
 }
 
 impl Facts {
+    /// Gives up its own copy of the paths where another host has them alike.
+    pub fn share<'a>(&mut self, mut others: impl Iterator<Item = &'a Self> + Clone) {
+        self.paths.share(others.clone().map(|other| &other.paths));
+        if let Some(alike) = others.find(|other| other.hashes.keys().eq(self.hashes.keys())) {
+            let own = std::mem::take(&mut self.hashes).into_values();
+            self.hashes = alike.hashes.keys().cloned().zip(own).collect();
+        }
+    }
+
     /// Takes over every reading of `newer`; what it did not ask stays.
     pub fn merge(&mut self, newer: Self) {
         self.identity = newer.identity;
@@ -99,5 +110,22 @@ impl Facts {
             self.lan = newer.lan;
         }
         self.protected = newer.protected;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hosts_share_the_paths_and_keep_their_own_hashes() {
+        let host = |path: &str, hash: &str| Facts {
+            hashes: [(path.into(), Fact::Present(hash.to_owned()))].into(),
+            ..Facts::default()
+        };
+        let (others, mut own) = ([host("/a", "1"), host("/b", "2")], host("/b", "3"));
+        own.share(others.iter());
+        assert_eq!(own, host("/b", "3"));
+        assert!(own.hashes.keys().zip(others[1].hashes.keys()).all(|(a, b)| ArcStr::ptr_eq(a, b)));
     }
 }

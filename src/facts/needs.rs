@@ -6,12 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::lan::LanNeeds;
 use crate::component::services::ServiceNeeds;
 use crate::secret::Secret;
+use crate::shared::Shared;
 
 /// What to ask. Sets, so that two resources that need one fact ask it once.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Needs {
-    pub paths: BTreeSet<String>,
-    pub hashes: BTreeSet<String>,
+    /// Hosts of one role mostly have these two alike.
+    pub paths: Shared<BTreeSet<String>>,
+    pub hashes: Shared<BTreeSet<String>>,
     pub contents: BTreeSet<String>,
     pub packages: BTreeSet<String>,
     pub units: BTreeSet<String>,

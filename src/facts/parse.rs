@@ -107,14 +107,14 @@ fn sections<'a>(text: &'a str, nonce: &str) -> BTreeMap<&'a str, Section<'a>> {
 }
 
 /// One row a key; a key without a row is absent only where the section answered.
-fn keyed<T: Preferred>(
+fn keyed<K: Ord + for<'k> From<&'k String>, T: Preferred>(
     keys: &BTreeSet<String>,
     section: Option<&Section<'_>>,
     answers: &[i32],
     row: impl Fn(&str) -> Option<(String, T)>,
-) -> BTreeMap<String, Fact<T>> {
+) -> BTreeMap<K, Fact<T>> {
     let Some(section) = section else {
-        return keys.iter().map(|k| (k.clone(), missing())).collect();
+        return keys.iter().map(|k| (k.into(), missing())).collect();
     };
     let mut rows: BTreeMap<String, T> = BTreeMap::new();
     for (key, value) in section.rows().filter_map(row) {
@@ -125,7 +125,7 @@ fn keyed<T: Preferred>(
     let complaints: Vec<&str> = section.rows().filter(|row| lines::is_trouble(row)).collect();
     let trouble = |key: &String| section.trouble(key, answers, &complaints);
     let absent = |key: &String| trouble(key).map_or(Fact::Absent, Fact::Unreadable);
-    keys.iter().map(|k| (k.clone(), rows.remove(k).map_or_else(|| absent(k), Fact::Present))).collect()
+    keys.iter().map(|k| (k.into(), rows.remove(k).map_or_else(|| absent(k), Fact::Present))).collect()
 }
 
 /// `systemctl show` prints one block a unit. It goes by name: an alias answers

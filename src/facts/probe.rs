@@ -23,7 +23,7 @@ pub const LARGEST_SHOWN: usize = 1 << 20;
 
 const CONFINE: &str = include_str!("confine.sh");
 
-const HOST: &str = include_str!("host.pl");
+const HOST: &str = concat!(include_str!("units.pl"), include_str!("host.pl"));
 
 /// Builds the body of a probe. `nonce` marks the sections, so that nothing a
 /// host prints can pass for one.

@@ -30,7 +30,7 @@ impl View {
             }
             for (path, hash) in facts.hashes.iter().filter(|(path, _)| path.starts_with(STATE)) {
                 if let Fact::Present(hash) = hash {
-                    view.marks.entry(path.clone()).or_default().insert(hash.clone());
+                    view.marks.entry(path.to_string()).or_default().insert(hash.clone());
                 }
             }
             let silent = view.unreachable.contains(host);

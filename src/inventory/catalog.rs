@@ -59,6 +59,11 @@ impl Catalog {
         component.settings.iter().find(|setting| setting.key.name == key)?.from
     }
 
+    /// Whether every catalog has this role.
+    pub fn is_fixed_role(name: &str) -> bool {
+        role::names().any(|role| role == name)
+    }
+
     /// Every role there is.
     pub fn roles(&self) -> impl Iterator<Item = &'static str> + Clone {
         role::names().chain(self.components.iter().map(|component| component.name))

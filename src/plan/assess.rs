@@ -44,7 +44,7 @@ pub struct Assessment {
     /// Index into the resources.
     pub index: usize,
     pub id: ArcStr,
-    pub host: String,
+    pub host: ArcStr,
     /// The kind with content filled in.
     pub kind: Kind,
     pub change: Change,
@@ -116,7 +116,7 @@ impl Assessment {
         Self {
             index,
             id,
-            host: host.to_owned(),
+            host: host.into(),
             kind,
             change,
             have: None,

@@ -7,6 +7,7 @@ use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::resource::Kind;
 use crate::secrets::Secrets;
+use crate::span::Place;
 
 /// Refuses a file whose content breaks a rule of its format.
 pub(super) fn lint(
@@ -47,7 +48,7 @@ fn problem(
 ) -> Problem {
     let line = finding.line.checked_sub(1).and_then(|at| text.lines().nth(at));
     let place = template.and_then(|name| renderer.place(name, line?));
-    let place = place.unwrap_or_else(|| resource.place.clone());
+    let place = place.unwrap_or_else(|| Place::clone(&resource.place));
     let at = if finding.line > 0 { format!(", line {}", finding.line) } else { String::new() };
     let said = format!("{}{at}, would be wrong: {}", resource.id, finding.what);
     let said = secrets.map_or_else(|| said.clone(), |secrets| secrets.mask().hide(&said));

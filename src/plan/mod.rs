@@ -62,7 +62,7 @@ impl Plan {
         let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
         for assessment in self.assessments.iter().filter(|a| a.foreign != Foreign::No) {
             let path = foreign::target(&assessment.kind).map(|(path, _)| path.to_owned());
-            needs.entry(assessment.host.clone()).or_default().shipped.extend(path);
+            needs.entry(assessment.host.to_string()).or_default().shipped.extend(path);
         }
         needs
     }

@@ -19,6 +19,7 @@ pub struct Observed {
     quiet: BTreeSet<String>,
     /// Those ledgers that somebody asked for: where nothing is to be done, nobody does.
     read: BTreeMap<String, OnceLock<Option<Ledger>>>,
+    heads: BTreeMap<String, OnceLock<Option<Head>>>,
 }
 
 impl Observed {
@@ -40,9 +41,11 @@ impl Observed {
         self.facts.iter().filter_map(|(host, facts)| Some((&**host, Ledger::of(facts)?)))
     }
 
-    /// What is asked of every ledger, likewise.
-    pub fn heads(&self) -> impl Iterator<Item = (&str, Head)> {
-        self.facts.iter().filter_map(|(host, facts)| Some((&**host, Head::of(facts)?)))
+    /// What is asked of every ledger.
+    pub fn heads(&self) -> impl Iterator<Item = (&str, &Head)> {
+        self.facts.iter().filter_map(|(host, facts)| {
+            Some((&**host, self.heads.get(host)?.get_or_init(|| Head::of(facts)).as_ref()?))
+        })
     }
 
     /// Takes over that some hosts do not answer any more.
@@ -71,10 +74,12 @@ impl Observed {
         for (host, facts) in newer {
             self.quiet.remove(&host);
             self.read.remove(&host);
+            self.heads.remove(&host);
             self.facts.entry(host).or_default().merge(facts);
         }
         for host in self.facts.keys() {
             self.read.entry(host.clone()).or_default();
+            self.heads.entry(host.clone()).or_default();
         }
         let silent = self.unreachable.keys().chain(&self.quiet).cloned().collect();
         self.view = View::fold(&self.facts, silent, now);

@@ -45,11 +45,11 @@ impl Observed {
     /// With other secrets hosts would be given back what somebody replaced. Of several
     /// hosts the one that was given the newest.
     pub fn outdated(&self, secrets: &Secrets) -> Option<Outdated> {
-        let given = |(host, ledger): (&str, Head)| {
-            let given = ledger.secrets.filter(|given| !secrets.came_of(given))?;
+        let given = |(host, ledger): (&str, &Head)| {
+            let given = ledger.secrets.as_deref().filter(|given| !secrets.came_of(given))?;
             Some(Outdated {
                 host: host.to_owned(),
-                given: number(Some(&given)),
+                given: number(Some(given)),
                 own: number(secrets.generation()),
             })
         };

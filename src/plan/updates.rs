@@ -79,7 +79,7 @@ fn guests(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
         }
     }
     let say = |((unit, group), found): ((String, GroupId), Vec<&Assessment>)| {
-        let hosts = group.order(found.iter().map(|a| a.host.clone()).collect(), view);
+        let hosts = group.order(found.iter().map(|a| a.host.to_string()).collect(), view);
         let leads = group.leader_host(view).filter(|leader| hosts.contains(leader));
         let last = leads.map(|leader| format!(" ({leader} leads now)")).unwrap_or_default();
         format!(

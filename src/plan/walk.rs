@@ -85,7 +85,7 @@ impl Walk<'_> {
         let makes_facts = |from: &&NodeIndex| !matches!(graph.dag[**from], Node::Done(..));
         let early = |facts: &Facts| assessment.kind.manage().is_early(facts);
         let late =
-            resource.kind.manage().is_late() || self.observed.facts.get(&assessment.host).is_some_and(early);
+            resource.kind.manage().is_late() || self.observed.facts.get(&*assessment.host).is_some_and(early);
         let first = waits.iter().find(makes_facts).filter(|_| late);
         if let Some(first) = first {
             let first = graph.label(*first, self.planner.resources);
@@ -110,12 +110,16 @@ impl Walk<'_> {
         if !foresight::needless(&mut assessment, &self.plan, self.planner.resources, view) {
             updates::owe(&mut assessment, &self.plan);
         }
-        if let Some(facts) = self.observed.facts.get(&assessment.host) {
+        if let Some(facts) = self.observed.facts.get(&*assessment.host) {
             assessment.foreign =
                 foreign::foreign(&assessment, || self.observed.ledger(&assessment.host), facts);
         }
         if !assessment.change.is_none() {
             self.pending.insert(node);
+        }
+        // The steps of a host come mostly in a row, and share its name.
+        if let Some(last) = self.plan.assessments.last().filter(|last| last.host == assessment.host) {
+            assessment.host = last.host.clone();
         }
         self.plan.assessments.push(assessment);
     }

@@ -66,8 +66,14 @@ fn too_many(step: &Step) -> Problem {
 /// Without a host of that role no step would ever run. A playbook may bring a role itself.
 pub(super) fn roles(playbooks: &[Playbook]) -> Vec<Problem> {
     let own = playbooks.iter().filter(|playbook| playbook.on == playbook.name);
+    let own = own.map(|playbook| playbook.on.as_str());
+    // The catalog takes a millisecond to read.
+    let at_hand = |role: &str| Catalog::is_fixed_role(role) || own.clone().any(|own| own == role);
+    if playbooks.iter().all(|playbook| at_hand(&playbook.on)) {
+        return Vec::new();
+    }
     let mut known: Vec<&str> = Catalog::built_in().roles().collect();
-    known.extend(own.map(|playbook| playbook.on.as_str()));
+    known.extend(own);
     let unknown = playbooks.iter().filter(|playbook| !known.contains(&playbook.on.as_str()));
     let problem = |playbook: &Playbook| {
         let message = format!("the playbook runs on {:?}, which is no role", playbook.on);

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use crate::group::GroupId;
 use crate::release::{RELEASES, Systems};
 use crate::resource::Kind;
+use crate::shared::Shared;
 use crate::span::{Place, Source};
 
 /// The steps of one component.
@@ -62,13 +63,13 @@ pub struct Step {
     /// One host at a time, and none after one that failed.
     pub serial: bool,
     /// Name of a limit in `[limits]`: at most that many hosts are at such steps.
-    pub limit: Option<String>,
+    pub limit: Option<ArcStr>,
     /// A list of its own, in place of the playbook's.
     pub each: Option<(String, Range<usize>)>,
     /// It speaks of `it`, and so runs once per item.
     pub uses_item: bool,
     pub kind: StepKind,
-    pub place: Place,
+    pub place: Shared<Place>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]

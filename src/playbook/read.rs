@@ -91,7 +91,7 @@ macro_rules! raw_step {
             confirm: bool,
             #[serde(default)]
             serial: bool,
-            limit: Option<Text>,
+            limit: Option<ArcStr>,
             each: Option<Text>,
             package: Option<PackageList>,
             sysctl: Option<BTreeMap<String, String>>,
@@ -175,11 +175,11 @@ fn step(raw: Spanned<RawStep>, source: &Arc<Source>) -> Result<Step, Problem> {
         once: raw.once,
         confirm: raw.confirm,
         serial: raw.serial,
-        limit: raw.limit.map(Text::into_inner).or(packages.then(|| "packages".to_owned())),
+        limit: raw.limit.or(packages.then(|| "packages".into())),
         each: raw.each.map(spanned),
         uses_item: kind.uses_item(),
         kind,
-        place: Place { source: Arc::clone(source), span },
+        place: Place { source: Arc::clone(source), span }.into(),
     })
 }
 

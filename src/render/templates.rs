@@ -41,17 +41,18 @@ impl Templates {
         let home = root.canonicalize()?;
         let (mut folders, mut entries, mut bytes) = (vec![root.to_owned()], 0, 0);
         while let Some(folder) = folders.pop() {
-            for path in folder.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()) {
+            for entry in folder.read_dir().into_iter().flatten().flatten() {
+                let (path, plain) = (entry.path(), entry.file_type().is_ok_and(|kind| kind.is_file()));
                 entries += 1;
                 if entries > ENTRIES {
                     return Err(too(format!("it has more than {ENTRIES} files")));
                 }
                 let shown = path.display().to_string();
                 let Ok(name) = path.strip_prefix(root) else { continue };
-                let read = match path.canonicalize() {
+                let read = match (!plain).then(|| path.canonicalize().ok()).flatten() {
                     // Back to a folder above it.
-                    Ok(to) if folder.canonicalize().is_ok_and(|folder| folder.starts_with(&to)) => continue,
-                    Ok(to) if !to.starts_with(&home) => {
+                    Some(to) if folder.canonicalize().is_ok_and(|folder| folder.starts_with(&to)) => continue,
+                    Some(to) if !to.starts_with(&home) => {
                         Err(Error::new(ErrorKind::InvalidInput, "it is a link out of its folder"))
                     }
                     _ if path.is_dir() => {

@@ -7,7 +7,7 @@
 # there cannot lead what follows elsewhere.
 hac_enter() {
     hac_dir=${1%/*}/ hac_to=${1##*/}
-    hac_tmp=.$hac_to.hacluster hac_name=./$hac_to
+    hac_tmp=.$hac_to.hacluster hac_name=./$hac_to hac_ours=
     cd -P -- "$hac_dir" || return 1
     [ "${PWD%/}/" = "$hac_dir" ] || hac_linked "$hac_dir"
 }
@@ -43,7 +43,7 @@ hac_linked() {
 # shellcheck disable=SC2034 # hac_fill reads hac_shown
 hac_desk() {
     if [ -e "./$hac_tmp" ] || [ -L "./$hac_tmp" ]; then rm -rf -- "./$hac_tmp" || return 2; fi
-    hac_new=./$hac_tmp hac_shown=$hac_dir$hac_tmp hac_ours=
+    hac_new=./$hac_tmp hac_shown=$hac_dir$hac_tmp
     [ ! -O . ] || [ -n "$(find . -maxdepth 0 -perm /022)" ] || return 0
     hac_id=$(stat -c %d:%i .) && mkdir -m 0700 -- "./$hac_tmp" && cd -P -- "./$hac_tmp" || return 2
     case $(stat -c '%u %a %d:%i' . ..) in

@@ -20,6 +20,7 @@ hac_owe() {
 
 # hac_paid UNIT: it had its restart.
 hac_paid() {
+    [ -e "$HAC_STATE/debt/$1" ] || [ -e "$HAC_STATE/undo/$1" ] || return 0
     rm -rf "$HAC_STATE/debt/$1" "$HAC_STATE/undo/$1"
 }
 
@@ -121,10 +122,12 @@ hac_settle() {
 
 # hac_ask UNIT: hac_answer is what systemd says of it, which is asked once in a step. Where
 # it does not answer, what follows says so.
+# shellcheck disable=SC2154 # script.rs sets hac_units_pl
 hac_ask() {
     [ "${hac_asked:-}" != "$1" ] || return 0
     hac_asked=$1
-    hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState,UnitFileState "$1") || :
+    hac_answer=$(perl -e "$hac_units_pl" -e 'alarm 25; print show_units(@ARGV)' "${HAC_RUNTIME%/*}/systemd/private" "$1" 2>/dev/null) ||
+        hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState,UnitFileState "$1") || :
 }
 
 # hac_reload_units UNIT: systemd reads changed unit files where it must. Before 254

@@ -38,7 +38,8 @@ hac_copy() {
 # What a killed run left there has the same name and is overwritten.
 hac_put() (
     hac_enter "$1" || exit 1
-    { hac_desk && hac_fill "$@" && hac_status=0; } || hac_status=$?
+    hac_create "$@" && exit || hac_status=$?
+    [ "$hac_status" != 3 ] || { hac_desk && hac_fill "$@" && hac_status=0; } || hac_status=$?
     [ "$hac_status" -lt 2 ] || hac_why "$1" >&2
     hac_tidy && exit "$hac_status"
 )
@@ -63,6 +64,13 @@ hac_drop() (
     hac_enter "$1" && hac_keep "$1" && rm -f -- "./$hac_to" && sync .
 )
 
+# A first apply writes mostly new files without a checker. 3 where this is none of them.
+hac_create() {
+    if [ -n "${5:-}" ] || [ -e "$hac_name" ] || [ -L "$hac_name" ]; then return 3; fi
+    hac_coming "$1" || return 2
+    perl -e "$hac_create_pl" "./$hac_tmp" "$hac_name" "$2" "$3" "$4"
+}
+
 # 1 where the content was refused, 2 where it could not be written.
 hac_fill() {
     # Makes a new file that only we can read until owner and mode are set, and
@@ -82,11 +90,15 @@ hac_fill() {
         echo "$1 is a directory: it stays, move it away first" >&2
         return 1
     fi
-    hac_keep "$1" || return 2
+    hac_coming "$1" && mv -fT "$hac_new" "$hac_name" || return 2
+}
+
+# hac_coming PATH: the way back is kept, and systemd will read its units again.
+hac_coming() {
+    hac_keep "$1" || return 1
     case $1 in
-    /etc/systemd/system/*) mkdir -p "$HAC_RUNTIME" && : >"$HAC_RUNTIME/reload" || return 2 ;;
+    /etc/systemd/system/*) mkdir -p "$HAC_RUNTIME" && : >"$HAC_RUNTIME/reload" ;;
     esac
-    mv -fT "$hac_new" "$hac_name" || return 2
 }
 
 # hac_why PATH, in its directory: what the file system says, in words.

@@ -6,6 +6,11 @@ use crate::shell::quote;
 
 /// Shell functions that every batch begins with.
 pub const PRELUDE: &str = concat!(
+    "hac_units_pl='",
+    include_str!("../facts/units.pl"),
+    "'\nhac_create_pl='",
+    include_str!("create.pl"),
+    "'\n",
     include_str!("prelude.sh"),
     include_str!("apt.sh"),
     include_str!("enter.sh"),

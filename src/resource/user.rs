@@ -29,6 +29,19 @@ fn shell() -> String {
     "/usr/sbin/nologin".to_owned()
 }
 
+impl User {
+    /// Its group may be there already, which `useradd --user-group` refuses.
+    fn create(&self) -> Script {
+        let (name, groups) = (quote(&self.name), self.groups.join(","));
+        let groups = ["--groups", &groups].into_iter().filter(|_| !groups.is_empty());
+        let options = words(["--home-dir", &self.home, "--shell", &self.shell].into_iter().chain(groups));
+        Script::new(format!(
+            "if getent group {name} >/dev/null; then set -- --gid {name}; else set -- --user-group; fi\n\
+             useradd --system \"$@\" --no-create-home {options} {name}"
+        ))
+    }
+}
+
 impl Manage for User {
     fn name(&self) -> String {
         self.name.clone()
@@ -74,17 +87,14 @@ impl Manage for User {
         if matches!(change, Change::Remove) {
             return Script::new(format!("userdel {name}"));
         }
-        let mut calls = Vec::new();
         if matches!(change, Change::Create(_)) {
-            // Its group may be there already, which `useradd --user-group` refuses.
-            let options = words(["--home-dir", &self.home, "--shell", &self.shell]);
-            calls.push(format!("getent group {name} >/dev/null || groupadd --system {name}"));
-            calls.push(format!("useradd --system --gid {name} --no-create-home {options} {name}"));
+            return self.create();
         }
+        let mut calls = Vec::new();
         // The prefix is the host itself, written so that a process of the user does not matter:
         // another home is a word in a file, and the process keeps the one it has.
         for (field, option) in [("home", "--prefix /. --home"), ("shell", "--shell")] {
-            if let (Change::Update(_), Some(to)) = (change, change.to(field)) {
+            if let Some(to) = change.to(field) {
                 calls.push(format!("usermod {option} {} {name}", quote(to)));
             }
         }

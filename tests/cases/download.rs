@@ -78,13 +78,13 @@ fn what_was_downloaded_is_not_read_again() {
     let state = fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().path().join("sums"));
     let sums = state.into_iter().find(|sums| sums.is_file()).unwrap();
     let [served, got] = [&there, &tool].map(|path| path.to_str().unwrap().to_owned());
-    let needs = Needs { hashes: [served.clone(), got.clone()].into(), ..Needs::default() };
+    let needs = Needs { hashes: [served.clone(), got.clone()].into_iter().collect(), ..Needs::default() };
     let asked = || read(&needs, sums.parent().unwrap()).hashes;
     let now = |sum: &str| Fact::Present(sum.to_owned());
-    assert_eq!(asked(), [(served.clone(), now(NEW)), (got.clone(), now(NEW))].into());
+    assert_eq!(asked(), [(served.as_str().into(), now(NEW)), (got.as_str().into(), now(NEW))].into());
     let (written, noted) = (fs::read_to_string(&sums).unwrap(), "0".repeat(64));
     fs::write(&sums, written.replace(NEW, &noted)).unwrap();
-    assert_eq!(asked(), [(served.clone(), now(NEW)), (got.clone(), now(&noted))].into());
+    assert_eq!(asked(), [(served.as_str().into(), now(NEW)), (got.as_str().into(), now(&noted))].into());
     fs::write(&tool, "bad").unwrap();
-    assert!(asked()[&got] != now(&noted) && asked()[&got] != now(NEW) && asked()[&served] == now(NEW));
+    assert!(asked()[&*got] != now(&noted) && asked()[&*got] != now(NEW) && asked()[&*served] == now(NEW));
 }

@@ -112,9 +112,9 @@ fn postgres(needs: &mut Needs, ask: &[String]) {
     }
 }
 
-fn rows<V: Debug>(out: &mut String, rows: &BTreeMap<String, V>) {
+fn rows<V: Debug>(out: &mut String, rows: &BTreeMap<impl AsRef<str>, V>) {
     for (key, value) in rows {
-        let _ = writeln!(out, "{} = {}", line(key), line(&format!("{value:?}")));
+        let _ = writeln!(out, "{} = {}", line(key.as_ref()), line(&format!("{value:?}")));
     }
 }
 

@@ -1,6 +1,8 @@
 //! Owns the trial of how a host is read, by this machine. Must not know what is done with it.
 
 use std::fs;
+use std::io::Write as _;
+use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -9,9 +11,10 @@ use hacluster::facts::{Fact, Facts, Needs, STATE, parse, probe_body};
 
 const NONCE: &str = "b7c1e0";
 
-/// Programs in `folder` count before all others. What a host remembers is there, too.
+/// Programs in `folder` count before all others. What a host remembers is there, too, and systemd's socket.
 pub(super) fn read(needs: &Needs, folder: &Path) -> Facts {
-    let body = probe_body(needs, NONCE).replace(STATE, folder.to_str().unwrap());
+    let here = folder.to_str().unwrap();
+    let body = probe_body(needs, NONCE).replace(STATE, here).replace("/run/systemd", here);
     let short = body.replace(&format!("{NONCE} 10 "), &format!("{NONCE} 1 "));
     assert!(short != body);
     let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
@@ -36,8 +39,9 @@ fn only_regular_files_are_read_whatever_their_names() {
     std::os::unix::fs::symlink(at("a b\n'c"), at("link")).unwrap();
     assert!(Command::new("mkfifo").arg(at("pipe")).status().unwrap().success());
     let names = ["a b\n'c", "link", "pipe", "missing", "."];
-    let facts = read(&Needs { hashes: names.map(at).into(), ..Needs::default() }, folder.path());
-    let known = names.map(|name| match &facts.hashes[&at(name)] {
+    let facts =
+        read(&Needs { hashes: names.map(at).into_iter().collect(), ..Needs::default() }, folder.path());
+    let known = names.map(|name| match &facts.hashes[&*at(name)] {
         Fact::Present(sum) => sum.starts_with("e3b0c442"),
         Fact::Absent => false,
         Fact::Unreadable(why) => panic!("{name}: {why}"),
@@ -49,7 +53,7 @@ fn only_regular_files_are_read_whatever_their_names() {
 fn a_program_that_fails_or_hangs_leaves_its_part_unknown_and_no_other() {
     let folder = tempfile::tempdir().unwrap();
     let needs = Needs {
-        hashes: ["/etc/passwd".to_owned()].into(),
+        hashes: ["/etc/passwd".to_owned()].into_iter().collect(),
         units: ["x.service".to_owned()].into(),
         users: ["root".to_owned(), "nobody-is-called-so".to_owned()].into(),
         ..Needs::default()
@@ -72,13 +76,44 @@ fn a_program_that_fails_or_hangs_leaves_its_part_unknown_and_no_other() {
     }
 }
 
+/// The state of a unit, where a stand-in for systemd's socket says no more than `said`.
+/// The drill `systemd-answers` asks the real one.
+fn state_after(said: &'static [u8]) -> Option<String> {
+    let folder = tempfile::tempdir().unwrap();
+    program(folder.path(), "systemctl", "echo Id=x.service; echo LoadState=told-by-systemctl");
+    let socket = UnixListener::bind(folder.path().join("private")).unwrap();
+    let systemd = std::thread::spawn(move || {
+        let (mut client, _) = socket.accept().unwrap();
+        client.write_all(said).unwrap();
+        client
+    });
+    let (units, users) = (["x.service".to_owned()].into(), ["root".to_owned()].into());
+    let facts = read(&Needs { units, users, ..Needs::default() }, folder.path());
+    assert!(systemd.is_finished() && facts.users["root"].present().is_some());
+    facts.units["x.service"].present().map(|unit| unit.load.clone())
+}
+
+#[test]
+fn systemctl_is_asked_where_systemd_does_not_tell_all() {
+    let error = b"OK 1\r\nl\x03\0\x01\0\0\0\0\x01\0\0\0\0\0\0\0";
+    let empty_reply = b"OK 1\r\nl\x02\0\x01\0\0\0\0\x01\0\0\0\0\0\0\0";
+    for said in [&b"REJECTED\r\n"[..], error, empty_reply] {
+        assert_eq!(state_after(said).as_deref(), Some("told-by-systemctl"));
+    }
+}
+
+#[test]
+fn a_silent_systemd_leaves_units_unknown_and_nothing_else() {
+    assert_eq!(state_after(b"OK 1\r\n"), None);
+}
+
 /// Once each file was as much work as there were files: this took 86 s then, and takes 0.4 s.
 #[test]
 fn thousands_of_files_are_no_more_work_each_than_a_few() {
     let folder = tempfile::tempdir().unwrap();
     let paths = (0..20_000).map(|number| folder.path().join(number.to_string()).to_str().unwrap().to_owned());
     let needs = Needs { hashes: paths.collect(), ..Needs::default() };
-    for path in &needs.hashes {
+    for path in &*needs.hashes {
         fs::write(path, "").unwrap();
     }
     let began = Instant::now();

@@ -48,10 +48,13 @@ fn the_fuzz_seed_is_a_whole_answer() {
     assert_eq!(fs::read_to_string(seed).unwrap(), whole());
 }
 
-fn same_or_unread<T: Debug + PartialEq>(cut: &BTreeMap<String, Fact<T>>, full: &BTreeMap<String, Fact<T>>) {
+fn same_or_unread<K: Debug + Ord, T: Debug + PartialEq>(
+    cut: &BTreeMap<K, Fact<T>>,
+    full: &BTreeMap<K, Fact<T>>,
+) {
     assert_eq!(cut.len(), full.len(), "a key that was asked has no answer at all");
     for (key, fact) in cut {
-        assert!(matches!(fact, Fact::Unreadable(_)) || fact == &full[key], "{key}: {fact:?}");
+        assert!(matches!(fact, Fact::Unreadable(_)) || fact == &full[key], "{key:?}: {fact:?}");
     }
 }
 
@@ -143,7 +146,7 @@ fn a_real_probe_of_awkward_files_is_read_right() {
     let facts = parse(&output, &needs, NONCE).unwrap_or_else(|e| panic!("{e}:\n{output}"));
     for name in ["a b", r"back\x2dslash", "it's", "x -> y", "pi|pe", "$(false)"] {
         assert_eq!(facts.paths[&at(name)].present().map(|p| p.kind), Some(PathType::File), "{name}");
-        assert!(facts.hashes[&at(name)].present().unwrap().starts_with("2c8b08da"), "{name}");
+        assert!(facts.hashes[&*at(name)].present().unwrap().starts_with("2c8b08da"), "{name}");
     }
     let link = facts.paths[&at("l -> m")].present().unwrap();
     assert_eq!((link.kind, link.target.as_deref()), (PathType::Link, Some("/a -> c")));

@@ -73,6 +73,22 @@ fn a_file_gets_its_content_mode_and_owner() {
 }
 
 #[test]
+fn a_new_file_takes_one_process() {
+    for content in ["", "0", "ä\r\n\n"] {
+        let folder = tempfile::tempdir().unwrap();
+        let only_perl = "mkdir $HAC_STATE; ln -s $(command -v perl) $HAC_STATE; PATH=$HAC_STATE";
+        let root = fs::metadata(folder.path()).unwrap().uid() == 0;
+        let owner = if root { "me=nobody mine=nogroup" } else { "" };
+        let put = put(&folder, content, "").replace("0640", "4750");
+        good(&run("dash", folder.path(), &format!("{only_perl}\n{owner}\n{put}")));
+        let target = folder.path().join("a file.conf");
+        let found = fs::metadata(&target).unwrap();
+        assert_eq!((fs::read_to_string(target).unwrap().as_str(), found.mode() & 0o7777), (content, 0o4750));
+        assert_eq!((found.uid(), found.gid()) == (65534, 65534), root);
+    }
+}
+
+#[test]
 fn a_large_content_passes() {
     // Over 128 KiB no argument of a program can carry it; `printf` is built in.
     let content = "0123456789abcde\n".repeat(64 * 1024);

@@ -44,6 +44,32 @@ fn a_full_file_system_keeps_the_old_file() {
 }
 
 #[test]
+fn nothing_stays_of_a_new_file_that_does_not_fit() {
+    let folder = tempfile::tempdir().unwrap();
+    let script = format!("head -c 100000 /dev/zero | (target=$there/new; {PUT} || :)");
+    let said = said(&on_small("dash", &folder, &script));
+    assert!(said.ends_with("is full (0 KiB are free); make room there\nx.conf\nold\n"), "{said}");
+}
+
+/// A default ACL as the kernel keeps it: owner, the user 65534, group, mask, others.
+const DEFAULT_ACL: &str = "import os, struct, sys
+rows = [(1, 7, -1), (2, 7, 65534), (4, 0, -1), (16, 7, -1), (32, 0, -1)]
+acl = struct.pack(\"<I\", 2) + b\"\".join(struct.pack(\"<HHi\", *row) for row in rows)
+os.setxattr(sys.argv[1], \"system.posix_acl_default\", acl)";
+
+#[test]
+fn a_new_file_inherits_no_reader_from_its_folder() {
+    let folder = tempfile::tempdir().unwrap();
+    let script = format!(
+        "cd $HAC_TMP; python3 -c '{DEFAULT_ACL}' .; target=$PWD/ours; : >plain; echo new | {PUT}
+         ls -l ours plain | cut -c1-11"
+    );
+    let output = run("dash", folder.path(), &script);
+    good(&output);
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "-rw-r----- \n-rw-rw----+\n");
+}
+
+#[test]
 fn a_file_system_without_inodes_keeps_the_old_file() {
     for shell in SHELLS {
         let folder = tempfile::tempdir().unwrap();

@@ -21,7 +21,7 @@ fn calls(trace: &Path, folder: &Path) -> Vec<String> {
     let call = |line: &str| {
         let (_, call) = line.split_once(' ')?;
         if call.trim_start().starts_with("rename") {
-            return Some("name".to_owned());
+            return call.ends_with("= 0").then(|| "name".to_owned());
         }
         let file = call.split_once('<')?.1.split_once('>')?.0;
         let file = file.strip_prefix(within)?.trim_start_matches('/');
@@ -36,8 +36,11 @@ const ORDER: [&str; 3] = ["sync content", "name", "sync folder"];
 fn files_of_hosts_outlast_a_power_cut() {
     let (folder, trace) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
     let script = format!("printf x | hac_put '{}/file' 0640 \"$me\" \"$mine\"", folder.path().display());
-    good(&start(traced(trace.path(), "sh").arg("-s"), folder.path(), &script));
-    assert_eq!(calls(trace.path(), folder.path()), ORDER);
+    // The old content gets a name among the kept ones first.
+    for order in [&ORDER[..], &["sync content", "name", "name", "sync folder"]] {
+        good(&start(traced(trace.path(), "sh").arg("-s"), folder.path(), &script));
+        assert_eq!(calls(trace.path(), folder.path()), order);
+    }
 }
 
 #[test]

@@ -148,7 +148,7 @@ fn what_a_host_has_is_what_is_read() {
             let (kind, group) = (PathType::File, "g".to_owned());
             let expected = PathFact { kind, mode, owner, group, target: None };
             prop_assert_eq!(&facts.paths[&path], &Fact::Present(expected));
-            prop_assert_eq!(&facts.hashes[&path], &Fact::Present(hash));
+            prop_assert_eq!(&facts.hashes[&*path], &Fact::Present(hash));
         }
         for (name, version) in packages {
             let expected = PackageFact { version, status: "ii".to_owned(), unpacked: None };

@@ -92,7 +92,7 @@ impl Manage for EtcdPassword {
         // Whoever set it last may be the one that is away.
         let nobody_knows = known.is_none() && !cluster.unreachable.is_empty();
         let wanted = self.hash();
-        let here = host.hashes.get(&self.path()).and_then(Fact::present).cloned();
+        let here = host.hashes.get(&*self.path()).and_then(Fact::present).cloned();
         let found = wanted.filter(|hash| nobody_knows || set(&hash)).or(here);
         Have::Fields(found.map(|hash| fields([("password", &hash)])).unwrap_or_default())
     }
@@ -175,7 +175,7 @@ mod tests {
 
     fn host(mark: Option<&str>) -> Facts {
         let hash = mark.map_or(Fact::Absent, |mark| Fact::Present(hash(mark)));
-        Facts { hashes: [(etcd_mark_path("patroni"), hash)].into(), ..Facts::default() }
+        Facts { hashes: [(etcd_mark_path("patroni").into(), hash)].into(), ..Facts::default() }
     }
 
     #[test]

@@ -179,7 +179,7 @@ mod tests {
         let (mut host, view) = (Facts::default(), View::default());
         lying(&mut host, &images.path());
         let listed = crate::resource::sha256(&format!("{TRAEFIK}\n"));
-        host.hashes.insert(images.path(), Fact::Present(listed));
+        host.hashes.insert(images.path().into(), Fact::Present(listed));
         assert_eq!(images.diff(&host, &view), Change::None);
 
         images.know(&[FILE.to_owned(), "another.tar".to_owned()].into());

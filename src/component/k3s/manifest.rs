@@ -192,7 +192,7 @@ impl Manage for Manifest {
     fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
         self.text = match (&self.path, &self.template, &self.content) {
             (Some(path), ..) => {
-                let hash = with.facts().hashes.get(path).and_then(Fact::present);
+                let hash = with.facts().hashes.get(path.as_str()).and_then(Fact::present);
                 self.digest = hash.cloned();
                 return Ok(());
             }

@@ -51,7 +51,7 @@ pub(crate) fn needless(
     if !matches!(assessment.kind, Kind::PatroniRestart(_)) {
         return false;
     }
-    let runs = view.services.patroni.own.get(&assessment.host).is_some_and(|own| own["state"] == "running");
+    let runs = view.services.patroni.own.get(&*assessment.host).is_some_and(|own| own["state"] == "running");
     let here = |a: &&Assessment| a.host == assessment.host;
     let with_patroni = plan.changes().filter(here).any(|a| patroni_itself(a, resources));
     if with_patroni && updates::update(assessment).is_some() {
@@ -79,7 +79,7 @@ fn owe(assessment: &mut Assessment, plan: &Plan, view: &View) {
         .services
         .patroni
         .own
-        .get(&assessment.host)
+        .get(&*assessment.host)
         .is_some_and(|own| own["pending_restart"] == true);
     let unknown =
         || PatroniConfig::parameters(&configuration.change).any(|(name, ..)| needs_restart(name).is_none());
@@ -138,7 +138,7 @@ pub(crate) fn members(restarting: &[&Assessment], resources: &[Resource], view: 
 }
 
 fn hosts(assessed: &[&Assessment]) -> Vec<String> {
-    assessed.iter().map(|a| a.host.clone()).collect()
+    assessed.iter().map(|a| a.host.to_string()).collect()
 }
 
 fn tell(what: &str, moves: &[RestartStep], resources: &[Resource], view: &View) -> Vec<String> {

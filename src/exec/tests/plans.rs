@@ -54,8 +54,8 @@ fn fresh(needs: &Needs) -> Facts {
         Identity { interfaces: vec![Interface { name: "eth0".into(), addresses }], ..Identity::default() };
     Facts {
         identity,
-        paths: absent(needs.paths).into(),
-        hashes: absent(needs.hashes),
+        paths: absent((*needs.paths).clone()).into(),
+        hashes: needs.hashes.iter().map(|path| (path.into(), Fact::Absent)).collect(),
         contents: absent(needs.contents),
         packages: absent(needs.packages),
         units: needs.units.into_iter().map(|name| (name, Fact::Present(unit()))).collect(),
@@ -91,7 +91,7 @@ pub(super) fn plan(world: &World, observed: &Observed) -> Plan {
 /// Makes true what a plan wants; kinds of the steps above only.
 pub(super) fn converge(plan: &Plan, observed: &mut Observed) {
     for Assessment { host, kind, .. } in &plan.assessments {
-        let facts = observed.facts.get_mut(host).unwrap();
+        let facts = observed.facts.get_mut(host.as_str()).unwrap();
         match kind {
             Kind::File(file) => put(facts, file, None),
             Kind::Package(package) => {
@@ -113,7 +113,7 @@ fn put(facts: &mut Facts, file: &File, hash: Option<&str>) {
     let fact = PathFact { kind: PathType::File, mode, owner, group, target: None };
     facts.paths.insert(file.path.clone(), Fact::Present(fact));
     let hash = hash.map_or_else(|| file.want().unwrap()["content"].clone(), str::to_owned);
-    facts.hashes.insert(file.path.clone(), Fact::Present(hash));
+    facts.hashes.insert(file.path.as_str().into(), Fact::Present(hash));
 }
 
 fn running() -> UnitFact {

@@ -198,7 +198,7 @@ impl<'a> Sim<'a> {
         let forms = self.running.iter().chain([work]).any(|work| matches!(work, Work::Form { .. }));
         assert!(forms || hosts(&|_| true).len() <= parallelism.hosts, "too many hosts at once: {work:?}");
         for (name, most) in &parallelism.named {
-            let named = |step: usize| self.world.resources[step].limit.as_ref() == Some(name);
+            let named = |step: usize| self.world.resources[step].limit.as_deref() == Some(name);
             assert!(hosts(&named).len() <= *most, "more than {most} at {name}: {work:?}");
         }
     }

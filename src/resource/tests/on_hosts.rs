@@ -21,7 +21,7 @@ fn of_a_seeded_file_the_content_is_its_services() {
         };
         let host = Facts {
             paths: std::collections::BTreeMap::from([("/a".to_owned(), Fact::Present(path))]).into(),
-            hashes: [("/a".to_owned(), Fact::Present("0a".to_owned()))].into(),
+            hashes: [("/a".into(), Fact::Present("0a".to_owned()))].into(),
             ..Facts::default()
         };
         let Have::Fields(fields) = of.manage().have(&host, &View::default()) else { panic!() };

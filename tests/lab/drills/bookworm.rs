@@ -3,6 +3,7 @@
 
 use super::power::cut;
 use super::scanners::{DEBIAN_12, passes};
+use super::systemd::same_answers;
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, seconds};
 use crate::product::counts;
@@ -28,6 +29,7 @@ fn debian_12(stage: &mut Stage) -> Result<String> {
     ensure!(planned.contains(remark), "the plan does not say '{remark}':\n{planned}");
     let applied = stage.apply()?;
     let versions = versions(stage)?;
+    same_answers(stage)?;
     let sql = stage.sql()?;
     let streaming = sql.run("select count(*) from pg_stat_replication where state = 'streaming'")?;
     ensure!(streaming == "3", "{streaming} replicas stream");

@@ -67,6 +67,7 @@ mod storm;
 mod storm_faults;
 mod strangers;
 mod switchover;
+mod systemd;
 mod timescaledb;
 mod told;
 mod trial;
@@ -88,7 +89,7 @@ pub fn lanes() -> [Vec<Drill>; 2] {
 pub const LAST: &[Drill] = secret::DRILLS;
 
 /// K3s alone wants hosts as new, and so does the first apply after it.
-const FIRST: [&[Drill]; 28] = [
+const FIRST: [&[Drill]; 29] = [
     k3s_objects::DRILLS,
     database::DRILLS,
     idempotent::DRILLS,
@@ -96,6 +97,7 @@ const FIRST: [&[Drill]; 28] = [
     wrong::DRILLS,
     init::DRILLS,
     speed::DRILLS,
+    systemd::DRILLS,
     drift::DRILLS,
     drift_postgres::DRILLS,
     drift_table::DRILLS,

@@ -1,0 +1,43 @@
+//! Owns: a probe that asks systemd itself learns the same as from `systemctl show`.
+
+use hacluster::facts::{Needs, parse, probe_body};
+
+use crate::command::{Result, ensure};
+use crate::runner::{Drill, Tier};
+use crate::stage::{Ground, Stage};
+
+pub const DRILLS: &[Drill] = &[Drill {
+    name: "systemd-answers",
+    cases: &[],
+    tier: Tier::Quick,
+    ground: Ground::Applied,
+    disturbs: false,
+    expected: "as systemctl show says",
+    run: same_answers,
+}];
+
+/// With drop-ins, of a template, masked, by an alias, no services, not there.
+const UNITS: [&str; 7] = [
+    "patroni.service",
+    "etcd-patroni@node1.service",
+    "etcd.service",
+    "sshd.service",
+    "multi-user.target",
+    "dbus.socket",
+    "1-is-missing.service",
+];
+const NONCE: &str = "b7c1e0";
+
+pub(super) fn same_answers(stage: &mut Stage) -> Result<String> {
+    let needs = Needs { units: UNITS.map(str::to_owned).into(), ..Needs::default() };
+    let probe = probe_body(&needs, NONCE);
+    let without = |way: &str| -> Result<_> {
+        ensure!(probe.contains(way), "the probe knows no {way}");
+        let said = stage.lab.sh("node1", &probe.replace(way, "missing"))?;
+        Ok(parse(&said, &needs, NONCE).map_err(|error| error.to_string())?.units)
+    };
+    let (direct, shown) = (without("systemctl")?, without("/run/systemd/private")?);
+    ensure!(direct.values().all(|unit| unit.present().is_some()), "systemd did not tell all: {direct:#?}");
+    ensure!(direct == shown, "systemd says {direct:#?}, and systemctl {shown:#?}");
+    Ok(format!("{} units alike", direct.len()))
+}
