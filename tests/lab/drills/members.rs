@@ -21,7 +21,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 /// Before it votes: an even number of votes is no good.
 const WITHOUT_VOTE: &str = "\nroles   = [\"-etcd\"]";
 
-fn block(host: &str) -> String {
+pub(super) fn block(host: &str) -> String {
     format!("[[node]]\nname    = \"{host}\"\naddress = \"{}\"", address(host))
 }
 
@@ -54,7 +54,7 @@ fn added(stage: &mut Stage, cluster: &Cluster) -> Result<String> {
     Ok(format!("added in {:.1} s (gap {gap:.1} s)", applied.took.as_secs_f64()))
 }
 
-fn lead(stage: &Stage, cluster: &Cluster, to: &str, hosts: &[&str]) -> Result {
+pub(super) fn lead(stage: &Stage, cluster: &Cluster, to: &str, hosts: &[&str]) -> Result {
     let now = cluster.leader("node1")?;
     if now != to {
         let words = "patronictl -c /etc/patroni/config.yml switchover --force --leader";

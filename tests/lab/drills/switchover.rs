@@ -4,6 +4,7 @@
 use std::time::Instant;
 
 use super::components::add_user;
+use super::members::{block, lead};
 use crate::command::{Result, ensure, wait_for};
 use crate::inserter::{Inserter, Log, clock};
 use crate::lab::{HOSTS, seconds};
@@ -17,7 +18,9 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
 
 pub const DRILLS: &[Drill] = &[
     drill("switchover-gap", "median of 5 <= 1.3 s, none lost", gap),
-    drill("switchover-pooled", "0 errors by three commands; a pause ends by itself", pooled),
+    drill("switchover-pooled", "0 errors by four commands; a pause ends by itself", |stage| {
+        stage.as_another(pooled)
+    }),
 ];
 
 /// Seconds. The aim is 1.0; where Patroni sleeps its second, they are 1.8 or more.
@@ -47,6 +50,11 @@ fn pooled(stage: &mut Stage) -> Result<String> {
     let mut waits = vec![unnoticed(stage, &pool, APPLY)?, unnoticed(stage, &pool, &["switchover"])?];
     let leader = stage.cluster()?.leader("node1")?;
     waits.push(unnoticed(stage, &pool, &["node", "hand-over", &leader])?);
+    stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
+    lead(stage, &stage.cluster()?, "node3", &HOSTS)?;
+    stage.folder.edit(&block("node3"), "")?;
+    stage.folder.edit("etcd_members = 2", "etcd_members = 1")?;
+    waits.push(unnoticed(stage, &pool, &["node", "remove", "node3", "--auto-approve"])?);
     let alone = left_alone(stage, &pool)?;
     Ok(format!("0 errors, clients waited {waits:.1?} s; a pause that was left ended after {alone:.0} s"))
 }
@@ -66,7 +74,7 @@ fn switched(stage: &mut Stage, sql: Sql, command: &[&str]) -> Result<(f64, Log)>
     let (inserter, at) = (Inserter::start_as(stage, sql)?, clock());
     stage.expect(0, command)?;
     inserter.wait_acks(clock(), 10, seconds(20))?;
-    ensure!(cluster.wait_healthy(&HOSTS, seconds(90))? != old, "{old} still leads after {command:?}");
+    ensure!(cluster.leader("node1")? != old, "{old} still leads after {command:?}");
     let log = inserter.finish()?;
     let (lost, _) = log.lost(clock());
     ensure!(lost == 0, "{lost} acknowledged rows are lost by {command:?}");
