@@ -1,5 +1,5 @@
 # Asks systemd about units over D-Bus, and answers in the words of `systemctl show`. That program
-# fetches every property of a service, whichever are asked for: 13 ms for five units instead of 7.
+# fetches every property of a service, whichever are asked for: 13 ms for five units instead of 8.
 # It has the last word wherever anything here is not as expected.
 # The wire format: "Message Protocol" of the D-Bus specification. The names: org.freedesktop.systemd1(5).
 # This text has no apostrophe, as steps carry it between two of them.

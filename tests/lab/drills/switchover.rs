@@ -35,6 +35,7 @@ fn gap(stage: &mut Stage) -> Result<String> {
         stage.figure("without a write", gap);
         gaps.push(gap);
     }
+    stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     gaps.sort_by(f64::total_cmp);
     ensure!(gaps[2] <= GAP, "nobody could write for {gaps:.2?} s");
     Ok(format!("gaps {gaps:.2?} s"))
