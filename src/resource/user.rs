@@ -30,14 +30,14 @@ fn shell() -> String {
 }
 
 impl User {
-    /// Its group may be there already, which `useradd --user-group` refuses.
+    /// Its group may be there already, which `useradd --user-group` refuses. `--groups` refuses
+    /// one that is not there yet, its own too.
     fn create(&self) -> Script {
         let (name, groups) = (quote(&self.name), self.groups.join(","));
         let groups = ["--groups", &groups].into_iter().filter(|_| !groups.is_empty());
         let options = words(["--home-dir", &self.home, "--shell", &self.shell].into_iter().chain(groups));
         Script::new(format!(
-            "if getent group {name} >/dev/null; then set -- --gid {name}; else set -- --user-group; fi\n\
-             useradd --system \"$@\" --no-create-home {options} {name}"
+            "groupadd --system --force {name}\nuseradd --system --gid {name} --no-create-home {options} {name}"
         ))
     }
 }
