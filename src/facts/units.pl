@@ -32,6 +32,8 @@ sub show_unit {
         $text .= "$_=" . variant($all, $at + length $key) . "\n";
     }
     return $text if $unit !~ /\.service$/;
+    # It never ran. systemd would load such a unit anew for a second question.
+    return "$text$STARTED=\n" if $text =~ /^StateChangeTimestamp=$/m;
     my $started = call($bus, $path, "Get", "org.freedesktop.systemd1.Service", $STARTED);
     return "$text$STARTED=" . variant($started, 0) . "\n";
 }
