@@ -61,7 +61,7 @@ fn a_server_owes_a_restart_where_its_package_changes_on_its_host() {
         let package = judged(json!({ "package": { "name": name } }), change);
         let plan = Plan { assessments: vec![Assessment { host: host.into(), ..package }], ..Plan::default() };
         let mut server = judged(json!({ "unit": { "name": "a", "packages": ["b"] } }), Change::None);
-        updates::owe(&mut server, &plan);
+        updates::owe(&mut server, plan.changes());
         server.restarts()
     };
     assert!(owes("a", "b", update("version")));

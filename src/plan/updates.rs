@@ -10,7 +10,8 @@ use crate::group::GroupId;
 use crate::resource::{Change, Field, Kind, Package, owed_for};
 
 /// A server whose package changes will owe a restart.
-pub(super) fn owe(assessment: &mut Assessment, plan: &Plan) {
+/// `before` has changes that come first; those on its host count.
+pub(super) fn owe<'a>(assessment: &mut Assessment, before: impl Iterator<Item = &'a Assessment>) {
     let packages = assessment.kind.manage().packages();
     if packages.is_empty() {
         return;
@@ -21,7 +22,7 @@ pub(super) fn owe(assessment: &mut Assessment, plan: &Plan) {
         (Kind::Package(package), _) => packages.contains(&package.name),
         _ => false,
     };
-    if let Some(id) = plan.changes().filter(here).find(concerns).map(|a| a.id.clone()) {
+    if let Some(id) = before.filter(here).find(concerns).map(|a| a.id.clone()) {
         assessment.owe("restart", &id);
     }
 }

@@ -1,8 +1,9 @@
 //! Owns the walk along the graph that makes a plan: each resource judged when all
 //! that comes before it was. Must not know how one is judged.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use arcstr::ArcStr;
 use petgraph::graph::NodeIndex;
 
 use super::{Assessment, Observed, Plan, Planner, effects, foreign, updates};
@@ -20,6 +21,8 @@ struct Walk<'a> {
     problems: Vec<Problem>,
     /// What has changes, and what only stands between others and waits for some.
     pending: BTreeSet<NodeIndex>,
+    /// Positions of each host's changes in the plan.
+    changed: BTreeMap<ArcStr, Vec<usize>>,
 }
 
 impl Planner<'_> {
@@ -31,6 +34,7 @@ impl Planner<'_> {
             plan: Plan { assessments: Vec::with_capacity(self.resources.len()), ..Plan::default() },
             problems: Vec::new(),
             pending: BTreeSet::new(),
+            changed: BTreeMap::new(),
         };
         for node in &self.graph.order {
             walk.node(*node);
@@ -72,6 +76,11 @@ impl Walk<'_> {
         }
     }
 
+    /// The changes so far on one host, without a search through those of all hosts.
+    fn changes_on(&self, host: &str) -> impl Iterator<Item = &Assessment> + use<'_> {
+        self.changed.get(host).into_iter().flatten().map(|position| &self.plan.assessments[*position])
+    }
+
     fn defer(&mut self, resource: &Resource) {
         let why = resource.hosts.iter().find_map(|host| self.observed.unreachable.get(host));
         let why = why.map(|away| away.why.clone()).unwrap_or_default();
@@ -92,8 +101,8 @@ impl Walk<'_> {
             assessment.change = Change::Late(format!("known after {first}"));
         }
         if assessment.change.is_none() && assessment.kind.manage().follows_packages() {
-            let brings = |a: &&Assessment| a.host == assessment.host && matches!(a.kind, Kind::Package(_));
-            if let Some(package) = self.plan.changes().find(brings) {
+            let brings = |a: &&Assessment| matches!(a.kind, Kind::Package(_));
+            if let Some(package) = self.changes_on(&assessment.host).find(brings) {
                 assessment.change = Change::Late(format!("known after {}", package.id));
             }
         }
@@ -108,7 +117,8 @@ impl Walk<'_> {
         let view = &self.observed.view;
         self.owe(&mut assessment, view);
         if !foresight::needless(&mut assessment, &self.plan, self.planner.resources, view) {
-            updates::owe(&mut assessment, &self.plan);
+            let before = self.changes_on(&assessment.host);
+            updates::owe(&mut assessment, before);
         }
         if let Some(facts) = self.observed.facts.get(&*assessment.host) {
             assessment.foreign =
@@ -116,6 +126,7 @@ impl Walk<'_> {
         }
         if !assessment.change.is_none() {
             self.pending.insert(node);
+            self.changed.entry(assessment.host.clone()).or_default().push(self.plan.assessments.len());
         }
         // The steps of a host come mostly in a row, and share its name.
         if let Some(last) = self.plan.assessments.last().filter(|last| last.host == assessment.host) {
@@ -130,7 +141,7 @@ impl Walk<'_> {
         foresight::foresee(assessment, &self.plan, view);
         let Kind::Unit(unit) = &assessment.kind else { return };
         let name = unit.full_name();
-        let notifiers = self.plan.changes().filter(|a| a.host == assessment.host).filter_map(|a| {
+        let notifiers = self.changes_on(&assessment.host).filter_map(|a| {
             let notified = self.planner.resources[a.index].notifies.iter().find(|(n, _)| n == &name)?;
             Some((notified.1, a.id.clone()))
         });
