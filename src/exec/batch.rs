@@ -24,13 +24,16 @@ pub(super) struct Step {
 const ALONE: &str = "[ -n \"${HAC_ALONE:-}\" ] || exec /usr/bin/env -i HAC_ALONE=yes HAC_APT_SECONDS=\"${HAC_APT_SECONDS:-}\" LC_ALL=C \
                      PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin sh \"$0\"";
 
+/// Opens the lock of steps as descriptor 9. Whoever may read it can hold it, so only root may.
+pub(super) const OPEN_STEP_LOCK: &str = "umask 077; exec 9>>/run/hacluster/step.lock; umask 022";
+
 /// The detached script. `fence` is the lock's counter: a batch of an older
 /// holder ends before it touches anything. Only what downloads asks `proxy`.
 pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy: Option<&str>) -> String {
     let (nonce, run) = (running.nonce.as_str(), running.run.as_str());
     let mut text = format!(
         "{ALONE}\nrm -f -- \"$0\"\nHAC_TMP=/run/hacluster/{unit}.tmp\nHAC_RUN={}\nexport HAC_RUN HAC_TMP\nhac_proxy={}\numask 022\nmkdir -p /run/hacluster /var/lib/hacluster\n\
-         exec 9>/run/hacluster/step.lock\nflock 9\nrm -rf /run/hacluster/enable \"$HAC_TMP\"\nmkdir -m 0700 \"$HAC_TMP\"\n\
+         {OPEN_STEP_LOCK}\nflock 9\nrm -rf /run/hacluster/enable \"$HAC_TMP\"\nmkdir -m 0700 \"$HAC_TMP\"\n\
          hac_nonce={nonce}\n{PRELUDE}\n",
         quote(run),
         quote(proxy.unwrap_or_default()),
@@ -155,6 +158,15 @@ mod tests {
         assert_eq!(reader.receipts[0].lines, ["one"]);
         assert_eq!(reader.receipts[2].lines, ["three"]);
         assert!(reader.over);
+    }
+
+    /// After a boot no run has made it yet.
+    #[test]
+    fn the_lock_of_steps_is_for_root_alone() {
+        let folder = tempfile::tempdir().unwrap();
+        let text = format!("{OPEN_STEP_LOCK}; stat -c %a step.lock; umask").replace("/run/hacluster/", "");
+        let said = Command::new("sh").args(["-c", &text]).current_dir(folder.path()).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&said.stdout), "600\n0022\n");
     }
 
     #[test]

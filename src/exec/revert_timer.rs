@@ -1,6 +1,7 @@
 //! Owns the scripts by which a host takes a change back that nobody confirms.
 //! Must not know what changes, nor who confirms it.
 
+use super::batch::OPEN_STEP_LOCK;
 use crate::resource::{PRELUDE, Script};
 use crate::shell::quote;
 
@@ -21,7 +22,7 @@ pub(super) fn armed(id: &str, unit: Option<&str>, script: &Script) -> Script {
 pub(super) fn reverts() -> String {
     format!(
         "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\nLC_ALL=C\nexport PATH LC_ALL\n\
-         umask 022\nmkdir -p /run/hacluster\nexec 9>>/run/hacluster/step.lock\nflock -w 10 9\n\
+         umask 022\nmkdir -p /run/hacluster\n{OPEN_STEP_LOCK}\nflock -w 10 9\n\
          {PRELUDE}\nhac_revert \"$@\"\n"
     )
 }

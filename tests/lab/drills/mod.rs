@@ -50,6 +50,7 @@ mod put_back;
 mod reach;
 mod readonly;
 mod rebuilt;
+mod rejoin;
 mod restored;
 mod rolled_back;
 mod rolling;
@@ -89,7 +90,7 @@ pub fn lanes() -> [Vec<Drill>; 2] {
 pub const LAST: &[Drill] = secret::DRILLS;
 
 /// K3s alone wants hosts as new, and so does the first apply after it.
-const FIRST: [&[Drill]; 29] = [
+const FIRST: [&[Drill]; 30] = [
     k3s_objects::DRILLS,
     database::DRILLS,
     idempotent::DRILLS,
@@ -119,6 +120,7 @@ const FIRST: [&[Drill]; 29] = [
     sentinel::DRILLS,
     rolling::DRILLS,
     switchover::DRILLS,
+    rejoin::DRILLS,
 ];
 
 /// Those on hosts as new come first: what comes after them would have to make its

@@ -56,8 +56,9 @@ pub fn passes(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
 
 /// The unit that a package of Debian has for it, what we make of it, and the most that
 /// `systemd-analyze security` may say of that.
-const UNITS: [(&str, &str, f64); 6] = [
+const UNITS: [(&str, &str, f64); 7] = [
     ("etcd", "etcd-patroni@.service", 5.0),
+    ("etcd", "etcd-leader.service", 5.0),
     ("patroni", "patroni.service", 7.0),
     ("keepalived", "keepalived.service", 7.0),
     ("chrony", "chrony.service", 7.0),

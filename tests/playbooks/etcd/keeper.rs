@@ -147,22 +147,34 @@ fn two_never_write_whoever_is_taken_out() {
     assert!(Model::<4>::new(|all| all / 2).explore().is_err());
 }
 
-/// The script takes members out exactly where `explain faults` counts on it.
-#[test]
-fn the_keeper_takes_out_what_gains() {
+/// What the Python text `ask` prints, with the script as its module `keeper`.
+fn answer(ask: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let text = include_str!("../../../inventories/lab.toml");
     let text = text.replace("[etcd]", "[etcd]\nlast_man_standing = true");
     let script = Cluster::of(inventory::parse("lab.toml", text.as_bytes()).unwrap())
         .text("node1/file:/usr/local/sbin/etcd-keeper");
-    fs::write(folder.path().join("keeper.py"), script).unwrap();
+    fs::write(folder.path().join("keeper.py"), script.replace("/run/hacluster/", "")).unwrap();
+    let said = Command::new("python3").args(["-c", ask]).current_dir(folder.path()).output().unwrap();
+    assert!(said.status.success(), "{}", String::from_utf8_lossy(&said.stderr));
+    String::from_utf8(said.stdout).unwrap()
+}
+
+#[test]
+fn no_other_user_can_hold_a_lock_that_the_keeper_made() {
+    let ask = "import keeper, os; os.umask(0o022); keeper.alone(); print(oct(os.stat('lock').st_mode))";
+    assert_eq!(answer(ask), "0o100600\n");
+}
+
+/// The script takes members out exactly where `explain faults` counts on it.
+#[test]
+fn the_keeper_takes_out_what_gains() {
     let ask = "import keeper
 for voters in range(1, 8):
     for alive in range(voters + 1):
         print(len(keeper.useless(set(range(voters)), set(range(alive)))))";
-    let said = Command::new("python3").args(["-c", ask]).current_dir(folder.path()).output().unwrap();
     let expected = |(voters, alive): (usize, usize)| if gains(alive, voters) { voters - alive } else { 0 };
     let all = (1..8).flat_map(|voters| (0..=voters).map(move |alive| (voters, alive)));
     let expected: String = all.map(|one| format!("{}\n", expected(one))).collect();
-    assert_eq!(String::from_utf8_lossy(&said.stdout), expected, "{}", String::from_utf8_lossy(&said.stderr));
+    assert_eq!(answer(ask), expected);
 }

@@ -45,6 +45,8 @@ fn moved(leads: bool, members: &[(&str, u64, u64)], leader: u64) -> Option<Strin
         .unwrap();
     assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
     let told = fs::read_to_string(here.join("told")).ok()?;
+    let lock = fs::metadata(here.join("lock")).unwrap().permissions();
+    assert_eq!(lock.mode() & 0o777, 0o600, "whoever may read the lock can hold it");
     Some(told.split("move-leader ").nth(1)?.trim().to_owned())
 }
 
