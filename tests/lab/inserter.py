@@ -1,9 +1,9 @@
 # An application that writes: an insert every 100 ms through the VIP, each on a
 # new TLS connection, whether or not the ones before were answered. Prints
-# "ID ANSWERED ASKED SAID" for every insert the server acknowledged within 3 s: two
+# "ID ANSWERED ASKED SAID" for every insert the server acknowledged in time: two
 # times, and the number that the statement returned, or 0. Ends by itself.
 # usage: python3 inserter.py STOP_FILE FIRST_ID COUNT; the target is in $TARGET, what it
-# says there in $STATEMENT
+# says there in $STATEMENT, the seconds it waits in $PATIENCE
 import os
 import sys
 import threading
@@ -12,7 +12,7 @@ import time
 import psycopg2
 
 STOP, FIRST, COUNT = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-EVERY, PATIENCE = 0.1, 3.0
+EVERY, PATIENCE = 0.1, float(os.environ["PATIENCE"])
 # A server that is gone is noticed also where nothing says so.
 TARGET = os.environ["TARGET"] + (
     " options='-c statement_timeout=2000' tcp_user_timeout=3000"

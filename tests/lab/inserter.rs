@@ -22,10 +22,12 @@ pub struct Work {
     statement: &'static str,
     /// Counts what does not agree.
     pub wrong: &'static str,
+    /// Seconds after which an answer counts no more.
+    patience: u32,
 }
 
 const ROWS: Work =
-    Work { tables: "", statement: "insert into drill (id) values (%(id)s)", wrong: "select 0" };
+    Work { tables: "", statement: "insert into drill (id) values (%(id)s)", wrong: "select 0", patience: 3 };
 
 /// Lists of a bank's history.
 pub const LISTS: u64 = 7;
@@ -42,6 +44,7 @@ pub const BANK: Work = Work {
         update history set ids = ids || %(id)s::bigint where number = %(id)s %% 7 returning cardinality(ids)",
     wrong: "select count(*) from account where balance <> (select count(*) filter (where (id + 3) % 7 = number)
         - count(*) filter (where id % 7 = number) from drill where id >= 10000)",
+    ..ROWS
 };
 
 /// Seconds since the epoch, as the inserter prints them.
@@ -102,6 +105,11 @@ impl Inserter {
         Self::begin(stage, sql, ROWS)
     }
 
+    /// The same for a client that waits out the longest pause of a pool: it misses no slow answer.
+    pub fn start_patient(stage: &Stage, sql: Sql) -> Result<Self> {
+        Self::begin(stage, sql, Work { patience: 20, ..ROWS })
+    }
+
     fn begin(stage: &Stage, sql: Sql, work: Work) -> Result<Self> {
         // The address may be on its way to a leader of this very moment, or writes wait
         // for a standby that has just gone.
@@ -125,7 +133,7 @@ impl Inserter {
         );
         let call = stage.lab.inside(seconds(MOST / 10 + 20), &["bash", "-c", &command]);
         let call = call.env("TARGET", sql.target("verify-full")).env("PGPASSFILE", &sql.passwords);
-        let call = call.env("STATEMENT", work.statement);
+        let call = call.env("STATEMENT", work.statement).env("PATIENCE", work.patience.to_string());
         let inserter = Self { running: call.start()?, sql, stop: Stop(stop), acks };
         inserter.wait_acks(0.0, 10, seconds(20))?;
         Ok(inserter)

@@ -193,13 +193,18 @@ find /var/lib/hacluster /var/backups /var/cache/hacluster -type f -perm /137 -pr
 find /run /tmp /var/tmp /var/log ! -path \"$d/*\" -type f -size -20M ! -path '/run/credentials/*' ! -name '*.journal' \
 ! '(' -path '/run/hacluster/hacluster-*.out' -user root -perm 0600 ')' -print0; } 2>/dev/null | xargs -0r grep -alFf $d/values | sort -u | sed 's/^/a file that has it: /'";
 
+/// Stands between the greeting of a login shell and the finds.
+const BEGINS: &str = "the-search-begins\n";
+
 /// The values reach the host on standard input, and lie in a 0700 folder.
 fn search(lab: &Lab, host: &str, needles: &Needles, how: &str) -> Result<String> {
     let script = format!(
-        "d=$(mktemp -d /run/drill.XXXXXX); trap 'rm -rf $d' EXIT; cat >$d/values <<'END'\n{}\nEND\n{how}\n",
+        "d=$(mktemp -d /run/drill.XXXXXX); trap 'rm -rf $d' EXIT; cat >$d/values <<'END'\n{}\nEND\necho {BEGINS}{how}\n",
         needles.lines()
     );
-    lab.sh(host, &script)
+    let said = lab.sh(host, &script)?;
+    let (_, found) = said.split_once(BEGINS).ok_or_else(|| format!("{host} did not search: {said}"))?;
+    Ok(found.to_owned())
 }
 
 /// Where an operator has secrets, and our own tools' passwords.

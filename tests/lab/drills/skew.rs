@@ -23,6 +23,8 @@ pub const DRILLS: &[Drill] = &[Drill {
 const LIBRARY: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
 /// Where hosts have it.
 const THERE: &str = "/usr/local/lib/drill-faketime.so";
+/// The programs of a host that are asked for the time, and the arguments that ask.
+const CLOCKS: [(&str, &str); 2] = [("/usr/bin/date", "+%s"), ("/usr/bin/perl", "-e 'print time'")];
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 const RACES: &str = "40";
 
@@ -48,7 +50,9 @@ fn skewed(stage: &mut Stage) -> Result<String> {
     bring_library(stage, &["node2", "node3"])?;
     let (busy, taken) = under_way(stage)?;
     let hosts = skewed_hosts(stage)?;
-    stage.lab.on_all(&["node2", "node3"], "mv -f /usr/bin/date.real /usr/bin/date")?;
+    for (program, _) in CLOCKS {
+        stage.lab.on_all(&["node2", "node3"], &format!("mv -f {program}.real {program}"))?;
+    }
     let control = skewed_control(stage)?;
     stage.expect(0, &APPLY)?;
     stage.expect_converged()?;
@@ -65,15 +69,20 @@ pub(super) fn bring_library(stage: &Stage, hosts: &[&str]) -> Result<&'static st
     Ok(THERE)
 }
 
-/// What `date` says from now on: nothing else of a host is asked for the time.
+/// Its clocks are wrong from now on.
 fn skew(stage: &Stage, host: &str, by: &str) -> Result {
-    let call = format!("LD_PRELOAD={THERE} FAKETIME={by} NO_FAKE_STAT=1 exec /usr/bin/date.real \"$@\"");
-    let wrap = format!(
-        "mv /usr/bin/date /usr/bin/date.real; printf '%s\\n' '#!/bin/sh' '{call}' >/usr/bin/date; chmod 755 /usr/bin/date"
-    );
-    stage.lab.sh(host, &wrap)?;
-    let apart = stage.lab.sh(host, "echo $(($(date +%s) - $(date.real +%s)))")?;
-    ensure!(apart.trim().trim_start_matches('-') == "600", "{host}: clocks are {apart} s apart");
+    for (program, ask) in CLOCKS {
+        let call = format!("LD_PRELOAD={THERE} FAKETIME={by} NO_FAKE_STAT=1 exec {program}.real \"$@\"");
+        // A run is under way, so the program is never missing.
+        let wrap = format!(
+            "ln {program} {program}.real; printf '%s\\n' '#!/bin/sh' '{call}' >{program}.new
+            chmod 755 {program}.new; mv {program}.new {program}
+            echo $(($({program} {ask}) - $({program}.real {ask})))"
+        );
+        let apart = stage.lab.sh(host, &wrap)?;
+        let skewed = apart.trim().parse::<i64>().is_ok_and(|apart| (599..=601).contains(&apart.abs()));
+        ensure!(skewed, "{host}: the clock of {program} is {apart} s apart");
+    }
     Ok(())
 }
 

@@ -25,6 +25,8 @@ pub const DRILLS: &[Drill] = &[
 
 /// Seconds. The aim is 1.0; where Patroni sleeps its second, they are 1.8 or more.
 const GAP: f64 = 1.3;
+/// Seconds that clients of a pool may wait. Seen: about 2, and 2.9 with a second lab at work.
+const WAIT: f64 = 4.0;
 const APPLY: &[&str] = &["apply", "--auto-approve"];
 
 fn gap(stage: &mut Stage) -> Result<String> {
@@ -72,7 +74,7 @@ fn raise_connections(stage: &Stage, round: u32) -> Result {
 fn switched(stage: &mut Stage, sql: Sql, command: &[&str]) -> Result<(f64, Log)> {
     let cluster = stage.cluster()?;
     let old = cluster.wait_healthy(&HOSTS, seconds(90))?;
-    let (inserter, at) = (Inserter::start_as(stage, sql)?, clock());
+    let (inserter, at) = (Inserter::start_patient(stage, sql)?, clock());
     stage.expect(0, command)?;
     inserter.wait_acks(clock(), 10, seconds(20))?;
     ensure!(cluster.leader("node1")? != old, "{old} still leads after {command:?}");
@@ -87,6 +89,7 @@ fn unnoticed(stage: &mut Stage, pool: &Sql, command: &[&str]) -> Result<f64> {
     let (gap, log) = switched(stage, pool.clone(), command)?;
     let failed = log.failed();
     ensure!(failed == 0, "{failed} inserts failed during {command:?}, with a gap of {gap:.1} s");
+    ensure!(gap <= WAIT, "clients waited {gap:.1} s during {command:?}");
     stage.figure("that clients wait", gap);
     Ok(gap)
 }
