@@ -71,11 +71,15 @@ pub(super) fn bring_library(stage: &Stage, hosts: &[&str]) -> Result<&'static st
 
 /// Its clocks are wrong from now on.
 fn skew(stage: &Stage, host: &str, by: &str) -> Result {
-    for (program, ask) in CLOCKS {
-        let call = format!("LD_PRELOAD={THERE} FAKETIME={by} NO_FAKE_STAT=1 exec {program}.real \"$@\"");
+    // libfaketime shares memory with child processes, and those of a probe may write none.
+    let calls = [
+        format!("LD_PRELOAD={THERE} FAKETIME={by} NO_FAKE_STAT=1 exec \"$0.real\""),
+        format!("exec \"$0.real\" \"-Mstrict ();BEGIN{{*CORE::GLOBAL::time=sub(){{CORE::time(){by}}}}}\""),
+    ];
+    for ((program, ask), call) in CLOCKS.into_iter().zip(calls) {
         // A run is under way, so the program is never missing.
         let wrap = format!(
-            "ln {program} {program}.real; printf '%s\\n' '#!/bin/sh' '{call}' >{program}.new
+            "ln {program} {program}.real; printf '%s\\n' '#!/bin/sh' '{call} \"$@\"' >{program}.new
             chmod 755 {program}.new; mv {program}.new {program}
             echo $(($({program} {ask}) - $({program}.real {ask})))"
         );
