@@ -26,7 +26,7 @@ pub const DRILLS: &[Drill] = &[
 /// Seconds. The aim is 1.0; where Patroni sleeps its second, they are 1.8 or more.
 const GAP: f64 = 1.3;
 /// Seconds that clients of a pool may wait. Seen: about 2, and 2.9 with a second lab at work.
-const WAIT: f64 = 4.0;
+const WAIT: f64 = 3.0;
 const APPLY: &[&str] = &["apply", "--auto-approve"];
 
 fn gap(stage: &mut Stage) -> Result<String> {
