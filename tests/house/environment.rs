@@ -40,3 +40,20 @@ fn nobodys_own_settings_are_read() {
     }
     assert!(calls > 20, "{calls} calls were found");
 }
+
+/// Whoever may look at a process reads its environment, and so does each program that it starts.
+#[test]
+fn no_script_hands_on_a_password_in_the_environment() {
+    let mut all = Vec::new();
+    for folder in ["templates", "playbooks"] {
+        texts(&Path::new(env!("CARGO_MANIFEST_DIR")).join(folder), &mut all);
+    }
+    assert!(all.len() > 100, "{} files were found", all.len());
+    for (name, text) in &all {
+        for line in text.lines() {
+            let known = ["REDISCLI_AUTH", "PGPASSWORD"].iter().any(|variable| line.contains(variable));
+            let exported = line.contains("export ") && line.contains("secret(");
+            assert!(!known && !exported, "{name}: standard input takes it: {line}");
+        }
+    }
+}
