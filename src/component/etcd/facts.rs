@@ -27,7 +27,7 @@ pub struct EtcdEndpoint {
 /// One etcd member as its own host sees it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EtcdFact {
-    /// The data directory holds a member.
+    /// The data directory holds a member's log. A start that failed leaves only `member/snap`.
     pub data: bool,
     /// `/health` on the metrics port says true.
     pub healthy: bool,
@@ -61,7 +61,7 @@ pub(crate) fn question(endpoint: &EtcdEndpoint) -> String {
         format!("{tls} -d {} {}", quote(body), quote(&format!("{client_url}{path}")))
     };
     format!(
-        "{{\nif [ -d {}/member ]; then echo data; fi\ncurl -qs -m {REST_SECONDS} -w '\\n' {} --next {} --next {} --next {}\n}}",
+        "{{\nif [ -d {}/member/wal ]; then echo data; fi\ncurl -qs -m {REST_SECONDS} -w '\\n' {} --next {} --next {} --next {}\n}}",
         quote(data),
         quote(&format!("{metrics_url}/health")),
         ask("/v3/maintenance/status", "{}"),
@@ -86,4 +86,22 @@ pub(crate) fn tls(endpoint: &EtcdEndpoint) -> String {
 pub(crate) fn from_outside(endpoint: &EtcdEndpoint) -> String {
     let health = quote(&format!("{}/health", endpoint.client_url));
     format!("curl -q --connect-timeout {CONNECT_SECONDS} {} {health}", tls(endpoint))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// It passed for a learner with data, whose promotion was then waited for in vain.
+    #[test]
+    fn what_a_failed_start_leaves_is_no_data() {
+        let folder = tempfile::tempdir().unwrap();
+        let endpoint = EtcdEndpoint { data: folder.path().display().to_string(), ..EtcdEndpoint::default() };
+        for (made, data) in [("member/snap", false), ("member/wal", true)] {
+            std::fs::create_dir_all(folder.path().join(made)).unwrap();
+            let script = format!("curl() {{ :; }}\n{}", question(&endpoint));
+            let said = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+            assert_eq!(read(&String::from_utf8_lossy(&said.stdout)).data, data, "{made}");
+        }
+    }
 }
