@@ -15,7 +15,8 @@ fn handed(members: &str) -> Option<(usize, String)> {
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path();
     let script = Cluster::lab().text("nas/file:/usr/local/sbin/patroni-hand-back");
-    fs::write(here.join("hand-back"), script.replace("/run/", &format!("{}/", here.display()))).unwrap();
+    fs::write(here.join("hand-back"), script.replace("/run/hacluster/", &format!("{}/", here.display())))
+        .unwrap();
     fs::write(here.join("cluster"), members).unwrap();
     for (name, text) in PROGRAMS {
         fs::write(here.join(name), text).unwrap();
