@@ -2,6 +2,7 @@
 
 mod dcs;
 mod hand_back;
+mod may_lead;
 mod switchover;
 
 use hacluster::expand::Resource;
@@ -103,6 +104,7 @@ fn patroni_settings_of_a_node() {
     postgresql:
       callbacks: {on_role_change: /etc/patroni/role-changed, on_start: /etc/patroni/role-changed, on_stop: /etc/patroni/role-changed}
       before_stop: /etc/patroni/switchover before-stop
+      pre_promote: /etc/patroni/may-lead
       listen: 0.0.0.0:5432
       connect_address: 192.168.15.101:5432
       use_unix_socket: true

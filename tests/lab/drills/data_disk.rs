@@ -7,15 +7,15 @@ use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
 use crate::stage::{Ground, Stage};
 
-pub const DRILLS: &[Drill] = &[Drill {
-    name: "data-disk-full",
-    cases: &[],
-    tier: Tier::Full,
-    ground: Ground::Synchronous,
-    disturbs: true,
-    expected: "another member leads, nothing is lost, and the old leader follows once there is room",
-    run: full,
-}];
+const fn drill(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
+    let expected = "another member leads, nothing is lost, and the old leader follows once there is room";
+    Drill { name, cases: &[], tier: Tier::Full, ground: Ground::Synchronous, disturbs: true, expected, run }
+}
+
+pub const DRILLS: &[Drill] = &[
+    drill("data-disk-full", |stage| full(stage, FILL)),
+    drill("data-disk-full-unseen", |stage| full(stage, &unseen())),
+];
 
 /// Seconds without a write at most.
 const GAP: f64 = 60.0;
@@ -44,7 +44,17 @@ pub(super) const ROOM: &str = "rm /var/lib/postgresql/filler";
 /// PostgreSQL needs a new file for its changes.
 pub(super) const NEXT: &str = "cd / && runuser -u postgres -- psql -qAtXc 'select pg_switch_wal()' || :";
 
-fn full(stage: &mut Stage) -> Result<String> {
+/// Patroni does not see PostgreSQL crash, as where it looks during the recovery. It then starts
+/// a standby, and would promote that again and again.
+fn unseen() -> String {
+    let signal = |name: &str| format!("systemctl kill --kill-whom=main -s {name} patroni");
+    let ends = format!(
+        "for _ in $(seq 40); do test -e /var/lib/postgresql/*/cold/postmaster.pid || break; {NEXT}; sleep 0.2; done"
+    );
+    [&signal("STOP"), FILL, &ends, &signal("KILL")].join("\n")
+}
+
+fn full(stage: &mut Stage, fill: &str) -> Result<String> {
     let cluster = stage.cluster()?;
     for node in NODES {
         stage.lab.sh(node, SMALL)?;
@@ -54,7 +64,7 @@ fn full(stage: &mut Stage) -> Result<String> {
 
     let inserter = Inserter::start(stage)?;
     let at = clock();
-    stage.lab.sh(victim, FILL)?;
+    stage.lab.sh(victim, fill)?;
     wait_for("another leader", seconds(180), seconds(1), || {
         stage.lab.sh(victim, NEXT)?;
         let leader = cluster.leader("nas")?;
