@@ -20,6 +20,7 @@ mod groups;
 mod host;
 pub(crate) mod hostile;
 mod issued;
+mod joint;
 mod legible;
 mod lint;
 mod download;

@@ -39,6 +39,17 @@ impl ServiceNeeds {
         Self { etcd: self.etcd, patroni: self.patroni, k3s: self.k3s, ..Self::default() }
     }
 
+    /// The same of the group that is called `word`.
+    #[must_use]
+    pub fn of_group(&self, word: &str) -> Self {
+        match word {
+            "etcd" => Self { etcd: self.etcd.clone(), ..Self::default() },
+            "patroni" => Self { patroni: self.patroni.clone(), ..Self::default() },
+            "k3s" => Self { k3s: self.k3s.clone(), ..Self::default() },
+            _ => self.clone().of_groups(),
+        }
+    }
+
     /// Sections that wait for each other stand in one list; the lists are asked at once.
     pub fn sections(&self, seconds: u32) -> Vec<Vec<Section>> {
         let members = self.etcd.iter().map(|(name, at)| (format!("etcd:{name}"), etcd::question(at)));

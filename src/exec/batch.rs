@@ -1,6 +1,7 @@
 //! Owns batches: steps of one host become one detached script with a receipt
 //! per step. Pure text here; `runner` sends it. Must not know resources.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::facts::Running;
@@ -17,6 +18,23 @@ pub(super) struct Step {
     pub requires: Vec<usize>,
     /// Units that owe something from the moment this step begins.
     pub owes: Vec<(String, &'static str)>,
+    pub shortcut: Option<Shortcut>,
+}
+
+impl Step {
+    /// One that requires nothing.
+    pub(super) fn new(id: String, script: Script) -> Self {
+        Self { ids: vec![id], script, requires: Vec::new(), owes: Vec::new(), shortcut: None }
+    }
+}
+
+/// One script for a step and those that follow it. It prints a dot for each that it did, from the
+/// first on; the others run by themselves.
+#[derive(Debug, Clone)]
+pub(super) struct Shortcut {
+    pub script: Script,
+    /// For how many steps it stands.
+    pub steps: usize,
 }
 
 /// What systemd gives its services on this host is for them, not for steps. The lab waits less
@@ -32,8 +50,9 @@ pub(super) const OPEN_STEP_LOCK: &str = "umask 077; exec 9>>/run/hacluster/step.
 pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy: Option<&str>) -> String {
     let (nonce, run) = (running.nonce.as_str(), running.run.as_str());
     let mut text = format!(
-        "{ALONE}\nrm -f -- \"$0\"\nHAC_TMP=/run/hacluster/{unit}.tmp\nHAC_RUN={}\nexport HAC_RUN HAC_TMP\nhac_proxy={}\numask 022\nmkdir -p /run/hacluster /var/lib/hacluster\n\
-         {OPEN_STEP_LOCK}\nflock 9\nrm -rf /run/hacluster/enable \"$HAC_TMP\"\nmkdir -m 0700 \"$HAC_TMP\"\n\
+        "{ALONE}\nrm -f -- \"$0\"\nHAC_TMP=/run/hacluster/{unit}.tmp\nHAC_RUN={}\nexport HAC_RUN HAC_TMP\nhac_proxy={}\numask 022\n\
+         [ -d /var/lib/hacluster ] || mkdir -p /var/lib/hacluster\n\
+         {OPEN_STEP_LOCK}\nflock 9\n: >/run/hacluster/enable\n\
          hac_nonce={nonce}\n{PRELUDE}\n",
         quote(run),
         quote(proxy.unwrap_or_default()),
@@ -54,9 +73,7 @@ pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy:
         quote(&running.unit),
         quote(&line)
     );
-    for (position, step) in steps.iter().enumerate() {
-        step_text(&mut text, position, step, nonce);
-    }
+    text.push_str(&steps_text(steps, nonce));
     let _ = writeln!(
         text,
         "rm -rf /run/hacluster/running \"$HAC_TMP\"; hac_settle </dev/null 9>&-\nprintf '%s over\\n' {nonce}"
@@ -64,16 +81,37 @@ pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy:
     text
 }
 
-fn step_text(text: &mut String, position: usize, step: &Step, nonce: &str) {
-    let guard: String = step.requires.iter().map(|p| format!("[ \"$hac_{p}\" = 0 ] && ")).collect();
-    let owes: String =
-        step.owes.iter().map(|(unit, action)| format!("hac_owe {} {action}\n", quote(unit))).collect();
-    let _ = write!(
-        text,
-        "hac_{position}=skipped\nif {guard}true; then\nprintf '%s begin %s\\n' {nonce} {position}\n\
-         (\nset -eu\n{owes}{}\n) </dev/null 2>&1 9>&-\nhac_{position}=$?\nfi\nprintf '\\n%s end %s %s\\n' {nonce} {position} \"$hac_{position}\"\n",
-        step.script.expose()
-    );
+/// `hac_done` has a dot for each of the next steps that a shortcut did.
+fn steps_text(steps: &[Step], nonce: &str) -> String {
+    let mut text = String::from("hac_done=\n");
+    for (position, step) in steps.iter().enumerate() {
+        let (guard, shortcut) = (guard(&step.requires), shortcut(steps, position));
+        let owes: String =
+            step.owes.iter().map(|(unit, action)| format!("hac_owe {} {action}\n", quote(unit))).collect();
+        let _ = write!(
+            text,
+            "hac_{position}=skipped\nif {guard}; then\nprintf '%s begin %s\\n' {nonce} {position}\n{shortcut}\
+             if [ -n \"$hac_done\" ]; then hac_done=${{hac_done#.}}; else\n\
+             (\nset -eu\n{owes}{}\n) </dev/null 2>&1 9>&-\nfi\n\
+             hac_{position}=$?\nfi\nprintf '\\n%s end %s %s\\n' {nonce} {position} \"$hac_{position}\"\n",
+            step.script.expose()
+        );
+    }
+    text
+}
+
+/// A condition: the steps at these positions succeeded.
+fn guard<'a>(positions: impl IntoIterator<Item = &'a usize>) -> String {
+    positions.into_iter().map(|p| format!("[ \"$hac_{p}\" = 0 ] && ")).collect::<String>() + "true"
+}
+
+/// It is taken only where all succeeded that any of its steps requires.
+fn shortcut(steps: &[Step], first: usize) -> String {
+    let Some(Shortcut { script, steps: count }) = &steps[first].shortcut else { return String::new() };
+    let required = steps[first..first + count].iter().flat_map(|step| &step.requires);
+    let guard = guard(required.filter(|position| **position < first).collect::<BTreeSet<_>>());
+    let script = script.expose();
+    format!("if {guard}; then\nhac_done=$(\nexec </dev/null 2>/dev/null 9>&-\nset -eu\n{script}\n)\nfi\n")
 }
 
 /// Bytes that must be free for its output: without receipts nothing is known.
@@ -89,18 +127,20 @@ pub(super) fn launch(body: &str, unit: &str, seconds: u64) -> String {
         end.push('_');
     }
     format!(
-        "(umask 022; mkdir -p /run/hacluster)\numask 077\nhac=/run/hacluster/{unit}\n\
-         hac_body() {{ cat <<'{end}'\n{body}{end}\n}}\nhac_body >\"$hac.sh\"\n\
-         if ! hac_body | cmp -s - \"$hac.sh\" || ! head -c {ROOM} /dev/zero >\"$hac.out\"; then\n\
-         rm -f \"$hac.sh\" \"$hac.out\"\n\
+        "hac=/run/hacluster/{unit}\n[ -d /run/hacluster ] || mkdir -m 0755 /run/hacluster\n\
+         umask 077\nmkdir -p \"$hac.tmp\"\n\
+         hac_body() {{ cat <<'{end}'\n{body}{end}\n}}\n\
+         if ! hac_body >\"$hac.tmp/steps\" || ! printf '%{ROOM}s' '' >\"$hac.out\"; then\n\
+         rm -rf \"$hac.tmp\" \"$hac.out\"\n\
          echo \"nothing was run: the steps do not fit into /run of this host ($(df -P -k /run/hacluster | sed -n '2s/.* \\([0-9]*\\)  *[0-9-]*% .*/\\1/p') KiB are free); make room there\" >&2\n\
          exit 1\nfi\n: >\"$hac.out\"\n\
          if [ -d /run/systemd/system ]; then\n\
          systemd-run --quiet --collect --wait --unit={unit} --property=RuntimeMaxSec={seconds} \
-         --property=\"ExecStopPost=/bin/rm -rf $hac.sh $hac.tmp\" sh -c \"exec sh $hac.sh >$hac.out 2>&1\" </dev/null &\n\
-         else\nsetsid sh -c 'timeout -k 5 {seconds} sh \"$1.sh\" >\"$1.out\" 2>&1; rm -rf \"$1.sh\" \"$1.tmp\"' sh \"$hac\" </dev/null &\nfi\nhac_pid=$!\n\
-         tail -n +1 -f -s 0.02 --pid=\"$hac_pid\" \"$hac.out\"\nwait \"$hac_pid\"\nhac_status=$?\n\
-         rm -rf \"$hac.sh\" \"$hac.tmp\"\nexit $hac_status\n"
+         --property=RuntimeDirectory=hacluster/{unit}.tmp --property=RuntimeDirectoryMode=0700 \
+         sh -c \"exec sh $hac.tmp/steps >$hac.out 2>&1\" </dev/null &\n\
+         else\nsetsid sh -c 'timeout -k 5 {seconds} sh \"$1.tmp/steps\" >\"$1.out\" 2>&1; rm -rf \"$1.tmp\"' sh \"$hac\" </dev/null &\nfi\nhac_pid=$!\n\
+         tail -n +1 -f -s 0.01 --pid=\"$hac_pid\" \"$hac.out\"\nwait \"$hac_pid\"\nhac_status=$?\n\
+         [ ! -e \"$hac.tmp\" ] || rm -rf \"$hac.tmp\"\nexit $hac_status\n"
     )
 }
 
@@ -118,26 +158,17 @@ pub(super) fn follow(unit: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::receipt::Reader;
+    use super::super::receipt::{Reader, Receipt};
     use super::*;
     use std::process::Command;
 
     fn step(script: &str, requires: &[usize]) -> Step {
-        Step {
-            ids: vec![script.into()],
-            script: Script::new(script),
-            requires: requires.to_vec(),
-            owes: vec![],
-        }
+        Step { requires: requires.to_vec(), ..Step::new(script.into(), Script::new(script)) }
     }
 
     /// Runs the steps' part of a body in a shell and reads its receipts.
     fn run(steps: &[Step]) -> Reader {
-        let mut text = String::new();
-        for (position, step) in steps.iter().enumerate() {
-            step_text(&mut text, position, step, "N");
-        }
-        text.push_str("printf '%s over\\n' N\n");
+        let text = steps_text(steps, "N") + "printf '%s over\\n' N\n";
         let out = Command::new("sh").arg("-c").arg(&text).output().unwrap();
         let mut reader = Reader::new("N", steps.len());
         for line in String::from_utf8(out.stdout).unwrap().lines() {
@@ -158,6 +189,23 @@ mod tests {
         assert_eq!(reader.receipts[0].lines, ["one"]);
         assert_eq!(reader.receipts[2].lines, ["three"]);
         assert!(reader.over);
+    }
+
+    #[test]
+    fn what_a_shortcut_did_not_do_runs_by_itself() {
+        let ran = |before: &str, shortcut: &str| {
+            let shortcut = Some(Shortcut { script: Script::new(shortcut), steps: 3 });
+            let first = Step { shortcut, ..step("echo a", &[]) };
+            let steps =
+                [step(before, &[]), first, step("echo b", &[1]), step("echo c", &[0]), step("echo d", &[])];
+            let told = |r: &Receipt| {
+                format!("{}{}", r.lines.concat(), r.status.map_or("-".into(), |s| s.to_string()))
+            };
+            run(&steps).receipts[1..].iter().map(told).collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(ran("true", "printf ..."), "0 0 0 d0");
+        assert_eq!(ran("true", "printf .; echo why >&2; false; printf .."), "0 b0 c0 d0");
+        assert_eq!(ran("false", "printf ..."), "a0 b0 - d0");
     }
 
     /// After a boot no run has made it yet.

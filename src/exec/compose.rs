@@ -10,7 +10,7 @@ use crate::plan::Assessment;
 use crate::resource::{Change, Kind, Package};
 
 /// Steps, and which of them each resource is.
-type Composed = (Vec<Step>, BTreeMap<usize, usize>);
+pub(super) type Composed = (Vec<Step>, BTreeMap<usize, usize>);
 
 /// Makes the batch's steps of resources that were judged. Under `guard` goes what
 /// must be confirmed.
@@ -65,6 +65,7 @@ fn step(resources: &[Resource], assessment: &Assessment, requires: Vec<usize>, g
         script: guard.map_or(script.clone(), |id| armed(id, unit.as_deref(), &script)),
         requires,
         owes: owes.collect(),
+        shortcut: None,
     }
 }
 

@@ -116,7 +116,7 @@ impl Worker<'_> {
         let Handover { word, from, to, .. } = &handover;
         let id = format!("cluster/{word}:{from} to {to}");
         self.sink.event(Event::Note { text: format!("{word}: {from} hands over to {to}") });
-        let step = Step { ids: vec![id.clone()], script, requires: Vec::new(), owes: Vec::new() };
+        let step = Step::new(id.clone(), script);
         for text in announce(&self.links.all(), group, host).await {
             self.sink.event(Event::Note { text });
         }

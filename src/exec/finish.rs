@@ -15,9 +15,9 @@ impl Worker<'_> {
     pub(super) async fn finish(self, summary: &mut Summary) -> Result<(), ApplyError> {
         self.prove().await;
         self.withdraw().await;
-        let gathered =
-            probe_all(&self.links.probers(), &crate::expand::needs(self.planner.resources), &*self.sink)
-                .await;
+        let mut needs = crate::expand::needs(self.planner.resources);
+        needs.retain(|host, _| !self.freshness.is_known(host));
+        let gathered = probe_all(&self.links.probers(), &needs, &*self.sink).await;
         let plan = {
             let mut observed = lock(&self.observed);
             let asked = |host: &String| self.selection.concerns(host, self.planner.resources);

@@ -18,6 +18,10 @@ pub(super) struct Freshness {
     healthy: Mutex<BTreeMap<GroupId, (Instant, Instant)>>,
     /// Whoever reads holds it meanwhile.
     pub read: tokio::sync::Mutex<Option<Instant>>,
+    /// The same for readings of one group alone.
+    pub glanced: tokio::sync::Mutex<BTreeMap<GroupId, Instant>>,
+    /// When hosts were read whole that nothing was sent to since.
+    whole: Mutex<BTreeMap<String, Instant>>,
 }
 
 impl Default for Freshness {
@@ -26,6 +30,8 @@ impl Default for Freshness {
             changed: Mutex::new(Instant::now()),
             healthy: Mutex::default(),
             read: tokio::sync::Mutex::default(),
+            glanced: tokio::sync::Mutex::default(),
+            whole: Mutex::default(),
         }
     }
 }
@@ -37,9 +43,24 @@ impl Freshness {
         lock(&self.healthy).clear();
     }
 
-    /// Takes over what a reading found that `began` then.
-    pub(super) fn saw(&self, began: Instant, healthy: impl Fn(GroupId) -> bool) {
-        for group in GroupId::ALL {
+    /// A reading of all that `host` holds `began` then.
+    pub(super) fn saw_whole(&self, host: &str, began: Instant) {
+        lock(&self.whole).insert(host.to_owned(), began);
+    }
+
+    /// Something is sent to `host`.
+    pub(super) fn forget(&self, host: &str) {
+        lock(&self.whole).remove(host);
+    }
+
+    /// All of `host` was read just now, after its last change.
+    pub(super) fn is_known(&self, host: &str) -> bool {
+        lock(&self.whole).get(host).is_some_and(|began| began.elapsed() < JUST_NOW)
+    }
+
+    /// Takes over what a reading of `groups` found that `began` then.
+    pub(super) fn saw(&self, began: Instant, groups: &[GroupId], healthy: impl Fn(GroupId) -> bool) {
+        for group in groups.iter().copied() {
             if began > self.changed() && healthy(group) {
                 lock(&self.healthy).entry(group).or_insert((began, began)).1 = began;
             } else {
@@ -70,7 +91,7 @@ mod tests {
     fn after(readings: &[bool]) -> Freshness {
         let freshness = Freshness::default();
         for (number, healthy) in (1..).zip(readings) {
-            freshness.saw(freshness.changed() + APART * number, |_| *healthy);
+            freshness.saw(freshness.changed() + APART * number, &GroupId::ALL, |_| *healthy);
         }
         freshness
     }
@@ -83,11 +104,24 @@ mod tests {
     }
 
     #[test]
+    fn a_host_is_known_for_a_moment_and_until_something_is_sent_to_it() {
+        let (freshness, now) = (Freshness::default(), Instant::now());
+        for (host, began) in [("new", now), ("sent", now), ("old", now.checked_sub(JUST_NOW).unwrap())] {
+            freshness.saw_whole(host, began);
+        }
+        freshness.forget("sent");
+        assert_eq!(
+            ["new", "sent", "old", "never"].map(|host| freshness.is_known(host)),
+            [true, false, false, false]
+        );
+    }
+
+    #[test]
     fn readings_before_a_change_and_old_ones_do_not_count() {
         let (freshness, before) = (after(&[true, true]), Instant::now());
         freshness.change();
         assert!(!freshness.steady(GroupId::ETCD, APART));
-        freshness.saw(before, |_| true);
+        freshness.saw(before, &GroupId::ALL, |_| true);
         assert!(!freshness.steady(GroupId::ETCD, Duration::ZERO));
         let old = before.checked_sub(JUST_NOW).unwrap();
         lock(&freshness.healthy).insert(GroupId::ETCD, (old, old));

@@ -144,11 +144,11 @@ pub(super) fn puts(run: &str, fence: u64, ledger: &Ledger) -> String {
         "HAC_RUN={}\nread -r hac_fence <{STATE}/fence\n\
          [ \"$hac_fence\" = {fence} ] || {{ echo 'another hacluster run took over' >&2; exit 1; }}\n\
          umask 077\n{PRELUDE}\nhac_keep() {{ :; }}\nset -e\nkey={}\n\
-         if [ \"$(cat {STATE}/{LEDGER_KEY} 2>/dev/null)\" != \"$key\" ]; then\n\
+         if ! {{ read -r known <{STATE}/{LEDGER_KEY}; }} 2>/dev/null || [ \"$known\" != \"$key\" ]; then\n\
          printf '%s\\n' \"$key\" >{STATE}/.{LEDGER_KEY}\nsync {STATE}/.{LEDGER_KEY}\n\
          mv -fT {STATE}/.{LEDGER_KEY} {STATE}/{LEDGER_KEY}\nfi\n\
          printf '%s\\n' {} | hac_put {STATE}/{LEDGER} 0600 root root\n\
-         rm -f {STATE}/previous/*{STATE}/{LEDGER}\n",
+         for old in {STATE}/previous/*{STATE}/{LEDGER}; do [ ! -e \"$old\" ] || rm -f \"$old\"; done\n",
         quote(run),
         quote(&ledger.salt),
         quote(&text)

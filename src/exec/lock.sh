@@ -30,11 +30,10 @@ hac_unconfirmed() {
 # The output of the batch that was waited for stays until the next run; what else a
 # run left that was killed may hold secrets, also as versions of before named it.
 hac_take() {
-  rm -rf hacluster-*.sh hacluster-*.tmp ../hacluster.?????? ../hacluster.??????.answer
+  rm -rf running hacluster-*.sh hacluster-*.tmp ../hacluster.?????? ../hacluster.??????.answer
   for hac_out in hacluster-*.out; do
-    [ "$hac_out" = "$1.out" ] || rm -f "$hac_out"
+    [ "$hac_out" = "$1.out" ] || [ ! -e "$hac_out" ] || rm -f "$hac_out"
   done
-  rm -f running
   hac_n=0
   [ ! -s /var/lib/hacluster/fence ] || read -r hac_n </var/lib/hacluster/fence
   case $hac_n in *[!0-9]*) hac_n=0 ;; esac

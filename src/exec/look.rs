@@ -49,12 +49,32 @@ impl Worker<'_> {
         if let Some(began) = newest.filter(|began| *began > then) {
             return began;
         }
+        *newest.insert(self.read_groups(&GroupId::ALL, &self.group_needs).await)
+    }
+
+    /// The same for one group alone. A member that starts needs its host's time more than a
+    /// question to other groups does.
+    async fn glance_after(&self, group: GroupId, then: Instant) -> Instant {
+        let mut newest = self.freshness.glanced.lock().await;
+        if let Some(began) = newest.get(&group).filter(|began| **began > then) {
+            return *began;
+        }
+        let own = |(host, all): (&String, &Needs)| {
+            let services = all.services.of_group(group.word());
+            Some((host.clone(), Needs { services, ..Needs::default() }))
+                .filter(|(_, own)| *own != Needs::default())
+        };
+        let began = self.read_groups(&[group], &self.group_needs.iter().filter_map(own).collect()).await;
+        newest.insert(group, began);
+        began
+    }
+
+    async fn read_groups(&self, groups: &[GroupId], needs: &BTreeMap<String, Needs>) -> Instant {
         let began = Instant::now();
-        let gathered = probe_all(&self.links.probers(), &self.group_needs, &()).await;
+        let gathered = probe_all(&self.links.probers(), needs, &()).await;
         lock(&self.observed).renew(gathered.ok, &gathered.failed, now());
         let view = self.view();
-        self.freshness.saw(began, |group| group.healthy(&view));
-        *newest = Some(began);
+        self.freshness.saw(began, groups, |group| group.healthy(&view));
         began
     }
 
@@ -70,7 +90,9 @@ impl Worker<'_> {
         let (mut passed, mut took, mut last_words) = (0, Duration::ZERO, LastWords::since(started));
         loop {
             let look = Instant::now();
-            seen = self.look_after(seen).await;
+            // The look that lets a gate pass is one at all groups.
+            let unwell = passed == 0 && !took.is_zero();
+            seen = if unwell { self.glance_after(group, seen).await } else { self.look_after(seen).await };
             if self.may_leave(group) {
                 return Err(STOPPED.to_owned());
             }

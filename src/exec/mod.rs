@@ -2,6 +2,7 @@
 //! print: everything that happens is an event.
 
 mod announce;
+mod arrange;
 mod batch;
 mod prepare;
 mod bring;

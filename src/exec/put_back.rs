@@ -68,12 +68,7 @@ impl Worker<'_> {
         let steps: Vec<Step> = ids
             .iter()
             .zip(units)
-            .map(|(id, unit)| Step {
-                ids: vec![id.clone()],
-                script: Script::new(format!("hac_withdraw {}", quote(unit))),
-                requires: Vec::new(),
-                owes: Vec::new(),
-            })
+            .map(|(id, unit)| Step::new(id.clone(), Script::new(format!("hac_withdraw {}", quote(unit)))))
             .collect();
         let receipts = self.send(host, &steps).await;
         for id in ids {

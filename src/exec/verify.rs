@@ -27,10 +27,14 @@ impl Worker<'_> {
         if now.is_empty() {
             return outcomes;
         }
-        if let Err(why) = self.reread(host, &now).await {
+        let (began, whole) = (Instant::now(), self.all_after(host, &now));
+        if let Err(why) = self.reread(host, whole.as_ref().unwrap_or(&now)).await {
             let why = format!("applied, but it could not be read again: {why}");
             outcomes.extend(now.into_iter().map(|index| (index, Outcome::Failed { why: why.clone() })));
             return outcomes;
+        }
+        if whole.is_some() {
+            self.freshness.saw_whole(host, began);
         }
         for index in now {
             let outcome = match self.judge(index, host) {
@@ -47,16 +51,34 @@ impl Worker<'_> {
         outcomes
     }
 
+    /// All resources of `host`, where one reading of them can be the run's last there too: nothing
+    /// but `done` was left to do, and no other host can change an answer.
+    fn all_after(&self, host: &str, done: &[usize]) -> Option<Vec<usize>> {
+        let open = |a: &Assessment| a.host == host && a.change.is_work() && !done.contains(&a.index);
+        if lock(&self.assessed).values().any(open) {
+            return None;
+        }
+        let resources = self.planner.resources;
+        let here = |index: &usize| resources[*index].hosts.iter().any(|other| other == host);
+        let all: Vec<usize> = (0..resources.len()).filter(here).collect();
+        self.needs(&all).is_local().then_some(all)
+    }
+
+    fn needs(&self, indices: &[usize]) -> Needs {
+        let mut needs = Needs::default();
+        for index in indices {
+            self.planner.resources[*index].kind.manage().needs(&mut needs);
+        }
+        needs
+    }
+
     /// Probes what `indices` need on `host`, and what their groups need anywhere.
     /// An error where `host` itself does not answer.
     pub(super) async fn reread(&self, host: &str, indices: &[usize]) -> Result<(), String> {
-        let (began, mut own, mut group) = (Instant::now(), Needs::default(), false);
-        for index in indices {
-            let resource = &self.planner.resources[*index];
-            resource.kind.manage().needs(&mut own);
-            group |= resource.group.is_some() && (resource.rolling || resource.once.is_some());
-        }
-        let needs = BTreeMap::from([(host.to_owned(), own)]);
+        let began = Instant::now();
+        let mut resources = indices.iter().map(|index| &self.planner.resources[*index]);
+        let group = resources.any(|r| r.group.is_some() && (r.rolling || r.once.is_some()));
+        let needs = BTreeMap::from([(host.to_owned(), self.needs(indices))]);
         let mut gathered = probe_all(&self.links.probers(), &needs, &()).await;
         if gathered.failed.contains_key(host) && self.links.reopen(host).await.is_some() {
             gathered = probe_all(&self.links.probers(), &needs, &()).await;

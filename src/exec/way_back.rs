@@ -72,8 +72,7 @@ impl Worker<'_> {
         script: &Script,
     ) -> Result<(), String> {
         let id = format!("{host}/{what}:{of}");
-        let step =
-            Step { ids: vec![id.clone()], script: script.clone(), requires: Vec::new(), owes: Vec::new() };
+        let step = Step::new(id.clone(), script.clone());
         let receipts = self.send(host, &[step]).await?;
         let status = receipts.first().and_then(|receipt| receipt.status);
         let outcome = if status == Some(0) { "changed" } else { "failed" };

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use data_encoding::HEXLOWER;
 
+use super::arrange::arranged;
 use super::batch::Step;
-use super::compose::compose;
 use super::deed::Deed;
 use super::event::{Event, Outcome, Sink};
 use super::freshness::Freshness;
@@ -158,8 +158,7 @@ impl Worker<'_> {
     async fn send_all(&self, host: &str, steps: &[(usize, Vec<usize>)]) -> Vec<(usize, Outcome)> {
         let guard = steps.iter().any(|(index, _)| self.planner.resources[*index].confirm);
         let guard = guard.then(|| HEXLOWER.encode(&rand::random::<[u8; 8]>()));
-        let (script, positions) =
-            compose(self.planner.resources, &lock(&self.assessed), steps, guard.as_deref());
+        let (script, positions) = arranged(&self.planner, &lock(&self.assessed), steps, guard.as_deref());
         let armed = Instant::now();
         let receipts = match self.deliver(host, steps, &script).await {
             Ok(receipts) => receipts,
@@ -226,6 +225,7 @@ impl Worker<'_> {
             proxy: self.inventory.get("network.proxy").and_then(|text| serde_json::from_str(text).ok()),
             step_timeout: self.step_timeout,
         };
+        self.freshness.forget(host);
         let receipts = lane.run(&unit, steps, &*self.sink).await;
         self.freshness.change();
         receipts.map_err(|error| error.to_string())

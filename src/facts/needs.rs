@@ -61,6 +61,12 @@ impl Needs {
         self.fed.insert(question, text);
     }
 
+    /// No answer can depend on another host: no service is asked, and no free text runs.
+    pub fn is_local(&self) -> bool {
+        let free = self.checks.len() + self.confined.len() + self.asks.len();
+        free == 0 && self.services == ServiceNeeds::default() && self.lan.is_none()
+    }
+
     /// Only what tells how groups and their members are.
     #[must_use]
     pub fn of_groups(self) -> Self {

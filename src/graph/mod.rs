@@ -11,7 +11,7 @@ use arcstr::ArcStr;
 use petgraph::Direction;
 use petgraph::algo::{tarjan_scc, toposort};
 use petgraph::graph::{DiGraph, NodeIndex};
-use petgraph::visit::{Dfs, EdgeRef as _};
+use petgraph::visit::{Dfs, EdgeRef as _, Walker as _};
 
 pub use component::Component;
 
@@ -89,6 +89,13 @@ impl Graph {
             .filter(|node| matches!(self.dag[*node], Node::Gate(_)))
             .filter(idle)
             .collect()
+    }
+
+    /// A resource, and all that wait for it by any way.
+    pub fn after(&self, resource: usize) -> impl Iterator<Item = usize> {
+        let start = self.dag.node_indices().find(|node| self.dag[*node] == Node::Resource(resource));
+        let reached = start.into_iter().flat_map(|start| Dfs::new(&self.dag, start).iter(&self.dag));
+        reached.filter_map(|node| if let Node::Resource(index) = self.dag[node] { Some(index) } else { None })
     }
 
     pub fn predecessors(&self, node: NodeIndex) -> impl Iterator<Item = (NodeIndex, Edge)> {

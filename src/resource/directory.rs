@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::change::{Change, Fields, Have, fields};
 use super::paths::{owners, parents};
 use super::retire::{other_type, some};
-use super::{Manage, Prerequisite, Removal, Retire, Script, Turn, file};
+use super::{Joint, Manage, Prerequisite, Removal, Retire, Script, Turn, file};
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::shell::{quote, words};
 
@@ -102,6 +102,11 @@ impl Manage for Directory {
         let mode = format!("{:0>5}", self.mode);
         let arguments = words([&*self.path, &mode, &self.owner, &self.group]);
         Script::new(format!("hac_folder {arguments}"))
+    }
+
+    fn joint(&self, change: &Change) -> Option<Joint<'_>> {
+        let place = [&*self.path, &self.mode, &self.owner, &self.group];
+        matches!(change, Change::Create(_)).then_some(Joint::Create(place, None))
     }
 
     fn after(&self) -> Vec<Prerequisite> {

@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use super::change::{Change, Fields, Have, fields};
 use super::paths::{owners, parents};
 use super::retire::other_type;
-use super::{Manage, Prerequisite, Removal, ResolveError, Resolver, Retire, Script, Turn};
+use super::{Joint, Manage, Prerequisite, Removal, ResolveError, Resolver, Retire, Script, Turn};
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::lint::Lint;
 use crate::secret::Secret;
@@ -17,6 +17,8 @@ use crate::shell::{quote, words};
 
 /// Where systemd reads units that are no package's.
 const UNITS: &str = "/etc/systemd/system/";
+/// Bytes of a content that may stand in a batch twice: a batch lies in its host's memory.
+const SMALL: usize = 16 << 10;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -177,6 +179,13 @@ impl Manage for File {
         let arguments = words([&*self.path, &self.mode, &self.owner, &self.group]);
         let validate = self.validate.as_deref().map(quote).unwrap_or_default();
         Script::new(format!("printf %s {} | hac_put {arguments} {validate}", quote(text)))
+    }
+
+    fn joint(&self, change: &Change) -> Option<Joint<'_>> {
+        let plain = self.validate.is_none() && !self.path.starts_with(UNITS);
+        let content = self.text.as_ref().filter(|text| plain && text.expose().len() <= SMALL)?;
+        let place = [&*self.path, &self.mode, &self.owner, &self.group];
+        matches!(change, Change::Create(_)).then_some(Joint::Create(place, Some(content)))
     }
 
     fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {

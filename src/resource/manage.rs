@@ -2,7 +2,7 @@
 //! script reaches a host.
 
 use super::change::{self, Change, Fields, Have, Part};
-use super::{ResolveError, Resolver, Retire, Script};
+use super::{Joint, ResolveError, Resolver, Retire, Script};
 use crate::facts::{Facts, Needs, View};
 use crate::secret::Secret;
 
@@ -62,6 +62,11 @@ pub trait Manage: Retire {
 
     /// The script that makes `change` true.
     fn apply(&self, change: &Change) -> Script;
+
+    /// The same, where one process can make it together with others.
+    fn joint(&self, _change: &Change) -> Option<Joint<'_>> {
+        None
+    }
 
     /// What `change` needs on its host, and the bundle may have.
     fn packed(&self, _change: &Change) -> Vec<Packed> {

@@ -120,25 +120,57 @@ hac_settle() {
     [ ! -e "$HAC_RUNTIME/reload" ] || { systemctl daemon-reload && rm -f "$HAC_RUNTIME/reload"; }
 }
 
-# hac_ask UNIT: hac_answer is what systemd says of it, which is asked once in a step. Where
+# hac_ask UNIT...: hac_answer is what systemd says of them, which is asked once in a step. Where
 # it does not answer, what follows says so.
 # shellcheck disable=SC2154 # script.rs sets hac_units_pl
 hac_ask() {
-    [ "${hac_asked:-}" != "$1" ] || return 0
-    hac_asked=$1
-    hac_answer=$(perl -e "$hac_units_pl" -e 'alarm 25; print show_units(@ARGV)' "${HAC_RUNTIME%/*}/systemd/private" "$1" 2>/dev/null) ||
-        hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState,UnitFileState "$1") || :
+    [ "${hac_asked:-}" != "$*" ] || return 0
+    hac_asked=$*
+    hac_answer=$(perl -e "$hac_units_pl" -e "alarm 25; print show_${hac_show:-units}(@ARGV)" \
+        "${HAC_RUNTIME%/*}/systemd/private" "$@" 2>/dev/null) ||
+        hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState,UnitFileState "$@") || :
 }
 
-# hac_reload_units UNIT: systemd reads changed unit files where it must. Before 254
+# hac_reload_units UNIT...: systemd reads changed unit files where it must. Before 254
 # it does not see the first drop-in of a unit, so what was put is remembered.
 hac_reload_units() {
     if [ -e "$HAC_RUNTIME/reload" ]; then
         hac_settle
         return
     fi
-    hac_ask "$1"
+    hac_ask "$@"
     case $hac_answer in
     *NeedDaemonReload=yes* | *LoadState=not-found*) systemctl daemon-reload ;;
     esac
+}
+
+# hac_start_all ENABLE UNIT...: starts them by one call, and prints a dot for each. ENABLE has a
+# line for each that is to start at boot. Where one is not as the plan saw it, nothing is done.
+hac_start_all() {
+    hac_boot=$1 hac_show=loaded
+    shift
+    hac_ask "$@"
+    [ -n "$hac_answer" ] || return 1
+    for hac_one in $hac_answer; do
+        case $hac_one in
+        ActiveState=inactive) ;;
+        ActiveState=*) return 1 ;;
+        UnitFileState=enabled) [ -z "$hac_boot" ] || return 1 ;;
+        esac
+    done
+    [ -z "$hac_boot" ] || printf '%s\n' "$hac_boot" >>"$HAC_RUNTIME/enable"
+    hac_reload_units "$@" >&2
+    hac_since=$(hac_uptime)
+    if systemctl start "$@" >&2; then
+        for hac_one; do hac_paid "$hac_one" && printf .; done
+        return
+    fi
+    # Their own steps follow. None may start again what ran just now.
+    for hac_one; do
+        case $(systemctl show -p ActiveState --value "$hac_one") in
+        active) hac_paid "$hac_one" ;;
+        failed | activating) echo "$hac_since" >"$HAC_TMP/$hac_one.failed" ;;
+        esac
+    done
+    return 1
 }

@@ -68,8 +68,11 @@ hac_drop() (
 hac_create() {
     if [ -n "${5:-}" ] || [ -e "$hac_name" ] || [ -L "$hac_name" ]; then return 3; fi
     hac_coming "$1" || return 2
-    perl -e "$hac_create_pl" "./$hac_tmp" "$hac_name" "$2" "$3" "$4"
+    hac_create_all last "${PWD%/}/$hac_to" "$2" "$3" "$4" >/dev/null
 }
+
+# hac_create_all WORD... <contents: create.pl says which.
+hac_create_all() { perl -e "$hac_create_pl" "$@"; }
 
 # 1 where the content was refused, 2 where it could not be written.
 hac_fill() {

@@ -59,7 +59,10 @@ hac_act() {
         fi
         ;;
     esac
-    if hac_do "$@" && { [ -z "$hac_ran" ] || hac_well "$2" "${3:-}" "${4:-}"; }; then
+    if [ -e "${HAC_TMP:-}/$2.failed" ]; then
+        # hac_start_all tried it a moment ago.
+        read -r hac_since <"$HAC_TMP/$2.failed"
+    elif hac_do "$@" && { [ -z "$hac_ran" ] || hac_well "$2" "${3:-}" "${4:-}"; }; then
         hac_paid "$2"
         return
     fi
@@ -98,12 +101,17 @@ hac_again() {
     systemctl restart "$2" && hac_well "$2" "${3:-}" "${4:-}"
 }
 
-# hac_well UNIT SECONDS CHECK: for 3 s the same process runs and the check passes.
+# hac_min_healthy SECONDS: for the rest of the step, instead of 3. With 0 there is one look, at once.
+hac_min_healthy() { hac_looks=$((2 * $1)); }
+
+# hac_well UNIT SECONDS CHECK: for those seconds the same process runs and the check passes.
 hac_well() {
-    hac_end=$(($(hac_uptime) + ${2:-10})) hac_times=0
+    hac_end=$(($(hac_uptime) + ${2:-10})) hac_times=0 hac_pause=0.5
+    [ "${hac_looks:=6}" != 0 ] || hac_pause=0
     hac_pid=$(systemctl show -p MainPID --value "$1")
-    while [ "$hac_times" -lt 6 ]; do
-        sleep 0.5
+    while [ "$hac_times" = 0 ] || [ "$hac_times" -lt "$hac_looks" ]; do
+        sleep "$hac_pause"
+        hac_pause=0.5
         systemctl is-active -q "$1" && [ "$(systemctl show -p MainPID --value "$1")" = "$hac_pid" ] || return 1
         hac_times=$((hac_times + 1))
         [ -n "$3" ] || continue

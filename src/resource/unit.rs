@@ -4,9 +4,10 @@
 use serde::{Deserialize, Serialize};
 
 use super::change::{self, Change, Field, Fields, Have, fields, owed, owes};
+use super::unit_change::{CONFIGURATION, UnitChange};
 use super::unit_state::{OnChange, State};
 use super::update::overdue;
-use super::{Live, Manage, Prerequisite, ResolveError, Resolver, Script};
+use super::{Joint, Live, Manage, Prerequisite, ResolveError, Resolver, Script};
 use crate::facts::{Fact, Facts, Needs, UnitFact, View};
 use crate::shared::Shared;
 use crate::shell::quote;
@@ -30,6 +31,10 @@ pub struct Unit {
     /// Seconds the check may take to pass.
     #[serde(default = "patience")]
     pub patience: u32,
+    /// Seconds it must stay well after a restart or reload, or its old files come back; 3 where
+    /// nothing is said. With 0 it is looked at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub min_healthy: Option<u8>,
     /// Packages it runs: when one of them is updated, it owes a restart. Their own
     /// scripts leave it alone meanwhile.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -86,7 +91,18 @@ impl Unit {
     }
 
     /// The field that says a unit runs with what is on disk.
-    pub const CONFIGURATION: &str = "configuration";
+    pub const CONFIGURATION: &str = CONFIGURATION;
+
+    fn changed<'a>(&'a self, change: &'a Change) -> UnitChange<'a> {
+        UnitChange {
+            name: self.full_name(),
+            state: self.state,
+            healthy: self.healthy.as_deref().map(|check| (self.patience, check)),
+            min_healthy: self.min_healthy,
+            drops: self.drop_others(change),
+            change,
+        }
+    }
 }
 
 impl Manage for Unit {
@@ -171,49 +187,15 @@ impl Manage for Unit {
     }
 
     fn apply(&self, change: &Change) -> Script {
-        if matches!(change, Change::Remove) {
-            return self.undo();
+        match change {
+            Change::Remove => self.undo(),
+            _ if self.masked => Script::new(format!("systemctl mask --now {}", quote(&self.full_name()))),
+            _ => self.changed(change).script(),
         }
-        let full = self.full_name();
-        let name = quote(&full);
-        if self.masked {
-            return Script::new(format!("systemctl mask --now {name}"));
-        }
-        let from = |field| change.fields().iter().find(|f| f.name == field).map(|f| f.from.as_str());
-        let mut calls = Vec::new();
-        if change.to("masked").is_some() {
-            calls.push(format!("systemctl unmask {name}"));
-        }
-        calls.extend(self.drop_others(change));
-        match change.to("enabled").and(self.enabled) {
-            Some(true) => calls.push(format!("hac_enable {name}")),
-            // One call removes only its own kind of link.
-            Some(false) => {
-                calls.push(format!("systemctl disable {name}\nsystemctl disable --runtime {name}"));
-            }
-            None => {}
-        }
-        calls.push(format!("hac_reload_units {name}"));
-        if from("state") == Some("failed") {
-            // A unit that failed too often in a row refuses to start.
-            calls.push(format!("systemctl reset-failed {name}"));
-        }
-        let owes = from(Self::CONFIGURATION).and_then(owed);
-        let verb = match (change.to("state"), self.state) {
-            // One that is still starting does so with what it read before.
-            (Some("active"), _) if owes.is_some() => Some("restart"),
-            (Some("active"), _) => Some("start"),
-            (Some(_), _) => Some("stop"),
-            (None, Some(State::Started)) if owes == Some("restart") => Some("restart"),
-            (None, Some(State::Started)) if owes == Some("reload") => Some("reload"),
-            _ => None,
-        };
-        calls.extend(verb.map(|verb| match (verb, &self.healthy) {
-            ("stop", _) => format!("systemctl stop {name}"),
-            (_, None) => format!("hac_act {verb} {name}"),
-            (_, Some(check)) => format!("hac_act {verb} {name} {} {}", self.patience, quote(check)),
-        }));
-        Script::new(calls.join("\n"))
+    }
+
+    fn joint(&self, change: &Change) -> Option<Joint<'_>> {
+        self.changed(change).joint()
     }
 
     fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {

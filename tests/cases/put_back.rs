@@ -104,6 +104,19 @@ fn a_unit_that_is_well_owes_nothing_and_keeps_its_new_files() {
 }
 
 #[test]
+fn a_unit_is_watched_for_as_long_as_its_step_says() {
+    for (setting, pauses) in
+        [("", "0.5 ".repeat(6)), ("hac_min_healthy 1", "0.5 ".repeat(2)), ("hac_min_healthy 0", "0 ".into())]
+    {
+        let folder = fresh("active");
+        let script = format!("sleep() {{ printf '%s ' \"$1\"; }}\n{setting}\nhac_well a.service 5 true");
+        assert_eq!(act("dash", folder.path(), &script), (pauses, true), "{setting}");
+    }
+    // One look is still one: a check that does not pass ends it.
+    assert!(!act("dash", fresh("active").path(), "hac_min_healthy 0\nhac_well a.service 2 false").1);
+}
+
+#[test]
 fn what_a_healthy_unit_read_goes_back_also_after_two_changes() {
     for shell in SHELLS {
         let folder = fresh("active");

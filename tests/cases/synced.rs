@@ -5,6 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use super::joint::creates;
 use super::put::{good, start};
 
 const CALLS: &str = "trace=fsync,fdatasync,rename,renameat,renameat2";
@@ -41,6 +42,14 @@ fn files_of_hosts_outlast_a_power_cut() {
         good(&start(traced(trace.path(), "sh").arg("-s"), folder.path(), &script));
         assert_eq!(calls(trace.path(), folder.path()), order);
     }
+}
+
+#[test]
+fn each_of_many_new_files_does_so_too() {
+    let (folder, trace) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
+    let script = creates(folder.path(), &[("a", Some("1")), ("b", Some("2"))]);
+    good(&start(traced(trace.path(), "sh").arg("-s"), folder.path(), &script));
+    assert_eq!(calls(trace.path(), folder.path()), [ORDER, ORDER].concat());
 }
 
 #[test]

@@ -30,6 +30,7 @@ mod secrets;
 mod selection;
 mod serial;
 mod shell;
+mod shortcuts;
 mod sim;
 mod spool;
 mod synced;

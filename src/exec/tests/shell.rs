@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use crate::exec::batch::{Step, body, follow, launch};
+use crate::exec::batch::{Shortcut, Step, body, follow, launch};
 use crate::exec::{ledgers, lock, retire, revert_timer};
 use crate::facts::Running;
 use crate::ledger::Ledger;
@@ -17,6 +17,7 @@ fn texts() -> Vec<String> {
         script,
         requires: requires.to_vec(),
         owes: vec![("ssh.service".to_owned(), "reload")],
+        shortcut: Some(Shortcut { script: plain.clone(), steps: 1 }),
     };
     let confirmed = revert_timer::armed("0af3", Some("ssh.service"), &plain);
     let steps = [step(plain.clone(), &[]), step(confirmed, &[0]), step(plain.clone(), &[0, 1])];

@@ -13,12 +13,7 @@ use crate::resource::Script;
 
 /// Runs a batch of one step where `run` is a file system of this size.
 fn batch(dir: &TempDir, size: &str, step: &str) -> Output {
-    let steps = [Step {
-        ids: vec!["n1/one".to_owned()],
-        script: Script::new(step),
-        requires: Vec::new(),
-        owes: Vec::new(),
-    }];
+    let steps = [Step::new("n1/one".to_owned(), Script::new(step))];
     let running = Running { unit: "hacluster-r-1".into(), nonce: "N".into(), ..Running::default() };
     let place = |name: &str| dir.path().join(name).display().to_string();
     let script = launch(&body(&steps, &running, None, None), &running.unit, 20)
@@ -53,7 +48,7 @@ fn a_batch_that_does_not_fit_into_run_does_not_begin() {
         assert_eq!(output.status.success(), fits, "{size}: {said}");
         let refused = said.contains("nothing was run: the steps do not fit into /run of this host (");
         assert_eq!(refused, !fits, "{size}: {said}");
-        assert!(!said.contains("left: hacluster-r-1.sh"), "{said}");
+        assert!(!said.contains("left: hacluster-r-1.tmp"), "{said}");
         assert_eq!(said.contains("N over"), fits, "{said}");
     }
 }

@@ -34,7 +34,7 @@ tell() {
 
 case $1 in
 show) shift && show "$@" ;;
-start | restart) : >"$units/$2" ;;
+start | restart) shift && for unit; do : >"$units/$unit"; done ;;
 reload) ;;
 stop) rm -f "$units/$2" ;;
 disable) rm "$units/$3" ;;

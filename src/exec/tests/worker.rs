@@ -204,3 +204,20 @@ async fn a_gate_goes_by_two_readings_after_the_last_change() {
         assert_eq!(*lock(&seen), newer);
     }
 }
+
+/// Members that start need their hosts' time. What passes a gate is a look at all groups.
+#[tokio::test]
+async fn a_group_that_is_not_well_is_read_alone() {
+    let worker = worker(World::lab(), View::default());
+    let seen = Mutex::new(Vec::new());
+    let healthy = |worker: &Worker<'_>| {
+        let glanced = worker.freshness.glanced.try_lock().unwrap().get(&GroupId::ETCD).copied();
+        lock(&seen).push(glanced > *worker.freshness.read.try_lock().unwrap());
+        lock(&seen).len() > 2
+    };
+    worker.look_until("etcd", GroupId::ETCD, healthy).await.unwrap();
+    assert_eq!(*lock(&seen), [false, true, true, false]);
+    let all = &worker.group_needs["node1"].services;
+    let [etcd, patroni] = [GroupId::ETCD, GroupId::PATRONI].map(|group| all.of_group(group.word()));
+    assert_eq!([&etcd, &patroni].map(|own| (own.etcd.len(), own.patroni.is_some())), [(1, false), (0, true)]);
+}

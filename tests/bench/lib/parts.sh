@@ -120,7 +120,7 @@ part_first() {
 }
 
 # One file gets another content, alone or with a restart of its unit: against scp, mv and
-# systemctl.
+# systemctl. Nobody watches the unit by hand, and hacluster does so for 3 s unless it is told.
 part_change() {
     local work=$OUT/work-4-44
     # What was made by hand is not hacluster's.
@@ -129,14 +129,16 @@ part_change() {
     ready_four
     before edit edit_template 2
     before edit-by-hand edit_template 2
-    before change edit_template 1
+    before change edit_watched 3
+    before change-unwatched edit_watched 0
     before change-by-hand edit_template 1
     contestant edit hac "$work" apply --auto-approve
     contestant edit-by-hand copy_by_hand 2 true
     contestant change hac "$work" apply --auto-approve
+    contestant change-unwatched hac "$work" apply --auto-approve
     contestant change-by-hand copy_by_hand 1 'systemctl restart bench-1'
-    warm edit edit-by-hand change change-by-hand
-    rounds "$ROUNDS_FIRST" edit edit-by-hand change change-by-hand
+    warm edit edit-by-hand change change-unwatched change-by-hand
+    rounds "$ROUNDS_FIRST" edit edit-by-hand change change-unwatched change-by-hand
     # Other parts, also on new hosts, find the templates as they were, and the work done.
     make_work "$work" 44 4
     hac "$work" apply --auto-approve >"$OUT/log/changed"
@@ -144,6 +146,12 @@ part_change() {
 
 # edit_template NUMBER
 edit_template() { say "# edited at $EPOCHREALTIME" >>"$OUT/work-4-44/templates/service-$1.j2"; }
+
+# edit_watched SECONDS: the file of a unit that must stay well for so long
+edit_watched() {
+    edit_template 1
+    sed -i -E "s/(\"${WORK_UNITS[0]}.service\",)( min_healthy = .,)?/\1 min_healthy = $1,/" "$OUT/work-4-44/playbooks/base.toml"
+}
 
 # copy_by_hand NUMBER COMMAND: to all hosts at once, where COMMAND follows
 copy_by_hand() {

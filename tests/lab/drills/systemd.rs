@@ -1,6 +1,7 @@
 //! Owns: a probe that asks systemd itself learns the same as from `systemctl show`.
 
 use hacluster::facts::{Needs, parse, probe_body};
+use hacluster::resource::PRELUDE;
 
 use crate::command::{Result, ensure};
 use crate::runner::{Drill, Tier};
@@ -39,5 +40,15 @@ pub(super) fn same_answers(stage: &mut Stage) -> Result<String> {
     let (direct, shown) = (without("systemctl")?, without("/run/systemd/private")?);
     ensure!(direct.values().all(|unit| unit.present().is_some()), "systemd did not tell all: {direct:#?}");
     ensure!(direct == shown, "systemd says {direct:#?}, and systemctl {shown:#?}");
+    only_loaded(stage)?;
     Ok(format!("{} units alike", direct.len()))
+}
+
+/// Before units start together, systemd is not made to load them.
+fn only_loaded(stage: &Stage) -> Result {
+    let ask =
+        "systemctl() { :; }; hac_show=loaded; hac_ask 1-is-missing.service dbus.socket; echo $hac_answer";
+    let said = stage.lab.sh("node1", &format!("{PRELUDE}\n{ask}"))?;
+    ensure!(said.contains("ActiveState=inactive Id=dbus.socket "), "systemd says '{said}'");
+    Ok(())
 }

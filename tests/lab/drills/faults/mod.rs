@@ -58,7 +58,7 @@ fn settled(stage: &mut Stage, fault: fn(&mut Stage) -> Result<String>) -> Result
 
 /// What a run may leave of itself only while it lives.
 const LEFT: &str = "find /etc /usr/local /var/lib/hacluster /var/tmp -xdev \\( -name '.*.hacluster' -o -name '*.part' \\)
-ls -d /run/hacluster/*.sh /run/hacluster/running /run/hacluster/holder /var/lib/hacluster/debt/* 2>/dev/null || :";
+ls -d /run/hacluster/*.tmp /run/hacluster/running /run/hacluster/holder /var/lib/hacluster/debt/* 2>/dev/null || :";
 
 /// The next `apply` succeeds, the one after it has nothing to do, the plan is empty,
 /// nothing is left behind and nobody holds the lock.

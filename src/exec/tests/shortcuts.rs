@@ -1,0 +1,103 @@
+//! Owns batches that take shortcuts: the same comes of them, with fewer processes and readings.
+
+use std::fmt::Write as _;
+
+use super::applies::ids;
+use super::lab::Lab;
+use crate::exec::arrange::arranged;
+use crate::exec::mutex::lock;
+
+const STEPS: &str = r#"
+[[step]]
+name = "folder"
+directory = { path = "ROOT/in", mode = "0750", OWN }
+
+[[step]]
+name = "one"
+file = { path = "ROOT/in/one", content = "it's (one\n", OWN }
+
+[[step]]
+name = "empty"
+file = { path = "ROOT/in/empty", content = "", OWN }
+
+[[step]]
+name = "checked"
+file = { path = "ROOT/checked", content = "x", validate = "true", OWN }
+
+[[step]]
+name = "a"
+unit = { name = "a", state = "started" }
+
+[[step]]
+name = "b"
+unit = { name = "b", state = "started" }
+
+[[step]]
+name = "c"
+after = ["b"]
+unit = { name = "c", state = "started" }
+
+[[step]]
+name = "late"
+after = ["c"]
+file = { path = "ROOT/late", content = "x", OWN }
+"#;
+
+/// The batch of steps in this order; after `+` the number of steps of a shortcut.
+async fn batch(order: &[&str], guard: Option<&str>) -> String {
+    let lab = Lab::new(STEPS);
+    let worker = lab.worker().await;
+    let name = |index: usize| lab.world.resources[index].step.to_string();
+    let find = |step: &&str| {
+        let mut all = lab.world.resources.iter();
+        (all.position(|r| r.step == **step && r.host() == Some("n1")).unwrap(), Vec::new())
+    };
+    let order: Vec<_> = order.iter().map(find).collect();
+    let (steps, _) = arranged(&worker.planner, &lock(&worker.assessed), &order, guard);
+    steps.iter().fold(String::new(), |mut text, step| {
+        let more = step.shortcut.as_ref().map(|one| format!("+{}", one.steps)).unwrap_or_default();
+        let _ = write!(text, "{}{more} ", name(lab.world.find(&step.ids[0])));
+        text
+    })
+}
+
+#[tokio::test]
+async fn files_come_first_and_no_step_joins_one_that_it_waits_for() {
+    let order = ["a", "folder", "b", "one", "checked", "empty", "c", "late"];
+    assert_eq!(batch(&order, None).await, "folder+2 one checked empty a+2 b c late ");
+    assert_eq!(batch(&order, Some("id")).await, order.join(" ") + " ");
+}
+
+#[tokio::test]
+async fn a_first_apply_reads_each_host_once_after_its_batch() {
+    let lab = Lab::new(STEPS);
+    let summary = lab.run().await.unwrap();
+    assert_eq!((summary.changed, summary.failed.len(), summary.left.len()), (16, 0, 0), "{summary:?}");
+    assert_eq!(lab.read("n1", "root/in/one").as_deref(), Some("it's (one\n"));
+    let calls = lab.fakes["n1"].calls();
+    let after = calls.iter().skip_while(|script| !script.contains("RuntimeMaxSec"));
+    assert_eq!(after.filter(|script| script.contains("HACLUSTER_PROBE_END")).count(), 1);
+    assert_eq!(lab.plan().await.changes().count(), 0);
+}
+
+/// Its answer may be another once the other hosts are done.
+#[tokio::test]
+async fn a_host_with_a_check_is_read_again_at_the_end() {
+    let check =
+        "[[step]]\nname = \"look\"\ncommand = { name = \"look\", run = \"true\", unless = \"true\" }\n";
+    let lab = Lab::new(&format!("{STEPS}{check}"));
+    let worker = lab.worker().await;
+    let all: Vec<usize> =
+        lock(&worker.assessed).values().filter(|a| a.host == "n1").map(|a| a.index).collect();
+    worker.verify("n1", &all).await;
+    assert!(!worker.freshness.is_known("n1"));
+}
+
+#[tokio::test]
+async fn a_step_that_fails_within_a_shortcut_is_named_and_the_others_go_on() {
+    let lab = Lab::new(&STEPS.replace("content = \"\", OWN", "content = \"\", owner = \"nobody-here\""));
+    let summary = lab.run().await.unwrap();
+    assert_eq!(ids(&summary.failed), ["n1/file:/hac-test-root/in/empty", "n2/file:/hac-test-root/in/empty"]);
+    assert!(summary.failed[0].1.contains("invalid user"), "{summary:?}");
+    assert_eq!(summary.changed, 14);
+}
