@@ -149,6 +149,9 @@ edit_template() { say "# edited at $EPOCHREALTIME" >>"$OUT/work-4-44/templates/s
 
 # edit_watched SECONDS: the file of a unit that must stay well for so long
 edit_watched() {
+    # systemd refuses a sixth start within 10 s.
+    say "systemctl reset-failed ${WORK_UNITS[0]}" >"$OUT/reset.sh"
+    on_each "$OUT/reset.sh" 4
     edit_template 1
     sed -i -E "s/(\"${WORK_UNITS[0]}.service\",)( min_healthy = .,)?/\1 min_healthy = $1,/" "$OUT/work-4-44/playbooks/base.toml"
 }
