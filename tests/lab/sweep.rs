@@ -210,7 +210,7 @@ fn search(lab: &Lab, host: &str, needles: &Needles, how: &str) -> Result<String>
 /// Where an operator has secrets, and our own tools' passwords.
 fn keeps(path: &Path) -> bool {
     let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
-    ["secrets.", "pgpass"].iter().any(|start| name.starts_with(start))
+    ["secrets.", "pgpass", "login.json"].iter().any(|start| name.starts_with(start))
 }
 
 fn files(dir: &Path, each: &mut impl FnMut(&Path, &str)) {

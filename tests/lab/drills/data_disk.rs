@@ -14,7 +14,7 @@ const fn drill(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Dri
 
 pub const DRILLS: &[Drill] = &[
     drill("data-disk-full", |stage| full(stage, FILL)),
-    drill("data-disk-full-unseen", |stage| full(stage, &unseen())),
+    Drill { ground: Ground::Applied, ..drill("data-disk-full-unseen", |stage| full(stage, &unseen())) },
 ];
 
 /// Seconds without a write at most.

@@ -94,7 +94,7 @@ fn own_files(stage: &Stage) -> Result {
     ensure!(file.lines().count() == 1, "{file}");
     opened(stage, file.trim())?;
     let same = "rm -rf again && mkdir again && base64 -d opened | tar -x -C again && ls again \
-        && diff cluster.toml again/cluster.toml && diff secrets.toml again/secrets.toml";
+        && diff cluster.toml again/cluster.toml && diff secrets.toml again/secrets.toml && rm opened";
     let folder = stage.folder.path("");
     Call::new(seconds(20), ["bash", "-o", "pipefail", "-c", same]).dir(&folder).run()?.ok().map(drop)
 }
