@@ -45,7 +45,7 @@ pub(super) const ROOM: &str = "rm /var/lib/postgresql/filler";
 pub(super) const NEXT: &str = "cd / && runuser -u postgres -- psql -qAtXc 'select pg_switch_wal()' || :";
 
 /// Patroni does not see PostgreSQL crash, as where it looks during the recovery. It then starts
-/// a standby, and would promote that again and again.
+/// a standby, and must not promote it. Without `may-lead` it tries that, for 10 s each time.
 fn unseen() -> String {
     let signal = |name: &str| format!("systemctl kill --kill-whom=main -s {name} patroni");
     let ends = format!(
