@@ -10,6 +10,7 @@ pub(crate) mod answer;
 mod api;
 mod apt;
 mod apt_trouble;
+mod chores;
 mod confirm;
 mod diffs;
 mod ending;

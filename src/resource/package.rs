@@ -33,11 +33,8 @@ impl Package {
     /// restart the units `held`.
     pub fn install(packages: &[&Self], held: &[String]) -> Script {
         let mut text = String::from("export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l\n");
-        let mut path = "";
         if !held.is_empty() {
             let _ = writeln!(text, "hac_hold {}", words(held.iter().map(String::as_str)));
-            // apt has a PATH of its own for dpkg; an empty one leaves ours.
-            path = " -o DPkg::Path=";
         }
         let names: Vec<String> = packages.iter().map(|package| package.exact()).collect();
         let names = words(names.iter().map(String::as_str));
@@ -47,11 +44,7 @@ impl Package {
                 let _ = writeln!(text, "hac_offers {}", words([&*package.name, &**version]));
             }
         }
-        let _ = write!(
-            text,
-            "hac_apt -y --no-install-recommends -o Dpkg::Use-Pty=0 \
-             -o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold{path} install {names} || hac_apt_there {names}"
-        );
+        let _ = write!(text, "hac_install {names}");
         Script::new(text)
     }
 

@@ -61,41 +61,6 @@ hac_offers() {
     fi
 }
 
-# hac_hold UNIT...: packages' scripts neither stop nor restart these units; they
-# are restarted in their turn. What those scripts call is found first in a folder
-# that is in nobody else's PATH: left behind by a run that was killed, it does
-# nothing. Not in /run, which may be mounted noexec.
-hac_hold() {
-    HAC_HELD=$*
-    mkdir -p "$HAC_STATE/hold"
-    for hac_tool in deb-systemd-invoke invoke-rc.d; do
-        cat >"$HAC_STATE/hold/$hac_tool" <<'END'
-#!/bin/sh
-# Made by hacluster for the scripts of packages that it updates.
-PATH=${PATH#*/hold:}
-tool=${0##*/}
-case " $* " in *' start '*) exec "$tool" "$@" ;; esac
-held=
-for word; do
-    shift
-    case " $HAC_HELD " in
-    *" ${word%.service}.service "*) held="$held $word" ;;
-    *) set -- "$@" "$word" ;;
-    esac
-done
-if [ -n "$held" ]; then
-    echo "$tool:$held stays as it is, and is restarted in its turn"
-    # What is left is the action, or other units of the same package.
-    if [ "$tool" = invoke-rc.d ] || [ $# -lt 2 ]; then exit 0; fi
-fi
-exec "$tool" "$@"
-END
-        chmod 0755 "$HAC_STATE/hold/$hac_tool"
-    done
-    PATH=$HAC_STATE/hold:$PATH
-    export HAC_HELD PATH
-}
-
 # hac_enable UNIT: starts at boot. systemd must read all units again for that, which takes
 # 0.15 s: so it waits until that is due anyway, or for the end of the batch.
 hac_enable() {

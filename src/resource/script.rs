@@ -13,6 +13,7 @@ pub const PRELUDE: &str = concat!(
     "'\n",
     include_str!("prelude.sh"),
     include_str!("apt.sh"),
+    include_str!("install.sh"),
     include_str!("enter.sh"),
     include_str!("put.sh"),
     include_str!("download.sh"),
@@ -37,7 +38,7 @@ impl Script {
     /// asks `proxy`.
     pub fn alone(&self, proxy: Option<&str>) -> String {
         format!(
-            "HAC_TMP=$(mktemp -d) || exit 1\ntrap 'rm -rf \"$HAC_TMP\"' EXIT\nhac_proxy={}\n{PRELUDE}\nset -eu\n{}",
+            "HAC_TMP=$(mktemp -d) || exit 1\nhac_proxy={}\n{PRELUDE}\ntrap 'rm -rf \"$HAC_TMP\"; hac_settle' EXIT\nset -eu\n{}",
             quote(proxy.unwrap_or_default()),
             self.expose()
         )

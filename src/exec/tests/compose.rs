@@ -43,12 +43,12 @@ fn packages_are_one_transaction_unless_a_step_stands_between() {
     assert_eq!(steps.len(), 2);
     assert_eq!((at[&alpha], at[&beta], at[&gamma]), (0, 0, 0));
     assert_eq!(steps[0].ids, ["n1/package:alpha", "n1/package:beta", "n1/package:gamma"]);
-    assert!(steps[0].script.expose().contains(" install alpha beta gamma || "));
+    assert!(steps[0].script.expose().ends_with("hac_install alpha beta gamma"));
     let bound = [(alpha, vec![]), (source, vec![]), (beta, vec![]), (gamma, vec![source])];
     let (steps, at) = compose(&world.resources, &judged, &bound, None);
     assert_eq!((steps.len(), at[&beta], at[&gamma]), (3, 0, 2));
     assert_eq!(steps[2].requires, [1]);
-    assert!(steps[2].script.expose().contains(" install gamma || "));
+    assert!(steps[2].script.expose().ends_with("hac_install gamma"));
 }
 
 #[test]
@@ -89,13 +89,8 @@ fn versions_and_units_that_scripts_of_packages_leave_alone() {
         let text = steps[0].script.expose();
         assert_eq!(steps.len(), 1);
         assert!(text.contains("\nhac_hold alpha.service\nhac_apt_ready\n"), "{text}");
-        assert!(text.contains("'beta=1:2.0-1~x'\nhac_offers beta '1:2.0-1~x'\nhac_apt -y"), "{text}");
-        assert!(
-            text.contains(" -o DPkg::Path= install ")
-                && text.contains(" || hac_apt_there ")
-                && text.ends_with("'beta=1:2.0-1~x'"),
-            "{text}"
-        );
+        assert!(text.contains("'beta=1:2.0-1~x'\nhac_offers beta '1:2.0-1~x'\nhac_install "), "{text}");
+        assert!(text.ends_with("'beta=1:2.0-1~x'"), "{text}");
     }
 }
 

@@ -1,0 +1,63 @@
+//! Owns the trial of the chores that are done once for all packages. Stand-ins for apt and
+//! systemctl say what they were asked. The lab's first apply has the real ones.
+
+use std::fs;
+use std::path::Path;
+
+use super::apt::{run, said, tool};
+
+/// Installs with an apt whose package runs `script`. It says `done` when that has ended.
+fn installed(folder: &Path, script: &str) -> String {
+    let systemctl = r#"case "$*" in
+        show*old) echo NeedDaemonReload=yes ;;
+        show*sysv) echo LoadState=not-found ;;
+        show*) echo LoadState=loaded ;;
+        *) echo "$*" ;;
+        esac"#;
+    tool(folder, "systemctl", systemctl);
+    let path = "for word; do case $word in DPkg::Path=*) first=${word#*=} ;; esac; done";
+    tool(folder, "apt-get", &format!("{path}\nPATH=${{first%%:/usr/sbin:*}}:$PATH\n{script}\necho done"));
+    let install = format!(
+        "HAC_RUNTIME={}/run HAC_APT_LOCKS=none\nhac_install alpha || :\nhac_settle",
+        folder.display()
+    );
+    said(&run("dash", folder, &install)).trim().replace('\n', "; ")
+}
+
+#[test]
+fn systemd_reads_its_units_where_a_call_needs_it_and_once_at_the_end() {
+    for (call, expected) in [
+        (":", "done; daemon-reload"),
+        ("systemctl is-enabled -- old", "is-enabled -- old; done; daemon-reload"),
+        ("systemctl --quiet start new", "--quiet start new; done; daemon-reload"),
+        ("systemctl --quiet start old", "daemon-reload; --quiet start old; done"),
+        ("systemctl start sysv", "daemon-reload; start sysv; done"),
+        ("systemctl restart new; systemctl restart new", "daemon-reload; restart new; restart new; done"),
+        ("systemctl show --value --property SourcePath new", "LoadState=loaded; done; daemon-reload"),
+        ("systemctl show --value --property SourcePath sysv", "daemon-reload; LoadState=not-found; done"),
+        ("systemctl --user daemon-reload", "daemon-reload; --user daemon-reload; done"),
+    ] {
+        let script = format!("systemctl daemon-reload; systemctl --system daemon-reload; {call}");
+        assert_eq!(installed(tempfile::tempdir().unwrap().path(), &script), expected, "{call}");
+    }
+}
+
+#[test]
+fn public_modules_are_compiled_once_and_private_ones_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    tool(folder.path(), "py3compile", "echo \"$*\"");
+    let script = "py3compile -p one; py3compile -p two /usr/share/two; py3compile -p three";
+    let once = "/usr/lib/python3/dist-packages";
+    assert_eq!(installed(folder.path(), script), format!("-p two /usr/share/two; done; {once}"));
+    assert_eq!(installed(folder.path(), ":"), "done");
+}
+
+#[test]
+fn chores_are_done_after_a_failure_and_after_a_cut() {
+    let folder = tempfile::tempdir().unwrap();
+    tool(folder.path(), "py3compile", "echo compiled");
+    let asks = "py3compile -p one; systemctl daemon-reload";
+    assert_eq!(installed(folder.path(), &format!("{asks}; exit 100")), "compiled; daemon-reload");
+    fs::write(folder.path().join("state/postpone/compile"), "").unwrap();
+    assert_eq!(installed(folder.path(), ":"), "done; compiled");
+}
