@@ -14,6 +14,7 @@ mod selection;
 mod status;
 mod status_ingress;
 mod status_k3s;
+mod status_synchronous;
 mod status_unknown;
 
 use std::collections::BTreeMap;

@@ -14,7 +14,7 @@ const fn drill(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Dri
 
 pub const DRILLS: &[Drill] = &[
     drill("data-disk-full", |stage| full(stage, FILL)),
-    Drill { ground: Ground::Applied, ..drill("data-disk-full-unseen", |stage| full(stage, &unseen())) },
+    drill("data-disk-full-unseen", |stage| full(stage, &unseen())),
 ];
 
 /// Seconds without a write at most.
@@ -60,6 +60,8 @@ fn full(stage: &mut Stage, fill: &str) -> Result<String> {
         stage.lab.sh(node, SMALL)?;
         cluster.wait_healthy(&HOSTS, seconds(60))?;
     }
+    // The restarts above moved the leader, and it names a synchronous standby some seconds later.
+    wait_for("a synchronous standby", seconds(60), seconds(1), || stage.expect(0, &["status"]))?;
     let victim = &*cluster.leader("nas")?;
 
     let inserter = Inserter::start(stage)?;
