@@ -76,8 +76,11 @@ impl State {
             Event::RunStarted { .. } => {
                 self.start = Instant::now();
                 self.running = true;
+                // The plan's own waits are over.
+                self.waits = None;
             }
-            Event::StepEnded { id, .. } => self.last = format!("{id} ended"),
+            // Whoever still waits says so again.
+            Event::StepEnded { id, .. } => (self.last, self.waits) = (format!("{id} ended"), None),
             Event::RunEnded { .. } => self.running = false,
             Event::Waiting { what, seen, .. } => self.waits = Some(format!("waiting for {what} ({seen})")),
             Event::Healthy { .. } | Event::Free { .. } => self.waits = None,
@@ -112,6 +115,7 @@ mod tests {
     fn it_says_what_is_still_done() {
         let plain = Plain::new(Detail { verbose: false }, Paint::default());
         assert_eq!(plain.state().still(), None);
+        plain.state().take(&Event::waiting("the network", "who has 10.0.0.9?"));
         plain.state().take(&Event::RunStarted { run: "r1".into(), total: 2 });
         let line = "Still applying... [0s elapsed] hosts are read again after the lock was taken";
         assert_eq!(plain.state().still().as_deref(), Some(line));
