@@ -19,6 +19,7 @@ pub(crate) mod everything;
 mod facts;
 mod groups;
 mod host;
+mod host_tools;
 pub(crate) mod hostile;
 mod issued;
 mod joint;

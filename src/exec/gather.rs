@@ -11,7 +11,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::task::JoinSet;
 
 use super::event::{Event, Sink};
-use crate::facts::{Facts, Needs, parse, probe_body};
+use crate::facts::{Facts, Needs, parse, probe_body, probe_program};
 use crate::plan::{Unreachable, UnreachableKind};
 use crate::transport::{Connection, Dialer, ProbeText, Prober, Protection, Target, TransportError};
 
@@ -123,7 +123,8 @@ pub fn away(error: &TransportError) -> Unreachable {
 
 async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
     let nonce = format!("hac-{}", HEXLOWER.encode(&rand::random::<[u8; 8]>()));
-    let text = ProbeText::read_only(probe_body(needs, &nonce));
+    let script = || ProbeText::read_only(probe_body(needs, &nonce));
+    let text = probe_program(needs, &nonce).map_or_else(script, ProbeText::read_only_perl);
     let answer = prober.probe(&text, PROBE_LIMIT).await.map_err(|e| away(&e))?;
     let mut facts = parse(&answer.output.stdout_text(), needs, &nonce).map_err(|error| {
         let stderr = answer.output.complaint();

@@ -1,19 +1,20 @@
 # Reads a host, all but its services, in sections: one process, as each takes its time.
-# Arguments: the word that marks sections, the seconds that one may take, the status for what
-# is not there, and how much of a file is read to be shown.
-# Standard input: after an empty item the name of a list, then its items.
-my ($nonce, $seconds, $missing, $shown) = @ARGV;
-my ($state, $run) = ('/var/lib/hacluster', '/run/hacluster');
+# Before this text stand identity.pl, the files that its lists need, and these names:
+#   $nonce marks sections, $seconds is the time of one, $missing the status for what is not there,
+#   $shown how much of a file is read to be shown, %asked the items of each list,
+#   $state and $run are hacluster's folders.
+open STDERR, '>', '/dev/null';
 
 # Where a disk or a directory of users does not answer, the alarm ends all: what was not
 # said is unknown.
 sub section {
     my ($name, $read, @asked) = @_;
+    # Each write wakes sshd: one comes only before a section that may hang.
+    if ($name !~ /^(identity|debts|ledger|packages|sysctls)$/) { local $| = 1 }
     print "$nonce begin $name\n";
     alarm $seconds + 1;
     my $status = $read->(@asked);
     print "\n$nonce end $name $status\n";
-    local $| = 1; # sends it whole: each write wakes sshd
 }
 
 sub lines { open my $file, '<', $_[0] or return; chomp(my @lines = <$file>); @lines }
@@ -41,52 +42,6 @@ sub program {
     my $late = in_time sub { while (my $line = <$said>) { print $line } };
     close $said;
     return $late || $? == 14 ? 124 : $? & 127 ? 128 + ($? & 127) : $? >> 8;
-}
-
-sub identity {
-    my %system = map { /^(\w+)=["']?(.*?)["']?$/ } lines '/etc/os-release';
-    my %memory = map { /^(\w+):\s*(\d+)/ } lines '/proc/meminfo';
-    my $cpus = 0;
-    for (map { /^Cpus_allowed_list:\s*(.*)/ ? split /,/, $1 : () } lines '/proc/self/status') {
-        $cpus += /(\d+)-(\d+)/ ? $2 - $1 + 1 : 1;
-    }
-    print "os=$system{ID}\nos_version=$system{VERSION_ID}\ncodename=$system{VERSION_CODENAME}\n",
-        "cpus=$cpus\nmemory_kib=$memory{MemTotal}\ntime=", time, "\n",
-        map { "$_->[0]=" . first($_->[1]) . "\n" } ['hostname', '/proc/sys/kernel/hostname'],
-        ['arch', '/proc/sys/kernel/arch'], ['machine_id', '/etc/machine-id'],
-        ['boot_id', '/proc/sys/kernel/random/boot_id'], ['fence', "$state/fence"];
-    print "container=yes\n" if -e '/run/systemd/container';
-    print "systemd=yes\n" if -d '/run/systemd/system';
-    print "watchdog=yes\n" if -e '/dev/watchdog';
-    print map { /^CapBnd:\s*(.*)/ ? "caps=$1\n" : () } lines '/proc/1/status';
-    print map { -d "/sys/class/net/$_" ? "interface=$_\n" : () } names '/sys/class/net';
-    runs();
-    disks();
-    open my $addresses, '-|', 'ip', '-o', 'addr', 'show';
-    print map { /^\d+: (\S+)\s+\S+ (\S+)/ ? "address=$1 $2\n" : () } <$addresses>;
-    return 0;
-}
-
-# Who holds the lock, and the batch that runs, if one does (flock(2): LOCK_SH | LOCK_NB).
-sub runs {
-    my ($holder, $who) = split ' ', first("$run/holder"), 2;
-    print "holder=$who\nheld_since=", (stat "$run/holder")[9], "\n" if $holder && -d "/proc/$holder";
-    my $batch = (lines "$run/running")[1] // return;
-    open my $lock, '<', "$run/step.lock" or return;
-    print "running=$batch\n" if !flock $lock, 5;
-}
-
-# Data may have a disk of its own.
-sub disks {
-    my @points = qw(/ /etc /var/lib /run);
-    my @mounts;
-    for (lines '/proc/1/mounts') {
-        my (undef, $point, undef, $options) = split ' ';
-        push @points, $point if $point =~ m|^/var/lib/[^/]+$|;
-        push @mounts, "mount=$point $options\n" if $point =~ m{^/(etc|var|run|var/lib(/[^/]+)?)?$};
-    }
-    program 'stat', '-f', '-c', 'disk=%n %a %S %c %d %b', @points;
-    print @mounts;
 }
 
 # Units that owe a restart; a debt that a power cut left empty is one.
@@ -162,11 +117,11 @@ sub hashes {
 }
 
 sub packages {
+    return 0 if eval { print show_packages('/var/lib/dpkg', @_) };
     return program 'dpkg-query', '-W',
         '-f=${Package}|${db:Status-Abbrev}|${Version}|${db-fsys:Last-Modified}\n', @_;
 }
 
-# units.pl stands before this text.
 sub units {
     my @units = @_;
     my $status = in_time sub { print show_units('/run/systemd/private', @units) };
@@ -213,15 +168,6 @@ sub entry_names {
     return 0;
 }
 
-my (%asked, $list);
-{
-    local $/ = "\0";
-    chomp(my @items = <STDIN>);
-    while (@items) {
-        my $item = shift @items;
-        if ($item eq '') { $list = $asked{ shift @items } = [] } else { push @$list, $item }
-    }
-}
 section 'identity', \&identity;
 section 'debts', \&debts;
 section 'ledger', \&ledger;

@@ -1,6 +1,8 @@
 //! Owns what a host says of itself: always asked, and what templates may read
 //! as `host.facts.*`. Must not know what anything is used for.
 
+use std::net::IpAddr;
+
 use serde::Serialize;
 
 use super::holder::{Holder, Running};
@@ -108,10 +110,12 @@ impl Identity {
         }
     }
 
-    /// Takes `NAME ADDRESS/PREFIX`, as `ip -o addr` prints it.
+    /// Takes `NAME ADDRESS`, and writes the address as short as `ip` does.
     pub(super) fn add_address(&mut self, row: &str) {
         let Some((name, address)) = row.split_once(' ') else { return };
-        let address = address.split('/').next().unwrap_or(address).to_owned();
+        let address = address.split('/').next().unwrap_or(address);
+        let address =
+            address.parse::<IpAddr>().map_or_else(|_| address.to_owned(), |short| short.to_string());
         self.interface_mut(name.split('@').next().unwrap_or(name)).addresses.push(address);
     }
 

@@ -2,6 +2,7 @@
 //! Must not know resources, nor how a probe's text travels.
 
 mod holder;
+mod host;
 mod identity;
 mod lan;
 mod lines;
@@ -18,11 +19,12 @@ use std::collections::BTreeMap;
 use arcstr::ArcStr;
 
 pub use holder::{Holder, Running};
+pub use host::{LARGEST_SHOWN, LEDGER, LEDGER_KEY, STATE};
 pub use identity::{Disk, Identity, Interface};
 pub use lan::{LanFact, LanNeeds, VrrpRouter};
 pub use needs::Needs;
 pub use parse::{ParseError, parse};
-pub use probe::{LARGEST_SHOWN, LEDGER, LEDGER_KEY, STATE, probe_body};
+pub use probe::{probe_body, probe_program};
 pub use rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};
 pub use view::View;
 

@@ -4,32 +4,36 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use super::lan;
 use super::needs::Needs;
 use super::ownership::{removals, shipped};
 use super::question::{self, SECTION_SECONDS};
+use super::{host, lan};
 use crate::reading::NOT_THERE;
-use crate::shell::{quote, words};
-
-/// Where a host keeps what hacluster remembers there.
-pub const STATE: &str = "/var/lib/hacluster";
-/// The ledger's file name in [`STATE`].
-pub const LEDGER: &str = "ledger.json";
-/// The key of its HMACs.
-pub const LEDGER_KEY: &str = "ledger.key";
-
-/// A file above this is data, not configuration: no more of it is read to be shown.
-pub const LARGEST_SHOWN: usize = 1 << 20;
+use crate::shell::quote;
 
 const CONFINE: &str = include_str!("confine.sh");
 
-const HOST: &str = concat!(include_str!("units.pl"), include_str!("host.pl"));
+/// The same probe as one Perl program, where nothing else is asked. A host then starts no shell
+/// and no second Perl for it.
+pub fn probe_program(needs: &Needs, nonce: &str) -> Option<String> {
+    let alone = quick(needs, nonce).is_empty() && slow(needs, nonce).iter().all(String::is_empty);
+    alone.then(|| host::program(needs, nonce))
+}
 
 /// Builds the body of a probe. `nonce` marks the sections, so that nothing a
 /// host prints can pass for one.
 pub fn probe_body(needs: &Needs, nonce: &str) -> String {
+    // The program comes first, so that a cut answer cannot hide debts.
+    let quick = format!("printf %s {} | perl\n{}", quote(&host::program(needs, nonce)), quick(needs, nonce));
+    format!(
+        "LC_ALL=C QUOTING_STYLE=literal TZ=UTC0; export LC_ALL QUOTING_STYLE TZ\n{}",
+        beside(&quick, &slow(needs, nonce))
+    )
+}
+
+/// Sections that ask no service, and that the program does not read.
+fn quick(needs: &Needs, nonce: &str) -> String {
     let mut probe = Builder { text: String::new(), nonce };
-    probe.host(needs);
     // The hash of nothing, where the file is no key: it fits no certificate.
     probe.items("public_keys", &needs.public_keys, |path| {
         let key = format!("timeout -k 1 {SECTION_SECONDS} openssl pkey -passin pass: -in {0} -pubout -outform DER", quote(path));
@@ -44,11 +48,7 @@ pub fn probe_body(needs: &Needs, nonce: &str) -> String {
             probe.section(name, &ask(asked));
         }
     }
-    let answers = slow(needs, nonce);
-    format!(
-        "LC_ALL=C QUOTING_STYLE=literal TZ=UTC0; export LC_ALL QUOTING_STYLE TZ\n{}",
-        beside(&probe.text, &answers)
-    )
+    probe.text
 }
 
 /// Sections that mostly wait for a service: what playbooks ask, and what components do.
@@ -97,30 +97,6 @@ impl Builder<'_> {
         let _ = write!(
             self.text,
             "printf '%s begin %s\\n' {nonce} {name}\n{body} 2>/dev/null </dev/null\nprintf '\\n%s end %s %s\\n' {nonce} {name} $?\n"
-        );
-    }
-
-    /// All that one program reads. It comes first, so that a cut answer cannot hide debts.
-    fn host(&mut self, needs: &Needs) {
-        let lists = [
-            ("packages", &needs.packages),
-            ("units", &needs.units),
-            ("sysctls", &needs.sysctls),
-            ("users", &needs.users),
-            ("groups", &needs.groups),
-            ("paths", &needs.paths),
-            ("contents", &needs.contents),
-            ("entries", &needs.entries),
-            ("hashes", &needs.hashes),
-        ];
-        let asked = lists.into_iter().filter(|(_, values)| !values.is_empty());
-        let items = words(
-            asked.flat_map(|(name, values)| ["", name].into_iter().chain(values.iter().map(String::as_str))),
-        );
-        let (host, nonce, shown) = (quote(HOST), self.nonce, LARGEST_SHOWN + 1);
-        let _ = writeln!(
-            self.text,
-            "printf '%s\\0' {items} | perl -e {host} {nonce} {SECTION_SECONDS} {NOT_THERE} {shown} 2>/dev/null"
         );
     }
 

@@ -20,12 +20,12 @@ pub(super) const READY: &str = "hacluster-ready";
 /// up to the cut.
 const END: &str = "\n#hacluster-end";
 
-/// Runs the text it is given with nothing of what a host sets for its people: a proxy would
+/// Starts a shell with nothing of what a host sets for its people: a proxy would
 /// be asked for etcd next door, a library that is loaded first changes every program, and so
 /// do a locale, folders of programs, and options that tools take from variables.
+pub(super) const ENV: &str = "/usr/bin/env";
 /// Programs of the system count before those that somebody put beside them.
-const ALONE: &str = "PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/local/bin; \
-                     exec env -i HOME=\"$HOME\" LC_ALL=C PATH=\"$PATH\" sh -c \"$1\"";
+const PATH: &str = "PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/local/bin";
 
 /// The text for `sh -c`: it reads `bytes` of script from standard input and
 /// runs them. Kept free of `'` and `!`, so that any login shell can quote it.
@@ -47,16 +47,17 @@ fn text(stdin: Stdin, bytes: usize) -> String {
     )
 }
 
-/// What `sh` is started with.
-pub(super) fn arguments(stdin: Stdin, bytes: usize) -> [String; 4] {
-    ["-c".to_owned(), ALONE.to_owned(), "sh".to_owned(), text(stdin, bytes)]
+/// What [`ENV`] is started with.
+pub(super) fn arguments(home: &str, stdin: Stdin, bytes: usize) -> [String; 7] {
+    ["-i", &format!("HOME={home}"), "LC_ALL=C", PATH, "sh", "-c", &text(stdin, bytes)].map(str::to_owned)
 }
 
 /// The command for an SSH `exec` request, run by the user's login shell. What
 /// sudo says is read, so it is said in English.
 pub(super) fn command(user: &str, stdin: Stdin, bytes: usize) -> String {
     let sudo = if user == "root" { "" } else { "env LC_ALL=C sudo -n " };
-    format!("{sudo}sh -c '{ALONE}' sh '{}'", text(stdin, bytes))
+    let [words @ .., text] = arguments("/root", stdin, bytes);
+    format!("{sudo}{ENV} {} '{text}'", words.join(" "))
 }
 
 /// What is sent first on standard input.
@@ -72,7 +73,7 @@ mod tests {
 
     fn run(shell: &str, stdin: Stdin, bytes: usize, sent: &[u8]) -> (i32, String) {
         let mut child = Command::new(shell)
-            .args(arguments(stdin, bytes))
+            .args(["-c", &text(stdin, bytes)])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -125,9 +126,9 @@ mod tests {
         let theirs = ["https_proxy", "LD_PRELOAD", "POSIXLY_CORRECT", "TMPDIR", "PGHOST", "BASH_ENV", "LANG"];
         let script = payload("env | grep -v ^PWD= | sort");
         let mut child = Command::new("/bin/sh")
-            .args(arguments(Stdin::Empty, script.len()))
+            .args(["-c", &command("root", Stdin::Empty, script.len())])
             .envs(theirs.map(|name| (name, "/nowhere")))
-            .envs([("HOME", "/root"), ("PATH", "/nowhere")])
+            .envs([("HOME", "/nowhere"), ("PATH", "/nowhere")])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::null())
@@ -144,8 +145,8 @@ mod tests {
 
     #[test]
     fn only_others_need_sudo() {
-        assert!(command("root", Stdin::Lines, 1).starts_with("sh -c '"));
-        assert!(command("ops", Stdin::Lines, 1).starts_with("env LC_ALL=C sudo -n sh -c '"));
-        assert!(!arguments(Stdin::Lines, 1).concat().contains(['\'', '!']));
+        assert!(command("root", Stdin::Lines, 1).starts_with("/usr/bin/env -i "));
+        assert!(command("ops", Stdin::Lines, 1).starts_with("env LC_ALL=C sudo -n /usr/bin/env -i "));
+        assert!(!arguments("/root", Stdin::Lines, 1).concat().contains(['\'', '!']));
     }
 }

@@ -73,8 +73,8 @@ impl Local {
     }
 
     fn spawn(&self, stdin: Stdin, bytes: usize) -> Result<Child, TransportError> {
-        Command::new("sh")
-            .args(bootstrap::arguments(stdin, bytes))
+        Command::new(bootstrap::ENV)
+            .args(bootstrap::arguments(&std::env::var("HOME").unwrap_or_default(), stdin, bytes))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())

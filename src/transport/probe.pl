@@ -1,7 +1,7 @@
 # Runs a probe so that it can neither write nor outlive us.
-# Arguments: the seconds it may take; whether it may write, or nothing.
-# Descriptor 3 ends when the client or the connection does; 4 has the probe, a POSIX sh script.
-my ($limit, $free) = @ARGV;
+# Arguments: the seconds it may take; whether it may write, or nothing; its language, sh or perl.
+# Descriptor 3 ends when the client or the connection does; 4 has the probe.
+my ($limit, $free, $language) = @ARGV;
 setpgrp;
 open my $client, '<&=', 3 or die;
 $^F = 9; # the last process of the probe that ends closes `$lives`
@@ -11,7 +11,11 @@ if (!$probe) {
     close $client;
     my $why = $free ? 'not asked for' : protect();
     syswrite STDOUT, $why ? "hacluster-probe unprotected $why\n" : "hacluster-probe read-only\n";
-    exec 'sh', '/proc/self/fd/4';
+    exec 'sh', '/proc/self/fd/4' if $language eq 'sh';
+    open my $program, '<&=', 4 or die;
+    eval do { local $/; <$program> };
+    die if $@;
+    exit;
 }
 close $lives;
 my $either = '';
@@ -26,6 +30,7 @@ sub protect {
     return 'not root' if $>;
     open my $kernel, '<', '/proc/sys/kernel/arch' or return 'its kernel is older than 6.1';
     chomp(my $machine = <$kernel>);
+    return 'its programs have 32 bits' if length pack('P', undef) != 8;
     # unshare(2), CLONE_NEWNS
     my $unshare = { x86_64 => 272, aarch64 => 97 }->{$machine} or return "unknown machine $machine";
     syscall($unshare, 0x20000) == 0 or return "a mount namespace is not permitted: $!";

@@ -25,25 +25,34 @@ const GRACE: Duration = Duration::from_secs(2);
 
 /// A script that only reads. Built by whoever writes probes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProbeText(String);
+pub struct ProbeText {
+    /// `sh` or `perl`, as the wrapper knows them.
+    language: &'static str,
+    body: String,
+}
 
 impl ProbeText {
     /// A POSIX sh script whose author promises that it only reads. In bash, a
     /// here-document above 64 KiB needs a writable `/tmp` and fails.
     pub fn read_only(script: impl Into<String>) -> Self {
-        Self(script.into())
+        Self { language: "sh", body: script.into() }
+    }
+
+    /// The same promise of a Perl program. It runs in the wrapper's own Perl.
+    pub fn read_only_perl(program: String) -> Self {
+        Self { language: "perl", body: program }
     }
 
     /// The script that runs it on a host, for at most `limit`.
     fn wrapped(&self, limit: Duration, guarded: bool) -> String {
         let mut end = "HACLUSTER_PROBE_END".to_owned();
-        while self.0.contains(&end) {
+        while self.body.contains(&end) {
             end.push('_');
         }
         let seconds = (limit + GRACE).as_secs_f64().ceil();
         let free = if guarded { "" } else { "free" };
-        let (wrapper, body) = (quote(WRAPPER), &self.0);
-        format!("exec perl -e {wrapper} {seconds} '{free}' 4<<'{end}'\n{body}\n{end}\n")
+        let (wrapper, Self { language, body }) = (quote(WRAPPER), self);
+        format!("exec perl -e {wrapper} {seconds} '{free}' {language} 4<<'{end}'\n{body}\n{end}\n")
     }
 }
 
@@ -171,6 +180,6 @@ mod tests {
     fn the_body_cannot_end_its_own_quoting() {
         let text = ProbeText::read_only("HACLUSTER_PROBE_END\nHACLUSTER_PROBE_END_");
         let wrapped = text.wrapped(Duration::from_millis(2500), true);
-        assert!(wrapped.contains(" 5 '' 4<<'HACLUSTER_PROBE_END__'\n"), "{wrapped}");
+        assert!(wrapped.contains(" 5 '' sh 4<<'HACLUSTER_PROBE_END__'\n"), "{wrapped}");
     }
 }

@@ -23,8 +23,8 @@ const WORDS: [(&str, Lack); 13] = [
     ("account validation failure", Lack::Account),
 ];
 
-/// sudo lets a shell start and nothing that it starts.
-const NO_EXEC: &str = "env: Permission denied";
+/// sudo lets `env` start and nothing that it starts.
+const NO_EXEC: &str = "env: 'sh': Permission denied";
 
 /// Finds out whether `sudo` itself failed, in which case nothing was run.
 pub(super) fn check(node: &str, user: &str, output: &Output) -> Result<(), TransportError> {
@@ -82,7 +82,7 @@ mod tests {
             Some(Lack::Rights),
         ),
         (1, "sudo: account validation failure, is your account locked?\n", Some(Lack::Account)),
-        (126, "sh: 1: exec: env: Permission denied\n", Some(Lack::Exec)),
+        (126, "/usr/bin/env: 'sh': Permission denied\n", Some(Lack::Exec)),
         (126, "sh: 3: /usr/local/bin/own: Permission denied\n", None),
         (125, "hacluster: script cut short, nothing was run\n", None),
         (1, "sudo: unable to resolve host n1\ngrep: no such file\n", None),

@@ -15,7 +15,7 @@ const NONCE: &str = "b7c1e0";
 pub(super) fn read(needs: &Needs, folder: &Path) -> Facts {
     let here = folder.to_str().unwrap();
     let body = probe_body(needs, NONCE).replace(STATE, here).replace("/run/systemd", here);
-    let short = body.replace(&format!("{NONCE} 10 "), &format!("{NONCE} 1 "));
+    let short = body.replacen(", 10, ", ", 1, ", 1);
     assert!(short != body);
     let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
     // It may be longer than an argument.

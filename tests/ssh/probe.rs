@@ -32,6 +32,17 @@ async fn a_probe_reads_everything_and_writes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_probe_in_perl_writes_nothing_either_and_tells_why_it_died() {
+    let daemon = Daemon::start();
+    let program = r#"print unlink('KEY') ? "removed" : $!; die "late\n""#;
+    let text = ProbeText::read_only_perl(program.replace("KEY", daemon.at("key").to_str().unwrap()));
+    let answer = Prober::new(daemon.connect().await).probe(&text, SECONDS(10)).await.unwrap();
+    assert_eq!(answer.protection, Protection::ReadOnly);
+    assert_eq!(answer.output.stdout_text(), "Read-only file system");
+    assert!(answer.output.status != 0 && answer.output.stderr_text().contains("late"));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_probe_dies_with_its_reader() {
     let daemon = Daemon::start();
     let connection = daemon.connect().await;

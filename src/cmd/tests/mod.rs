@@ -174,7 +174,7 @@ pub(super) fn host(sections: &[(&str, &str)]) -> Fake {
     all.extend(sections.iter().map(|(name, body)| ((*name).to_owned(), (*body).to_owned())));
     Fake::new("fake").on_script(move |script| {
         let mut text = String::new();
-        let nonce = script.split_once(" 10 66 ")?.0.rsplit(' ').next()?;
+        let nonce = script.split_once(", 10, 66, ")?.0.rsplit('\'').find(|word| word.starts_with("hac-"))?;
         let more = script.split("begin %s\\n' ").skip(1);
         for name in READ.into_iter().chain(more.filter_map(|asked| asked.lines().next()?.split(' ').nth(1))) {
             let body = all.iter().find(|(known, _)| known == name).map_or("", |(_, body)| body);

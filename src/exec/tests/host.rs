@@ -73,7 +73,8 @@ fn shell(script: &str, dir: &Path) -> Output {
     let body = probe.and_then(|(_, rest)| rest.split("\nHACLUSTER_PROBE_END\n").next()).unwrap_or(script);
     let file = tempfile::NamedTempFile::new_in(dir).unwrap();
     fs::write(file.path(), placed(body, dir)).unwrap();
-    let mut sh = Command::new("sh");
+    let mut sh =
+        Command::new(if probe.is_some_and(|(call, _)| call.ends_with(" perl 4")) { "perl" } else { "sh" });
     let path = format!("{}:{}", dir.join("bin").display(), std::env::var("PATH").unwrap());
     let out = sh.arg(file.path()).env("LC_ALL", "C").env("PATH", path).stdin(Stdio::null()).output().unwrap();
     let said = String::from_utf8_lossy(&out.stdout).replace(&dir.join("root").display().to_string(), ROOT);

@@ -1,0 +1,80 @@
+# What a host says of itself. Each probe asks this, so no program is started for it.
+
+sub identity {
+    my %system = map { /^(\w+)=["']?(.*?)["']?$/ } lines('/etc/os-release');
+    my %memory = map { /^(\w+):\s*(\d+)/ } lines('/proc/meminfo');
+    my $cpus = 0;
+    for (map { /^Cpus_allowed_list:\s*(.*)/ ? split /,/, $1 : () } lines('/proc/self/status')) {
+        $cpus += /(\d+)-(\d+)/ ? $2 - $1 + 1 : 1;
+    }
+    print "os=$system{ID}\nos_version=$system{VERSION_ID}\ncodename=$system{VERSION_CODENAME}\n",
+        "cpus=$cpus\nmemory_kib=$memory{MemTotal}\ntime=", time, "\n",
+        map { "$_->[0]=" . first($_->[1]) . "\n" } ['hostname', '/proc/sys/kernel/hostname'],
+        ['arch', '/proc/sys/kernel/arch'], ['machine_id', '/etc/machine-id'],
+        ['boot_id', '/proc/sys/kernel/random/boot_id'], ['fence', "$state/fence"];
+    print "container=yes\n" if -e '/run/systemd/container';
+    print "systemd=yes\n" if -d '/run/systemd/system';
+    print "watchdog=yes\n" if -e '/dev/watchdog';
+    print map { /^CapBnd:\s*(.*)/ ? "caps=$1\n" : () } lines('/proc/1/status');
+    print map { -d "/sys/class/net/$_" ? "interface=$_\n" : () } names('/sys/class/net');
+    runs();
+    disks();
+    addresses();
+    return 0;
+}
+
+# Who holds the lock, and the batch that runs, if one does (flock(2): LOCK_SH | LOCK_NB).
+sub runs {
+    my ($holder, $who) = split ' ', first("$run/holder"), 2;
+    print "holder=$who\nheld_since=", (stat "$run/holder")[9], "\n" if $holder && -d "/proc/$holder";
+    my $batch = (lines("$run/running"))[1] // return;
+    open my $lock, '<', "$run/step.lock" or return;
+    print "running=$batch\n" if !flock $lock, 5;
+}
+
+# Data may have a disk of its own. One on the network may never answer: stat(1) waits for it.
+sub disks {
+    my @points = qw(/ /etc /var/lib /run);
+    my $statfs = length pack('P', undef) == 8 && { x86_64 => 137, aarch64 => 43 }->{ first('/proc/sys/kernel/arch') };
+    my @mounts;
+    for (lines('/proc/1/mounts')) {
+        my (undef, $point, $type, $options) = split ' ';
+        next if $point !~ m{^/(etc|var|run|var/lib(/[^/]+)?)?$};
+        push @points, $point if $point =~ m|^/var/lib/|;
+        push @mounts, "mount=$point $options\n";
+        $statfs = 0 if $type !~ /^(ext4|xfs|btrfs|tmpfs|overlay)$/;
+    }
+    program('stat', '-f', '-c', 'disk=%n %a %S %c %d %b', @points) if !$statfs;
+    for my $point ($statfs ? @points : ()) {
+        # statfs(2): f_bavail, f_frsize, f_files, f_ffree and f_blocks, of 8 bytes each.
+        syscall($statfs, $point, my $answer = "\0" x 120) == 0 or next;
+        print "disk=$point @{[ (unpack 'Q*', $answer)[4, 9, 5, 6, 2] ]}\n";
+    }
+    print @mounts;
+}
+
+# rtnetlink(7): AF_NETLINK is 16, RTM_GETADDR 22, NLM_F_REQUEST | NLM_F_DUMP 0x301, RTM_NEWADDR 20.
+sub addresses {
+    socket my $kernel, 16, 3, 0 or return;
+    syswrite $kernel, pack 'L S S x16', 24, 22, 0x301 or return;
+    while (sysread $kernel, my $messages, 1 << 16) {
+        while (my ($length, $type) = unpack 'L S', $messages) {
+            return if $type != 20;
+            address($kernel, substr $messages, 0, $length + -$length % 4, '');
+        }
+    }
+}
+
+# IFA_LOCAL (2) is its own where IFA_ADDRESS (1) is a peer's. netdevice(7): SIOCGIFNAME is 0x8910.
+sub address {
+    my ($socket, $message) = @_;
+    my ($family, $index, $rest) = unpack 'x16 C x3 L a*', $message;
+    my %attribute;
+    while (my ($length, $type) = unpack 'S S', $rest) {
+        $attribute{$type} = substr substr($rest, 0, $length + -$length % 4, ''), 4, $length - 4;
+    }
+    my $own = $attribute{2} // $attribute{1};
+    my $text = { 2 => sprintf('%vd', $own), 10 => join ':', unpack '(H4)*', $own }->{$family} // return;
+    ioctl $socket, 0x8910, my $card = pack 'x16 i x20', $index or return;
+    print 'address=', unpack('Z16', $card), " $text\n";
+}
