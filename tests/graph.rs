@@ -42,11 +42,12 @@ fn a_cluster_is_a_picture_of_a_dozen_boxes() {
         "patroni databases",
         "patroni keepalived",
         "postgres timescaledb",
-        "patroni leaders",
+        "base leaders",
+        "pki leaders",
     ];
     assert_eq!(edges, expected, "{dot}");
     let mermaid = drawn("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 hosts, "), "{mermaid}");
     let svg = drawn("svg");
-    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (9, 10), "{svg}");
+    assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (9, 11), "{svg}");
 }

@@ -75,6 +75,12 @@ impl Freshness {
         seen.is_some_and(|(first, last)| last - first >= apart && last.elapsed() < JUST_NOW)
     }
 
+    /// A reading that began after this is new, and of the hosts as they were left.
+    pub(super) fn recent(&self) -> Instant {
+        let now = Instant::now();
+        self.changed().max(now.checked_sub(JUST_NOW).unwrap_or(now))
+    }
+
     /// When that was last.
     pub(super) fn changed(&self) -> Instant {
         *lock(&self.changed)
@@ -114,6 +120,15 @@ mod tests {
             ["new", "sent", "old", "never"].map(|host| freshness.is_known(host)),
             [true, false, false, false]
         );
+    }
+
+    #[test]
+    fn a_recent_reading_is_after_the_last_change_and_not_old() {
+        let freshness = Freshness::default();
+        assert_eq!(freshness.recent(), freshness.changed());
+        let now = Instant::now();
+        *lock(&freshness.changed) = now.checked_sub(APART).unwrap();
+        assert!(now.duration_since(freshness.recent()) <= JUST_NOW && freshness.recent() < now);
     }
 
     #[test]

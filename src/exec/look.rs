@@ -115,7 +115,10 @@ impl Worker<'_> {
             self.sink.event(Event::waiting(what, state));
             // Slow hosts are slow each time. One slow look met a service that was starting.
             let before = std::mem::replace(&mut took, look.elapsed());
-            tokio::time::sleep(took.min(before).max(LOOK)).await;
+            // Two healthy looks are apart from beginning to beginning.
+            let pause =
+                if passed > 0 { LOOK.saturating_sub(seen.elapsed()) } else { took.min(before).max(LOOK) };
+            tokio::time::sleep(pause).await;
         }
     }
 }

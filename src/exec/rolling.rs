@@ -23,7 +23,8 @@ const ANSWERS: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
 impl Worker<'_> {
     /// Judged only now, because what they look at was made just before.
     pub(super) async fn late(&self, host: &str, indices: &[usize]) -> Vec<(usize, Outcome)> {
-        if let Err(why) = self.reread(host, indices).await {
+        // Mostly a gate has just looked at the groups.
+        if let Err(why) = self.reread_after(host, indices, self.freshness.recent()).await {
             return indices.iter().map(|index| (*index, Outcome::Failed { why: why.clone() })).collect();
         }
         let mut outcomes = Vec::new();

@@ -75,7 +75,16 @@ impl Worker<'_> {
     /// Probes what `indices` need on `host`, and what their groups need anywhere.
     /// An error where `host` itself does not answer.
     pub(super) async fn reread(&self, host: &str, indices: &[usize]) -> Result<(), String> {
-        let began = Instant::now();
+        self.reread_after(host, indices, Instant::now()).await
+    }
+
+    /// The same, where a look at the groups serves that began after `then`.
+    pub(super) async fn reread_after(
+        &self,
+        host: &str,
+        indices: &[usize],
+        then: Instant,
+    ) -> Result<(), String> {
         let mut resources = indices.iter().map(|index| &self.planner.resources[*index]);
         let group = resources.any(|r| r.group.is_some() && (r.rolling || r.once.is_some()));
         let needs = BTreeMap::from([(host.to_owned(), self.needs(indices))]);
@@ -85,7 +94,7 @@ impl Worker<'_> {
         }
         lock(&self.observed).renew(gathered.ok, &gathered.failed, now());
         if group {
-            self.look_after(began).await;
+            self.look_after(then).await;
         }
         gathered.failed.remove(host).map_or(Ok(()), |away| Err(away.why))
     }
