@@ -174,17 +174,22 @@ copy_by_hand() {
 
 # More hosts, more resources.
 part_scale() {
-    local steps count all=${COUNTS[-1]}
+    local steps count all=${COUNTS[-1]} names
     allow_many_hosts
     start_hosts "$all"
     for steps in "${STEPS[@]}"; do
         make_work "$OUT/work-$all-$steps" "$steps" "$all"
         measure "first-apply-$all-$steps" hac "$OUT/work-$all-$steps" apply --auto-approve
         keep_secrets "$OUT/work-$all-$steps"
+        names=()
         for count in "${COUNTS[@]}"; do
             [[ -e $OUT/work-$count-$steps/secrets.toml ]] || make_work "$OUT/work-$count-$steps" "$steps" "$count"
             scale_one "$count" "$steps"
+            names+=("plan-$count-$steps" "floor-$count-$steps")
         done
+        # Growth compares sizes, so all of them meet the same minutes of the machine.
+        warm "${names[@]}"
+        rounds "$ROUNDS_SCALE" "${names[@]}"
     done
 }
 
@@ -193,8 +198,6 @@ scale_one() {
     contestant "plan-$size" inside /usr/bin/time -f %M -o "$OUT/memory-$size" \
         "$BINARY" plan -f "$work/cluster.toml" --detailed-exitcode
     contestant "floor-$size" on_all "$work/probe"
-    warm "plan-$size" "floor-$size"
-    rounds "$ROUNDS_SCALE" "plan-$size" "floor-$size"
 }
 
 # Hundreds of hosts: one machine carries them, with an sshd and folders for each, where the
