@@ -44,8 +44,8 @@ pub(super) const ROOM: &str = "rm /var/lib/postgresql/filler";
 /// PostgreSQL needs a new file for its changes.
 pub(super) const NEXT: &str = "cd / && runuser -u postgres -- psql -qAtXc 'select pg_switch_wal()' || :";
 
-/// Patroni does not see PostgreSQL crash, as where it looks during the recovery. It then starts
-/// a standby, and must not promote it. Without `may-lead` it tries that, for 10 s each time.
+/// Patroni does not see PostgreSQL crash, as where it looks during the recovery. It must not try
+/// to lead again: with `primary_start_timeout` above 0 that left no synchronous standby, and no leader.
 fn unseen() -> String {
     let signal = |name: &str| format!("systemctl kill --kill-whom=main -s {name} patroni");
     let ends = format!(
