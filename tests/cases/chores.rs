@@ -61,3 +61,27 @@ fn chores_are_done_after_a_failure_and_after_a_cut() {
     fs::write(folder.path().join("state/postpone/compile"), "").unwrap();
     assert_eq!(installed(folder.path(), ":"), "done; compiled");
 }
+
+#[test]
+fn apt_keeps_changed_files_and_its_scripts_find_what_holds_units_first() {
+    let folder = tempfile::tempdir().unwrap();
+    tool(folder.path(), "apt-get", "echo \"$*\"");
+    let asked =
+        said(&run("dash", folder.path(), "HAC_APT_LOCKS=none; hac_hold a.service; hac_install a b=1"));
+    let state = folder.path().join("state");
+    let expected = "-y --no-install-recommends -o Dpkg::Use-Pty=0 -o Dpkg::Options::=--force-confdef \
+        -o Dpkg::Options::=--force-confold -o DPkg::Path=STATE/hold:STATE/postpone:/usr/sbin:/usr/bin:/sbin:/bin \
+        install a b=1\n";
+    assert!(asked.replace(state.to_str().unwrap(), "STATE").ends_with(expected), "{asked}");
+}
+
+#[test]
+fn a_failure_of_apt_counts_only_where_a_package_is_missing() {
+    for (state, well) in [("installed", true), ("half-configured", false)] {
+        let folder = tempfile::tempdir().unwrap();
+        tool(folder.path(), "apt-get", "exit 100");
+        tool(folder.path(), "dpkg-query", &format!("printf {state}=1"));
+        let output = run("dash", folder.path(), "HAC_APT_LOCKS=none; hac_install alpha");
+        assert_eq!(output.status.success(), well, "{}", said(&output));
+    }
+}

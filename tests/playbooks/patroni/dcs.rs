@@ -49,3 +49,18 @@ fn a_template_that_gives_no_json_is_told_with_its_line() {
         "{error}"
     );
 }
+
+/// Its own try would strike out the synchronous standby. Without one, a failover may lose rows.
+#[test]
+fn a_crashed_leader_hands_over_at_once_only_where_nothing_is_lost() {
+    let timeout = |cluster: Cluster| {
+        let id = "cluster/patroni_config:settings of the whole cluster";
+        let Kind::PatroniConfig(config) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+        config.config["primary_start_timeout"].clone()
+    };
+    let text = include_str!("../../../inventories/lab.toml");
+    let text = text.replace("[truenas]", "[truenas]\nfailover_priority = 0");
+    let text = text.replace("preset  = \"fast\"", "synchronous = true");
+    assert_eq!(timeout(Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap())), 0);
+    assert_eq!(timeout(Cluster::lab()), 30);
+}
