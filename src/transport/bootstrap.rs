@@ -1,5 +1,5 @@
-//! Owns how a script gets into a shell: the command line, and what comes first
-//! on standard input.
+//! Owns how a script gets into a shell, and a probe into Perl: the command line, and what comes
+//! first on standard input.
 //! Must not know how the bytes travel, nor what a script does.
 
 /// What a script's standard input is while it runs.
@@ -7,7 +7,7 @@
 pub(super) enum Stdin {
     /// `/dev/null`.
     Empty,
-    /// `/dev/null`; descriptor 3 ends when we do (`probe.rs` watches it).
+    /// Empty, and it ends when we do. The script is in Perl, which can watch for that (`probe.pl`).
     Watched,
     /// Lines we send, once the script has begun: the reader of the script might swallow them.
     Lines,
@@ -18,7 +18,8 @@ pub(super) const READY: &str = "hacluster-ready";
 
 /// Ends every script. Without it, a script cut by a lost connection would run
 /// up to the cut.
-const END: &str = "\n#hacluster-end";
+const END: &str = "#hacluster-end";
+const CUT: &str = "hacluster: script cut short, nothing was run";
 
 /// Starts a shell with nothing of what a host sets for its people: a proxy would
 /// be asked for etcd next door, a library that is loaded first changes every program, and so
@@ -34,22 +35,31 @@ const PATH: &str = "PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/loca
 /// the rest of the script, a cut script runs in part, and bash reads a pipe
 /// byte by byte (2 MB: 460 ms instead of 35, measured). `eval` and not a
 /// `{ … }` block, because that overflows the parser's stack at 50,000 lines.
-fn text(stdin: Stdin, bytes: usize) -> String {
-    let prepare = match stdin {
-        Stdin::Empty => "exec </dev/null;",
-        Stdin::Watched => "exec 3<&0 </dev/null;",
-        Stdin::Lines => "",
-    };
+fn sh(stdin: Stdin, bytes: usize) -> String {
+    let prepare = if stdin == Stdin::Empty { "exec </dev/null;" } else { "" };
     format!(
-        "hac=$(head -c {bytes}); \
-         case $hac in *\"#hacluster-end\") ;; *) echo \"hacluster: script cut short, nothing was run\" >&2; exit 125;; esac; \
+        "hac=$(head -c {bytes}); case $hac in *\"{END}\") ;; *) echo \"{CUT}\" >&2; exit 125;; esac; \
          {prepare} echo; echo {READY}; eval \"unset hac; $hac\""
+    )
+}
+
+/// The same for `perl -e`. The script ends at a line `__END__` and finds the rest in `$_`.
+/// Perl must not see that rest: it would take the mark for a label where a colon follows.
+fn perl(bytes: usize) -> String {
+    format!(
+        "read STDIN, $_, {bytes}; s/\\n{END}\\z// or warn(\"{CUT}\\n\"), exit 125; \
+         syswrite STDOUT, \"\\n{READY}\\n\"; \
+         (my $hac, $_) = split /\\n__END__\\n/, $_, 2; eval $hac; die $@ if $@"
     )
 }
 
 /// What [`ENV`] is started with.
 pub(super) fn arguments(home: &str, stdin: Stdin, bytes: usize) -> [String; 7] {
-    ["-i", &format!("HOME={home}"), "LC_ALL=C", PATH, "sh", "-c", &text(stdin, bytes)].map(str::to_owned)
+    let (program, option, text) = match stdin {
+        Stdin::Watched => ("perl", "-e", perl(bytes)),
+        Stdin::Empty | Stdin::Lines => ("sh", "-c", sh(stdin, bytes)),
+    };
+    ["-i", &format!("HOME={home}"), "LC_ALL=C", PATH, program, option, &text].map(str::to_owned)
 }
 
 /// The command for an SSH `exec` request, run by the user's login shell. What
@@ -62,7 +72,7 @@ pub(super) fn command(user: &str, stdin: Stdin, bytes: usize) -> String {
 
 /// What is sent first on standard input.
 pub(super) fn payload(script: &str) -> Vec<u8> {
-    [script.as_bytes(), END.as_bytes()].concat()
+    [script, "\n", END].concat().into_bytes()
 }
 
 #[cfg(test)]
@@ -73,7 +83,7 @@ mod tests {
 
     fn run(shell: &str, stdin: Stdin, bytes: usize, sent: &[u8]) -> (i32, String) {
         let mut child = Command::new(shell)
-            .args(["-c", &text(stdin, bytes)])
+            .args(&arguments("", stdin, bytes)[5..])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -113,6 +123,13 @@ mod tests {
     }
 
     #[test]
+    fn perl_runs_a_whole_script_and_no_cut_one() {
+        let sent = payload("print; exit 7\n__END__\n: die");
+        assert_eq!(run("perl", Stdin::Watched, sent.len(), &sent), (7, format!("\n{READY}\n: die")));
+        assert_eq!(run("perl", Stdin::Watched, sent.len(), &sent[..20]), (125, String::new()));
+    }
+
+    #[test]
     fn a_long_script_overflows_no_stack() {
         let script = payload(&":\n".repeat(200_000));
         for shell in ["dash", "bash"] {
@@ -147,6 +164,8 @@ mod tests {
     fn only_others_need_sudo() {
         assert!(command("root", Stdin::Lines, 1).starts_with("/usr/bin/env -i "));
         assert!(command("ops", Stdin::Lines, 1).starts_with("env LC_ALL=C sudo -n /usr/bin/env -i "));
-        assert!(!arguments("/root", Stdin::Lines, 1).concat().contains(['\'', '!']));
+        for stdin in [Stdin::Empty, Stdin::Watched, Stdin::Lines] {
+            assert!(!arguments("/root", stdin, 1).concat().contains(['\'', '!']));
+        }
     }
 }

@@ -1,9 +1,10 @@
 # Runs a probe so that it can neither write nor outlive us.
 # Arguments: the seconds it may take; whether it may write, or nothing; its language, sh or perl.
-# Descriptor 3 ends when the client or the connection does; 4 has the probe.
-my ($limit, $free, $language) = @ARGV;
+# Standard input ends when the client or the connection does; $_ has the probe.
+my ($limit, $free, $language, $program) = (@ARGV, $_);
 setpgrp;
-open my $client, '<&=', 3 or die;
+open my $client, '<&', \*STDIN or die;
+open STDIN, '<', '/dev/null' or die;
 $^F = 9; # the last process of the probe that ends closes `$lives`
 pipe my $ended, my $lives or die;
 my $probe = fork // die;
@@ -11,9 +12,8 @@ if (!$probe) {
     close $client;
     my $why = $free ? 'not asked for' : protect();
     syswrite STDOUT, $why ? "hacluster-probe unprotected $why\n" : "hacluster-probe read-only\n";
-    exec 'sh', '/proc/self/fd/4' if $language eq 'sh';
-    open my $program, '<&=', 4 or die;
-    eval do { local $/; <$program> };
+    shell($program) if $language eq 'sh';
+    eval $program;
     die if $@;
     exit;
 }
@@ -24,6 +24,13 @@ select $either, undef, undef, $limit;
 kill KILL => -$$ if !vec $either, fileno $ended, 1;
 waitpid $probe, 0;
 exit($? & 127 ? 128 + ($? & 127) : $? >> 8);
+
+# Becomes sh. A second process feeds it, as a pipe may be smaller than the script.
+sub shell {
+    my $feeder = open(my $script, '-|') // die;
+    if (!$feeder) { print $_[0]; exit }
+    exec 'sh', '/proc/self/fd/' . fileno $script or die "sh does not start: $!\n";
+}
 
 # Into a mount namespace of its own where every mount is read-only. Returns why not.
 sub protect {

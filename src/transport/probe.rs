@@ -14,7 +14,6 @@ use super::dial::Dialer;
 use super::error::TransportError;
 use super::output::Output;
 use super::target::Target;
-use crate::shell::quote;
 
 /// First word of the line the wrapper prints before the body's output.
 const MARK: &str = "hacluster-probe ";
@@ -43,16 +42,12 @@ impl ProbeText {
         Self { language: "perl", body: program }
     }
 
-    /// The script that runs it on a host, for at most `limit`.
+    /// The Perl program that runs it on a host, for at most `limit`.
     fn wrapped(&self, limit: Duration, guarded: bool) -> String {
-        let mut end = "HACLUSTER_PROBE_END".to_owned();
-        while self.body.contains(&end) {
-            end.push('_');
-        }
         let seconds = (limit + GRACE).as_secs_f64().ceil();
         let free = if guarded { "" } else { "free" };
-        let (wrapper, Self { language, body }) = (quote(WRAPPER), self);
-        format!("exec perl -e {wrapper} {seconds} '{free}' {language} 4<<'{end}'\n{body}\n{end}\n")
+        let Self { language, body } = self;
+        format!("@ARGV = ({seconds}, '{free}', '{language}');\n{WRAPPER}__END__\n{body}\n")
     }
 }
 
@@ -163,6 +158,7 @@ pub(super) fn mark_read_only(stdout: &mut Vec<u8>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::transport::local::Local;
 
     #[test]
     fn the_mark_is_taken_off() {
@@ -176,10 +172,13 @@ mod tests {
         assert_eq!(read("a\n"), ("a\n".into(), none("the probe did not begin")));
     }
 
-    #[test]
-    fn the_body_cannot_end_its_own_quoting() {
-        let text = ProbeText::read_only("HACLUSTER_PROBE_END\nHACLUSTER_PROBE_END_");
-        let wrapped = text.wrapped(Duration::from_millis(2500), true);
-        assert!(wrapped.contains(" 5 '' sh 4<<'HACLUSTER_PROBE_END__'\n"), "{wrapped}");
+    /// The script is larger than a pipe, and has the wrapper's own mark.
+    #[tokio::test]
+    async fn a_script_arrives_byte_for_byte() {
+        let odd = "\r\n__END__\n$_ \\ é\n#hacluster-end\n";
+        let text = ProbeText::read_only(format!("{}printf %s '{odd}'", ":\n".repeat(100_000)));
+        let here = Prober::between_changes(Arc::new(Connection::Local(Local::new("control"))));
+        let answer = here.probe(&text, Duration::from_secs(20)).await.unwrap().output;
+        assert_eq!((answer.status, &*answer.stdout_text()), (0, odd), "{}", answer.stderr_text());
     }
 }

@@ -24,7 +24,7 @@ const WORDS: [(&str, Lack); 13] = [
 ];
 
 /// sudo lets `env` start and nothing that it starts.
-const NO_EXEC: &str = "env: 'sh': Permission denied";
+const NO_EXEC: [&str; 2] = ["env: 'sh': Permission denied", "env: 'perl': Permission denied"];
 
 /// Finds out whether `sudo` itself failed, in which case nothing was run.
 pub(super) fn check(node: &str, user: &str, output: &Output) -> Result<(), TransportError> {
@@ -39,9 +39,11 @@ pub(super) fn check(node: &str, user: &str, output: &Output) -> Result<(), Trans
 fn lack(status: i32, stderr: &str) -> Option<Lack> {
     // What a script of ours says itself has other words and other numbers.
     match status {
-        126 if stderr.contains(NO_EXEC) => Some(Lack::Exec),
+        126 if NO_EXEC.iter().any(|words| stderr.contains(words)) => Some(Lack::Exec),
         // `env` has no sudo to start, and says so in the host's own language.
-        127 if stderr.contains("sudo") => Some(Lack::Program),
+        127 if stderr.lines().any(|line| line.contains("env: ") && line.contains("sudo")) => {
+            Some(Lack::Program)
+        }
         1 => {
             let says = |(words, _): &&(&str, Lack)| stderr.lines().any(|line| line.contains(words));
             WORDS.iter().find(says).map(|(_, lack)| *lack)
@@ -83,6 +85,8 @@ mod tests {
         ),
         (1, "sudo: account validation failure, is your account locked?\n", Some(Lack::Account)),
         (126, "/usr/bin/env: 'sh': Permission denied\n", Some(Lack::Exec)),
+        (126, "/usr/bin/env: 'perl': Permission denied\n", Some(Lack::Exec)),
+        (127, "sudo: unable to resolve host n1\n/usr/bin/env: 'perl': No such file or directory\n", None),
         (126, "sh: 3: /usr/local/bin/own: Permission denied\n", None),
         (125, "hacluster: script cut short, nothing was run\n", None),
         (1, "sudo: unable to resolve host n1\ngrep: no such file\n", None),

@@ -69,12 +69,12 @@ pub(super) fn on(fake: Fake, dir: PathBuf) -> Fake {
 /// Runs a script with a host's paths put below `dir`.
 fn shell(script: &str, dir: &Path) -> Output {
     // A probe's wrapper is the transport's own and is tested there.
-    let probe = script.split_once("<<'HACLUSTER_PROBE_END'\n");
-    let body = probe.and_then(|(_, rest)| rest.split("\nHACLUSTER_PROBE_END\n").next()).unwrap_or(script);
+    let probe = script.split_once("\n__END__\n");
+    let body = probe.map_or(script, |(_, body)| body);
     let file = tempfile::NamedTempFile::new_in(dir).unwrap();
     fs::write(file.path(), placed(body, dir)).unwrap();
     let mut sh =
-        Command::new(if probe.is_some_and(|(call, _)| call.ends_with(" perl 4")) { "perl" } else { "sh" });
+        Command::new(if probe.is_some_and(|(call, _)| call.contains("'perl');")) { "perl" } else { "sh" });
     let path = format!("{}:{}", dir.join("bin").display(), std::env::var("PATH").unwrap());
     let out = sh.arg(file.path()).env("LC_ALL", "C").env("PATH", path).stdin(Stdio::null()).output().unwrap();
     let said = String::from_utf8_lossy(&out.stdout).replace(&dir.join("root").display().to_string(), ROOT);

@@ -76,7 +76,7 @@ async fn a_first_apply_reads_each_host_once_after_its_batch() {
     assert_eq!(lab.read("n1", "root/in/one").as_deref(), Some("it's (one\n"));
     let calls = lab.fakes["n1"].calls();
     let after = calls.iter().skip_while(|script| !script.contains("RuntimeMaxSec"));
-    assert_eq!(after.filter(|script| script.contains("HACLUSTER_PROBE_END")).count(), 1);
+    assert_eq!(after.filter(|script| script.contains("\n__END__\n")).count(), 1);
     assert_eq!(lab.plan().await.changes().count(), 0);
 }
 
