@@ -67,7 +67,7 @@ impl<'a> Expansion<'a> {
         let hosts = &Shared::from(vec![name.to_owned()]);
         for step in &playbook.steps {
             let spot = |item, context| Spot { playbook, step, host: name, hosts, item, context };
-            if (playbook.each.is_some() || step.each.is_some()) && step.uses_item {
+            if step.uses_item {
                 let own = step.each.as_ref().map(|each| self.list(Some(each), playbook, &context));
                 for item in own.transpose()?.as_ref().unwrap_or(&all) {
                     self.step(&spot(Some(item), with_item(item, &context).into()))?;

@@ -66,7 +66,7 @@ pub struct Step {
     pub limit: Option<ArcStr>,
     /// A list of its own, in place of the playbook's.
     pub each: Option<(String, Range<usize>)>,
-    /// It speaks of `it`, and so runs once per item.
+    /// It has a list and speaks of `it`, and so runs once per item.
     pub uses_item: bool,
     pub kind: StepKind,
     pub place: Shared<Place>,

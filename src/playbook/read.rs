@@ -122,10 +122,10 @@ pub(super) fn playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
     }
     let document = document(source, &["step", "cause", "port", "refuse"])?.into_deserializer();
     let document = Document::deserialize(document).map_err(|error| misfit(source, &error))?;
-    let mut problems = Vec::new();
-    let mut steps = Vec::new();
+    let (mut steps, mut problems) = (Vec::new(), Vec::new());
+    let listed = document.playbook.get_ref().each.is_some();
     for raw in document.step {
-        match step(raw, source) {
+        match step(raw, listed, source) {
             Ok(step) => steps.push(step),
             Err(problem) => problems.push(problem),
         }
@@ -159,7 +159,8 @@ pub(super) fn playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
     })
 }
 
-fn step(raw: Spanned<RawStep>, source: &Arc<Source>) -> Result<Step, Problem> {
+/// `listed`: its playbook has `each`.
+fn step(raw: Spanned<RawStep>, listed: bool, source: &Arc<Source>) -> Result<Step, Problem> {
     let span = raw.span();
     let mut raw = raw.into_inner();
     let kind = kind(&mut raw, &|code, message| Problem::error(source, code, span.clone(), message))?;
@@ -176,8 +177,8 @@ fn step(raw: Spanned<RawStep>, source: &Arc<Source>) -> Result<Step, Problem> {
         confirm: raw.confirm,
         serial: raw.serial,
         limit: raw.limit.or(packages.then(|| "packages".into())),
+        uses_item: (listed || raw.each.is_some()) && kind.uses_item(),
         each: raw.each.map(spanned),
-        uses_item: kind.uses_item(),
         kind,
         place: Place { source: Arc::clone(source), span }.into(),
     })
