@@ -20,6 +20,8 @@ pub struct ServiceNeeds {
     /// Members by name.
     pub etcd: BTreeMap<String, EtcdEndpoint>,
     pub patroni: Option<PatroniEndpoint>,
+    /// Patroni does not wait for its server: the question comes again soon.
+    pub patroni_at_once: bool,
     pub k3s: Option<K3sEndpoint>,
     /// Servers by their port.
     pub postgres: BTreeMap<String, PostgresNeeds>,
@@ -39,12 +41,16 @@ impl ServiceNeeds {
         Self { etcd: self.etcd, patroni: self.patroni, k3s: self.k3s, ..Self::default() }
     }
 
-    /// The same of the group that is called `word`.
+    /// The same of the group that is called `word`, for those who wait for it.
     #[must_use]
     pub fn of_group(&self, word: &str) -> Self {
         match word {
             "etcd" => Self { etcd: self.etcd.clone(), ..Self::default() },
-            "patroni" => Self { patroni: self.patroni.clone(), ..Self::default() },
+            "patroni" => Self {
+                patroni: self.patroni.clone(),
+                patroni_at_once: self.patroni.is_some(),
+                ..Self::default()
+            },
             "k3s" => Self { k3s: self.k3s.clone(), ..Self::default() },
             _ => self.clone().of_groups(),
         }
@@ -53,7 +59,8 @@ impl ServiceNeeds {
     /// Sections that wait for each other stand in one list; the lists are asked at once.
     pub fn sections(&self, seconds: u32) -> Vec<Vec<Section>> {
         let members = self.etcd.iter().map(|(name, at)| (format!("etcd:{name}"), etcd::question(at)));
-        let patroni = self.patroni.iter().map(|at| ("patroni".to_owned(), patroni::question(at)));
+        let patroni =
+            self.patroni.iter().map(|at| ("patroni".to_owned(), patroni::question(at, self.patroni_at_once)));
         let k3s = self.k3s.iter().map(|at| ("k3s".to_owned(), k3s::question(at)));
         let servers = self.postgres.iter();
         let servers =

@@ -38,8 +38,9 @@ impl PatroniFact {
     }
 }
 
-/// Three questions over one connection.
-pub(crate) fn question(endpoint: &PatroniEndpoint) -> String {
+/// Three questions over one connection. Where PostgreSQL does not answer, `/patroni` tries again
+/// after a second or two. `/health` says the same `at_once` (Patroni's `api.py`).
+pub(crate) fn question(endpoint: &PatroniEndpoint, at_once: bool) -> String {
     let PatroniEndpoint { url, ca, data } = endpoint;
     let ask = |path: &str| {
         format!("-s -m {REST_SECONDS} --cacert {} -w '\\n' {}", quote(ca), quote(&format!("{url}{path}")))
@@ -47,7 +48,7 @@ pub(crate) fn question(endpoint: &PatroniEndpoint) -> String {
     format!(
         "{{\nif [ -e {}/PG_VERSION ]; then echo data; fi\ncurl -q {} --next {} --next {}\n}}",
         quote(data),
-        ask("/patroni"),
+        ask(if at_once { "/health" } else { "/patroni" }),
         ask("/cluster"),
         ask("/config"),
     )

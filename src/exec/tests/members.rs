@@ -94,12 +94,12 @@ impl State {
         if !asked.starts_with("GET") {
             self.asked.push(format!("{} {asked}", HOSTS[at]));
         }
-        if asked == "GET /patroni" {
+        if matches!(asked, "GET /health" | "GET /patroni") {
             self.starts[at] = self.starts[at].saturating_sub(1);
             self.grows = self.grows.saturating_sub(1);
         }
         match asked {
-            "GET /" | "GET /patroni" => ("200 OK", self.member(at)),
+            "GET /" | "GET /health" | "GET /patroni" => ("200 OK", self.member(at)),
             "GET /cluster" => ("200 OK", self.cluster().to_string()),
             "GET /config" => ("200 OK", self.config.to_string()),
             "PATCH /config" => {

@@ -220,4 +220,6 @@ async fn a_group_that_is_not_well_is_read_alone() {
     let all = &worker.group_needs["node1"].services;
     let [etcd, patroni] = [GroupId::ETCD, GroupId::PATRONI].map(|group| all.of_group(group.word()));
     assert_eq!([&etcd, &patroni].map(|own| (own.etcd.len(), own.patroni.is_some())), [(1, false), (0, true)]);
+    let waits = [all, &patroni].map(|asked| format!("{:?}", asked.sections(1)).contains(":8008/patroni"));
+    assert_eq!(waits, [true, false], "a glance does not wait for a server that starts");
 }
