@@ -3,7 +3,7 @@
 # Must not know what is in the files: they are taken from a host we made.
 # shellcheck shell=bash disable=SC2154 # names of the other files
 
-ROUNDS_STACK=${HACLUSTER_BENCH_ROUNDS:-3}
+ROUNDS_STACK=${HACLUSTER_BENCH_ROUNDS:-5}
 STACK_HOSTS=(node1 node2 node3 nas)
 declare -A STACK_ADDRESS=([node1]=192.168.15.101 [node2]=192.168.15.102 [node3]=192.168.15.103 [nas]=192.168.15.50)
 declare -A STACK_MEMBERS=([node1]=node1:2481 [node2]=node2:2481 [node3]=node3:2481 [nas]="nas-a:2481 nas-b:2491")
