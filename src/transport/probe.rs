@@ -172,6 +172,12 @@ mod tests {
         assert_eq!(read("a\n"), ("a\n".into(), none("the probe did not begin")));
     }
 
+    #[test]
+    fn a_host_ends_a_probe_later_than_we_do() {
+        let wrapped = ProbeText::read_only("true").wrapped(Duration::from_millis(2500), true);
+        assert!(wrapped.starts_with("@ARGV = (5, '', 'sh');\n"), "{wrapped}");
+    }
+
     /// The script is larger than a pipe, and has the wrapper's own mark.
     #[tokio::test]
     async fn a_script_arrives_byte_for_byte() {
