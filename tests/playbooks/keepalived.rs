@@ -25,7 +25,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
     vrrp_script pg_primary {
         script "/usr/local/libexec/hacluster/pg-primary soon"
         interval 1
-        timeout 3
+        timeout 5
         rise 1
         fall 1
         # No weight: a host that does not lead is in FAULT and never has the address.

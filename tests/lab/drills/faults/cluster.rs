@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use super::barrier::Barrier;
 use super::{APPLY, fault, postmasters, says, settled, spoil, spoiled};
 use crate::command::{Result, ensure, wait_for};
-use crate::lab::{HOSTS, address, seconds};
+use crate::lab::{HOSTS, VIP, address, seconds};
 use crate::runner::Drill;
 use crate::stage::Stage;
 
@@ -14,6 +14,9 @@ pub const DRILLS: &[Drill] = &[
     fault("nas-away", &["F73"], "exit 4, the rest converges, gap <= 2 s", |s| settled(s, nas_away)),
     fault("primary-frozen", &["F76"], "another leads in 30 s; the old one follows, 0 lost", |s| {
         settled(s, frozen)
+    }),
+    fault("patroni-stalls", &[], "the address stays for 3.3 s, and leaves within 6 s", |s| {
+        settled(s, stalls)
     }),
     fault("nobody-to-take-over", &["F67"], "exit 1, lag shown, leader untouched", |s| settled(s, nobody)),
     fault("etcd-out-of-space", &["F77"], "refused with the way out, 0 effects", |s| settled(s, alarm)),
@@ -61,6 +64,23 @@ fn frozen(stage: &mut Stage) -> Result<String> {
     ensure!(cluster.leader(asked)? == another, "{another} leads no more");
     stage.figure("until another leads", took);
     Ok(format!("{another} led after {took:.1} s, {leader} followed {follows:.1} s after it went on"))
+}
+
+/// The leader's Patroni answers late, as on a busy host. PostgreSQL serves all the time.
+fn stalls(stage: &mut Stage) -> Result<String> {
+    let cluster = stage.cluster()?;
+    let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
+    let lost_in = |stall: f64| -> Result<bool> {
+        let signal = "systemctl kill --kill-whom=main patroni --signal";
+        let changes = format!("timeout {stall} ip -o monitor address");
+        let said = stage.lab.sh(&leader, &format!("{signal}=STOP; {changes}; {signal}=CONT"))?;
+        cluster.wait_healthy(&HOSTS, seconds(30))?;
+        Ok(said.lines().any(|line| line.starts_with("Deleted") && line.contains(VIP)))
+    };
+    ensure!(!lost_in(3.3)?, "a stall of 3.3 s cost {leader} the address");
+    ensure!(lost_in(6.0)?, "{leader} kept the address though it was silent for 6 s");
+    ensure!(cluster.leader(&leader)? == leader, "{leader} leads no more");
+    Ok(format!("{leader} kept the address through 3.3 s of silence, and gave it up within 6 s"))
 }
 
 /// Only the leader still has to restart, and no standby gets its rows.
