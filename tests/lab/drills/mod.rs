@@ -51,6 +51,7 @@ mod reach;
 mod readonly;
 mod rebuilt;
 mod rejoin;
+mod reset;
 mod restored;
 mod rolled_back;
 mod rolling;
@@ -125,7 +126,8 @@ const FIRST: [&[Drill]; 30] = [
 
 /// Those on hosts as new come first: what comes after them would have to make its
 /// cluster again.
-const SECOND: [&[Drill]; 44] = [
+const SECOND: [&[Drill]; 45] = [
+    reset::DRILLS,
     init::FRESH,
     adopted::DRILLS,
     major::DRILLS,

@@ -58,10 +58,14 @@ mount_root() {
         -o "lowerdir=$lower,upperdir=$(upper_of "$host"),workdir=$STORE/hosts/$host/work,$OVERLAY_OPTIONS"
 }
 
+# A host that started later has a copy of this mount, and that keeps deleted files in the store.
+# The copies end with the folder.
 unmount_root() {
     local root
     root=$(root_of "$1")
-    ! mountpoint -q "$root" || umount "$root" || umount --lazy "$root"
+    mountpoint -q "$root" || return 0
+    umount "$root" || umount --lazy "$root"
+    rmdir "$root"
 }
 
 # A new empty upper layer on the given lower ones ("top:...:image").

@@ -1,0 +1,35 @@
+//! Owns a promise of the lab itself: a reset gives back the room that a host took.
+
+use crate::command::{Result, ensure};
+use crate::runner::{Drill, Tier};
+use crate::stage::{Ground, Stage};
+
+pub const DRILLS: &[Drill] = &[Drill {
+    name: "reset-frees",
+    cases: &[],
+    tier: Tier::Full,
+    ground: Ground::Fresh,
+    disturbs: false,
+    expected: "the store has its room back",
+    run: frees,
+}];
+
+const MEBIBYTES: i64 = 1024;
+
+fn frees(stage: &mut Stage) -> Result<String> {
+    let lab = &stage.lab;
+    // Only the lab's own hosts share a store: with Vagrant's the drill is skipped here.
+    lab.power(&["root", "node1"])?;
+    let used = || -> Result<i64> {
+        let said = lab.sh("nas", "df -m --output=used / | tail -n 1")?;
+        said.trim().parse().map_err(|_| format!("df said {said}"))
+    };
+    // It starts after node1, and so has a copy of that one's mount.
+    lab.power(&["reset", "node2"])?;
+    lab.sh("node1", &format!("head -c {MEBIBYTES}M /dev/zero >/var/ballast"))?;
+    let before = used()?;
+    lab.power(&["reset", "node1"])?;
+    let freed = before - used()?;
+    ensure!(freed >= MEBIBYTES / 2, "{freed} of {MEBIBYTES} MiB came back");
+    Ok(format!("{freed} MiB came back of a host that had written {MEBIBYTES}"))
+}
