@@ -2,58 +2,28 @@
 //! Must not know what they say.
 
 use std::path::{Path, PathBuf};
-use std::thread;
 
 use super::{bundle_folder, cluster_files};
 use crate::cli::Globals;
 use crate::error::{Failure, Reason};
 use crate::expand::Resource;
 use crate::inventory::{self, Catalog, Inventory};
-use crate::playbook::{self, Playbook};
+use crate::playbook;
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::shipped::Files;
 
 /// The playbooks of a run, what an inventory may have beside them, and what is wrong there.
 pub(super) fn read(globals: &Globals) -> Result<(Files, &'static Catalog, Vec<Problem>), Failure> {
-    let (files, mut problems) = playbooks(globals)?;
-    let (catalog, wrong) = catalog(&files);
+    let own = folder(globals.playbooks.as_deref(), &globals.file, "playbooks")?;
+    let (files, mut problems) = playbook::files(own.as_deref());
+    // Nobody has others in most runs: then nothing is read twice.
+    if own.is_none() {
+        return Ok((files, Catalog::built_in(), problems));
+    }
+    let (catalog, wrong) = Catalog::of(&files);
     problems.extend(wrong);
     Ok((files, catalog, problems))
-}
-
-/// An inventory and its playbooks, as far as they can be read.
-pub(super) struct Examined {
-    pub(super) files: Files,
-    pub(super) inventory: Option<Inventory>,
-    pub(super) playbooks: Result<Vec<Playbook>, Problems>,
-    /// Of the inventory, and of the tables that playbooks bring.
-    pub(super) problems: Vec<Problem>,
-}
-
-/// Reads the playbooks' steps on a second thread, as they take longer than the inventory.
-pub(super) fn examine(globals: &Globals) -> Result<Examined, Failure> {
-    let (files, mut problems) = playbooks(globals)?;
-    let steps = || playbook::read(&files);
-    let (inventory, playbooks) = thread::scope(|scope| {
-        let second = thread::Builder::new().spawn_scoped(scope, steps).ok();
-        let (catalog, undeclared) = catalog(&files);
-        let (inventory, wrong) = inventory::examine(&globals.file, catalog);
-        problems.extend(undeclared.into_iter().chain(wrong));
-        // The system may grant no further thread.
-        (inventory, second.and_then(|second| second.join().ok()).unwrap_or_else(steps))
-    });
-    Ok(Examined { files, inventory, playbooks, problems })
-}
-
-fn playbooks(globals: &Globals) -> Result<(Files, Vec<Problem>), Failure> {
-    Ok(playbook::files(folder(globals.playbooks.as_deref(), &globals.file, "playbooks")?.as_deref()))
-}
-
-fn catalog(playbooks: &Files) -> (&'static Catalog, Vec<Problem>) {
-    // Nobody has others in most runs: then nothing is read twice.
-    let shipped = playbooks.values().all(|source| source.built_in);
-    if shipped { (Catalog::built_in(), Vec::new()) } else { Catalog::of(playbooks) }
 }
 
 /// The inventory alone, with the tables that its own playbooks bring.

@@ -14,7 +14,7 @@ use crate::expand::{Resource, expand};
 use crate::graph::{Component, Graph};
 use crate::inventory::{self, Host, Inventory, Sketch, VirtualRouter};
 use crate::plan::{Observed, Planner, Selection, Systems, Wish};
-use crate::playbook::Playbook;
+use crate::playbook::{self, Playbook};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::secrets::{Mask, Secrets, Store};
@@ -52,9 +52,11 @@ impl World {
     /// What the files come to, and every error in them: one that a file has hides none
     /// of another. Where something is wrong, nothing is unlocked and no step is made.
     pub(super) fn examine(globals: &Globals, vault: Vault) -> Result<(Self, Vec<Problem>), Failure> {
-        let beside::Examined { files, inventory, playbooks, mut problems } = beside::examine(globals)?;
+        let (files, catalog, mut problems) = beside::read(globals)?;
+        let (inventory, wrong) = inventory::examine(&globals.file, catalog);
+        problems.extend(wrong);
         let templates = beside::folder(globals.templates.as_deref(), &globals.file, "templates")?;
-        let playbooks = kept(playbooks, &mut problems);
+        let playbooks = kept(playbook::read(&files), &mut problems);
         let Some(inventory) = inventory else { return Err(all(problems).into()) };
         problems.extend(playbooks.iter().flat_map(|playbooks| limits::unused(&inventory, playbooks)));
         let store = unlock::store(globals, &inventory);
