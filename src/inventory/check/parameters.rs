@@ -97,8 +97,7 @@ pub(super) fn owned(inventory: &Inventory) -> Vec<Problem> {
 
 pub(super) fn known(inventory: &Inventory) -> Vec<Problem> {
     let major = *inventory.postgres.version;
-    // Most files set none, and the list of settings is then not read.
-    if parameters(inventory).next().is_none() || names(major).next().is_none() {
+    if names(major).next().is_none() {
         return Vec::new();
     }
     let wrong = |name: &str| match find(name, major) {
