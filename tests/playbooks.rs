@@ -188,7 +188,7 @@ fn included(text: &str) -> impl Iterator<Item = &str> {
 #[test]
 fn every_template_is_used() {
     let cluster = Cluster::lab();
-    let steps = cluster.playbooks.iter().flat_map(|p| &p.steps);
+    let steps = cluster.playbooks.iter().flat_map(Playbook::steps);
     let used: BTreeSet<&str> = steps
         .flat_map(|step| match &step.kind {
             // Those of users have names that only their files know.

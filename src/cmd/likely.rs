@@ -5,14 +5,14 @@ use std::cmp::Reverse;
 
 use super::world::World;
 use crate::exec::Summary;
-use crate::playbook::Cause;
+use crate::playbook::{Cause, Playbook};
 
 /// Causes that are named for one step.
 const NAMED: usize = 2;
 
 /// Below what a step said, its likely causes.
 pub(super) fn causes(world: &World, summary: &mut Summary) {
-    let known: Vec<&Cause> = world.playbooks.iter().flat_map(|playbook| &playbook.causes).collect();
+    let known: Vec<&Cause> = world.playbooks.iter().flat_map(Playbook::causes).collect();
     for (_, why) in &mut summary.failed {
         for cause in likely(&known, why) {
             *why = format!("{}\nlikely cause: {}", why.trim_end(), cause.means);

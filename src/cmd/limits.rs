@@ -21,7 +21,10 @@ pub(super) fn parallelism(inventory: &Inventory, flag: Option<u32>) -> Paralleli
 
 /// Limits that no step of any playbook has.
 pub(super) fn unused(inventory: &Inventory, playbooks: &[Playbook]) -> Vec<Problem> {
-    let steps = playbooks.iter().flat_map(|playbook| &playbook.steps);
+    if inventory.limits.is_empty() {
+        return Vec::new();
+    }
+    let steps = playbooks.iter().flat_map(Playbook::steps);
     let known: BTreeSet<&str> = steps.filter_map(|step| step.limit.as_deref()).chain([HOSTS]).collect();
     let unknown = inventory.limits.keys().filter(|name| !known.contains(name.as_str()));
     let problem = |name: &String| {

@@ -96,8 +96,9 @@ mod tests;
 
 use std::ffi::OsString;
 use std::future::Future;
+use std::mem::ManuallyDrop;
 
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Cli, Command, Globals, NodeCommand, RestoreArgs, asks_for_json};
 use crate::error::{Exit, Failure, Reason};
@@ -204,18 +205,17 @@ fn show(ui: &Ui, failure: &Failure) {
 
 /// Runs what contacts hosts.
 fn block_on<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    run_on(Builder::new_multi_thread(), future)
+    Ok(runtime(Builder::new_multi_thread())?.block_on(future))
 }
 
-/// For a command that waits for no person while it is connected. Each further thread keeps the
-/// memory that answers took on their way.
+/// For a command that waits for no person while it is connected, and then only reports. Each further
+/// thread keeps the memory that answers took on their way.
 fn block_on_this_thread<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    run_on(Builder::new_current_thread(), future)
+    // Its connections end with the process: the report comes before the goodbyes.
+    Ok(ManuallyDrop::new(runtime(Builder::new_current_thread())?).block_on(future))
 }
 
-fn run_on<T>(mut runtime: Builder, future: impl Future<Output = T>) -> Result<T, Failure> {
-    let runtime = runtime.enable_all().build();
-    let runtime =
-        runtime.map_err(|error| Failure::new(Reason::Internal, format!("cannot start: {error}")))?;
-    Ok(runtime.block_on(future))
+fn runtime(mut builder: Builder) -> Result<Runtime, Failure> {
+    let runtime = builder.enable_all().build();
+    runtime.map_err(|error| Failure::new(Reason::Internal, format!("cannot start: {error}")))
 }

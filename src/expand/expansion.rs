@@ -65,7 +65,7 @@ impl<'a> Expansion<'a> {
         }
         let all = self.list(playbook.each.as_ref(), playbook, &context)?;
         let hosts = &Shared::from(vec![name.to_owned()]);
-        for step in &playbook.steps {
+        for step in playbook.steps() {
             let spot = |item, context| Spot { playbook, step, host: name, hosts, item, context };
             if step.uses_item {
                 let own = step.each.as_ref().map(|each| self.list(Some(each), playbook, &context));
@@ -187,7 +187,7 @@ impl<'a> Expansion<'a> {
     fn notifies(&self, spot: &Spot<'_>) -> Result<Vec<(String, OnChange)>, Problems> {
         let mut found = Vec::new();
         for (name, _) in &spot.step.notify {
-            let Some(target) = spot.playbook.steps.iter().find(|s| &s.name == name) else { continue };
+            let Some(target) = spot.playbook.steps().iter().find(|s| &s.name == name) else { continue };
             let StepKind::One(Kind::Unit(unit)) = &target.kind else { continue };
             // A unit that this host does not have owes nothing.
             if !target.uses_item && !self.holds(target.when.as_ref(), spot.playbook, &spot.context)? {

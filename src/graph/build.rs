@@ -113,7 +113,7 @@ impl<'a> Builder<'a> {
             let makes = |step: &&Step| {
                 step.rolling && matches!(&step.kind, StepKind::One(kind) if kind.manage().makes_member())
             };
-            let members = playbook.steps.iter().filter(makes);
+            let members = playbook.steps().iter().filter(makes);
             members.flat_map(said).any(|(name, why)| why != NOTIFY && name == resource.step)
         })
     }
@@ -184,8 +184,9 @@ impl<'a> Builder<'a> {
         for (index, resource) in self.wanted() {
             by_step.entry((&resource.playbook, &resource.step)).or_default().push(index);
         }
-        let steps = |of: &'a Playbook| of.steps.iter().map(move |step| ((&of.name, &step.name), step));
-        let steps: BTreeMap<_, &Step> = self.playbooks.iter().flat_map(steps).collect();
+        let steps = |of: &'a Playbook| of.steps().iter().map(move |step| ((&of.name, &step.name), step));
+        let used = self.playbooks.iter().filter(|playbook| by_step.keys().any(|(of, _)| *of == playbook.name));
+        let steps: BTreeMap<_, &Step> = used.flat_map(steps).collect();
         for (index, resource) in self.wanted() {
             let Some(step) = steps.get(&(&resource.playbook, &resource.step)) else { continue };
             for (name, why) in said(step) {

@@ -42,7 +42,8 @@ pub fn read(files: &Files) -> Result<Vec<Playbook>, Problems> {
     let mut playbooks = Vec::new();
     let mut problems = Vec::new();
     for source in files.values() {
-        match read::playbook(source) {
+        let lazy = source.built_in.then(|| read::lazily(source)).flatten();
+        match lazy.map_or_else(|| read::playbook(source), Ok) {
             Ok(playbook) => playbooks.push(playbook),
             Err(Problems(mut more)) => problems.append(&mut more),
         }
@@ -63,4 +64,19 @@ pub fn parse(source: &std::sync::Arc<Source>) -> Result<Playbook, Problems> {
     let playbook = read::playbook(source)?;
     Problems::check(check::roles(std::slice::from_ref(&playbook)))?;
     Ok(playbook)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_built_in_playbook_is_the_same_whenever_its_steps_are_read() {
+        for (name, source) in shipped::playbooks() {
+            let whole = read::playbook(&source).unwrap_or_else(|problems| panic!("{problems}"));
+            let lazy = read::lazily(&source).unwrap_or_else(|| panic!("{name}: its header is not found"));
+            assert_eq!(lazy.steps().len(), whole.steps().len(), "{name}");
+            assert!(format!("{lazy:?}") == format!("{whole:?}"), "{name}");
+        }
+    }
 }

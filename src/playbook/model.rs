@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use arcstr::ArcStr;
 use serde::Deserialize;
@@ -31,10 +31,28 @@ pub struct Playbook {
     pub each: Option<(String, Range<usize>)>,
     /// What people do themselves, as a template.
     pub by_hand: Option<(String, Range<usize>)>,
-    pub steps: Vec<Step>,
-    pub causes: Vec<Cause>,
     pub source: Arc<Source>,
     pub span: Range<usize>,
+    pub(super) body: Arc<LazyLock<Body, ReadBody>>,
+}
+
+/// Most of a playbook's text. A built-in one has it read when somebody first asks.
+#[derive(Debug)]
+pub(super) struct Body {
+    pub(super) steps: Vec<Step>,
+    pub(super) causes: Vec<Cause>,
+}
+
+pub(super) type ReadBody = Box<dyn FnOnce() -> Body + Send>;
+
+impl Playbook {
+    pub fn steps(&self) -> &[Step] {
+        &self.body.steps
+    }
+
+    pub fn causes(&self) -> &[Cause] {
+        &self.body.causes
+    }
 }
 
 /// What it probably means, for people, that something failed with these words.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use arcstr::ArcStr;
 use serde::Deserialize;
@@ -11,7 +11,7 @@ use serde::de::{IgnoredAny, IntoDeserializer};
 use toml::Spanned;
 
 use super::check::check_steps;
-use super::model::{Cause, Once, PackageList, Phase, Playbook, Step, StepKind};
+use super::model::{Body, Cause, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
 use crate::group::GroupId;
 use crate::inventory::{PLAYBOOK_START, Wanted, document, language, misfit};
 use crate::problem::{Problem, Problems};
@@ -117,6 +117,21 @@ fn spanned(text: Text) -> (String, Range<usize>) {
 }
 
 pub(super) fn playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
+    let (header, body) = whole(source)?;
+    Ok(assemble(header, Box::new(|| body), source))
+}
+
+/// The same for a text that is known to be right: only its header is read now.
+pub(super) fn lazily(source: &Arc<Source>) -> Option<Playbook> {
+    let start = source.text.find("[playbook]\n")?;
+    let end = start + source.text[start..].find("\n[")?;
+    let header = toml::from_str::<Document>(&source.text[..end]).ok()?.playbook;
+    let own = Arc::clone(source);
+    let body = move || whole(&own).map_or_else(|problems| panic!("{problems}"), |(_, body)| body);
+    Some(assemble(header, Box::new(body), source))
+}
+
+fn whole(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
     if let Some(problem) = language(source, WANTED) {
         return Err(problem.into());
     }
@@ -136,11 +151,15 @@ pub(super) fn playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
         let message = "a cause is known by words of a program, and this one has none";
         Problem::error(source, "HAC-E082", cause.span(), message).help("write some in `said`")
     }));
-    let span = document.playbook.span();
-    let header = document.playbook.into_inner();
-    let needs = || header.needs.iter().chain(&header.after);
     Problems::check(problems)?;
-    Ok(Playbook {
+    let causes = document.cause.into_iter().map(Spanned::into_inner).collect();
+    Ok((document.playbook, Body { steps, causes }))
+}
+
+fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Playbook {
+    let (span, header) = (header.span(), header.into_inner());
+    let needs = || header.needs.iter().chain(&header.after);
+    Playbook {
         need_places: needs().map(Text::span).collect(),
         needs: needs().map(|name| name.get_ref().clone()).collect(),
         on_place: header.on.as_ref().map_or_else(|| span.clone(), Text::span),
@@ -152,11 +171,10 @@ pub(super) fn playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
         group: header.group,
         each: header.each.map(spanned),
         by_hand: header.by_hand.map(spanned),
-        steps,
-        causes: document.cause.into_iter().map(Spanned::into_inner).collect(),
         source: Arc::clone(source),
         span,
-    })
+        body: Arc::new(LazyLock::new(body)),
+    }
 }
 
 /// `listed`: its playbook has `each`.

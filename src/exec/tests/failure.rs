@@ -91,11 +91,11 @@ fn an_unreachable_host_leaves_the_others_work_whole() {
 
 /// With new passwords of the cluster's own.
 fn rotating() -> World {
-    let mut playbooks = playbook::built_in().unwrap();
-    let steps = playbooks.iter_mut().flat_map(|playbook| &mut playbook.steps);
-    for step in steps.filter(|step| step.when.as_ref().is_some_and(|(when, _)| when == "computed.rotating")) {
-        step.when = None;
+    let mut files = crate::shipped::playbooks();
+    for (name, source) in &mut files {
+        *source = crate::span::Source::new(name, source.text.replace("\"computed.rotating\"", "\"true\""));
     }
+    let playbooks = playbook::read(&files).unwrap();
     World::new(include_str!("../../../inventories/lab.toml"), &playbooks, None)
 }
 
