@@ -8,6 +8,7 @@ use super::{AllowArgs, SelectArgs};
 
 /// Show what `apply` would do, and why. Changes nothing on any host.
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
 pub struct PlanArgs {
     /// Exit with 2 when there are changes.
     #[arg(long)]
@@ -18,6 +19,9 @@ pub struct PlanArgs {
     /// Leave out how the content of files would change.
     #[arg(long)]
     pub no_diff: bool,
+    /// Also read files whose inode, size and times are as `apply` left them.
+    #[arg(long)]
+    pub full: bool,
     /// Write the plan into this file, too, as a page for a browser. Only you may read it.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,

@@ -67,7 +67,7 @@ fn part(ui: &Ui, world: &mut World, select: SelectArgs) -> Result<Exit, Failure>
     let args = arguments(select);
     let allowed = ownership::allowed(&args.allow);
     ownership::adopt(world, &allowed.adopt)?;
-    let asked = Asked { diff: false, allowed, selection: world.select(&args.select)? };
+    let asked = Asked { diff: false, trusts_stamps: false, allowed, selection: world.select(&args.select)? };
     block_on(apply::whole(ui, world, &args, asked, None, &|_| Ok(())))?
 }
 

@@ -39,7 +39,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     let allowed =
         saved.as_ref().map_or_else(|| ownership::allowed(&args.allow), |saved| saved.allowed.clone());
     ownership::adopt(&mut world, &allowed.adopt)?;
-    let asked = Asked { diff: !args.no_diff, allowed, selection };
+    let asked = Asked { diff: !args.no_diff, trusts_stamps: false, allowed, selection };
     let everything = asked.selection.is_whole();
     // A saved plan was read before.
     let approved = args.auto_approve || saved.is_some();
@@ -50,8 +50,12 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     // Anything may need it.
     let missing = if everything { block_on(Missing::look(&world))?? } else { None };
     if let Some(missing) = missing {
-        let asked =
-            Asked { diff: asked.diff, allowed: asked.allowed.clone(), selection: missing.steps(&world)? };
+        let asked = Asked {
+            diff: asked.diff,
+            trusts_stamps: false,
+            allowed: asked.allowed.clone(),
+            selection: missing.steps(&world)?,
+        };
         let exit = block_on(whole(ui, &mut world, args, asked, None, confirm))??;
         if exit != Exit::Clean {
             return Ok(exit);

@@ -21,7 +21,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     ownership::adopt(&mut world, &allowed.adopt)?;
     let selection = world.select(&args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
-    let asked = Asked { diff, allowed, selection };
+    let asked = Asked { diff, trusts_stamps: !args.full && args.out.is_none(), allowed, selection };
     validate::warn(ui, &world)?;
     let reporter = Reporter::reading(ui);
     let reading = block_on_this_thread(async {

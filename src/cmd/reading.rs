@@ -67,6 +67,8 @@ impl Reading {
 pub(super) struct Asked {
     /// What files hold is fetched, for their diffs.
     pub(super) diff: bool,
+    /// Files that look as `apply` left them are not hashed again. Never where something is decided.
+    pub(super) trusts_stamps: bool,
     pub(super) allowed: Allowed,
     pub(super) selection: Selection,
 }
@@ -83,7 +85,7 @@ pub(super) async fn read(
     let mut needs = needs(&world.resources);
     // Also of whom nothing is asked: its ledger says what it has.
     for name in names(world) {
-        needs.entry(name.to_owned()).or_default();
+        needs.entry(name.to_owned()).or_default().trusts_stamps = asked.trusts_stamps;
     }
     let mut observed = reach::observe(world, reached, &needs, sink).await?;
     drop(needs);

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 
 use super::event::Event;
 use super::mutex::lock;
+use super::remember::remember;
 use super::work::Worker;
 use crate::facts::{LEDGER, LEDGER_KEY, STATE};
 use crate::ledger::{Ledger, Owned, VERSION};
@@ -33,7 +34,7 @@ impl Worker<'_> {
                 }
             }
         });
-        self.put(texts).await;
+        self.put(texts, |_| String::new()).await;
     }
 
     /// After the last change: what is as it should be, and what is no more.
@@ -55,7 +56,7 @@ impl Worker<'_> {
                 ledger.inventory.clone_from(&self.inventory);
             }
         });
-        self.put(texts).await;
+        self.put(texts, |host| remember(host, self.planner.resources)).await;
     }
 
     /// What runs once is known wherever it may run: another one may lead next time.
@@ -118,15 +119,17 @@ impl Worker<'_> {
         texts
     }
 
-    async fn put(&self, ledgers: BTreeMap<String, Ledger>) {
-        join_all(ledgers.iter().map(|(host, ledger)| self.put_one(host, ledger))).await;
+    /// `then`: what follows in the same script, by host.
+    async fn put(&self, ledgers: BTreeMap<String, Ledger>, then: impl Fn(&str) -> String) {
+        join_all(ledgers.iter().map(|(host, ledger)| self.put_one(host, ledger, then(host)))).await;
     }
 
-    async fn put_one(&self, host: &str, ledger: &Ledger) {
+    async fn put_one(&self, host: &str, ledger: &Ledger, then: String) {
         let Some(connection) = self.links.get(host) else { return };
         // Only under the lock that this run took there.
         let Some(fence) = self.lock.fences.get(host) else { return };
-        let why = match connection.run(&puts(&self.run, *fence, ledger), WRITE_LIMIT, None).await {
+        let script = puts(&self.run, *fence, ledger) + &then;
+        let why = match connection.run(&script, WRITE_LIMIT, None).await {
             Ok(output) if output.success() => return,
             Ok(output) => output.complaint(),
             Err(error) => error.to_string(),

@@ -31,6 +31,7 @@ mod mutex;
 mod next_work;
 mod put_back;
 mod receipt;
+mod remember;
 mod finish;
 mod retire;
 mod revert_timer;

@@ -2,7 +2,7 @@
 # Before this text stand identity.pl, the files that its lists need, and these names:
 #   $nonce marks sections, $seconds is the time of one, $missing the status for what is not there,
 #   $shown how much of a file is read to be shown, %asked the items of each list,
-#   $state and $run are hacluster's folders.
+#   $state and $run are hacluster's folders, $trusting whether the hashes noted in $run count.
 open STDERR, '>', '/dev/null';
 
 # Where a disk or a directory of users does not answer, the alarm ends all: what was not
@@ -92,19 +92,28 @@ sub paths {
     return 0;
 }
 
-# Of regular files: reading a pipe would never end. What was downloaded is large, and its
-# sum was written down; that counts until anything about the file changes.
+# A line for each file: device, inode, size, mtime and ctime; then its name.
+sub stamps {
+    my $fstatat = call_number(x86_64 => 262, aarch64 => 79) or do {
+        open my $stamps, '-|', 'stat', '-c', '%d:%i:%s:%.9Y:%.9Z %n', '--', @_;
+        return <$stamps>;
+    };
+    # fstatat(2), AT_FDCWD, AT_SYMLINK_NOFOLLOW. Perl's own lstat has whole seconds.
+    my $answer = "\0" x 144;
+    return map { syscall($fstatat, -100, $_, $answer, 0x100) ? ()
+        : sprintf "%u:%u:%d:%d.%09d:%d.%09d %s\n", unpack('Q2 @48 q @88 q4', $answer), $_ } @_;
+}
+
+# Of regular files: reading a pipe would never end. A sum that was written down counts until
+# anything about its file changes. What was downloaded is large, and always has one.
 sub hashes {
     my %asked = map { $_ => 1 } @_;
-    my @written = grep { $asked{ $_->[2] } } map { [split / /, $_, 3] } lines "$state/sums";
-    if (@written) {
-        open my $stamps, '-|', 'stat', '-c', '%d:%i:%s:%.9Y:%.9Z %n', '--', map { $_->[2] } @written;
-        chomp(my @now = <$stamps>);
-        my %now = map { $_ => 1 } @now;
-        for (grep { $now{"$_->[0] $_->[2]"} } @written) {
-            print "$_->[1]  $_->[2]\n";
-            delete $asked{ $_->[2] };
-        }
+    my @written = grep { $asked{ $_->[2] } } map { [split / /, $_, 3] } lines("$state/sums"),
+        $trusting ? lines("$run/sums") : ();
+    my %now = map { $_ => 1 } @written ? stamps(map { $_->[2] } @written) : ();
+    for (grep { $now{"$_->[0] $_->[2]\n"} } @written) {
+        print "$_->[1]  $_->[2]\n";
+        delete $asked{ $_->[2] };
     }
     local $complaints = 1;
     my $worst = 0;

@@ -32,10 +32,11 @@ pub(super) fn program(needs: &Needs, nonce: &str) -> String {
     ];
     let mut text = format!(
         "my ($nonce, $seconds, $missing, $shown) = ({}, {SECTION_SECONDS}, {NOT_THERE}, {});\n\
-         my ($state, $run, %asked) = ('{STATE}', '/run/hacluster');\n\
+         my ($state, $run, $trusting, %asked) = ('{STATE}', '/run/hacluster', {});\n\
          @ENV{{qw(LC_ALL QUOTING_STYLE TZ)}} = qw(C literal UTC0);\n",
         literal(nonce),
-        LARGEST_SHOWN + 1
+        LARGEST_SHOWN + 1,
+        u8::from(needs.trusts_stamps)
     );
     for (name, items, part) in lists.into_iter().filter(|(_, items, _)| !items.is_empty()) {
         let items: Vec<String> = items.iter().map(|item| literal(item)).collect();

@@ -32,10 +32,13 @@ sub runs {
     print "running=$batch\n" if !flock $lock, 5;
 }
 
+# The number of a system call, of those given by machine. False where none fits.
+sub call_number { length pack('P', undef) == 8 && {@_}->{ first('/proc/sys/kernel/arch') } }
+
 # Data may have a disk of its own. One on the network may never answer: stat(1) waits for it.
 sub disks {
     my @points = qw(/ /etc /var/lib /run);
-    my $statfs = length pack('P', undef) == 8 && { x86_64 => 137, aarch64 => 43 }->{ first('/proc/sys/kernel/arch') };
+    my $statfs = call_number(x86_64 => 137, aarch64 => 43);
     my @mounts;
     for (lines('/proc/1/mounts')) {
         my (undef, $point, $type, $options) = split ' ';

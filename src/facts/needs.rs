@@ -14,6 +14,8 @@ pub struct Needs {
     /// Hosts of one role mostly have these two alike.
     pub paths: Shared<BTreeSet<String>>,
     pub hashes: Shared<BTreeSet<String>>,
+    /// A file whose inode, size and times are as `apply` left them has the hash it had then.
+    pub trusts_stamps: bool,
     pub contents: BTreeSet<String>,
     pub packages: BTreeSet<String>,
     pub units: BTreeSet<String>,

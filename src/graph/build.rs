@@ -185,7 +185,8 @@ impl<'a> Builder<'a> {
             by_step.entry((&resource.playbook, &resource.step)).or_default().push(index);
         }
         let steps = |of: &'a Playbook| of.steps().iter().map(move |step| ((&of.name, &step.name), step));
-        let used = self.playbooks.iter().filter(|playbook| by_step.keys().any(|(of, _)| *of == playbook.name));
+        let used =
+            self.playbooks.iter().filter(|playbook| by_step.keys().any(|(of, _)| *of == playbook.name));
         let steps: BTreeMap<_, &Step> = used.flat_map(steps).collect();
         for (index, resource) in self.wanted() {
             let Some(step) = steps.get(&(&resource.playbook, &resource.step)) else { continue };

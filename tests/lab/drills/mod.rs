@@ -64,6 +64,7 @@ mod skew;
 mod slots;
 mod speed;
 mod spoiled;
+mod stamps;
 mod stopped;
 mod storm;
 mod storm_faults;
@@ -91,7 +92,7 @@ pub fn lanes() -> [Vec<Drill>; 2] {
 pub const LAST: &[Drill] = secret::DRILLS;
 
 /// K3s alone wants hosts as new, and so does the first apply after it.
-const FIRST: [&[Drill]; 30] = [
+const FIRST: [&[Drill]; 31] = [
     k3s_objects::DRILLS,
     database::DRILLS,
     idempotent::DRILLS,
@@ -101,6 +102,7 @@ const FIRST: [&[Drill]; 30] = [
     speed::DRILLS,
     systemd::DRILLS,
     drift::DRILLS,
+    stamps::DRILLS,
     drift_postgres::DRILLS,
     drift_table::DRILLS,
     unreachable::DRILLS,

@@ -1,0 +1,55 @@
+//! Owns: `plan` believes the hashes that `apply` noted while files look the same, and nothing else does.
+
+use crate::command::{Result, ensure};
+use crate::runner::{Drill, Tier};
+use crate::stage::{Ground, Stage};
+
+pub const DRILLS: &[Drill] = &[Drill {
+    name: "noted-hashes",
+    cases: &[],
+    tier: Tier::Quick,
+    ground: Ground::Applied,
+    disturbs: false,
+    expected: "only plan believes them; a hidden edit is found",
+    run: noted,
+}];
+
+const FILE: &str = "/etc/chrony/conf.d/hacluster.conf";
+const PLAN: [&str; 2] = ["plan", "--detailed-exitcode"];
+
+fn noted(stage: &mut Stage) -> Result<String> {
+    // A host that was booted has no list. It gets one with its next ledger, so this one must differ.
+    let older = r#"sed -i 's/"inventory":{/&"drill":"1",/' /var/lib/hacluster/ledger.json"#;
+    stage.lab.sh("node2", &format!("rm -f /run/hacluster/sums; {older}"))?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    let list = stage.lab.sh("node2", "stat -c '%a %U' /run/hacluster/sums")?;
+    ensure!(list.trim() == "600 root", "the list of hashes is {list}");
+    stage.expect(0, &PLAN)?;
+    forged(stage)?;
+    hidden(stage)?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    stage.expect_converged()?;
+    Ok("a forged hash misleads plan alone; an edit of the same size and mtime is found".to_owned())
+}
+
+/// A wrong hash in the list shows who believes it.
+fn forged(stage: &mut Stage) -> Result {
+    let forge = format!(r"s|\w* {FILE}$|{} {FILE}|", "0".repeat(64));
+    stage.lab.sh("node2", &format!("sed -i.true '{forge}' /run/hacluster/sums"))?;
+    stage.expect(2, &PLAN)?;
+    stage.expect(0, &[&PLAN[..], &["--full"]].concat())?;
+    stage.expect(0, &[&PLAN[..], &["--out", "noted.plan"]].concat())?;
+    stage.expect(0, &["drift-check"])?;
+    let applied = stage.expect(0, &["apply", "--auto-approve"])?;
+    ensure!(applied.stdout.contains("No changes"), "apply believes the list: {}", applied.describe());
+    stage.lab.sh("node2", "mv /run/hacluster/sums.true /run/hacluster/sums").map(drop)
+}
+
+/// Other content in the same inode, with the same size and mtime.
+fn hidden(stage: &mut Stage) -> Result {
+    let edit = format!("printf '!' | dd of={FILE} conv=notrunc status=none");
+    stage.lab.sh("node2", &format!("was=$(stat -c %y {FILE}) && {edit} && touch -d \"$was\" {FILE}"))?;
+    let planned = stage.expect(2, &PLAN)?;
+    ensure!(planned.stdout.contains(FILE), "plan does not name {FILE}: {}", planned.describe());
+    Ok(())
+}
