@@ -2,6 +2,7 @@
 # src/facts/host.pl believes a line while its file has that stamp.
 # Argument: the list to write. Standard input: paths, a line each.
 my ($list) = @ARGV;
+unlink $list;
 chomp(my @paths = <STDIN>);
 # Reading a pipe would never end, and the stamp of a link says nothing about its target.
 @paths = grep { lstat && -f _ && -s _ < 1 << 20 } @paths or exit;

@@ -18,9 +18,6 @@ pub(super) fn remember(host: &str, resources: &[Resource]) -> String {
         _ => None,
     });
     let paths: Vec<_> = files.take(MOST).collect();
-    if paths.is_empty() {
-        return String::new();
-    }
     format!("printf '%s\\n' {} | perl -e {} \"$HAC_RUNTIME/sums\" || :\n", paths.join(" "), quote(PROGRAM))
 }
 
@@ -45,7 +42,7 @@ mod tests {
         let mut perl = perl.env("PATH", path).spawn().unwrap();
         perl.stdin.take().unwrap().write_all(names.join("\n").as_bytes()).unwrap();
         assert!(perl.wait().unwrap().success());
-        let list = fs::read_to_string(folder.path().join("sums")).unwrap();
+        let list = fs::read_to_string(folder.path().join("sums")).unwrap_or_default();
         list.lines().map(|line| line.splitn(3, ' ').last().unwrap().to_owned()).collect()
     }
 
@@ -56,7 +53,12 @@ mod tests {
         assert_eq!(noted(prepare, &names), ["a b", "empty"]);
     }
 
-    /// Stand-ins for `stat` give the times.
+    #[test]
+    fn notes_go_with_their_files() {
+        assert!(noted("echo stamp hash gone >sums", &["gone"]).is_empty());
+    }
+
+    /// A stand-in for `stat` gives the times.
     #[test]
     fn a_file_is_not_noted_where_its_next_change_might_not_show() {
         let times =
