@@ -3,7 +3,7 @@
 # shellcheck shell=bash disable=SC2154,SC2034 # names of the other files
 
 ROUNDS=${HACLUSTER_BENCH_ROUNDS:-31}       # of runs that take less than a second
-ROUNDS_FIRST=${HACLUSTER_BENCH_ROUNDS:-9}
+ROUNDS_FIRST=${HACLUSTER_BENCH_ROUNDS:-21}
 ROUNDS_RIVALS=${HACLUSTER_BENCH_ROUNDS:-3} # of runs that take up to a minute
 ROUNDS_SCALE=${HACLUSTER_BENCH_ROUNDS:-7}
 COUNTS=(4 16 64)
