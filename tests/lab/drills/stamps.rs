@@ -18,9 +18,10 @@ const FILE: &str = "/etc/chrony/conf.d/hacluster.conf";
 const PLAN: [&str; 2] = ["plan", "--detailed-exitcode"];
 
 fn noted(stage: &mut Stage) -> Result<String> {
-    // A host that was booted has no list. It gets one with its next ledger, so this one must differ.
+    // A host that was booted has no list. It gets one from a run that changes it, and its ledger too.
     let older = r#"sed -i 's/"inventory":{/&"drill":"1",/' /var/lib/hacluster/ledger.json"#;
-    stage.lab.sh("node2", &format!("rm -f /run/hacluster/sums; {older}"))?;
+    let drift = "sysctl -qw net.ipv4.tcp_keepalive_time=7100";
+    stage.lab.sh("node2", &format!("rm -f /run/hacluster/sums; {older}; {drift}"))?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     let list = stage.lab.sh("node2", "stat -c '%a %U' /run/hacluster/sums")?;
     ensure!(list.trim() == "600 root", "the list of hashes is {list}");
