@@ -119,7 +119,7 @@ part_first() {
     rounds "$ROUNDS_FIRST" first-apply first-by-hand
 }
 
-# One file gets another content, alone or with a restart of its unit: against scp, mv and
+# One file gets another content, alone or with a reload of its unit: against scp, mv and
 # systemctl. Nobody watches the unit by hand, and hacluster does so for 3 s unless it is told.
 part_change() {
     local work=$OUT/work-4-44
@@ -136,7 +136,7 @@ part_change() {
     contestant edit-by-hand copy_by_hand 2 true
     contestant change hac "$work" apply --auto-approve
     contestant change-unwatched hac "$work" apply --auto-approve
-    contestant change-by-hand copy_by_hand 1 'systemctl restart bench-1'
+    contestant change-by-hand copy_by_hand 1 'systemctl reload bench-1'
     warm edit edit-by-hand change change-unwatched change-by-hand
     rounds "$ROUNDS_FIRST" edit edit-by-hand change change-unwatched change-by-hand
     # Other parts, also on new hosts, find the templates as they were, and the work done.
@@ -147,13 +147,11 @@ part_change() {
 # edit_template NUMBER
 edit_template() { say "# edited at $EPOCHREALTIME" >>"$OUT/work-4-44/templates/service-$1.j2"; }
 
-# edit_watched SECONDS: the file of a unit that must stay well for so long
+# edit_watched SECONDS: the file of a unit that reloads, and must stay well for so long
 edit_watched() {
-    # systemd refuses a sixth start within 10 s.
-    say "systemctl reset-failed ${WORK_UNITS[0]}" >"$OUT/reset.sh"
-    on_each "$OUT/reset.sh" 4
     edit_template 1
-    sed -i -E "s/(\"${WORK_UNITS[0]}.service\",)( min_healthy = .,)?/\1 min_healthy = $1,/" "$OUT/work-4-44/playbooks/base.toml"
+    sed -i -E "s/(\"${WORK_UNITS[0]}.service\",)( on_change.* min_healthy = .,)?/\1 on_change = \"reload\", min_healthy = $1,/" \
+        "$OUT/work-4-44/playbooks/base.toml"
 }
 
 # copy_by_hand NUMBER COMMAND: to all hosts at once, where COMMAND follows

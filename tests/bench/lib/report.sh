@@ -57,7 +57,7 @@ report_first() {
 report_change() {
     have first-apply || printf '\n| apply | hacluster | by hand, in parallel | |\n|---|---|---|---|\n'
     pair 'one changed file' edit edit-by-hand 1.5
-    pair 'the same, and its unit restarts: watched for 3 s, the default' change change-by-hand 1.5
+    pair 'the same, and its unit reloads: watched for 3 s, the default' change change-by-hand 1.5
     pair 'the same with `min_healthy = 0`' change-unwatched change-by-hand 1.5
 }
 

@@ -8,6 +8,7 @@ Description=service $n of the benchmark
 [Service]
 Type=exec
 ExecStart=/usr/bin/sleep infinity
+ExecReload=/bin/sh -c 'kill -s WINCH \$MAINPID'
 [Install]
 WantedBy=multi-user.target
 END
