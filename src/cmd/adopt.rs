@@ -14,7 +14,7 @@ use crate::cli::{AllowArgs, ApplyArgs, Globals, SelectArgs};
 use crate::component::patroni::adopt;
 use crate::component::postgres::facts::PostgresServer;
 use crate::error::{Exit, Failure, Reason};
-use crate::facts::Facts;
+use crate::facts::{Facts, Trusted};
 use crate::graph::Graph;
 use crate::report::ui::Ui;
 use crate::resource::Kind;
@@ -67,7 +67,8 @@ fn part(ui: &Ui, world: &mut World, select: SelectArgs) -> Result<Exit, Failure>
     let args = arguments(select);
     let allowed = ownership::allowed(&args.allow);
     ownership::adopt(world, &allowed.adopt)?;
-    let asked = Asked { diff: false, trusts_stamps: false, allowed, selection: world.select(&args.select)? };
+    let asked =
+        Asked { diff: false, trusted: Trusted::Downloads, allowed, selection: world.select(&args.select)? };
     block_on(apply::whole(ui, world, &args, asked, None, &|_| Ok(())))?
 }
 

@@ -17,6 +17,7 @@ use super::{block_on, bundle_folder, consent, likely, limits, place, preflight, 
 use crate::cli::{ApplyArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::{Apply, ApplyError, Summary};
+use crate::facts::Trusted;
 use crate::plan::{Saved, Selection};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
@@ -39,7 +40,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     let allowed =
         saved.as_ref().map_or_else(|| ownership::allowed(&args.allow), |saved| saved.allowed.clone());
     ownership::adopt(&mut world, &allowed.adopt)?;
-    let asked = Asked { diff: !args.no_diff, trusts_stamps: false, allowed, selection };
+    let asked = Asked { diff: !args.no_diff, trusted: Trusted::Downloads, allowed, selection };
     let everything = asked.selection.is_whole();
     // A saved plan was read before.
     let approved = args.auto_approve || saved.is_some();
@@ -52,7 +53,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     if let Some(missing) = missing {
         let asked = Asked {
             diff: asked.diff,
-            trusts_stamps: false,
+            trusted: Trusted::Downloads,
             allowed: asked.allowed.clone(),
             selection: missing.steps(&world)?,
         };

@@ -8,6 +8,7 @@ use super::world::World;
 use super::{block_on, consent};
 use crate::cli::{ApplyArgs, DestroyArgs, Globals};
 use crate::error::{Exit, Failure};
+use crate::facts::Trusted;
 use crate::plan::{Allowed, Selection};
 use crate::report::ui::Ui;
 
@@ -15,7 +16,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit
     let mut world = World::load(globals, Vault::Open)?;
     world.ask_for_nothing()?;
     let allowed = Allowed { destroy: args.data, adopt: Vec::new() };
-    let asked = Asked { diff: false, trusts_stamps: false, allowed, selection: Selection::default() };
+    let asked = Asked { diff: false, trusted: Trusted::Downloads, allowed, selection: Selection::default() };
     let name = world.name().to_owned();
     let confirm: Consent<'_> = &|lost| {
         let stays = "\nEvery service of the cluster stops and goes. Its data and its backups stay.\n";

@@ -10,6 +10,7 @@ use super::world::World;
 use super::{block_on_this_thread, ownership, page, reach, saved, validate};
 use crate::cli::{Globals, PlanArgs};
 use crate::error::{Exit, Failure};
+use crate::facts::Trusted;
 use crate::report::Reporter;
 use crate::report::plan::PlanReport;
 use crate::report::ui::Ui;
@@ -21,7 +22,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     ownership::adopt(&mut world, &allowed.adopt)?;
     let selection = world.select(&args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
-    let asked = Asked { diff, trusts_stamps: !args.full && args.out.is_none(), allowed, selection };
+    let asked = Asked { diff, trusted: trusted(args), allowed, selection };
     validate::warn(ui, &world)?;
     let reporter = Reporter::reading(ui);
     let reading = block_on_this_thread(async {
@@ -47,6 +48,15 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let some = reading.chosen().next().is_some();
     let changes = if args.detailed_exitcode && some { Exit::Differs } else { Exit::Clean };
     Ok(changes.max(reading.reached(&world, &asked.selection)))
+}
+
+/// A saved plan is carried out later, so it trusts no more than `apply` does.
+fn trusted(args: &PlanArgs) -> Trusted {
+    match args {
+        PlanArgs { full: true, .. } => Trusted::Nothing,
+        PlanArgs { out: Some(_), .. } => Trusted::Downloads,
+        _ => Trusted::All,
+    }
 }
 
 /// What was written, and what it is for.

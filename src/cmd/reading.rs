@@ -9,7 +9,7 @@ use super::{address_conflicts, first_look, preflight, reach, requirements};
 use crate::error::{Exit, Failure};
 use crate::exec::{Gathered, Sink, now, probe_all};
 use crate::expand::needs;
-use crate::facts::{Fact, Needs};
+use crate::facts::{Fact, Needs, Trusted};
 use crate::plan::{Allowed, Assessment, LeftOut, Observed, Plan, Selection};
 use crate::problem::Problems;
 use crate::report::ui::Ui;
@@ -67,8 +67,7 @@ impl Reading {
 pub(super) struct Asked {
     /// What files hold is fetched, for their diffs.
     pub(super) diff: bool,
-    /// Files that look as `apply` left them are not hashed again. Never where something is decided.
-    pub(super) trusts_stamps: bool,
+    pub(super) trusted: Trusted,
     pub(super) allowed: Allowed,
     pub(super) selection: Selection,
 }
@@ -85,7 +84,7 @@ pub(super) async fn read(
     let mut needs = needs(&world.resources);
     // Also of whom nothing is asked: its ledger says what it has.
     for name in names(world) {
-        needs.entry(name.to_owned()).or_default().trusts_stamps = asked.trusts_stamps;
+        needs.entry(name.to_owned()).or_default().trusted = asked.trusted;
     }
     let mut observed = reach::observe(world, reached, &needs, sink).await?;
     drop(needs);

@@ -3,7 +3,7 @@
 
 use std::fmt::Write as _;
 
-use super::needs::Needs;
+use super::needs::{Needs, Trusted};
 use super::question::SECTION_SECONDS;
 use crate::reading::NOT_THERE;
 
@@ -30,13 +30,18 @@ pub(super) fn program(needs: &Needs, nonce: &str) -> String {
         ("entries", &needs.entries, ""),
         ("hashes", &needs.hashes, ""),
     ];
+    let sums = match needs.trusted {
+        Trusted::Nothing => "",
+        Trusted::Downloads => r#""$state/sums""#,
+        Trusted::All => r#""$state/sums", "$run/sums""#,
+    };
     let mut text = format!(
         "my ($nonce, $seconds, $missing, $shown) = ({}, {SECTION_SECONDS}, {NOT_THERE}, {});\n\
-         my ($state, $run, $trusting, %asked) = ('{STATE}', '/run/hacluster', {});\n\
+         my ($state, $run, %asked) = ('{STATE}', '/run/hacluster');\n\
+         my @sums = ({sums});\n\
          @ENV{{qw(LC_ALL QUOTING_STYLE TZ)}} = qw(C literal UTC0);\n",
         literal(nonce),
-        LARGEST_SHOWN + 1,
-        u8::from(needs.trusts_stamps)
+        LARGEST_SHOWN + 1
     );
     for (name, items, part) in lists.into_iter().filter(|(_, items, _)| !items.is_empty()) {
         let items: Vec<String> = items.iter().map(|item| literal(item)).collect();

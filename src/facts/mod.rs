@@ -22,7 +22,7 @@ pub use holder::{Holder, Running};
 pub use host::{LARGEST_SHOWN, LEDGER, LEDGER_KEY, STATE};
 pub use identity::{Disk, Identity, Interface};
 pub use lan::{LanFact, LanNeeds, VrrpRouter};
-pub use needs::Needs;
+pub use needs::{Needs, Trusted};
 pub use parse::{ParseError, parse};
 pub use probe::{probe_body, probe_program};
 pub use rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};

@@ -8,14 +8,25 @@ use crate::component::services::ServiceNeeds;
 use crate::secret::Secret;
 use crate::shared::Shared;
 
+/// Which files keep the hash that `apply` noted, while their inode, size and times hold.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Trusted {
+    /// Every file is read.
+    Nothing,
+    /// They are large, and their notes outlive a boot.
+    #[default]
+    Downloads,
+    /// Also the files of `file` steps. Never where something is decided.
+    All,
+}
+
 /// What to ask. Sets, so that two resources that need one fact ask it once.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Needs {
     /// Hosts of one role mostly have these two alike.
     pub paths: Shared<BTreeSet<String>>,
     pub hashes: Shared<BTreeSet<String>>,
-    /// A file whose inode, size and times are as `apply` left them has the hash it had then.
-    pub trusts_stamps: bool,
+    pub trusted: Trusted,
     pub contents: BTreeSet<String>,
     pub packages: BTreeSet<String>,
     pub units: BTreeSet<String>,

@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use hacluster::facts::{Fact, Needs};
+use hacluster::facts::{Fact, Needs, Trusted};
 use hacluster::shell::quote;
 
 use super::host::read;
@@ -85,6 +85,8 @@ fn what_was_downloaded_is_not_read_again() {
     let (written, noted) = (fs::read_to_string(&sums).unwrap(), "0".repeat(64));
     fs::write(&sums, written.replace(NEW, &noted)).unwrap();
     assert_eq!(asked(), [(served.as_str().into(), now(NEW)), (got.as_str().into(), now(&noted))].into());
+    let full = Needs { trusted: Trusted::Nothing, ..needs.clone() };
+    assert_eq!(read(&full, sums.parent().unwrap()).hashes[&*got], now(NEW));
     fs::write(&tool, "bad").unwrap();
     assert!(asked()[&*got] != now(&noted) && asked()[&*got] != now(NEW) && asked()[&*served] == now(NEW));
 }

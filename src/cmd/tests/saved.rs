@@ -11,6 +11,7 @@ use crate::cmd::reading::{Asked, Reading, read};
 use crate::cmd::world::World;
 use crate::cmd::{ownership, saved};
 use crate::error::{Failure, Reason};
+use crate::facts::Trusted;
 use crate::plan::{Allowed, Selection};
 use crate::secrets::Secrets;
 use crate::transport::fake::Fake;
@@ -66,7 +67,7 @@ impl Case {
         let mut world = self.folder.world();
         let args = SelectArgs { target: vec![target.to_owned()], ..SelectArgs::default() };
         let selection = world.select(&args).unwrap();
-        let asked = Asked { selection, allowed, diff: false, trusts_stamps: false };
+        let asked = Asked { selection, allowed, diff: false, trusted: Trusted::Downloads };
         let reading = self.read(&mut world, hosts, &asked).await?;
         saved::write(&world, &reading, asked.allowed, &self.path()).unwrap();
         Ok(())
@@ -82,7 +83,8 @@ impl Case {
         let saved = saved::read(&self.path()).unwrap();
         saved::check(&world, &saved).map_err(said)?;
         let selection = Selection::saved(saved.ids());
-        let asked = Asked { selection, allowed: saved.allowed.clone(), diff: false, trusts_stamps: false };
+        let asked =
+            Asked { selection, allowed: saved.allowed.clone(), diff: false, trusted: Trusted::Downloads };
         let reading = self.read(&mut world, hosts, &asked).await.unwrap();
         saved::fresh(&world, &saved, &reading).map_err(said)?;
         ownership::refuse(reading.chosen()).map_err(|failure| failure.message)?;

@@ -27,6 +27,7 @@ fn noted(stage: &mut Stage) -> Result<String> {
     ensure!(list.trim() == "600 root", "the list of hashes is {list}");
     stage.expect(0, &PLAN)?;
     forged(stage)?;
+    forged_on_disk(stage)?;
     hidden(stage)?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
@@ -44,6 +45,16 @@ fn forged(stage: &mut Stage) -> Result {
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     ensure!(applied.stdout.contains("No changes"), "apply believes the list: {}", applied.describe());
     stage.lab.sh("node2", "mv /run/hacluster/sums.true /run/hacluster/sums").map(drop)
+}
+
+/// The same wrong hash in the list of downloads misleads more commands, but not `--full`.
+fn forged_on_disk(stage: &mut Stage) -> Result {
+    let (list, wrong) = ("/var/lib/hacluster/sums", "0".repeat(64));
+    let line = format!(r"sed -n 's|\w* {FILE}$|{wrong} {FILE}|p' /run/hacluster/sums");
+    stage.lab.sh("node2", &format!("{line} >>{list}"))?;
+    stage.expect(2, &["drift-check"])?;
+    stage.expect(0, &[&PLAN[..], &["--full"]].concat())?;
+    stage.lab.sh("node2", &format!("sed -i /{wrong}/d {list}")).map(drop)
 }
 
 /// Other content in the same inode, with the same size and mtime.
