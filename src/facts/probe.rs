@@ -36,8 +36,12 @@ fn quick(needs: &Needs, nonce: &str) -> String {
     let mut probe = Builder { text: String::new(), nonce };
     // The hash of nothing, where the file is no key: it fits no certificate.
     probe.items("public_keys", &needs.public_keys, |path| {
-        let key = format!("timeout -k 1 {SECTION_SECONDS} openssl pkey -passin pass: -in {0} -pubout -outform DER", quote(path));
-        format!("[ -e {0} ] || exit {NOT_THERE}; [ -f {0} ] && command -v openssl >/dev/null && {key} | sha256sum", quote(path))
+        let key = format!("openssl pkey -passin pass: -in {} -pubout -outform DER | sha256sum", quote(path));
+        let hash = question::timed(&key);
+        format!(
+            "[ -e {0} ] || exit {NOT_THERE}; [ -f {0} ] && command -v openssl >/dev/null && {hash}",
+            quote(path)
+        )
     });
     for (name, asked, ask) in [
         ("removals", &needs.removals, removals as fn(&_) -> _),

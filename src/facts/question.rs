@@ -17,7 +17,6 @@ pub(super) fn timed(text: &str) -> String {
 /// of when they came there, as a file that was put back keeps the former.
 pub(super) fn changed(paths: &BTreeSet<String>) -> String {
     let paths = words(paths.iter().map(String::as_str));
-    format!(
-        "{{ timeout -k 1 {SECTION_SECONDS} find -H {paths} -maxdepth 1 -printf '%T@ %p\\n%C@ %p\\n' | sort -n; }}"
-    )
+    let times = format!("find -H {paths} -maxdepth 1 -printf '%T@ %p\\n%C@ %p\\n' | sort -n");
+    format!("( {} )", timed(&times))
 }

@@ -84,3 +84,17 @@ fn disks_are_as_stat_says() {
         assert!(inodes && near(one.free_mib, other.free_mib), "{one:?} {other:?}");
     }
 }
+
+/// A program that hangs stands first in a pipe, whose status is that of its last.
+#[test]
+fn a_program_that_runs_out_of_time_gives_no_answer() {
+    let asked = BTreeSet::from(["/etc/passwd".to_owned()]);
+    let needs = Needs { changed: asked.clone(), public_keys: asked, ..Needs::default() };
+    let facts = read(&needs, &[]);
+    assert!(facts.changed["/etc/passwd"].present().is_some());
+    assert!(facts.public_keys["/etc/passwd"].present().is_some());
+    let hangs = "perl -esleep+9 --";
+    let facts = read(&needs, &[("-k 1 10", "-k 1 0.2"), ("find -H", hangs), ("openssl pkey", hangs)]);
+    assert!(matches!(facts.changed["/etc/passwd"], Fact::Unreadable(_)), "{:?}", facts.changed);
+    assert!(matches!(facts.public_keys["/etc/passwd"], Fact::Unreadable(_)), "{:?}", facts.public_keys);
+}
