@@ -73,6 +73,28 @@ pub(super) fn member_needs(members: &[Resource]) -> Needs {
     needs(members).into_values().next().unwrap_or_default().of_groups()
 }
 
+/// Some step among the leader's `members` knows how its leadership in `group` is handed over.
+pub(super) fn script(
+    world: &World,
+    members: &[Resource],
+    observed: &Observed,
+    group: GroupId,
+    handover: &Handover,
+) -> Result<Script, Failure> {
+    let nothing = Facts::default();
+    let of = |resource: &Resource| {
+        let facts = observed.facts.get(resource.host()?).unwrap_or(&nothing);
+        let kind = resource.resolve(&world.renderer, world.secrets.as_deref(), facts, now()).ok()?;
+        let leads = !matches!(&kind, Kind::EtcdMember(member) if member.name != handover.from);
+        kind.manage().hand_over(&handover.from, &handover.to_id).filter(|_| leads)
+    };
+    let found = members.iter().filter(|resource| resource.group == Some(group)).find_map(of);
+    found.ok_or_else(|| {
+        let message = format!("no {} without the cluster's secrets", handover.word);
+        Failure::new(Reason::Secrets, message).hint("copy the secrets file from where the cluster was made")
+    })
+}
+
 impl Leaving<'_> {
     /// Those that there are, each before the ones it leans on: etcd then finds a leader that
     /// does not lead PostgreSQL too.
@@ -96,7 +118,7 @@ impl Leaving<'_> {
         for group in self.groups() {
             let refused = |why: Refusal| self.refusal(&why.says);
             let Some(handover) = self.handover(group).map_err(refused)? else { continue };
-            let script = self.script(world, group, &handover)?;
+            let script = script(world, &self.members, &self.observed, group, &handover)?;
             for remark in retirement.announce(group).await {
                 ui.say(&format!("{remark}\n"))?;
             }
@@ -104,23 +126,6 @@ impl Leaving<'_> {
             self.await_leader(group, &handover).await?;
         }
         Ok(())
-    }
-
-    /// Some step of the group knows how its leadership is handed over.
-    fn script(&self, world: &World, group: GroupId, handover: &Handover) -> Result<Script, Failure> {
-        let nothing = Facts::default();
-        let facts = self.observed.facts.get(self.name).unwrap_or(&nothing);
-        let of = |resource: &Resource| {
-            let kind = resource.resolve(&world.renderer, world.secrets.as_deref(), facts, now()).ok()?;
-            let leads = !matches!(&kind, Kind::EtcdMember(member) if member.name != handover.from);
-            kind.manage().hand_over(&handover.from, &handover.to_id).filter(|_| leads)
-        };
-        let found = self.members.iter().filter(|resource| resource.group == Some(group)).find_map(of);
-        found.ok_or_else(|| {
-            let message = format!("no {} without the cluster's secrets", handover.word);
-            Failure::new(Reason::Secrets, message)
-                .hint("copy the secrets file from where the cluster was made")
-        })
     }
 
     async fn await_leader(&mut self, group: GroupId, handover: &Handover) -> Result<(), Failure> {

@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 
 use super::unlock::Vault;
 use super::world::World;
-use super::{apply, block_on, maintenance, reach, status};
+use super::{apply, block_on, handover, maintenance, reach, status};
 use crate::cli::{Globals, MaintenanceCommand};
-use crate::component::patroni::group::unfit;
+use crate::component::patroni::group::{switchover_of, unfit};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::LockedHosts;
-use crate::group::GroupId;
+use crate::group::{GroupId, Handover};
 use crate::plan::Observed;
 use crate::report::ui::Ui;
 use crate::shell::quote;
@@ -49,13 +49,13 @@ async fn ask(ui: &Ui, world: &World, wish: Wish<'_>) -> Result<(), Failure> {
             ui.say(&format!("{remark}\n"))?;
         }
     }
-    let script = format!("patronictl -c /etc/patroni/config.yml {} 2>&1", asked.call);
     let failed = |why: &str| Failure::new(Reason::Host, format!("{leader}: {}", why.trim()));
-    let output = hosts.run(&leader, &script, LIMIT).await.map_err(|why| failed(&why))?;
+    let output = hosts.run(&leader, &asked.script, LIMIT).await.map_err(|why| failed(&why))?;
     // It may end well without having done it.
     let said = output.stdout_text();
     if !output.success() || !said.contains(asked.proof) {
-        return Err(failed(said.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("no answer")));
+        let last = said.lines().rfind(|line| !line.trim().is_empty());
+        return Err(failed(&last.map_or_else(|| output.complaint(), str::to_owned)));
     }
     if let Wish::Maintenance(command) = wish {
         let members = world.hosts.iter().filter(|host| host.has("patroni"));
@@ -69,10 +69,14 @@ fn unsafe_now(why: &str) -> Failure {
     Failure::new(Reason::Unsafe, why.to_owned()).hint("`hacluster status` shows the members")
 }
 
-/// One call of patronictl.
+fn patronictl(call: &str) -> String {
+    format!("patronictl -c /etc/patroni/config.yml {call} 2>&1")
+}
+
+/// One request to Patroni.
 struct Asked {
     word: &'static str,
-    call: String,
+    script: String,
     /// Its answer has these words where it was done.
     proof: &'static str,
     done: String,
@@ -87,47 +91,81 @@ impl Wish<'_> {
         Ok(match self {
             Self::Switchover(to) => {
                 to.map_or(Ok(()), standby)?;
-                switchover(observed, leader, to)?
+                switchover(world, observed, leader, to)?
             }
             Self::Restart(name) => {
                 world.check_hosts([&name.to_owned()])?;
-                let call = format!("restart {} {} --force", quote(world.name()), quote(name));
+                let script = patronictl(&format!("restart {} {} --force", quote(world.name()), quote(name)));
                 Asked {
                     word: "restart",
-                    call,
+                    script,
                     proof: "Success",
                     done: format!("{name} runs PostgreSQL anew"),
                 }
             }
             Self::Reinit(name) => {
                 standby(name)?;
-                let call = format!("reinit {} {} --force --wait", quote(world.name()), quote(name));
-                Asked { word: "reinit", call, proof: "Success", done: format!("{name} has its data anew") }
+                let script =
+                    patronictl(&format!("reinit {} {} --force --wait", quote(world.name()), quote(name)));
+                Asked { word: "reinit", script, proof: "Success", done: format!("{name} has its data anew") }
             }
             Self::Maintenance(MaintenanceCommand::On { minutes }) => {
                 let first = minutes.map_or_else(String::new, |minutes| format!("for {minutes} minutes, or "));
                 let done = format!("no failover {first}until `hacluster maintenance off`");
-                Asked { word: "maintenance", call: "pause --wait".to_owned(), proof: "Success", done }
+                Asked { word: "maintenance", script: patronictl("pause --wait"), proof: "Success", done }
             }
             Self::Maintenance(MaintenanceCommand::Off) => {
                 let done = "failovers are allowed again".to_owned();
-                Asked { word: "maintenance", call: "resume --wait".to_owned(), proof: "Success", done }
+                Asked { word: "maintenance", script: patronictl("resume --wait"), proof: "Success", done }
             }
         })
     }
 }
 
 /// To `to`, or to whoever is fit best.
-fn switchover(observed: &Observed, leader: &str, to: Option<&str>) -> Result<Asked, Failure> {
+fn switchover(world: &World, observed: &Observed, leader: &str, to: Option<&str>) -> Result<Asked, Failure> {
     let best = GroupId::PATRONI.hands_over(leader, None, &observed.view);
     let best = best.map_err(|refusal| unsafe_now(&refusal.says))?.map(|handover| handover.to);
     if let Some((to, why)) = to.and_then(|to| Some((to, unfit(to, &observed.view)?))) {
         return Err(unsafe_now(&format!("{to} cannot take over now: it {why}")));
     }
-    let Some(to) = to.map(str::to_owned).or(best) else {
+    let member = |host| observed.view.services.patroni.name(host).to_owned();
+    let Some(to) = to.map(member).or(best) else {
         return Err(unsafe_now(&format!("{leader} is the only member")));
     };
-    let call = format!("switchover --leader {} --candidate {} --force", quote(leader), quote(&to));
     let done = format!("{to} leads PostgreSQL");
-    Ok(Asked { word: "switchover", call, proof: "Successfully switched over", done })
+    let script = request(world, observed, leader, &switchover_of(member(leader), to));
+    Ok(Asked { word: "switchover", script, proof: "Successfully switched over", done })
+}
+
+/// patronictl needs none of our secrets. But it starts for a second, and clients of a pool wait already.
+fn request(world: &World, observed: &Observed, leader: &str, wanted: &Handover) -> String {
+    let members = handover::members(world, leader, None);
+    let (from, to) = (quote(&wanted.from), quote(&wanted.to));
+    handover::script(world, &members, observed, GroupId::PATRONI, wanted).map_or_else(
+        |_| patronictl(&format!("switchover --leader {from} --candidate {to} --force")),
+        |script| script.expose().to_owned(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::cmd::tests::load;
+    use crate::secrets::Secrets;
+
+    #[test]
+    fn a_switchover_waits_for_patronictl_only_where_there_are_no_secrets() {
+        let mut world = load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
+        let wanted = switchover_of("node1".to_owned(), "node2".to_owned());
+        let mut asked = |secrets: Option<Secrets>| {
+            world.secrets = secrets.map(Arc::new);
+            request(&world, &Observed::default(), "node1", &wanted)
+        };
+        assert_eq!(asked(None), patronictl("switchover --leader node1 --candidate node2 --force"));
+        let direct = asked(Some(Secrets::generate("cold", 1_790_000_000).unwrap()));
+        assert!(direct.contains("8008/switchover") && direct.contains(r#""candidate":"node2""#), "{direct}");
+    }
 }

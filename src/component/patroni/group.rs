@@ -27,6 +27,11 @@ fn deaf(host: &str, view: &View) -> bool {
     !view.services.patroni.well(host) && waiting(host, &view.services.patroni).iter().any(Waiting::lowers)
 }
 
+/// `from` and `to` are names of members.
+pub(crate) fn switchover_of(from: String, to: String) -> Handover {
+    Handover { word: "switchover", from, to_id: to.clone(), to, cost: COST }
+}
+
 /// Why a standby may not take over now.
 pub(crate) fn unfit(host: &str, view: &View) -> Option<String> {
     fitness(host, view).err()
@@ -209,8 +214,7 @@ impl Group for Patroni {
             let says = format!("nobody is fit to take over from {host}: {unfit}");
             return Err(Refusal::new(Reason::NoSuccessor, says));
         };
-        let (from, to) = (patroni.name(host).to_owned(), patroni.name(to).to_owned());
-        Ok(Some(Handover { word: "switchover", from, to_id: to.clone(), to, cost: COST }))
+        Ok(Some(switchover_of(patroni.name(host).to_owned(), patroni.name(to).to_owned())))
     }
 
     /// Playbooks bring these programs: a host may have neither.

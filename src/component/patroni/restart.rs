@@ -180,7 +180,8 @@ impl Manage for PatroniRestart {
 
     fn hand_over(&self, from: &str, to: &str) -> Option<Script> {
         let body = json!({ "leader": from, "candidate": to }).to_string();
-        Some(Script::new(self.rest().send("POST", "/switchover", &body, SWITCHOVER_SECONDS)))
+        let request = self.rest().send("POST", "/switchover", &body, SWITCHOVER_SECONDS);
+        (!self.passwords.is_empty()).then(|| Script::new(request))
     }
 
     fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
