@@ -3,6 +3,7 @@
 mod dcs;
 mod hand_back;
 mod may_lead;
+mod nodelay;
 mod switchover;
 
 use hacluster::expand::Resource;

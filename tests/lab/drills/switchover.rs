@@ -17,14 +17,14 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("switchover-gap", "median of 5 <= 1.3 s, none lost", gap),
+    drill("switchover-gap", "median of 5 <= 1.0 s, none lost", gap),
     drill("switchover-pooled", "0 errors by four commands; a pause ends by itself", |stage| {
         stage.as_another(pooled)
     }),
 ];
 
-/// Seconds. The aim is 1.0; where Patroni sleeps its second, they are 1.8 or more.
-const GAP: f64 = 1.3;
+/// Seconds. Requests to etcd that wait for acknowledgements add 0.3, and Patroni's sleep adds 1.
+const GAP: f64 = 1.0;
 /// Seconds that clients of a pool may wait. Seen: about 2, and 2.9 with a second lab at work.
 const WAIT: f64 = 3.0;
 const APPLY: &[&str] = &["apply", "--auto-approve"];
