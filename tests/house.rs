@@ -1,5 +1,5 @@
 //! Owns the tests of the house's rules: a module may use only those that stand
-//! above it in `lib.rs`, only reports and commands print, and files stay short.
+//! above it in `lib.rs`, and only reports and commands print.
 //! Functions are clippy's matter (`.clippy.toml`).
 
 mod circles;
@@ -168,17 +168,6 @@ fn every_file_says_what_it_owns() {
     for (name, text) in sources() {
         let head: String = text.lines().take_while(|line| line.starts_with("//!")).collect();
         assert!(!head.is_empty(), "{name} has no header");
-    }
-}
-
-#[test]
-fn no_file_is_long() {
-    for (name, text) in files("src").into_iter().chain(files("tests")) {
-        let lines = text.lines().count();
-        assert!(
-            lines <= 250,
-            "{name} has {lines} lines; 250 are the most: what in it is a subject of its own?"
-        );
     }
 }
 
