@@ -30,6 +30,7 @@ mod lab;
 mod matrix;
 mod observed;
 mod operator;
+mod page;
 mod product;
 mod runner;
 mod seen;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -163,6 +163,22 @@ impl Folder {
             .dir(self.dir.path())
             .env("HOME", self.path("home"))
             .env("XDG_STATE_HOME", self.path("state"))
+    }
+
+    /// A shell command in this folder, inside the lab's network, with `hacluster` on its PATH.
+    pub fn shell(&self, lab: &Lab, limit: Duration, script: &str) -> Result<Call> {
+        let bin = self.path("bin");
+        if !bin.exists() {
+            let linked = fs::create_dir(&bin).and_then(|()| symlink(&self.binary, bin.join("hacluster")));
+            linked.map_err(|error| format!("{}: {error}", bin.display()))?;
+        }
+        let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap_or_default());
+        Ok(lab
+            .inside(limit, &["sh", "-c", script])
+            .dir(self.dir.path())
+            .env("PATH", path)
+            .env("HOME", self.path("home"))
+            .env("XDG_STATE_HOME", self.path("state")))
     }
 
     /// The product's process that was started here with this command.

@@ -21,6 +21,7 @@ mod databases;
 mod destroyed;
 mod dirty;
 mod divided;
+mod docs_nodes;
 mod drift;
 mod drift_postgres;
 mod drift_table;
@@ -128,7 +129,7 @@ const FIRST: [&[Drill]; 31] = [
 
 /// Those on hosts as new come first: what comes after them would have to make its
 /// cluster again.
-const SECOND: [&[Drill]; 45] = [
+const SECOND: &[&[Drill]] = &[
     reset::DRILLS,
     init::FRESH,
     adopted::DRILLS,
@@ -169,6 +170,7 @@ const SECOND: [&[Drill]; 45] = [
     rotate::DRILLS,
     authority::DRILLS,
     members::DRILLS,
+    docs_nodes::DRILLS,
     asked::DRILLS,
     slots::DRILLS,
     updates::DRILLS,

@@ -1,0 +1,72 @@
+//! Runs docs/changing-nodes.md as printed.
+
+use crate::command::{Result, ensure};
+use crate::lab::{HOSTS, seconds};
+use crate::page::{Page, printed_word};
+use crate::product::read;
+use crate::runner::{Drill, Tier};
+use crate::stage::{Ground, Stage};
+
+pub const DRILLS: &[Drill] = &[Drill {
+    name: "docs-changing-nodes",
+    cases: &[],
+    tier: Tier::Full,
+    ground: Ground::Applied,
+    disturbs: true,
+    expected: "every command of the page works as printed",
+    run: |stage| stage.as_another(changing_nodes),
+}];
+
+const EXAMPLE_FINGERPRINT: &str = "SHA256:6V8kAT5UN0mo5BxjrlgCMo50h7Q+0A8bdVwMXX72As8";
+
+fn changing_nodes(stage: &mut Stage) -> Result<String> {
+    pin_current_host_keys(stage)?;
+    let mut page = Page::read("docs/changing-nodes.md")?;
+    reinstall(stage, &mut page)?;
+    add_and_remove(stage, &mut page)?;
+    let cluster = stage.cluster()?;
+    super::members::lead(stage, &cluster, "node2", &HOSTS)?;
+    page.run(stage, "hacluster node hand-over")?;
+    ensure!(cluster.wait_healthy(&HOSTS, seconds(60))? != "node2", "node2 is still the primary");
+    stage.expect_converged()?;
+    page.finish()
+}
+
+/// The lab trusts every new host key in its own known-hosts file, so the operator gets a copy.
+fn pin_current_host_keys(stage: &Stage) -> Result {
+    let shared = stage.lab.cache.join("known_hosts");
+    let keys = read(&shared)?;
+    let is_spare = |line: &&str| line.starts_with("node4 ") || line.starts_with("192.168.15.104 ");
+    let keys: String = keys.lines().filter(|line| !is_spare(line)).map(|line| format!("{line}\n")).collect();
+    let own = stage.folder.write("known_hosts", &keys)?;
+    stage.folder.edit(&shared.to_string_lossy(), &own.to_string_lossy())
+}
+
+fn reinstall(stage: &mut Stage, page: &mut Page) -> Result {
+    let cluster = stage.cluster()?;
+    let identifiers = cluster.marks("node2")?;
+    super::members::lead(stage, &cluster, "node2", &HOSTS)?;
+    stage.lab.power(&["reset", "--new-key", "node1"])?;
+    stage.expect(4, &["plan"])?;
+    page.use_host(Some("node1"));
+    let console = page.run(stage, "ssh-keygen")?;
+    page.use_host(None);
+    page.substitute(EXAMPLE_FINGERPRINT, &printed_word(&console, "SHA256:")?)?;
+    page.run(stage, "hacluster hosts trust")?;
+    page.run_typing(stage, "hacluster apply", &["yes"])?;
+    cluster.wait_healthy(&HOSTS, seconds(90))?;
+    ensure!(cluster.marks("node1")? == identifiers, "node1 is a member of a different cluster");
+    Ok(())
+}
+
+fn add_and_remove(stage: &mut Stage, page: &mut Page) -> Result {
+    let cluster = stage.cluster()?;
+    stage.lab.call(seconds(300), &["up", "node4"])?;
+    page.run_typing(stage, "hacluster node add", &["yes"])?;
+    page.run_typing(stage, "hacluster apply", &["yes"])?;
+    cluster.wait_healthy(&["node1", "node2", "node3", "node4", "nas"], seconds(90))?;
+    page.run_typing(stage, "hacluster node remove", &["yes", "yes"])?;
+    stage.lab.sh("node4", "! systemctl is-active -q patroni")?;
+    ensure!(!read(&stage.folder.path("cluster.toml"))?.contains("node4"), "node4 is still in the inventory");
+    cluster.wait_healthy(&HOSTS, seconds(90)).map(drop)
+}
