@@ -24,18 +24,23 @@ pub(super) struct Mend<'a> {
 const RESET: &str = "SELECT 'ALTER SYSTEM RESET ALL' WHERE pg_read_file('postgresql.auto.conf', 0, 1000000, true) \
                      ~ '(^|\\n)[[:space:]]*[^#[:space:]]' \\gexec\n";
 
+/// Patroni reloads PostgreSQL in its next loop, up to `loop_wait` after the signal. Its own files
+/// may be correct all along, so only a new load time shows that the other edits are in effect.
+const LOAD_TIME: &str = "SELECT extract(epoch FROM pg_conf_load_time());\n";
+
 impl Mend<'_> {
     pub(super) fn script(&self, change: &Change) -> String {
         let ask =
             |sql: &str| format!("printf %s {} | {}", quote(sql), self.server.session("postgres", false));
         let lines: String = change.fields().iter().filter_map(|field| self.take_out(field)).collect();
         format!(
-            "{reset} >/dev/null\n{lines}systemctl reload {unit}\n\
+            "{reset} >/dev/null\n{lines}loaded=$({load_time})\nsystemctl reload {unit}\n\
              # Patroni may first have to read what was changed in etcd.\n\
              deadline=$(($(date +%s) + {seconds}))\n\
-             until [ \"$({done})\" = t ] || [ \"$(date +%s)\" -ge $deadline ]; do sleep 0.5; done\n\
+             until {{ [ \"$({load_time})\" != \"$loaded\" ] && [ \"$({done})\" = t ]; }} || [ \"$(date +%s)\" -ge $deadline ]; do sleep 0.5; done\n\
              # Patroni reads back for a second before it says what waits for a restart.\nsleep 2",
             reset = ask(RESET),
+            load_time = ask(LOAD_TIME),
             unit = quote(self.unit),
             seconds = self.seconds,
             done = ask(&self.taken()),
