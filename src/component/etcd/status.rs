@@ -7,6 +7,7 @@ use crate::component::etcd::facts::{EtcdRow, EtcdView};
 use crate::component::etcd::group::{Etcd, PATRONIS};
 use crate::facts::{Health, Tally};
 use crate::inventory::Host;
+use crate::quorum::majority;
 use crate::report::section::{Cluster, Condition, Section, Tone};
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -19,6 +20,10 @@ pub(crate) struct Votes {
     pub(crate) formed: bool,
     /// Votes that can be lost at least before writes stop; negative when they have.
     pub(crate) margin: isize,
+    /// Members that count as alive although they fail their health check, because the cluster as a
+    /// whole cannot commit writes.
+    #[serde(skip)]
+    pub(crate) stalled: usize,
 }
 
 impl Votes {
@@ -29,7 +34,10 @@ impl Votes {
         }
         let tally = etcd.tally(&etcd.members);
         let Tally { total, well, unknown } = tally;
-        Self { alive: well, total, unknown, formed: true, margin: tally.margin() }
+        // Without a quorum every member fails its health check, including those that are running.
+        let is_running = |row: &&EtcdRow| !row.learner && etcd.failing.contains_key(&row.name);
+        let stalled = if well == 0 { etcd.members.iter().filter(is_running).count() } else { 0 };
+        Self { alive: well + stalled, total, unknown, formed: true, margin: tally.margin(), stalled }
     }
 
     pub(crate) fn words(&self) -> String {
@@ -38,6 +46,10 @@ impl Votes {
         let least = if *unknown > 0 { "at least " } else { "" };
         let words = match margin {
             _ if !self.formed => "no cluster was formed yet".to_owned(),
+            _ if self.stalled > 0 && alive + unknown < majority(*total) => {
+                format!("quorum lost ({} needed), writes have stopped", majority(*total))
+            }
+            _ if self.stalled > 0 => "none passes its health check".to_owned(),
             ..0 if best >= 0 => "whether they are a majority is not known".to_owned(),
             ..0 => "no majority: nothing can be decided, writes have stopped".to_owned(),
             0 if best > 0 => "the next loss may stop writes".to_owned(),
@@ -93,7 +105,11 @@ fn cell(host: &Host, etcd: &EtcdView) -> Value {
 pub(crate) fn word(etcd: &EtcdView, name: &str) -> &'static str {
     let row = etcd.members.iter().find(|row| row.name == name);
     match (etcd.known(name).health, row) {
-        (Health::Broken, _) => "DOWN",
+        (Health::Broken, _) => match etcd.failing.get(name) {
+            Some(true) => "unhealthy",
+            Some(false) => "no quorum",
+            None => "DOWN",
+        },
         (Health::Unknown, _) => "not known",
         (_, None) => "not a member",
         (_, Some(row)) if row.learner => "healthy, learner",
@@ -147,6 +163,9 @@ fn of_member(found: &mut Condition, etcd: &EtcdView, name: &str) {
     } else if known.health == Health::Broken {
         found.wrong.push(match known.by {
             Some(by) => format!("etcd member {name} does not answer {by}"),
+            None if etcd.failing.get(name) == Some(&false) => {
+                format!("etcd member {name} is running but has no quorum")
+            }
             None => format!("etcd member {name} is not healthy"),
         });
     } else {
@@ -156,11 +175,30 @@ fn of_member(found: &mut Condition, etcd: &EtcdView, name: &str) {
 
 #[cfg(test)]
 mod tests {
-    use super::Votes;
+    use super::*;
+    use crate::component::etcd::facts::EtcdFact;
+    use crate::facts::Fact;
+
+    #[test]
+    fn running_members_are_alive_when_the_quorum_is_lost() {
+        let row = |name: &str| EtcdRow { id: name.to_owned(), name: name.to_owned(), ..EtcdRow::default() };
+        let stopped = EtcdFact { data: true, ..EtcdFact::default() };
+        let running = EtcdFact { members: ["a", "b", "c", "d", "e"].map(row).into(), ..stopped.clone() };
+        let mut etcd = EtcdView::default();
+        for (name, fact) in
+            [("a", &running), ("b", &running), ("c", &stopped), ("d", &stopped), ("e", &stopped)]
+        {
+            etcd.asked(name, name, &Fact::Present(fact.clone()), false);
+        }
+        assert_eq!((word(&etcd, "a"), word(&etcd, "c")), ("no quorum", "DOWN"));
+        let votes = Votes::new(5, &etcd);
+        assert_eq!(votes.words(), "2 of 5 alive: quorum lost (3 needed), writes have stopped");
+        assert!(votes.margin < 0);
+    }
 
     #[test]
     fn words() {
-        let say = |alive, margin| Votes { alive, total: 5, unknown: 0, formed: true, margin }.words();
+        let say = |alive, margin| Votes { alive, total: 5, formed: true, margin, ..Votes::default() }.words();
         assert_eq!(say(5, 2), "5 of 5 alive: 2 more votes can be lost");
         assert_eq!(say(3, 0), "3 of 5 alive: the next loss stops writes");
         assert!(say(2, -1).contains("writes have stopped"));

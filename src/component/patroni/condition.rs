@@ -65,7 +65,10 @@ fn member(found: &mut Condition, host: &Host, cluster: &Cluster<'_>) {
             found.wrong.push(format!("PostgreSQL on {name} runs and does not stream{}", source(&known)));
         }
         (Health::Broken, Some(own)) if own["state"] == "running" => {
-            found.wrong.push(format!("{name} has Patroni's lock and does not lead yet{}", source(&known)));
+            found.wrong.push(format!(
+                "{name} holds the leader lock but is not running as primary{}",
+                source(&known)
+            ));
         }
         (Health::Broken, Some(own)) => {
             let state = own["state"].as_str().unwrap_or("of no state");

@@ -36,7 +36,7 @@ impl Leader {
                 format!("{} {ago}: it does not answer, and its lock has not expired yet", self.name)
             }
             (None, Some(by)) if self.health == Health::Well => format!("{}, by {by}'s word", self.name),
-            _ if self.health == Health::Broken => format!("{}, which does not lead yet", self.name),
+            _ if self.health == Health::Broken => format!("{}, which is not running as primary", self.name),
             _ if self.health == Health::Unknown => format!("{}, by etcd's word alone", self.name),
             _ => self.name.clone(),
         }

@@ -18,6 +18,8 @@ pub struct EtcdView {
     applied: u64,
     /// Names of members that say they are healthy.
     pub healthy: Vec<String>,
+    /// Names of members that respond but fail their health check, and whether each has a leader.
+    pub failing: BTreeMap<String, bool>,
     /// Name of the raft leader.
     pub leader: Option<String>,
     pub auth: Option<bool>,
@@ -60,6 +62,8 @@ impl EtcdView {
         self.formed |= fact.data || !fact.members.is_empty();
         if fact.healthy {
             self.healthy.push(name.to_owned());
+        } else if fact.member_id.is_some() || !fact.members.is_empty() {
+            self.failing.insert(name.to_owned(), fact.leader_id.is_some());
         }
         let known = (fact.applied, fact.members.len());
         if !fact.members.is_empty() && known > (self.applied, self.members.len()) {
