@@ -12,9 +12,9 @@ fn faults_are_arithmetic() {
     PostgreSQL: votes 1,1,1: 2 of 3 decide, 1 can be lost.
     LOST AT ONCE  VOTES LEFT  THEN
     any 1 node    2 of 3      survived: writes go on
-    any 2 nodes   1 of 3      no writes until hosts return; reads go on
+    any 2 nodes   1 of 3      no writes and no VIP; reads only at a replica's own address
     Without the leader's host no writes for 25 to 35 s; up to 41 s when etcd's leader
-    dies with it (Patroni ttl 30, loop_wait 5). A replica lost costs nothing.
+    dies with it (Patroni ttl 30, loop_wait 5). Losing a replica does not stop writes.
 
     SERVICE      ON     WHEN ONE HOST IS LOST
     timescaledb  node1  away until it returns
@@ -29,6 +29,57 @@ fn faults_are_arithmetic() {
     let moves = "The API keeps its address 192.168.15.99: another server takes it within 4 s.\n";
     let vip = Place::new(&text).run(&["explain", "faults"]);
     assert!(vip.out.contains(moves) && !both.out.contains("The API keeps"), "{}", vip.out);
+}
+
+const NAS: &str = "\n[truenas]\nname = \"nas\"\naddress = \"192.168.15.50\"\n";
+
+/// The outcome that `--without` gives for one component.
+fn outcome_without(place: &Place, hosts: &str, what: &str) -> String {
+    let ended = place.run(&["--json", "explain", "faults", "--without", hosts]);
+    let mut rows = ended.out.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+    let row = rows.find(|row| row["what"] == what).unwrap_or_else(|| panic!("{}", ended.out));
+    row["then"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn backups_depend_on_the_repository_host() {
+    let place = Place::new(&format!("{GOOD}{NAS}\n[backup]\nhost = \"nas\"\n"));
+    let text = place.run(&["explain", "faults", "--html", "faults.html"]).out;
+    let html = std::fs::read_to_string(place.path().join("faults.html")).unwrap();
+    for output in [text, html, place.run(&["--json", "explain", "faults"]).out] {
+        assert!(output.contains("backups and WAL archiving stop if nas is lost"), "{output}");
+    }
+    let outcomes = ["nas", "node1", "node1,node2,node3"].map(|lost| outcome_without(&place, lost, "backup"));
+    insta::assert_snapshot!(outcomes.join("\n"), @"
+    no backups, WAL archiving or restores until nas returns
+    backups and WAL archiving continue to nas
+    no new backups of PostgreSQL without a primary; existing backups remain in the repository (nas)
+    ");
+    let bucket = "[backup]\nrepository = \"s3\"\n[s3]\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n";
+    let place = Place::new(&format!("{GOOD}{NAS}{bucket}"));
+    assert_eq!(
+        outcome_without(&place, "nas", "backup"),
+        "backups and WAL archiving continue to the S3 bucket"
+    );
+}
+
+#[test]
+fn without_a_primary_the_vip_and_the_pool_serve_no_reads() {
+    let place = Place::new(&format!("{GOOD}{NAS}\n[pgbouncer]\n[[postgres.user]]\nname = \"app\"\n"));
+    let outcomes = ["PostgreSQL", "pgbouncer"].map(|what| outcome_without(&place, "node1,nas", what));
+    insta::assert_snapshot!(outcomes.join("\n"), @"
+    no writes and no VIP; reads only at a replica's own address
+    unusable: there is no primary
+    ");
+    assert_eq!(outcome_without(&place, "nas", "pgbouncer"), "runs on node1, node2, node3");
+}
+
+#[test]
+fn reads_depend_on_which_hosts_remain() {
+    let place = Place::new(include_str!("../inventories/two-servers.toml"));
+    let [first, second, witness] = ["server1", "server2", "witness"];
+    assert_eq!(outcome_without(&place, &format!("{first},{second}"), "PostgreSQL"), "no writes, no reads");
+    assert!(outcome_without(&place, &format!("{first},{witness}"), "PostgreSQL").contains("reads only at"));
 }
 
 #[test]

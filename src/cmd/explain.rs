@@ -8,7 +8,7 @@ use super::unlock::Vault;
 use super::world::World;
 use super::{dictionary, page, services};
 use crate::cli::{ExplainArgs, Globals, Topic};
-use crate::component::sections::LOSSES;
+use crate::component::sections::{LOSSES, outcomes_without};
 use crate::error::{Exit, Failure, Reason};
 use crate::report::faults::Faults;
 use crate::report::lost::Lost;
@@ -56,7 +56,8 @@ fn lost(ui: &Ui, world: &World, faults: &Faults, names: &[String]) -> Result<Exi
         let failure = Failure::new(Reason::Usage, format!("there is no host \"{name}\" in this file"));
         return Err(failure.hint(format!("there are {}", known.join(", "))));
     }
-    let lost = Lost { faults, hosts: names.iter().map(String::as_str).collect() };
+    let hosts: Vec<&str> = names.iter().map(String::as_str).collect();
+    let lost = Lost { faults, outcomes: outcomes_without(&world.inventory, &hosts), hosts };
     for line in lost.json() {
         ui.json(&line)?;
     }
@@ -82,7 +83,8 @@ mod tests {
             let away = |at: usize| set & (1 << at) != 0;
             let hosts: Vec<&str> = (0..4).filter(|at| away(*at)).map(|at| votes[at].0).collect();
             let left: i32 = (0..4).filter(|at| !away(*at)).map(|at| votes[at].1).sum();
-            let rows = Lost { faults: &faults, hosts: hosts.clone() }.json();
+            let outcomes = outcomes_without(&world.inventory, &hosts);
+            let rows = Lost { faults: &faults, hosts: hosts.clone(), outcomes }.json();
             let then = |what: &str| rows.iter().find(|row| row["what"] == what).unwrap()["then"].clone();
             assert_eq!(then("PostgreSQL") == "survived: writes go on", left >= 3, "{hosts:?}");
             assert_eq!(then("timescaledb") == "nothing changes", !hosts.contains(&"node1"), "{hosts:?}");

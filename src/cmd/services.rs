@@ -45,12 +45,15 @@ pub(super) fn places(world: &World) -> Vec<Place> {
             hosts.push(host);
         }
     }
+    let outcomes = sections::single_loss_outcomes(&world.inventory);
     let place = |(component, hosts): (&str, Vec<&str>)| {
         let then = match &*hosts {
             [KUBERNETES] => "starts on another node",
             [_] => "away until it returns",
             _ => "the others go on",
         };
+        let specific = outcomes.iter().find(|outcome| outcome.component == component);
+        let then = specific.map_or_else(|| then.to_owned(), |outcome| outcome.then.clone());
         let is_in_pods = hosts == [KUBERNETES];
         let own = if is_in_pods { Vec::new() } else { hosts.iter().map(|host| (*host).to_owned()).collect() };
         Place { component: component.to_owned(), hosts: own, is_in_pods, then }

@@ -85,7 +85,14 @@ pub struct Faults {
     pub services: Vec<Place>,
 }
 
-/// A service that nobody votes for.
+/// The effect of a loss on one component, where votes and placement alone do not determine it.
+#[derive(Debug, Clone)]
+pub struct Outcome {
+    pub component: &'static str,
+    pub then: String,
+}
+
+/// A service without a quorum of its own.
 #[derive(Debug, Clone)]
 pub struct Place {
     pub component: String,
@@ -93,7 +100,7 @@ pub struct Place {
     pub hosts: Vec<String>,
     pub is_in_pods: bool,
     /// When one of them is lost.
-    pub then: &'static str,
+    pub then: String,
 }
 
 impl Place {
@@ -115,7 +122,7 @@ impl Faults {
     }
 
     fn services(&self) -> String {
-        let row = |place: &Place| vec![place.component.clone(), place.on(), place.then.to_owned()];
+        let row = |place: &Place| vec![place.component.clone(), place.on(), place.then.clone()];
         let rows: Vec<Vec<String>> = self.services.iter().map(row).collect();
         if rows.is_empty() {
             return String::new();

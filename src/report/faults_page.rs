@@ -48,7 +48,7 @@ impl Faults {
             services: self
                 .services
                 .iter()
-                .map(|at| [at.component.clone(), at.on(), at.then.to_owned()])
+                .map(|at| [at.component.clone(), at.on(), at.then.clone()])
                 .collect(),
             style: STYLE,
             style_hash: hash(STYLE),

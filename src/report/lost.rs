@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::faults::{Faults, Losses, Place};
+use super::faults::{Faults, Losses, Outcome, Place};
 use super::table::aligned;
 use crate::inventory::Loss;
 
@@ -11,6 +11,8 @@ use crate::inventory::Loss;
 pub struct Lost<'f> {
     pub faults: &'f Faults,
     pub hosts: Vec<&'f str>,
+    /// These replace what votes and placement suggest.
+    pub outcomes: Vec<Outcome>,
 }
 
 impl Lost<'_> {
@@ -45,8 +47,14 @@ impl Lost<'_> {
     }
 
     fn rows(&self) -> Vec<[String; 2]> {
-        let voted = |losses: &Losses| [losses.title.to_owned(), self.voted(losses).to_owned()];
-        let served = |place: &Place| [place.component.clone(), self.served(place)];
+        let then = |component: &str, default: String| {
+            let specific = self.outcomes.iter().find(|outcome| outcome.component == component);
+            specific.map_or(default, |outcome| outcome.then.clone())
+        };
+        let voted = |losses: &Losses| {
+            [losses.title.to_owned(), then(losses.component, self.voted(losses).to_owned())]
+        };
+        let served = |place: &Place| [place.component.clone(), then(&place.component, self.served(place))];
         self.faults.components.iter().map(voted).chain(self.faults.services.iter().map(served)).collect()
     }
 

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
-use crate::inventory::{Inventory, Loss};
-use crate::report::faults::Losses;
+use crate::inventory::{Host, Inventory, Loss};
+use crate::report::faults::{Losses, Outcome};
 
 /// How long promotion and the VIP take after the key expired: measured 3.6 to
 /// 4.5 s (`knowledge/postgres.md` 4.5).
@@ -21,25 +21,64 @@ pub(crate) fn worst(inventory: &Inventory) -> u32 {
     ttl(inventory) + ELECTION
 }
 
+fn runs_postgres(host: &Host) -> bool {
+    host.has("patroni")
+}
+
+fn can_be_primary(host: &Host) -> bool {
+    runs_postgres(host) && host.failover_priority > 0
+}
+
+/// The VIP follows the primary, so without a primary clients cannot even read through it.
+fn availability(inventory: &Inventory, has_primary: bool, has_server: bool) -> &'static str {
+    match (has_primary, has_server) {
+        (true, _) => "survived: writes go on",
+        (false, true) if inventory.vip.database.is_some() => {
+            "no writes and no VIP; reads only at a replica's own address"
+        }
+        (false, true) => "no writes; reads only at a replica's own address",
+        (false, false) => "no writes, no reads",
+    }
+}
+
+/// Whether the hosts that remain can elect a primary.
+pub(crate) fn has_primary_without(inventory: &Inventory, lost: &[&str]) -> bool {
+    let is_candidate = |host: &Host| can_be_primary(host) && !lost.contains(&host.name.as_str());
+    inventory.votes().survives(lost) && inventory.hosts().iter().any(is_candidate)
+}
+
+/// The state of PostgreSQL and of its proxies without exactly these hosts.
+pub(crate) fn without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
+    let hosts = inventory.hosts();
+    let (gone, left): (Vec<&Host>, Vec<&Host>) =
+        hosts.iter().partition(|host| lost.contains(&host.name.as_str()));
+    let is_affected = gone.iter().any(|host| runs_postgres(host) || !host.etcd_members.is_empty());
+    let remains = |role: &str| left.iter().any(|host| host.has(role));
+    // With no member and no vote left, the general outcome applies.
+    if !is_affected || !(remains("patroni") || remains("etcd")) {
+        return Vec::new();
+    }
+    let has_primary = has_primary_without(inventory, lost);
+    let proxies =
+        [("pgbouncer", "unusable: there is no primary"), ("haproxy", "no writes: there is no primary")];
+    let proxies = proxies.into_iter().filter(|(name, _)| !has_primary && remains(name));
+    let postgres = ("postgres", availability(inventory, has_primary, remains("patroni")));
+    proxies.chain([postgres]).map(|(component, then)| Outcome { component, then: then.to_owned() }).collect()
+}
+
 pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     let votes = inventory.votes();
     if votes.total() == 0 {
         return None;
     }
     let hosts = inventory.hosts();
-    let candidates = |nas: bool| {
-        hosts
-            .iter()
-            .filter(move |host| host.is_nas == nas && host.has("patroni") && host.failover_priority > 0)
+    // The worst case: the hosts that matter are lost first.
+    let remains = |loss: Loss, matters: fn(&Host) -> bool| {
+        let count = |nas: bool| hosts.iter().filter(|host| host.is_nas == nas && matters(host)).count();
+        count(false) > loss.nodes || (!loss.nas && count(true) > 0)
     };
-    let (nodes, nas) = (candidates(false).count(), candidates(true).count());
-    // The worst case: whoever may lead is lost first.
-    let may_lead = |loss: Loss| nodes.saturating_sub(loss.nodes) + if loss.nas { 0 } else { nas } > 0;
-    let then = |loss: Loss, decides: bool| match (decides, may_lead(loss)) {
-        (true, true) => "survived: writes go on",
-        (true, false) => "no writes: votes remain, but no server that may lead",
-        (false, true) => "no writes until hosts return; reads go on",
-        (false, false) => "no writes, no reads",
+    let then = |loss: Loss, has_quorum: bool| {
+        availability(inventory, has_quorum && remains(loss, can_be_primary), remains(loss, runs_postgres))
     };
     let loop_wait = inventory.postgres.loop_wait.unwrap_or(inventory.postgres.preset.timing().loop_wait);
     let (ttl, worst) = (ttl(inventory), worst(inventory));
@@ -52,7 +91,7 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     Some(Losses {
         times: format!(
             "Without the leader's host no writes for {soonest} to {latest} s; up to {worst} s when etcd's leader\n\
-             dies with it (Patroni ttl {ttl}, loop_wait {loop_wait}). A replica lost costs nothing.{in_turn}",
+             dies with it (Patroni ttl {ttl}, loop_wait {loop_wait}). Losing a replica does not stop writes.{in_turn}",
         ),
         seconds: json!({ "soonest": soonest, "latest": latest, "worst": worst }),
         ..Losses::new("postgres", "PostgreSQL", votes, then)

@@ -3,6 +3,7 @@
 mod beside;
 mod care;
 mod drill;
+pub(crate) mod losses;
 pub(crate) mod status;
 
 pub(crate) use beside::{hand_over, start};

@@ -1,0 +1,38 @@
+//! The effect of lost hosts on backups and WAL archiving, for `explain faults`.
+
+use crate::component::patroni::losses::has_primary_without;
+use crate::inventory::Inventory;
+use crate::report::faults::Outcome;
+
+const COMPONENT: &str = "backup";
+
+/// The name of the repository's host, or a description of its bucket.
+fn repository(inventory: &Inventory) -> Option<String> {
+    if !inventory.hosts().iter().any(|host| host.has(COMPONENT)) {
+        return None;
+    }
+    let settings = &inventory.context()[COMPONENT];
+    let host = settings["host"].as_str().filter(|_| settings["repository"] != "s3");
+    Some(host.unwrap_or("the S3 bucket").to_owned())
+}
+
+/// Every host runs pgBackRest, but all of them depend on one repository.
+pub(crate) fn single_loss(inventory: &Inventory) -> Option<Outcome> {
+    let repository = repository(inventory)?;
+    let then = format!("backups and WAL archiving stop if {repository} is lost, and continue otherwise");
+    Some(Outcome { component: COMPONENT, then })
+}
+
+pub(crate) fn without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
+    let Some(repository) = repository(inventory) else { return Vec::new() };
+    let then = if lost.contains(&repository.as_str()) {
+        format!("no backups, WAL archiving or restores until {repository} returns")
+    } else if has_primary_without(inventory, lost) {
+        format!("backups and WAL archiving continue to {repository}")
+    } else {
+        format!(
+            "no new backups of PostgreSQL without a primary; existing backups remain in the repository ({repository})"
+        )
+    };
+    vec![Outcome { component: COMPONENT, then }]
+}
