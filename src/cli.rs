@@ -198,12 +198,13 @@ pub enum Command {
     Explain(ExplainArgs),
     /// List earlier runs from this machine: what they changed, and what failed.
     History,
-    /// Bring cluster.toml back as an earlier run applied it, and apply that.
+    /// Undo the last apply, or return to the inventory of an earlier run.
     ///
-    /// It shows how the file changes, and asks. Playbooks and templates of your own stay as they
-    /// are. So does data: what `apply` cannot undo, its plan says.
+    /// Shows how cluster.toml changes, asks for confirmation, saves the current file as
+    /// cluster.toml.old, and applies. Your own playbooks and templates, secrets and data are not
+    /// rolled back.
     Rollback {
-        /// A run that `history` lists; else the newest one with another cluster.toml.
+        /// A run that `history` lists [default: the run before the last change of settings].
         #[arg(value_name = "RUN")]
         run: Option<String>,
         /// Do not ask.

@@ -158,5 +158,6 @@ fn write(file: &Path, text: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let newline = if there.is_empty() || there.ends_with('\n') { "" } else { "\n" };
-    fs::write(&ignore, format!("{there}{newline}{IGNORED}")).map_err(|error| failed(&ignore, error))
+    fs::write(&ignore, format!("{there}{newline}{IGNORED}*.toml.old\n"))
+        .map_err(|error| failed(&ignore, error))
 }

@@ -1,4 +1,4 @@
-//! Owns `rollback`: the inventory as an earlier run applied it. Must not know how that is applied.
+//! `rollback`: restores the inventory of an earlier run and applies it.
 
 use super::state::state_of;
 use super::{apply, beside, consent, node};
@@ -11,55 +11,93 @@ use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> Result<Exit, Failure> {
     let inventory = beside::inventory(globals)?;
-    let (file, now) = (&globals.file, &inventory.source().text);
-    let past = history(&state_of(file), &inventory.cluster.name);
-    let old = wanted(&past, run, now)?;
-    let shown = file.display();
-    if old.text != *now {
-        ui.say(&format!("{shown} becomes what {} applied:\n\n{}\n", old.run, unified(now, &old.text)))?;
+    let (file, current) = (&globals.file, &inventory.source().text);
+    let mut past = history(&state_of(file), &inventory.cluster.name);
+    past.retain(|past| !past.text.is_empty());
+    let target = run.map_or_else(|| before_last_change(&past), |run| named(&past, run))?;
+    ui.say(&format!("Rolling back to the inventory of run {}.\n", target.run))?;
+    if !target.failed.is_empty() || target.seconds.is_none() {
+        ui.note("That run did not complete. To choose another, see `hacluster history`.");
+    }
+    if target.text != *current {
+        let shown = file.display();
+        ui.say(&format!("{shown} changes as follows:\n\n{}\n", unified(current, &target.text)))?;
         if !yes {
-            consent::yes(ui, "Write it so?")?;
+            consent::yes(ui, &format!("Overwrite {shown}?"))?;
         }
-        let kept = file.with_extension("toml.old");
-        replace(&kept, now).map_err(|error| {
-            Failure::new(Reason::Internal, format!("cannot write {}: {error}", kept.display()))
+        let saved = file.with_extension("toml.old");
+        replace(&saved, current).map_err(|error| {
+            Failure::new(Reason::Internal, format!("cannot write {}: {error}", saved.display()))
         })?;
-        node::write(&inventory, file, &old.text, "any more")?;
-        ui.done(&format!("{shown} is as it was. What it said until now is kept in {}.\n\n", kept.display()))?;
+        node::write(&inventory, file, &target.text, "any more")?;
+        ui.done(&format!("Restored {shown}. Its previous content is in {}.\n\n", saved.display()))?;
     }
     apply::run(ui, globals, &ApplyArgs { auto_approve: yes, ..ApplyArgs::default() })
 }
 
-/// The named run, or the newest that applied another text than the one of `now`.
-fn wanted<'a>(past: &'a [Past], run: Option<&str>, now: &str) -> Result<&'a Past, Failure> {
-    let kept = |past: &&Past| !past.text.is_empty();
-    let found = match run {
-        Some(run) => past.iter().filter(kept).find(|past| past.run == run),
-        None => past.iter().rev().filter(kept).find(|past| past.text != now),
+fn named<'a>(past: &'a [Past], run: &str) -> Result<&'a Past, Failure> {
+    let found = past.iter().find(|past| past.run == run);
+    found.ok_or_else(|| not_found(format!("no inventory is recorded for run {run}")))
+}
+
+/// The newest run whose settings differ from those of the last run.
+///
+/// The file on disk plays no part, because it may have been edited since. A run that failed without
+/// changing anything was never in effect, so it is not a state to return to.
+fn before_last_change(past: &[Past]) -> Result<&Past, Failure> {
+    let Some((last, earlier)) = past.split_last() else {
+        return Err(not_found("nothing to roll back: no apply is recorded on this machine".to_owned()));
     };
+    let took_effect = |past: &&Past| past.changed > 0 || past.failed.is_empty();
+    let found = earlier.iter().filter(took_effect).rfind(|past| !has_same_settings(&past.text, &last.text));
     found.ok_or_else(|| {
-        let message = match run {
-            Some(run) => format!("no inventory is kept of a run {run}"),
-            None => "no earlier run from this machine applied another cluster.toml".to_owned(),
-        };
-        Failure::new(Reason::Usage, message)
-            .hint("`hacluster history` lists the runs; git may have older files")
+        not_found("nothing to roll back: no earlier run on this machine applied other settings".to_owned())
+            .hint(format!("to discard edits that were not applied, run `hacluster rollback {}`", last.run))
     })
+}
+
+/// Compares two inventories, ignoring comments and layout.
+fn has_same_settings(one: &str, other: &str) -> bool {
+    match (one.parse::<toml::Table>(), other.parse::<toml::Table>()) {
+        (Ok(one), Ok(other)) => one == other,
+        _ => one == other,
+    }
+}
+
+fn not_found(message: String) -> Failure {
+    Failure::new(Reason::Usage, message).hint("`hacluster history` lists the runs; git may have older files")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn runs(texts: &[&str]) -> Vec<Past> {
+        let run = |(index, text): (usize, &&str)| Past {
+            run: index.to_string(),
+            text: (*text).to_owned(),
+            changed: 1,
+            ..Past::default()
+        };
+        texts.iter().enumerate().map(run).collect()
+    }
+
     #[test]
-    fn the_newest_other_text_comes_back() {
-        let past = |run: &str, text: &str| Past { run: run.into(), text: text.into(), ..Past::default() };
-        let all = [past("1", "a"), past("2", "b"), past("3", ""), past("4", "c"), past("5", "c")];
-        let run = |named, now| wanted(&all, named, now).map(|past| past.run.clone());
-        assert_eq!(run(None, "c").unwrap(), "2", "what was applied is there already");
-        assert_eq!(run(None, "edited").unwrap(), "5", "what was never applied goes");
-        assert_eq!(run(Some("1"), "c").unwrap(), "1");
-        assert!(run(Some("3"), "c").is_err(), "of that time nothing was kept");
-        assert!(wanted(&all[..1], None, "a").is_err());
+    fn the_last_change_of_settings_is_undone() {
+        let target = |texts: &[&str]| before_last_change(&runs(texts)).ok().map(|past| past.run.clone());
+        assert_eq!(target(&["a = 1", "a = 2", "a = 3"]).unwrap(), "1");
+        assert_eq!(target(&["a = 1", "a = 2", "a = 2", "a=2 # a comment"]).unwrap(), "0");
+        assert_eq!(target(&["a = 1", "a = 1"]), None);
+        assert_eq!(target(&[]), None);
+    }
+
+    #[test]
+    fn a_run_that_only_failed_is_not_a_target() {
+        let mut past = runs(&["a = 1", "a = 2", "a = 3"]);
+        (past[1].changed, past[1].failed) = (0, vec!["n1/unit:a".to_owned()]);
+        assert_eq!(before_last_change(&past).unwrap().run, "0");
+        assert_eq!(before_last_change(&past[..2]).unwrap().run, "0");
+        assert_eq!(named(&past, "1").unwrap().text, "a = 2");
+        assert!(named(&past, "9").is_err());
     }
 }

@@ -28,17 +28,18 @@ fn rolled_back(stage: &mut Stage) -> Result<String> {
         limits.push((text, stage.lab.sh("node1", LIMIT)?));
         stage.folder.edit(&format!("\nmaxmemory = \"{limit}\""), "")?;
     }
-    // An edit that was never applied is kept, too.
-    let edited = read(&file)?;
-    stage.folder.write("cluster.toml", &limits[1].0)?;
+    // An edit since the last apply does not change which run is undone, and it is saved.
+    let edited = format!("{}# never applied\n", limits[1].0);
+    stage.folder.write("cluster.toml", &edited)?;
     let back = stage.expect(0, &["rollback", "--auto-approve"])?;
     ensure!(read(&file)? == limits[0].0, "{}", back.describe());
     ensure!(stage.lab.sh("node1", LIMIT)? == limits[0].1, "{}", back.describe());
-    stage.folder.write("cluster.toml", &edited)?;
-    stage.expect(0, &["rollback", "--auto-approve"])?;
+    ensure!(read(&stage.folder.path("cluster.toml.old"))? == edited, "the edit is gone");
+    let again = stage.expect(0, &["rollback", "--auto-approve"])?;
     ensure!(
-        read(&file)? == limits[0].0 && read(&stage.folder.path("cluster.toml.old"))? == edited,
-        "the edit is gone"
+        stage.lab.sh("node1", LIMIT)? == limits[1].1,
+        "the rollback was not undone: {}",
+        again.describe()
     );
     stage.expect_converged()?;
     Ok(format!("in {:.1} s", back.took.as_secs_f64()))
