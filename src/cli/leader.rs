@@ -3,14 +3,17 @@
 
 use clap::{Args, Subcommand};
 
-/// Let another member lead PostgreSQL.
+/// Make a replica the PostgreSQL primary.
 ///
-/// Nobody can write for about 1 s. Without a name the best standby leads.
+/// Writes stop for about 1 s. Asks for confirmation on a terminal; without one, it proceeds.
 #[derive(Debug, Args)]
 pub struct SwitchoverArgs {
-    /// Who leads afterwards.
+    /// The new primary [default: the best replica].
     #[arg(value_name = "NODE")]
     pub to: Option<String>,
+    /// Do not ask for confirmation.
+    #[arg(short = 'y', long, visible_alias = "force")]
+    pub auto_approve: bool,
 }
 
 /// Restart PostgreSQL of one member, such as after an update of an extension.
@@ -22,13 +25,18 @@ pub struct RestartArgs {
     pub name: String,
 }
 
-/// Copy the data of a standby anew from the leader.
+/// Delete a replica's data and copy it again from the primary.
 ///
-/// For a standby that cannot follow any more. What it has is removed first.
+/// Use this for a replica that can no longer catch up. Asks for confirmation on a terminal; without
+/// one, it proceeds.
 #[derive(Debug, Args)]
 pub struct ReinitArgs {
+    /// The replica to reinitialize.
     #[arg(value_name = "NODE")]
     pub name: String,
+    /// Do not ask for confirmation.
+    #[arg(short = 'y', long, visible_alias = "force")]
+    pub auto_approve: bool,
 }
 
 /// Stop failovers for a while, or allow them again.

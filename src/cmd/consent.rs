@@ -14,6 +14,11 @@ pub(super) fn yes(ui: &Ui, question: &str) -> Result<(), Failure> {
     }
 }
 
+/// Like `yes`, but proceeds without a terminal, for commands that scripts run unattended.
+pub(super) fn yes_if_interactive(ui: &Ui, question: &str) -> Result<(), Failure> {
+    if ui.is_interactive() { yes(ui, question) } else { Ok(()) }
+}
+
 /// The cluster's name, typed now or `given` on the command line.
 pub(super) fn name(ui: &Ui, name: &str, given: Option<&str>) -> Result<(), Failure> {
     let typed = match given {

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use super::unlock::Vault;
 use super::world::World;
-use super::{apply, block_on, handover, maintenance, reach, status};
-use crate::cli::{Globals, MaintenanceCommand};
+use super::{apply, block_on, consent, handover, maintenance, reach, status};
+use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
 use crate::component::patroni::group::{switchover_of, unfit};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::LockedHosts;
@@ -27,13 +27,25 @@ pub(super) enum Wish<'a> {
     Maintenance(MaintenanceCommand),
 }
 
+pub(super) fn switchover_command(ui: &Ui, globals: &Globals, args: &SwitchoverArgs) -> Result<Exit, Failure> {
+    execute(ui, globals, Wish::Switchover(args.to.as_deref()), args.auto_approve)
+}
+
+pub(super) fn reinit_command(ui: &Ui, globals: &Globals, args: &ReinitArgs) -> Result<Exit, Failure> {
+    execute(ui, globals, Wish::Reinit(&args.name), args.auto_approve)
+}
+
 pub(super) fn run(ui: &Ui, globals: &Globals, wish: Wish<'_>) -> Result<Exit, Failure> {
+    execute(ui, globals, wish, false)
+}
+
+fn execute(ui: &Ui, globals: &Globals, wish: Wish<'_>, is_approved: bool) -> Result<Exit, Failure> {
     let world = World::load(globals, Vault::IfReadable)?;
-    block_on(ask(ui, &world, wish))??;
+    block_on(ask(ui, &world, wish, is_approved))??;
     Ok(Exit::Clean)
 }
 
-async fn ask(ui: &Ui, world: &World, wish: Wish<'_>) -> Result<(), Failure> {
+async fn ask(ui: &Ui, world: &World, wish: Wish<'_>, is_approved: bool) -> Result<(), Failure> {
     let (reached, observed) = reach::everyone(ui, world, &status::group_needs(world)).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     // Whoever stopped the leader by hand must be able to end that.
@@ -42,6 +54,10 @@ async fn ask(ui: &Ui, world: &World, wish: Wish<'_>) -> Result<(), Failure> {
     let any = matches!(wish, Wish::Maintenance(..)).then(member).flatten().map(|host| host.name.clone());
     let leader = leader.or(any).ok_or_else(|| unsafe_now("nobody leads PostgreSQL now"))?;
     let asked = wish.asked(world, &observed, &leader)?;
+    // Patroni rejects the request if the roles change while the question is open.
+    if let Some(question) = asked.question.as_deref().filter(|_| !is_approved) {
+        consent::yes_if_interactive(ui, question)?;
+    }
     let hosts = LockedHosts::lock(&reached.ok, asked.word).await.map_err(apply::failure)?;
     let started = Instant::now();
     if let Wish::Switchover(_) = wish {
@@ -80,6 +96,15 @@ struct Asked {
     /// Its answer has these words where it was done.
     proof: &'static str,
     done: String,
+    /// The confirmation to ask for on a terminal.
+    question: Option<String>,
+}
+
+impl Asked {
+    /// A `patronictl` call that needs no confirmation.
+    fn patronictl(word: &'static str, call: &str, done: String) -> Self {
+        Self { word, script: patronictl(call), proof: "Success", done, question: None }
+    }
 }
 
 impl Wish<'_> {
@@ -95,28 +120,27 @@ impl Wish<'_> {
             }
             Self::Restart(name) => {
                 world.check_hosts([&name.to_owned()])?;
-                let script = patronictl(&format!("restart {} {} --force", quote(world.name()), quote(name)));
-                Asked {
-                    word: "restart",
-                    script,
-                    proof: "Success",
-                    done: format!("{name} runs PostgreSQL anew"),
-                }
+                let call = format!("restart {} {} --force", quote(world.name()), quote(name));
+                Asked::patronictl("restart", &call, format!("{name} runs PostgreSQL anew"))
             }
             Self::Reinit(name) => {
                 standby(name)?;
-                let script =
-                    patronictl(&format!("reinit {} {} --force --wait", quote(world.name()), quote(name)));
-                Asked { word: "reinit", script, proof: "Success", done: format!("{name} has its data anew") }
+                let call = format!("reinit {} {} --force --wait", quote(world.name()), quote(name));
+                let question = Some(format!(
+                    "This deletes the PostgreSQL data on {name} and copies it again from the primary, {leader}.\n\
+                     Reinitialize {name} in cluster {}?",
+                    world.name()
+                ));
+                Asked { question, ..Asked::patronictl("reinit", &call, format!("{name} has its data anew")) }
             }
             Self::Maintenance(MaintenanceCommand::On { minutes }) => {
                 let first = minutes.map_or_else(String::new, |minutes| format!("for {minutes} minutes, or "));
                 let done = format!("no failover {first}until `hacluster maintenance off`");
-                Asked { word: "maintenance", script: patronictl("pause --wait"), proof: "Success", done }
+                Asked::patronictl("maintenance", "pause --wait", done)
             }
             Self::Maintenance(MaintenanceCommand::Off) => {
                 let done = "failovers are allowed again".to_owned();
-                Asked { word: "maintenance", script: patronictl("resume --wait"), proof: "Success", done }
+                Asked::patronictl("maintenance", "resume --wait", done)
             }
         })
     }
@@ -134,8 +158,13 @@ fn switchover(world: &World, observed: &Observed, leader: &str, to: Option<&str>
         return Err(unsafe_now(&format!("{leader} is the only member")));
     };
     let done = format!("{to} leads PostgreSQL");
+    let question = Some(format!(
+        "Writes stop for about 1 s, and connections to {leader} are closed.\n\
+         Switch the primary of cluster {} from {leader} to {to}?",
+        world.name()
+    ));
     let script = request(world, observed, leader, &switchover_of(member(leader), to));
-    Ok(Asked { word: "switchover", script, proof: "Successfully switched over", done })
+    Ok(Asked { word: "switchover", script, proof: "Successfully switched over", done, question })
 }
 
 /// patronictl needs none of our secrets. But it starts for a second, and clients of a pool wait already.

@@ -124,6 +124,11 @@ impl Ui {
         let _ = writeln!(io::stderr().lock(), "{}", coloured(text.trim_end()));
     }
 
+    /// Whether a person can both see a question and answer it.
+    pub fn is_interactive(&self) -> bool {
+        io::stdin().is_terminal() && io::stdout().is_terminal() && !self.wishes.json
+    }
+
     /// Asks on standard output; `None` where nobody can answer.
     pub fn ask(&self, question: &str) -> io::Result<Option<String>> {
         if !io::stdin().is_terminal() || self.wishes.json {
