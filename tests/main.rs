@@ -10,6 +10,7 @@ mod explain;
 mod flags;
 mod graph;
 mod inventory;
+mod notify;
 mod playbooks;
 mod prepare;
 mod promises;

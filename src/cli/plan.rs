@@ -72,11 +72,14 @@ pub struct DriftCheckArgs {
     /// and those that need one are left out; only built-in ones that say so have them.
     #[arg(long)]
     pub trust_guards: bool,
-    /// Run this command when something else is wrong than the last time, with the report on
-    /// its standard input: `mail -s drift me@example.org`.
-    #[arg(long, value_name = "COMMAND")]
-    pub tell: Option<String>,
-    /// Write figures for the textfile collector of Prometheus' `node_exporter`.
+    /// Run this shell command to send an alert when the problems change.
+    ///
+    /// The command gets the report on standard input: `mail -s drift me@example.org`. It also runs
+    /// when the check itself fails and when the problems are resolved. If the command fails, the
+    /// next check runs it again.
+    #[arg(long, visible_alias = "tell", value_name = "COMMAND")]
+    pub notify: Option<String>,
+    /// Write metrics for the textfile collector of Prometheus' `node_exporter`.
     #[arg(long, value_name = "FILE")]
     pub metrics: Option<PathBuf>,
     #[command(flatten)]
@@ -90,20 +93,26 @@ pub enum DriftCommand {
     Timer(TimerArgs),
 }
 
-/// Let this machine look for drift by itself.
+/// Schedule `drift-check` on this machine, with alerts.
 ///
-/// As root it writes a systemd timer and starts it. Else it prints the line for your crontab.
+/// As root, this installs and starts a systemd timer. Otherwise it prints a line for your crontab.
+/// With --notify it sends a test message, and exits with 1 if the command fails.
 #[derive(Debug, Args)]
 pub struct TimerArgs {
-    /// Minutes between two looks.
+    /// Minutes between checks, from 1 to 1440.
     #[arg(long, value_name = "MINUTES", default_value = "15")]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..60))]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=1440))]
     pub every: u32,
-    /// Run this command when something else is wrong than the last time, with the report on
-    /// its standard input.
-    #[arg(long, value_name = "COMMAND")]
-    pub tell: Option<String>,
-    /// Write figures for the textfile collector of Prometheus' `node_exporter`.
+    /// Run this shell command to send an alert when the problems change.
+    ///
+    /// The command gets the report on standard input: `mail -s drift me@example.org`.
+    #[arg(long, visible_alias = "tell", value_name = "COMMAND")]
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub notify: Option<String>,
+    /// Do not send a test message.
+    #[arg(long, requires = "notify")]
+    pub skip_test: bool,
+    /// Write metrics for the textfile collector of Prometheus' `node_exporter`.
     #[arg(long, value_name = "FILE")]
     pub metrics: Option<PathBuf>,
 }

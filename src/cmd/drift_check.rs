@@ -5,15 +5,15 @@ use std::time::Instant;
 
 use super::blame::Blame;
 use super::describe::changed_text;
+use super::drift_notify::Notifier;
 use super::drift_words::{drifted, wanted};
 use super::reading::{Contents, contents, names, prune, reached_all};
 use super::unlock::Vault;
 use super::world::World;
-use super::{
-    block_on, drift_tell, drift_timer, guards, known_drift, lock, ownership, ownership::kept, reach, status,
-};
+use super::{block_on, drift_metrics, drift_timer, guards, known_drift, lock, ownership, ownership::kept};
+use super::{reach, show, status};
 use crate::cli::{DriftCheckArgs, DriftCommand, Globals};
-use crate::error::{Exit, Failure};
+use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
 use crate::group::{Waiting, waiting};
 use crate::inventory::Date;
@@ -27,8 +27,92 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<E
     if let Some(DriftCommand::Timer(args)) = &args.command {
         return drift_timer::install(ui, globals, args);
     }
+    let notifier = notifier(globals, args);
+    if let Some(Err(failure)) = notifier.as_ref().map(Notifier::check_started) {
+        show(ui, &failure);
+    }
+    let mut failures = Vec::new();
+    let mut checked = check(ui, globals, args, Vault::IfReadable);
+    // Health and most drift need no secrets, so stale or corrupt secrets must not hide an outage.
+    if checked.as_ref().is_err_and(|failure| failure.reason == Reason::Secrets) {
+        failures.extend(checked.err());
+        checked = check(ui, globals, args, Vault::Shut);
+    }
+    let report = match checked {
+        Ok(Checked::Report(report)) => Some(report),
+        Ok(Checked::Skipped { run, exit }) if failures.is_empty() => {
+            ui.say(&format!(
+                "A run is under way on {run}: what it changes is no drift. Nothing was judged.\n"
+            ))?;
+            return Ok(exit);
+        }
+        Ok(Checked::Skipped { .. }) => None,
+        Err(failure) => {
+            failures.push(failure);
+            None
+        }
+    };
+    conclude(ui, globals, args, report.as_deref(), failures)
+}
+
+/// Ends a check that could not start, and notifies of the failure.
+pub(super) fn fail(
+    ui: &Ui,
+    globals: &Globals,
+    args: &DriftCheckArgs,
+    failure: Failure,
+) -> Result<Exit, Failure> {
+    conclude(ui, globals, args, None, vec![failure])
+}
+
+fn notifier<'a>(globals: &'a Globals, args: &'a DriftCheckArgs) -> Option<Notifier<'a>> {
+    args.notify.as_deref().map(|command| Notifier::new(command, &globals.file))
+}
+
+/// Prints the result, writes the metrics and notifies. A failure in one does not prevent the others.
+fn conclude(
+    ui: &Ui,
+    globals: &Globals,
+    args: &DriftCheckArgs,
+    report: Option<&DriftReport>,
+    mut failures: Vec<Failure>,
+) -> Result<Exit, Failure> {
+    let printed = report.map_or(Ok(Exit::Clean), |report| print(ui, report));
+    if let Some((report, file)) = report.zip(args.metrics.as_deref()) {
+        failures.extend(drift_metrics::write(report, failures.len(), file).err());
+    }
+    if let Some(notifier) = notifier(globals, args) {
+        failures.extend(notifier.check_finished(report, &failures).err());
+    }
+    let Some(exit) = failures.iter().map(Failure::exit).max() else { return printed };
+    for failure in &failures {
+        show(ui, failure);
+    }
+    Ok(exit)
+}
+
+fn print(ui: &Ui, report: &DriftReport) -> Result<Exit, Failure> {
+    report.json().iter().try_for_each(|line| ui.json(line))?;
+    let unreachable = if report.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable };
+    let exit = exit(report).max(unreachable);
+    if exit != Exit::Clean || !ui.is_quiet() {
+        ui.say(&report.text(ui.paint()))?;
+    }
+    Ok(exit)
+}
+
+enum Checked {
+    Report(Box<DriftReport>),
+    /// Another run holds the lock, and its changes would look like drift.
+    Skipped {
+        run: String,
+        exit: Exit,
+    },
+}
+
+fn check(ui: &Ui, globals: &Globals, args: &DriftCheckArgs, vault: Vault) -> Result<Checked, Failure> {
     let start = Instant::now();
-    let mut world = World::load(globals, Vault::IfReadable)?;
+    let mut world = World::load(globals, vault)?;
     let selection = world.select(&args.select)?;
     let reporter = Reporter::reading(ui);
     let read = block_on(async {
@@ -44,8 +128,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<E
     reporter.finish();
     let (observed, plan, contents) = read??;
     if let Some(run) = lock::under_way(&observed) {
-        ui.say(&format!("A run is under way on {run}: what it changes is no drift. Nothing was judged.\n"))?;
-        return Ok(reached_all(&observed));
+        return Ok(Checked::Skipped { run, exit: reached_all(&observed) });
     }
     world.newest_secrets(&observed)?;
     let mut report = judge(&world, &plan, &observed, &contents, &selection);
@@ -53,15 +136,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<E
         report.unwell = status::status(&world, &observed).troubles;
     }
     report.seconds = start.elapsed().as_secs_f64();
-    report.json().iter().try_for_each(|line| ui.json(line))?;
-    let away = if report.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable };
-    let exit = exit(&report).max(away);
-    if exit != Exit::Clean || !ui.is_quiet() {
-        ui.say(&report.text(ui.paint()))?;
-    }
-    args.metrics.as_ref().map_or(Ok(()), |file| drift_tell::figures(&report, file))?;
-    args.tell.as_ref().map_or(Ok(()), |command| drift_tell::changes(&report, &globals.file, command))?;
-    Ok(exit)
+    Ok(Checked::Report(Box::new(report)))
 }
 
 /// What could not be read makes the result partial, as a host that is away does.

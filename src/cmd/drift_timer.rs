@@ -1,137 +1,243 @@
-//! Owns the timer that looks for drift on this machine: systemd's where there is one and we are
-//! root, else a line for a crontab. Must not know how drift is found.
+//! `drift-check timer`: schedules the check on the control machine.
+//!
+//! Root on a systemd machine gets a timer; other users get a crontab entry to install. Both run the
+//! same shell command, in the directory and with the variables of the test message.
 
 use std::env;
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::beside;
+use serde_json::json;
+
+use super::{beside, crontab, drift_metrics, drift_notify};
 use crate::cli::{Globals, TimerArgs};
 use crate::error::{Exit, Failure, Reason};
+use crate::report::page::count;
 use crate::report::ui::Ui;
-use crate::shell::words;
 
 const UNITS: &str = "/etc/systemd/system";
+const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 pub(super) fn install(ui: &Ui, globals: &Globals, args: &TimerArgs) -> Result<Exit, Failure> {
-    let name = beside::inventory(globals)?.cluster.name.to_string();
-    let failed = |what: &Path, error: std::io::Error| {
-        Failure::new(Reason::Usage, format!("{}: {error}", what.display()))
-    };
-    let program = env::current_exe().map_err(|error| failed(Path::new("hacluster"), error))?;
-    let file = fs::canonicalize(&globals.file).map_err(|error| failed(&globals.file, error))?;
-    let call = call(&program, &file, args);
-    let systemd = Path::new("/run/systemd/system").is_dir() && fs::metadata(UNITS).is_ok_and(|_| is_root());
-    if !systemd {
-        ui.say(&format!(
-            "systemd does not run here for us. This line belongs into your crontab (`crontab -e`):\n\n*/{} * * * * {call}\n",
-            args.every
-        ))?;
-        return Ok(Exit::Clean);
+    let cluster = beside::inventory(globals)?.cluster.name.to_string();
+    let job = Job::new(globals, args)?;
+    args.metrics.as_deref().map_or(Ok(()), drift_metrics::prepare)?;
+    if Path::new("/run/systemd/system").is_dir() && Path::new(UNITS).is_dir() && is_root() {
+        install_units(ui, &cluster, &job, args.every)?;
+    } else {
+        print_crontab_entry(ui, &cluster, &job, args)?;
     }
-    // The unit may write there, and nowhere else.
-    if let Some(folder) = args.metrics.as_ref().and_then(|path| path.parent()) {
-        fs::create_dir_all(folder).map_err(|error| failed(folder, error))?;
-    }
-    let unit = |ending: &str| PathBuf::from(UNITS).join(format!("hacluster-drift-{name}.{ending}"));
-    for (path, text) in
-        [(unit("service"), service(&name, &call, args)), (unit("timer"), timer(&name, args.every))]
-    {
-        fs::write(&path, text).map_err(|error| failed(&path, error))?;
-    }
-    let timer = format!("hacluster-drift-{name}.timer");
-    for words in [vec!["daemon-reload"], vec!["enable", "--now", &timer]] {
-        let done = Command::new("systemctl").args(&words).status();
-        if !done.is_ok_and(|status| status.success()) {
-            return Err(Failure::new(Reason::Internal, format!("`systemctl {}` failed", words.join(" "))));
+    match &args.notify {
+        Some(_) if args.skip_test => {}
+        Some(command) => {
+            job.send_test_message(command, &cluster)?;
+            ui.done("Sent a test message. If it does not arrive, alerts will not arrive either.\n")?;
         }
+        None => ui.note("No alerts will be sent. To get them, run this again with --notify COMMAND."),
     }
-    ui.done(&format!(
-        "Looks for drift every {} minutes. `systemctl list-timers` shows it, `journalctl -u hacluster-drift-{name}` what it found.\n",
-        args.every
-    ))?;
     Ok(Exit::Clean)
 }
 
+/// A check as the scheduler starts it. Schedulers provide a minimal environment, so the job carries
+/// the directory and the variables that locate keys and programs.
+#[derive(Debug)]
+struct Job {
+    directory: String,
+    variables: Vec<(&'static str, String)>,
+    arguments: Vec<String>,
+}
+
+impl Job {
+    fn new(globals: &Globals, args: &TimerArgs) -> Result<Self, Failure> {
+        let program = env::current_exe().map_err(|error| path_error(Path::new("hacluster"), &error))?;
+        let mut arguments = vec![absolute(&program)?, "--file".to_owned(), absolute(&globals.file)?];
+        for (flag, path) in [
+            ("--templates", &globals.templates),
+            ("--playbooks", &globals.playbooks),
+            ("--identity", &globals.identity),
+        ] {
+            if let Some(path) = path {
+                arguments.extend([flag.to_owned(), absolute(path)?]);
+            }
+        }
+        arguments.extend(["--quiet", "drift-check"].map(str::to_owned));
+        if let Some(command) = &args.notify {
+            arguments.extend(["--notify".to_owned(), command.clone()]);
+        }
+        if let Some(path) = &args.metrics {
+            arguments.extend(["--metrics".to_owned(), absolute(path)?]);
+        }
+        let mut variables = vec![("PATH", search_path(&env::var("PATH").unwrap_or_default()))];
+        let inherited = |name| Some((name, env::var(name).ok()?));
+        variables.extend(["HOME", "XDG_CONFIG_HOME"].into_iter().filter_map(inherited));
+        Ok(Self { directory: absolute(Path::new("."))?, variables, arguments })
+    }
+
+    /// The job as one line of shell. It continues if `cd` fails, so that the check still reports.
+    fn script(&self) -> String {
+        let quote = crontab::quote_on_one_line;
+        let variables: Vec<String> =
+            self.variables.iter().map(|(name, value)| format!("{name}={}", quote(value))).collect();
+        let arguments: Vec<String> = self.arguments.iter().map(|argument| quote(argument)).collect();
+        format!("cd {}; export {}; exec {}", quote(&self.directory), variables.join(" "), arguments.join(" "))
+    }
+
+    fn send_test_message(&self, command: &str, cluster: &str) -> Result<(), Failure> {
+        let mut shell = drift_notify::shell(command);
+        let user = ["USER", "LOGNAME"].into_iter().filter_map(|name| Some((name, env::var_os(name)?)));
+        shell.env_clear().envs(user).envs(self.variables.iter().cloned());
+        let text = format!(
+            "This is a test message from hacluster for the cluster {cluster}.\n\n\
+             You will be notified here when the cluster drifts or becomes unhealthy, when the check\n\
+             itself fails, and when a problem is resolved.\n"
+        );
+        drift_notify::run(shell, &text).map_err(|cause| {
+            Failure::new(Reason::Usage, format!("cannot send the test message: `{command}` {cause}"))
+                .hint("scheduled checks will run, but no alert will arrive until this command works")
+                .hint("the command gets PATH and HOME, but no other variables from your shell")
+                .hint(
+                    "fix the command or the mail setup, then run `hacluster drift-check timer` with it again",
+                )
+        })
+    }
+}
+
+/// The absolute directories of `path`, each once.
+fn search_path(path: &str) -> String {
+    let mut directories: Vec<&str> = Vec::new();
+    for directory in path.split(':').filter(|directory| directory.starts_with('/')) {
+        if !directories.contains(&directory) {
+            directories.push(directory);
+        }
+    }
+    if directories.is_empty() { DEFAULT_PATH.to_owned() } else { directories.join(":") }
+}
+
+fn absolute(path: &Path) -> Result<String, Failure> {
+    let absolute = std::path::absolute(path).map_err(|error| path_error(path, &error))?;
+    absolute.into_os_string().into_string().map_err(|_| path_error(path, &"the path is not valid UTF-8"))
+}
+
+fn path_error(path: &Path, cause: &dyn std::fmt::Display) -> Failure {
+    Failure::new(Reason::Usage, format!("cannot schedule the check: {}: {cause}", path.display()))
+}
+
 fn is_root() -> bool {
-    let probe = fs::metadata("/proc/self").map(|me| std::os::unix::fs::MetadataExt::uid(&me));
-    probe.is_ok_and(|uid| uid == 0)
+    fs::metadata("/proc/self").is_ok_and(|process| process.uid() == 0)
 }
 
-fn call(program: &Path, file: &Path, args: &TimerArgs) -> String {
-    let (program, file) = (program.to_string_lossy(), file.to_string_lossy());
-    let mut call = vec![&*program, "--file", &*file, "--quiet", "drift-check"];
-    if let Some(command) = &args.tell {
-        call.extend(["--tell", command]);
-    }
-    let metrics = args.metrics.as_ref().map(|path| path.to_string_lossy());
-    if let Some(metrics) = &metrics {
-        call.extend(["--metrics", metrics]);
-    }
-    words(call)
+fn print_crontab_entry(ui: &Ui, cluster: &str, job: &Job, args: &TimerArgs) -> Result<(), Failure> {
+    // Cron mails all output, which would repeat every alert on every run.
+    let log = args.notify.as_ref().map(|_| format!(" 2>&1 | logger -t hacluster-drift-{cluster}"));
+    let entry = crontab::entry(args.every, &(job.script() + &log.unwrap_or_default()))?;
+    ui.json(&json!({ "type": "crontab_entry", "entry": entry }))?;
+    Ok(ui.say(&format!(
+        "Nothing was installed, because a timer requires root and systemd.\n\
+         To check every {}, add this line with `crontab -e`:\n\n{entry}\n\n",
+        count(args.every as usize, "minute")
+    ))?)
 }
 
-/// It reads; what it remembers lies in a folder of its own.
-fn service(name: &str, call: &str, args: &TimerArgs) -> String {
-    // A percent sign and a dollar are systemd's own.
-    let call = call.replace('%', "%%").replace('$', "$$").replace('\\', "\\\\").replace('"', "\\\"");
-    let metrics = args.metrics.as_ref().and_then(|path| path.parent());
-    let writes = metrics.map(|folder| format!("ReadWritePaths={}\n", folder.display())).unwrap_or_default();
+fn install_units(ui: &Ui, cluster: &str, job: &Job, every: u32) -> Result<(), Failure> {
+    let [service, timer] = ["service", "timer"].map(|kind| format!("hacluster-drift-{cluster}.{kind}"));
+    for (name, text) in [(&service, service_unit(cluster, job)), (&timer, timer_unit(cluster, every))] {
+        let path = PathBuf::from(UNITS).join(name);
+        fs::write(&path, text).map_err(|error| path_error(&path, &error))?;
+    }
+    // The interval counts from the last start of the service, so the first check starts now.
+    for call in [&["daemon-reload"][..], &["enable", "--now", &timer], &["start", "--no-block", &service]] {
+        if !Command::new("systemctl").args(call).status().is_ok_and(|status| status.success()) {
+            return Err(Failure::new(Reason::Internal, format!("`systemctl {}` failed", call.join(" "))));
+        }
+    }
+    Ok(ui.done(&format!(
+        "Installed {timer}, which checks every {}.\n\
+         `journalctl -u hacluster-drift-{cluster}` shows the results.\n",
+        count(every as usize, "minute")
+    ))?)
+}
+
+/// The unit has no sandbox, because mail programs need setuid and a writable spool. They also
+/// deliver from a background process, which the default `KillMode` would end with the check.
+fn service_unit(cluster: &str, job: &Job) -> String {
     format!(
         "# Written by `hacluster drift-check timer`.\n\
-         [Unit]\nDescription=hacluster looks for drift of {name}\nAfter=network-online.target\nWants=network-online.target\n\n\
-         [Service]\nType=oneshot\nExecStart=/bin/sh -c \"exec {call}\"\nTimeoutStartSec=10min\n\
-         Environment=XDG_STATE_HOME=/var/lib/hacluster-drift\nStateDirectory=hacluster-drift\n\
-         NoNewPrivileges=yes\nProtectSystem=strict\nProtectHome=read-only\nPrivateTmp=yes\nPrivateDevices=yes\n\
-         ProtectKernelTunables=yes\nProtectKernelModules=yes\nProtectControlGroups=yes\nRestrictSUIDSGID=yes\n{writes}"
+         [Unit]\nDescription=hacluster drift check of {cluster}\nAfter=network-online.target\nWants=network-online.target\n\n\
+         [Service]\nType=oneshot\nUser=root\nExecStart=/bin/sh -c {}\nTimeoutStartSec=10min\nKillMode=process\n\
+         SyslogIdentifier=hacluster-drift-{cluster}\n\
+         Environment=XDG_STATE_HOME=/var/lib/hacluster-drift\nStateDirectory=hacluster-drift\n",
+        quote_for_systemd(&job.script())
     )
 }
 
-fn timer(name: &str, every: u32) -> String {
+fn quote_for_systemd(text: &str) -> String {
+    let escape = |character: char| match character {
+        '%' | '$' => format!("{character}{character}"),
+        '\\' | '"' => format!("\\{character}"),
+        _ if character.is_ascii_control() => format!("\\x{:02x}", u32::from(character)),
+        _ => character.to_string(),
+    };
+    format!("\"{}\"", text.chars().map(escape).collect::<String>())
+}
+
+fn timer_unit(cluster: &str, every: u32) -> String {
     format!(
-        "# Written by `hacluster drift-check timer`.\n[Unit]\nDescription=hacluster looks for drift of {name}\n\n\
-         [Timer]\nOnBootSec=5min\nOnUnitActiveSec={every}min\nRandomizedDelaySec=30\n\n\
+        "# Written by `hacluster drift-check timer`.\n[Unit]\nDescription=hacluster drift check of {cluster}\n\n\
+         [Timer]\nOnBootSec=5min\nOnUnitActiveSec={every}min\nAccuracySec=5s\n\n\
          [Install]\nWantedBy=timers.target\n"
     )
 }
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser as _;
+
     use super::*;
+    use crate::cli::{Cli, Command, DriftCheckArgs, DriftCommand};
 
     #[test]
-    fn what_is_told_survives_two_shells() {
-        let args = TimerArgs {
-            every: 15,
-            tell: Some("mail -s \"50% $USER\" me@example.org".to_owned()),
-            metrics: Some("/var/lib/node/a.prom".into()),
+    fn relative_paths_become_absolute() {
+        let line = "hacluster -f a.toml --identity key --playbooks own drift-check timer --metrics m.prom";
+        let cli = Cli::parse_from(line.split(' '));
+        let Command::DriftCheck(DriftCheckArgs { command: Some(DriftCommand::Timer(args)), .. }) =
+            cli.command
+        else {
+            panic!("not a timer");
         };
-        let call = call(Path::new("/usr/local/bin/hacluster"), Path::new("/srv/my cluster.toml"), &args);
-        insta::assert_snapshot!(call, @r#"/usr/local/bin/hacluster --file '/srv/my cluster.toml' --quiet drift-check --tell 'mail -s "50% $USER" me@example.org' --metrics /var/lib/node/a.prom"#);
-        insta::assert_snapshot!(service("cold", &call, &args), @r#"
+        let job = Job::new(&cli.globals, &args).unwrap();
+        assert_eq!(
+            job.arguments[1..].join(" ").replace(&job.directory, "/cwd"),
+            "--file /cwd/a.toml --playbooks /cwd/own --identity /cwd/key --quiet drift-check --metrics /cwd/m.prom"
+        );
+    }
+
+    #[test]
+    fn the_unit_quotes_the_command_for_systemd_and_the_shell() {
+        let job = Job {
+            directory: "/srv/my cluster".to_owned(),
+            variables: vec![("PATH", search_path("/usr/bin:.:/bin:/usr/bin"))],
+            arguments: ["/bin/hacluster", "--notify", "mail -s \"50% $USER\" me\ntrue"]
+                .map(str::to_owned)
+                .into(),
+        };
+        insta::assert_snapshot!(service_unit("cold", &job), @r#"
         # Written by `hacluster drift-check timer`.
         [Unit]
-        Description=hacluster looks for drift of cold
+        Description=hacluster drift check of cold
         After=network-online.target
         Wants=network-online.target
 
         [Service]
         Type=oneshot
-        ExecStart=/bin/sh -c "exec /usr/local/bin/hacluster --file '/srv/my cluster.toml' --quiet drift-check --tell 'mail -s \"50%% $$USER\" me@example.org' --metrics /var/lib/node/a.prom"
+        User=root
+        ExecStart=/bin/sh -c "cd '/srv/my cluster'; export PATH=/usr/bin:/bin; exec /bin/hacluster --notify \"$$(printf %%b 'mail -s \"50%% $$USER\" me\\ntrue')\""
         TimeoutStartSec=10min
+        KillMode=process
+        SyslogIdentifier=hacluster-drift-cold
         Environment=XDG_STATE_HOME=/var/lib/hacluster-drift
         StateDirectory=hacluster-drift
-        NoNewPrivileges=yes
-        ProtectSystem=strict
-        ProtectHome=read-only
-        PrivateTmp=yes
-        PrivateDevices=yes
-        ProtectKernelTunables=yes
-        ProtectKernelModules=yes
-        ProtectControlGroups=yes
-        RestrictSUIDSGID=yes
-        ReadWritePaths=/var/lib/node
         "#);
     }
 }

@@ -11,6 +11,7 @@ mod bundle_folder;
 mod cluster_files;
 mod completions;
 mod consent;
+mod crontab;
 mod describe;
 mod destroy;
 mod dictionary;
@@ -20,7 +21,8 @@ mod drill;
 mod drill_backups;
 mod dsn;
 mod drift_check;
-mod drift_tell;
+mod drift_metrics;
+mod drift_notify;
 mod drift_timer;
 mod drift_words;
 mod environment;
@@ -123,7 +125,12 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let ui = Ui::new(wishes(&cli.globals));
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let asked = environment::check(variables).and_then(|()| own_files::identity(&cli.globals));
-    match asked.and_then(|()| run(&ui, &cli)) {
+    let result = match (asked, &cli.command) {
+        (Ok(()), _) => run(&ui, &cli),
+        (Err(failure), Command::DriftCheck(args)) => drift_check::fail(&ui, &cli.globals, args, failure),
+        (Err(failure), _) => Err(failure),
+    };
+    match result {
         Ok(exit) => exit,
         Err(failure) => {
             show(&ui, &failure);

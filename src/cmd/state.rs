@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::replace::{folder_of, target_of};
 use crate::resource::sha256;
 
 /// It belongs to the user, not to the repository (XDG base directories).
@@ -14,6 +15,13 @@ fn state_dir() -> PathBuf {
 /// Where it remembers the cluster of this file: another one may have the same name.
 pub(super) fn state_of(inventory: &Path) -> PathBuf {
     let path = std::fs::canonicalize(inventory).unwrap_or_else(|_| inventory.to_owned());
+    state_dir().join(&sha256(&path.to_string_lossy())[..16])
+}
+
+/// Like `state_of`, but does not follow a link in the file name, so the directory stays the same
+/// while the inventory is missing.
+pub(super) fn state_of_name(inventory: &Path) -> PathBuf {
+    let path = target_of(&folder_of(inventory)).join(inventory.file_name().unwrap_or_default());
     state_dir().join(&sha256(&path.to_string_lossy())[..16])
 }
 

@@ -19,6 +19,6 @@ pub(super) fn indented(text: &str) -> String {
 }
 
 /// `1 line`, `2 lines`.
-pub(super) fn count(number: usize, what: &str) -> String {
+pub(crate) fn count(number: usize, what: &str) -> String {
     if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }
 }

@@ -1,32 +1,46 @@
-//! Owns: a machine with systemd looks for drift by itself, and tells of what changed.
+//! Scheduled drift checks on a control machine, with alerts delivered by a real mail server.
 
 use std::fs;
 use std::path::Path;
 
 use crate::command::{Result, ensure, wait_for};
-use crate::lab::seconds;
+use crate::lab::{HOSTS, seconds};
 use crate::product::read;
 use crate::runner::{Drill, Tier};
 use crate::stage::{Ground, Stage};
 
-pub const DRILLS: &[Drill] = &[Drill {
-    name: "drift-timer",
-    cases: &[],
-    tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
-    expected: "a hardened timer finds drift, tells of it once, and writes figures",
-    run: timer,
-}];
+pub const DRILLS: &[Drill] = &[
+    Drill {
+        name: "drift-timer",
+        cases: &[],
+        tier: Tier::Full,
+        ground: Ground::Applied,
+        disturbs: true,
+        expected: "the timer mails a test message, drift, its own failures, and health with stale secrets, each once",
+        run: timer,
+    },
+    Drill {
+        name: "drift-cron",
+        cases: &[],
+        tier: Tier::Full,
+        ground: Ground::Applied,
+        disturbs: true,
+        expected: "cron runs the printed line, and one mail arrives",
+        run: cron,
+    },
+];
 
-/// One of the hosts stands in for the operator's machine.
+/// One of the hosts stands in for the control machine.
 const MACHINE: &str = "nas";
-const INSTALL: &str = "chmod 600 /srv/operator/*; install -m 0755 /srv/operator/hacluster /usr/local/bin/
-hacluster -f /srv/operator/cluster.toml drift-check timer --metrics /var/lib/figures/hacluster.prom --tell 'cat >>/var/lib/hacluster-drift/told'
-systemctl is-enabled hacluster-drift-cold.timer";
-/// What the timer does, and all that came of it.
-const LOOK: &str = "systemctl start hacluster-drift-cold.service; systemctl show --value -p ExecMainStatus hacluster-drift-cold.service
-grep '^hacluster_drift{' /var/lib/figures/hacluster.prom; cat /var/lib/hacluster-drift/told 2>/dev/null; exit 0";
+const SET_UP: &str =
+    "set -e; chmod 600 /srv/operator/*; install -m 0755 /srv/operator/hacluster /usr/local/bin/
+DEBIAN_FRONTEND=noninteractive apt-get install -qy cron exim4-daemon-light bsd-mailx
+systemctl start cron; useradd -m oncall";
+/// Has every character that systemd, cron or a shell would interpret, and a relative path.
+const NOTIFY: &str = r#"--notify 'echo run >>notified
+mail -s "50% $(date +%Y) a\\b \% it'\''s" oncall'"#;
+const SUBJECT: &str = r"a\b \% it's";
+const CHECK: &str = "systemctl start hacluster-drift-cold.service; systemctl show --value -p ExecMainStatus hacluster-drift-cold.service";
 const FILE: &str = "/etc/security/limits.d/60-hacluster.conf";
 
 /// All that an operator has, with its key.
@@ -46,21 +60,107 @@ fn move_in(stage: &Stage) -> Result {
     Ok(())
 }
 
-fn timer(stage: &mut Stage) -> Result<String> {
+fn set_up(stage: &Stage) -> Result {
+    stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     move_in(stage)?;
-    let installed = stage.lab.sh(MACHINE, INSTALL)?;
-    ensure!(installed.contains("every 15 minutes") && installed.ends_with("enabled\n"), "{installed}");
-    // A member may still catch up.
-    wait_for("a calm look", seconds(60), seconds(2), || {
-        let calm = stage.lab.sh(MACHINE, LOOK)?;
-        ensure!(calm.starts_with("0\nhacluster_drift{cluster=\"cold\"} 0\n"), "{calm}");
+    stage.lab.script(MACHINE, seconds(300), SET_UP)?.ok().map(drop)
+}
+
+fn inbox(stage: &Stage) -> Result<String> {
+    stage.lab.sh(MACHINE, "cat /var/mail/oncall 2>/dev/null; exit 0")
+}
+
+/// Waits for a mail with this text, and returns the whole inbox.
+fn wait_for_mail(stage: &Stage, text: &str, timeout: u64) -> Result<String> {
+    wait_for(&format!("a mail with '{text}'"), seconds(timeout), seconds(1), || {
+        let inbox = inbox(stage)?;
+        ensure!(inbox.contains(text), "{inbox}");
+        Ok(inbox)
+    })
+}
+
+/// Runs the timer's service twice. Both runs must exit with `status`, and only one may send mail.
+fn expect_one_mail(stage: &Stage, status: &str, text: &str) -> Result<String> {
+    stage.lab.sh(MACHINE, "rm -f /var/mail/oncall /srv/operator/notified")?;
+    for _ in 0..2 {
+        let ended = stage.lab.script(MACHINE, seconds(180), CHECK)?;
+        ensure!(ended.stdout.trim() == status, "not exit {status} for '{text}': {}", ended.describe());
+    }
+    let inbox = wait_for_mail(stage, text, 30)?;
+    ensure!(stage.lab.sh(MACHINE, "cat /srv/operator/notified")? == "run\n", "sent twice: {inbox}");
+    ensure!(inbox.contains("Subject: 50% 2") && inbox.contains(SUBJECT), "{inbox}");
+    Ok(inbox)
+}
+
+fn install_timer(stage: &Stage) -> Result {
+    let install = |options: &str| {
+        let script = format!("cd /srv/operator; hacluster drift-check timer {options}");
+        stage.lab.script(MACHINE, seconds(60), &script)
+    };
+    let refused = install("--metrics cluster.toml/a.prom")?;
+    ensure!(refused.status == 1 && refused.stderr.contains("cannot write metrics"), "{}", refused.describe());
+    let broken = install("--tell no-such-mailer")?;
+    ensure!(broken.status == 1 && broken.stderr.contains("the test message"), "{}", broken.describe());
+    install(&format!("--every 90 --metrics metrics/hacluster.prom {NOTIFY}"))?.ok()?;
+    wait_for_mail(stage, "This is a test message", 30)?;
+    stage.lab.sh(MACHINE, "systemctl is-enabled hacluster-drift-cold.timer")?;
+    // A member may still be catching up.
+    wait_for("a clean check", seconds(120), seconds(2), || {
+        let status = stage.lab.sh(MACHINE, CHECK)?;
+        ensure!(status == "0\n", "exit {status}");
+        Ok(())
+    })
+}
+
+fn timer(stage: &mut Stage) -> Result<String> {
+    set_up(stage)?;
+    install_timer(stage)?;
+    let on_machine =
+        |stage: &Stage, script: &str| stage.lab.sh(MACHINE, &format!("cd /srv/operator; {script}"));
+    stage.lab.sh("node1", &format!("echo '# by hand' >>{FILE}"))?;
+    expect_one_mail(stage, "2", &format!("file:{FILE} on node1"))?;
+    on_machine(stage, "grep -x 'hacluster_drift{cluster=\"cold\"} 1' metrics/hacluster.prom")?;
+
+    on_machine(stage, "mv metrics metrics.away")?;
+    let inbox = expect_one_mail(stage, "1", "cannot write metrics")?;
+    ensure!(inbox.contains(FILE), "the drift is missing: {inbox}");
+    on_machine(stage, "mv metrics.away metrics; mv cluster.toml away.toml")?;
+    expect_one_mail(stage, "1", "cannot read /srv/operator/cluster.toml")?;
+    on_machine(stage, "mv away.toml cluster.toml")?;
+
+    // Another operator adds a user, which makes the control machine's secrets stale.
+    stage.folder.edit("[timescaledb]", "[[postgres.user]]\nname = \"billing\"\n\n[timescaledb]")?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    expect_one_mail(stage, "1", "was given generation")?;
+    stage.lab.sh("node1", "systemctl stop redis-server")?;
+    expect_one_mail(stage, "1", "redis-server.service on node1 is inactive")?;
+
+    // From here on, only the timer starts the check.
+    stage.lab.sh("node1", "systemctl start redis-server")?;
+    on_machine(stage, &format!("hacluster drift-check timer --every 1 --skip-test {NOTIFY}; {CHECK}"))?;
+    stage.lab.sh("node2", &format!("echo '# by hand' >>{FILE}"))?;
+    wait_for_mail(stage, &format!("file:{FILE} on node2"), 150)?;
+    Ok("exim delivered the test message and six alerts".to_owned())
+}
+
+fn cron(stage: &mut Stage) -> Result<String> {
+    set_up(stage)?;
+    stage.lab.sh("node1", &format!("echo '# by hand' >>{FILE}"))?;
+    stage.lab.sh(MACHINE, "chown -R oncall /srv/operator")?;
+    let install = format!(
+        "cd /srv/operator; runuser -u oncall -- hacluster drift-check timer --every 1 --metrics m.prom {NOTIFY}"
+    );
+    let printed = stage.lab.sh(MACHINE, &install)?;
+    wait_for_mail(stage, "This is a test message", 30)?;
+    let entry = printed.lines().find(|line| line.starts_with('*')).ok_or(printed.clone())?;
+    stage.lab.sh(MACHINE, &format!("rm /var/mail/oncall; crontab -u oncall - <<'END'\n{entry}\nEND"))?;
+    wait_for("two checks by cron", seconds(240), seconds(3), || {
+        let log = stage.lab.sh(MACHINE, "journalctl -t hacluster-drift-cold")?;
+        ensure!(log.matches("cold: 1 drifted").count() >= 2, "{log}");
         Ok(())
     })?;
-    stage.lab.sh("node1", &format!("echo '# by hand' >>{FILE}"))?;
-    for _ in 0..2 {
-        let told = stage.lab.sh(MACHINE, LOOK)?;
-        let once = told.matches(&format!("file:{FILE} on node1")).count() == 1;
-        ensure!(told.starts_with("2\nhacluster_drift{cluster=\"cold\"} 1\n") && once, "{told}");
-    }
-    Ok("drift is told once, by a unit that may write to two folders only".to_owned())
+    let inbox = wait_for_mail(stage, &format!("file:{FILE} on node1"), 30)?;
+    ensure!(inbox.matches("\nSubject: ").count() == 1 && inbox.contains(SUBJECT), "{inbox}");
+    stage.lab.sh(MACHINE, "grep -x 'hacluster_drift{cluster=\"cold\"} 1' /srv/operator/m.prom")?;
+    Ok("two checks by cron, one mail".to_owned())
 }
