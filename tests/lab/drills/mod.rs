@@ -2,6 +2,7 @@
 //! functions of one subject; none may rely on what another left.
 
 mod adopted;
+mod alter_system;
 mod apt;
 mod archive_alone;
 mod asked;
@@ -14,6 +15,7 @@ mod budget;
 mod canary;
 mod certificate;
 mod components;
+mod confirmation;
 mod cut_off;
 mod data_disk;
 mod database;
@@ -48,6 +50,7 @@ mod offsite;
 mod power;
 mod prune;
 mod put_back;
+mod quorum_lost;
 mod reach;
 mod readonly;
 mod rebuilt;
@@ -165,6 +168,9 @@ const SECOND: &[&[Drill]] = &[
     timescaledb::DRILLS,
     prune::DRILLS,
     drift_timer::DRILLS,
+    confirmation::DRILLS,
+    quorum_lost::DRILLS,
+    alter_system::DRILLS,
     lockout::DRILLS,
     put_back::DRILLS,
     rotate::DRILLS,
