@@ -34,9 +34,8 @@ impl Votes {
         }
         let tally = etcd.tally(&etcd.members);
         let Tally { total, well, unknown } = tally;
-        // Without a quorum every member fails its health check, including those that are running.
-        let is_running = |row: &&EtcdRow| !row.learner && etcd.failing.contains_key(&row.name);
-        let stalled = if well == 0 { etcd.members.iter().filter(is_running).count() } else { 0 };
+        let is_stalled = |row: &&EtcdRow| !row.learner && etcd.stalled(&row.name).is_some();
+        let stalled = etcd.members.iter().filter(is_stalled).count();
         Self { alive: well + stalled, total, unknown, formed: true, margin: tally.margin(), stalled }
     }
 
@@ -105,7 +104,7 @@ fn cell(host: &Host, etcd: &EtcdView) -> Value {
 pub(crate) fn word(etcd: &EtcdView, name: &str) -> &'static str {
     let row = etcd.members.iter().find(|row| row.name == name);
     match (etcd.known(name).health, row) {
-        (Health::Broken, _) => match etcd.failing.get(name) {
+        (Health::Broken, _) => match etcd.stalled(name) {
             Some(true) => "unhealthy",
             Some(false) => "no quorum",
             None => "DOWN",
@@ -163,7 +162,7 @@ fn of_member(found: &mut Condition, etcd: &EtcdView, name: &str) {
     } else if known.health == Health::Broken {
         found.wrong.push(match known.by {
             Some(by) => format!("etcd member {name} does not answer {by}"),
-            None if etcd.failing.get(name) == Some(&false) => {
+            None if etcd.stalled(name) == Some(false) => {
                 format!("etcd member {name} is running but has no quorum")
             }
             None => format!("etcd member {name} is not healthy"),

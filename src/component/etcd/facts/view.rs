@@ -19,7 +19,7 @@ pub struct EtcdView {
     /// Names of members that say they are healthy.
     pub healthy: Vec<String>,
     /// Names of members that respond but fail their health check, and whether each has a leader.
-    pub failing: BTreeMap<String, bool>,
+    failing: BTreeMap<String, bool>,
     /// Name of the raft leader.
     pub leader: Option<String>,
     pub auth: Option<bool>,
@@ -126,6 +126,14 @@ impl EtcdView {
     pub fn unseen<'a>(&self, members: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
         let unread = |name: &str| self.unread.iter().any(|unread| unread == name);
         members.filter(|name| !self.hosts.contains_key(*name) || unread(name)).collect()
+    }
+
+    /// For a running member of a cluster in which no member is healthy: whether it has a leader.
+    ///
+    /// Without a quorum, or with an alarm, all members fail their health check. They are not down.
+    pub fn stalled(&self, name: &str) -> Option<bool> {
+        let has_healthy = !self.healthy.is_empty() || self.heard.values().any(|(_, healthy)| *healthy);
+        self.failing.get(name).copied().filter(|_| !has_healthy)
     }
 
     /// Disjoint clusters answer.
