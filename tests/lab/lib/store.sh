@@ -3,7 +3,8 @@
 # Must not know how a host is started; it only asks whether it is off.
 # shellcheck shell=bash
 
-OVERLAY_OPTIONS=index=off,metacopy=off,redirect_dir=off
+# redirect_dir lets a host rename a directory from a snapshot, as it can on a real disk.
+OVERLAY_OPTIONS=index=off,metacopy=off,redirect_dir=on
 MEMORY_WANTED_MIB=8192 # below this much available memory the hosts write to disk
 
 overlay_works_in() {
