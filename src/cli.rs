@@ -33,7 +33,7 @@ pub use node::{AddArgs, HandOverArgs, NodeCommand, RemoveArgs};
 pub use plan::{ApplyArgs, DriftCheckArgs, DriftCommand, PlanArgs, TimerArgs};
 pub use refuse::asks_for_json;
 pub use remote::{ExecArgs, SshArgs};
-pub use restore::{BackupCommand, RestoreArgs, Target};
+pub use restore::{BackupCommand, RestoreArgs};
 pub use secrets::SecretsCommand;
 pub use select::{AllowArgs, SelectArgs};
 pub use show::{BundleArgs, ExplainArgs, GraphArgs, GraphFormat, KubeconfigArgs, RenderArgs, Topic};

@@ -132,7 +132,7 @@ fn only_reports_and_commands_print() {
     }
 }
 
-/// Only `apply`, what it calls, `node remove`, drills and who makes backups may hold a connection that
+/// Only `apply`, what it calls, `node remove`, drills, backups and restores may hold a connection that
 /// can write.
 #[test]
 fn reading_commands_hold_probers_only() {
@@ -146,6 +146,7 @@ fn reading_commands_hold_probers_only() {
                     | "cmd/handover.rs"
                     | "cmd/node_remove.rs"
                     | "cmd/reach.rs"
+                    | "cmd/recovery_agent.rs"
             )
             && !name.contains("tests")
         {

@@ -187,7 +187,9 @@ fn included(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn every_template_is_used() {
-    let cluster = Cluster::lab();
+    // Users' copies of a released playbook still name these.
+    let retired = ["backup/restore.sh.j2", "backup/restore-timescaledb.sh.j2"];
+    let (cluster, playbooks) = (Cluster::lab(), hacluster::shipped::playbooks());
     let steps = cluster.playbooks.iter().flat_map(Playbook::steps);
     let used: BTreeSet<&str> = steps
         .flat_map(|step| match &step.kind {
@@ -198,6 +200,8 @@ fn every_template_is_used() {
             StepKind::Packages(_) | StepKind::Sysctls(_) => Vec::new(),
         })
         .chain(cluster.renderer.names().flat_map(|name| included(cluster.renderer.text(name).unwrap())))
+        .chain(playbooks.values().flat_map(|source| included(&source.text)))
+        .chain(retired)
         .collect();
     let there: BTreeSet<&str> = cluster.renderer.names().collect();
     assert_eq!(there, used);

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
 use serde_json::json;
 
+use super::recovery_agent::Agent;
 use super::unlock::Vault;
 use super::world::World;
 use super::{backup_care, block_on, reach};
 use crate::cli::{BackupCommand, Globals};
-use crate::component::pgbackrest::{Backups, Dumps, FILES, QUESTION};
+use crate::component::pgbackrest::{Backups, Catalog, Dumps, FILES, Instance, QUESTION, cluster_zone};
 use crate::error::{Exit, Failure, Reason};
 use crate::facts::{Fact, Needs};
 use crate::report::Reporter;
@@ -38,15 +40,39 @@ fn show(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
     if names.is_empty() {
         return Ok(Exit::Clean);
     }
-    let all = block_on(list(ui, world, names))??;
-    for backups in &all {
-        let mut line = json!(backups);
-        line["type"] = "backups".into();
-        ui.json(&line)?;
-        ui.say(&backups.to_string())?;
+    let zone = cluster_zone(world.inventory.cluster.timezone.as_deref()).unwrap_or(jiff::tz::TimeZone::UTC);
+    let (mut all, instances) = (block_on(list(ui, world, names))??, Instance::all(&world.inventory));
+    for backups in &mut all {
+        let instance = instances.iter().find(|instance| instance.component() == backups.of.as_deref());
+        if let Some(instance) = instance.filter(|_| !backups.rows.is_empty()) {
+            match block_on(read_catalog(world, instance, names))? {
+                Ok(catalog) => backups.add_ranges(&catalog),
+                Err(failure) => ui.note(&format!("cannot list the recoverable ranges: {}", failure.message)),
+            }
+        }
+        ui.json(&backups.json())?;
+        ui.say(&backups.text(&zone))?;
     }
     let lacking = all.iter().any(|backups| backups.rows.is_empty());
     Ok(if lacking { Exit::Differs } else { Exit::Clean })
+}
+
+/// Reads the catalog on the first host that can: a member, or else the repository host.
+async fn read_catalog(world: &World, instance: &Instance, names: &[&str]) -> Result<Catalog, Failure> {
+    let mut hosts: Vec<_> = world.hosts.iter().filter(|host| names.contains(&host.name.as_str())).collect();
+    hosts.sort_by_key(|host| !instance.runs_on(host));
+    let mut failure = Failure::new(Reason::Unreachable, "no host with access to the repository is reachable");
+    for host in hosts {
+        let reached = reach::connections(world, &[&host.name], &Reporter::Silent).await?;
+        let Some(link) = reached.ok.get(&host.name) else { continue };
+        match async { Agent::start(&host.name, link, instance).await?.catalog(Timestamp::UNIX_EPOCH).await }
+            .await
+        {
+            Ok(catalog) => return Ok(catalog),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
 }
 
 /// The files of `[dumps]`, which each host has of its own.
@@ -78,18 +104,23 @@ pub(super) fn with_backups<'w>(world: &'w World, globals: &Globals) -> Result<Ve
     Ok(names)
 }
 
-/// The first host that can read the repository tells.
+/// Lists the backups on the first host that can read the repository.
 async fn list(ui: &Ui, world: &World, names: &[&str]) -> Result<Vec<Backups>, Failure> {
-    let mut last = None;
+    let mut causes = Vec::new();
     for name in names {
         let failed = |why: String| Failure::new(Reason::Host, format!("{name}: {why}"));
-        let said = ask(ui, world, name, QUESTION).await;
-        match said.and_then(|text| Backups::read(&text, world.name()).map_err(failed)) {
+        let output = ask(ui, world, name, QUESTION).await;
+        match output.and_then(|text| Backups::read(&text, world.name()).map_err(failed)) {
             Ok(backups) => return Ok(backups),
-            Err(failure) => last = Some(failure),
+            Err(failure) if failure.reason == Reason::Unreachable => {
+                causes.push(Failure::new(failure.reason, format!("{name} is unreachable")));
+            }
+            Err(failure) => causes.push(failure),
         }
     }
-    Err(last.unwrap_or_else(|| Failure::new(Reason::Unreachable, "no host answers")))
+    let reason = causes.last().map_or(Reason::Unreachable, |last| last.reason);
+    let causes = causes.into_iter().flat_map(|cause| std::iter::once(cause.message).chain(cause.hints));
+    Err(causes.fold(Failure::new(reason, "cannot read the backup repository"), Failure::hint))
 }
 
 /// What one host says.

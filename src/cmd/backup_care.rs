@@ -49,6 +49,7 @@ pub(super) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
 /// It goes on where nobody waits for it any more.
 pub(super) async fn now(ui: &Ui, world: &World, names: &[&str], kind: &str) -> Result<(), Failure> {
     let reached = reached(ui, world, names).await?;
+    require_repository_host(world, &reached)?;
     let hosts = LockedHosts::lock(&reached, "backup now").await.map_err(apply::failure)?;
     for host in reached.keys() {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
@@ -71,7 +72,9 @@ pub(super) async fn now(ui: &Ui, world: &World, names: &[&str], kind: &str) -> R
 /// What those hosts say that make backups now.
 async fn care(ui: &Ui, world: &World, names: &[&str], verb: &str) -> Result<Vec<Care>, Failure> {
     let mut all = Vec::new();
-    for (host, link) in &reached(ui, world, names).await? {
+    let reached = reached(ui, world, names).await?;
+    require_repository_host(world, &reached)?;
+    for (host, link) in &reached {
         let work = Work { host, what: &format!("backup {verb}") };
         let output = work.run(ui, link, &cares(verb)).await?;
         let said = Care::read(&output.stdout_text());
@@ -82,9 +85,24 @@ async fn care(ui: &Ui, world: &World, names: &[&str], verb: &str) -> Result<Vec<
         all.extend(said);
     }
     if all.is_empty() {
-        return Err(Failure::new(Reason::Unreachable, "no host answers that makes backups"));
+        return Err(Failure::new(Reason::Unreachable, "the host that makes the backups is unreachable"));
     }
     Ok(all)
+}
+
+/// Returns the host that stores the backups and starts them, if hacluster manages one.
+pub(super) fn repository_host(world: &World) -> Option<String> {
+    let backup = &world.inventory.context()["backup"];
+    let is_managed = backup["enabled"] == true && backup["repository"] == "tls";
+    backup["host"].as_str().filter(|_| is_managed).map(str::to_owned)
+}
+
+fn require_repository_host(world: &World, reached: &reach::Links) -> Result<(), Failure> {
+    match repository_host(world).filter(|host| !reached.contains_key(host)) {
+        Some(host) => Err(Failure::new(Reason::Unreachable, format!("backup host `{host}` is unreachable"))
+            .hint(format!("check the connection with `hacluster ssh {host}`"))),
+        None => Ok(()),
+    }
 }
 
 async fn reached(

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
 use super::free_hosts::FreeHosts;
-use super::restore::COPY;
 use super::scenario::Scenario;
 use crate::cli::Fault;
 use crate::component::patroni::drill;
@@ -16,6 +15,8 @@ use crate::error::Failure;
 use crate::exec::Listener;
 use crate::report::drill::{Course, Proof};
 
+/// Enough for terabytes over a slow link.
+const COPY: Duration = Duration::from_hours(48);
 const SHORT: Duration = Duration::from_mins(2);
 /// So long rows are written before the moment, and after it.
 const APART: Duration = Duration::from_secs(8);

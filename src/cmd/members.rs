@@ -43,11 +43,6 @@ impl Members<'_> {
         self.all(&format!("{before} && systemctl start patroni")).await
     }
 
-    /// Whether the others follow within some time.
-    pub(super) async fn follow(&self) -> bool {
-        self.all(&runs(RUNS, self.port)).await.is_ok()
-    }
-
     async fn all(&self, script: &str) -> Result<(), Failure> {
         try_join_all(self.others.iter().map(|host| self.on(host, script, STOP))).await.map(drop)
     }

@@ -77,10 +77,9 @@ mod saved;
 mod scenario;
 mod secrets;
 mod services;
+mod recovery_agent;
 mod restore;
 mod rollback;
-mod restore_alone;
-mod restore_beside;
 mod shown;
 mod ssh;
 mod state;
@@ -102,7 +101,7 @@ use std::mem::ManuallyDrop;
 
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::{Cli, Command, Globals, NodeCommand, RestoreArgs, asks_for_json};
+use crate::cli::{Cli, Command, Globals, NodeCommand, asks_for_json};
 use crate::error::{Exit, Failure, Reason};
 use crate::report::ui::{Ui, Wishes};
 
@@ -167,7 +166,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Node(NodeCommand::HandOver(args)) => node_hand_over::run(ui, globals, &args.name),
         Command::Secrets(command) => secrets::run(ui, globals, command),
         Command::Backup(command) => backup::run(ui, globals, command),
-        Command::Restore(args) => restore(ui, globals, args),
+        Command::Restore(args) => restore::run(ui, globals, args),
         Command::Switchover(args) => leader::switchover_command(ui, globals, args),
         Command::Restart(args) => leader::run(ui, globals, leader::Wish::Restart(&args.name)),
         Command::Reinit(args) => leader::reinit_command(ui, globals, args),
@@ -185,14 +184,6 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Rollback { run, auto_approve } => rollback::run(ui, globals, run.as_deref(), *auto_approve),
         Command::Schema => dictionary::schema(ui, globals),
         Command::Completions { shell } => completions::run(ui, *shell),
-    }
-}
-
-fn restore(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {
-    match &args.of {
-        _ if args.beside => restore_beside::run(ui, globals, args),
-        Some(component) => restore_alone::run(ui, globals, component, args),
-        None => restore::run(ui, globals, args),
     }
 }
 

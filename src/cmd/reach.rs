@@ -19,6 +19,9 @@ use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Dialer, Keyring, Prober, Target, expand_home};
 
+/// Open connections, by host.
+pub(super) type Links = BTreeMap<String, Arc<Connection>>;
+
 /// Keys that ssh tries when none is named, in its order.
 const DEFAULT_KEYS: [&str; 3] = ["id_ed25519", "id_ecdsa", "id_rsa"];
 

@@ -8,7 +8,7 @@ pub mod k3s;
 mod keepalived;
 pub mod patroni;
 pub mod peers;
-pub(crate) mod pgbackrest;
+pub mod pgbackrest;
 pub mod postgres;
 mod rest;
 pub(crate) mod sections;

@@ -18,13 +18,13 @@ use super::task::{State, Work};
 use super::work::Worker;
 
 /// One message for each Ctrl-C.
-pub(super) type Stops = UnboundedReceiver<()>;
+pub type Stops = UnboundedReceiver<()>;
 
 /// What asks a run to stop: Ctrl-C, `kill`, a terminal that went away.
 const SIGNALS: [fn() -> SignalKind; 3] = [SignalKind::interrupt, SignalKind::terminate, SignalKind::hangup];
 
 /// Hears every one of them from now on, also while nobody waits for one.
-pub(super) fn interrupts() -> Stops {
+pub fn interrupts() -> Stops {
     let (heard, stops) = unbounded_channel();
     for mut signals in SIGNALS.iter().filter_map(|kind| signal(kind()).ok()) {
         let heard = heard.clone();
@@ -34,7 +34,7 @@ pub(super) fn interrupts() -> Stops {
 }
 
 /// Waits for this many Ctrl-C; for ever where nobody can press it.
-pub(super) async fn presses(stops: &mut Stops, count: u32) {
+pub async fn presses(stops: &mut Stops, count: u32) {
     for _ in 0..count {
         if stops.recv().await.is_none() {
             std::future::pending::<()>().await;

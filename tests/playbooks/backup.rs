@@ -60,7 +60,7 @@ fn a_machine_without_a_database_may_keep_them() {
     let conf = cluster.text(&format!("store/{CONF}"));
     assert!(conf.contains("pg4-host=192.168.15.50\n"), "{conf}");
     assert!(has(&cluster, "store/command:repository") && !has(&cluster, "nas/command:repository"));
-    assert!(!has(&cluster, "store/file:/etc/pgbackrest/restore"));
+    assert!(!has(&cluster, "store/file:/etc/pgbackrest/beside"));
     let rules = cluster.text("node1/file:/etc/hacluster-firewall.nft");
     let rule = rules.lines().find(|line| line.contains("8432")).unwrap_or(&rules);
     assert!(rule.contains("192.168.15.106"), "{rule}");
@@ -242,4 +242,51 @@ fn backups_of_other_data_are_seen() {
         .unwrap();
         assert_eq!(holds(), same, "{id}");
     }
+}
+
+/// Runs the archive command in a data directory, with a stand-in for pgBackRest.
+fn archive(data: &std::path::Path, pgbackrest: &str, file: &str) -> Option<i32> {
+    fs::write(data.join("pgbackrest"), format!("#!/bin/sh\n{pgbackrest}")).unwrap();
+    fs::set_permissions(data.join("pgbackrest"), fs::Permissions::from_mode(0o755)).unwrap();
+    let path = format!("{}:{}", data.display(), std::env::var("PATH").unwrap());
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/templates/backup/archive-push.sh");
+    let mut command = Command::new("timeout");
+    command
+        .args(["60", "sh", script, "cold", file])
+        .env("PATH", path)
+        .current_dir(data)
+        .status()
+        .unwrap()
+        .code()
+}
+
+#[test]
+fn archiving_gives_up_only_when_a_shutdown_is_overdue() {
+    let data = tempfile::tempdir().unwrap();
+    let hangs =
+        |state: &str| format!("echo '{state}' >postmaster.pid; touch -d '-1 min' postmaster.pid; exec sleep");
+    assert_eq!(archive(data.path(), "exit 82", "pg_wal/A"), Some(82));
+    assert_eq!(archive(data.path(), &format!("{} 2", hangs("ready   ")), "pg_wal/A"), Some(0));
+    assert_eq!(archive(data.path(), &format!("{} 600", hangs("stopping")), "pg_wal/A"), Some(1));
+    assert_eq!(archive(data.path(), "exit 0", "pg_wal/A"), Some(1));
+}
+
+#[test]
+fn a_promotion_queues_the_segments_that_the_archive_lacks() {
+    let data = tempfile::tempdir().unwrap();
+    let status = data.path().join("pg_wal/archive_status");
+    fs::create_dir_all(&status).unwrap();
+    let [archived, missing, incomplete] = [3, 4, 5].map(|number| format!("00000001{number:016X}"));
+    fs::write(data.path().join("pg_wal/000000020000000000000005"), "").unwrap();
+    for segment in [&archived, &missing, &incomplete] {
+        fs::write(data.path().join("pg_wal").join(segment), "").unwrap();
+        fs::write(status.join(format!("{segment}.done")), "").unwrap();
+    }
+    let pgbackrest = format!("echo 17-1/0000000100000000/{archived}-c348.gz");
+    let queued =
+        || [&archived, &missing, &incomplete].map(|segment| status.join(format!("{segment}.ready")).exists());
+    assert_eq!(archive(data.path(), &pgbackrest, "pg_wal/000000020000000000000005"), Some(0));
+    assert_eq!(queued(), [false, false, false]);
+    assert_eq!(archive(data.path(), &pgbackrest, "pg_wal/00000002.history"), Some(0));
+    assert_eq!(queued(), [false, true, false]);
 }

@@ -18,7 +18,7 @@ done"#
 }
 
 /// `of` is "cluster" or a component, `port` that of the copy, and `target` as pgBackRest takes it.
-pub(crate) fn start(of: &str, port: u16, target: &[String]) -> String {
+pub(super) fn start(of: &str, port: u16, target: &[String]) -> String {
     let port = port.to_string();
     let arguments = [of, &port].into_iter().chain(target.iter().map(String::as_str));
     format!("/etc/pgbackrest/beside start {}", words(arguments))

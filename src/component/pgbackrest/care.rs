@@ -1,5 +1,7 @@
 //! Owns what a host says that looks after the backups: of one database each. Must not know who asks.
 
+use crate::shell::quote;
+
 /// A script that reads them back (`verify`), or removes some (`expire`). Of the files of
 /// `[dumps]` the old ones go by themselves.
 pub(crate) fn cares(word: &str) -> String {
@@ -20,7 +22,8 @@ pub(crate) fn begins(kind: &str) -> String {
 
 /// A script that waits for it, and fails as it does. Each line is how far it is.
 pub(crate) fn ends(kind: &str) -> String {
-    format!("{NONE}unit=pgbackrest-backup@{kind}.service\n{}", include_str!("ends.sh"))
+    let parser = quote(include_str!("../../../templates/backup/info.pl"));
+    format!("{NONE}unit=pgbackrest-backup@{kind}.service parse_info={parser}\n{}", include_str!("ends.sh"))
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,8 +4,7 @@ said() { systemctl show --value -p "$1" "$unit"; }
 # A job is there from the moment it was asked for until the unit ended.
 while systemctl list-jobs --no-legend "$unit" | grep -q start; do
     (cd / && runuser -u postgres -- pgbackrest --output=json info) |
-        sed -n 's/.*"held":true,"size":\([0-9]*\),"size-cplt":\([0-9]*\).*/\1 \2/p' |
-        while read -r all part; do [ "$all" -eq 0 ] || echo "$((part * 100 / all)) %"; done
+        perl -e "$parse_info" | sed -n 's/^progress \(.*\)/\1 %/p'
     sleep 2
 done
 [ "$(said Result)" = success ] || {

@@ -1,21 +1,26 @@
-//! Owns what `status` tells of backups: how old the newest is, and what the last trial restore
-//! brought back. Must not know when one is late: `[backup]` put a script on hosts that does.
+//! Backups in `status`: the age of the newest one, the last restore test, and whether the current
+//! timeline is restorable. A script that `[backup]` installs decides when a backup is overdue.
 
 pub(crate) mod backups;
 pub(crate) mod dumps;
+pub(crate) mod restorable;
 
 use serde_json::{Value, json};
 
+use self::restorable::{Restorability, Verdict};
+use super::instance::Instance;
 use crate::facts::{Fact, Needs};
-use crate::inventory::Host;
+use crate::inventory::{Host, Inventory};
 use crate::report::section::{Cluster, Section, Tone};
 
 const ASK: &str = "[ ! -x /etc/pgbackrest/tell ] || /etc/pgbackrest/tell";
 const HOUR: u64 = 3600;
 
-pub(crate) fn ask(host: &Host, needs: &mut Needs) {
+pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if host.has("backup") {
         needs.asks.insert(ASK.to_owned());
+        let instances = Instance::all(inventory).into_iter().filter(|instance| instance.runs_on(host));
+        needs.asks.extend(instances.map(|instance| instance.health_script()));
     }
 }
 
@@ -35,7 +40,33 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     if !newest.is_empty() {
         section.lines.insert(0, ("newest backup", newest.join(", "), Tone::Calm));
     }
+    if cluster.with("backup").next().is_some() {
+        for instance in Instance::all(cluster.inventory) {
+            add_restorability(cluster, &instance, &mut section);
+        }
+    }
     section
+}
+
+fn add_restorability(cluster: &Cluster<'_>, instance: &Instance, section: &mut Section) {
+    let (script, name) = (instance.health_script(), &instance.stanza);
+    let mut reports = cluster.facts.values().filter_map(|facts| facts.asks.get(&script)?.present());
+    let Some(found) = reports.find_map(|report| Restorability::assess(instance, report)) else {
+        // The cause, such as a missing primary or repository, has a line of its own.
+        section.lines.push(("restorable", format!("{name}: unknown"), Tone::Warning));
+        return;
+    };
+    push(section, "restorable", found.json(name));
+    let timeline = found.timeline;
+    let (text, tone) = match found.verdict {
+        Verdict::Restorable(label) => (format!("yes, timeline {timeline} from backup {label}"), Tone::Calm),
+        Verdict::NoBackupYet => ("no, there is no backup yet".to_owned(), Tone::Warning),
+        Verdict::NotRestorable(cause) => {
+            section.condition.wrong.push(format!("timeline {timeline} of {name} is not restorable: {cause}"));
+            ("no".to_owned(), Tone::Alarm)
+        }
+    };
+    section.lines.push(("restorable", format!("{name}: {text}"), tone));
 }
 
 /// One line of the script.
@@ -45,6 +76,11 @@ fn tell(line: &str, now: u64, section: &mut Section, newest: &mut Vec<String>) {
     let time = words[0].parse().unwrap_or(0);
     match (kind, &words[1..]) {
         ("wrong", _) => section.condition.wrong.push(rest.to_owned()),
+        ("kept", [host, directory @ ..]) => {
+            let directory = directory.join(" ");
+            section.lines.push(("kept for undo", format!("{host}:{directory}"), Tone::Calm));
+            push(section, "kept_directories", json!({ "host": host, "directory": directory, "time": time }));
+        }
         ("backup", [name]) => {
             newest.push(format!("{name} {}", ago(now, time)));
             push(section, "newest_backups", json!({ "name": name, "time": time }));

@@ -1,11 +1,13 @@
-//! Owns what pgBackRest says of its repository. Must not know who asks.
-
-use std::fmt;
+//! The output of `backup list`: the backups of each instance, and its recoverable ranges.
 
 use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use serde::Serialize;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use crate::component::pgbackrest::catalog::{Catalog, is_corrupt};
+use crate::component::pgbackrest::ranges::{Range, TimelineState, recoverable_ranges};
+use crate::component::pgbackrest::target_time::format_time;
 use crate::report::size::bytes;
 use crate::report::table::aligned;
 
@@ -18,8 +20,10 @@ pub(crate) struct Backup {
     pub label: String,
     /// `full`, `diff` or `incr`.
     pub kind: String,
-    /// When it was whole, as `restore` takes it: that can go back to any moment since.
+    /// The completion time in UTC.
     pub end: String,
+    #[serde(skip)]
+    completed: Timestamp,
     /// Bytes of the data, and what it takes in the repository.
     pub size: u64,
     pub kept: u64,
@@ -35,6 +39,9 @@ pub(crate) struct Backups {
     pub rows: Vec<Backup>,
     /// Percent that the one is done which is being made.
     pub running: Option<u64>,
+    /// `None` if the WAL archive was not read.
+    #[serde(skip)]
+    ranges: Option<Vec<Range>>,
 }
 
 impl Backups {
@@ -59,47 +66,84 @@ impl Backups {
             let said = own["repo"][0]["status"]["message"].as_str().or(own["status"]["message"].as_str());
             return Err(said.unwrap_or("the repository cannot be read").to_owned());
         }
-        // After a full one all are read back, and marked where they are spoiled.
-        let good = |one: &&Value| one["error"] != true && one["annotation"]["spoiled"].is_null();
-        let all = own["backup"].as_array().into_iter().flatten().filter(good).filter_map(backup);
+        let all =
+            own["backup"].as_array().into_iter().flatten().filter(|one| !is_corrupt(one)).filter_map(backup);
         let lock = &own["status"]["lock"]["backup"];
         let done = || Some(lock["size-cplt"].as_u64()? * 100 / lock["size"].as_u64()?.max(1));
         let running = (lock["held"] == true).then(|| done().unwrap_or_default());
-        Ok(Self { of, rows: all.collect(), running })
+        Ok(Self { of, rows: all.collect(), running, ranges: None })
+    }
+
+    pub(crate) fn add_ranges(&mut self, catalog: &Catalog) {
+        self.ranges = Some(recoverable_ranges(catalog));
+    }
+
+    pub(crate) fn json(&self) -> Value {
+        let range = |range: &Range| {
+            let (from, to) = (range.from.to_string(), range.to.to_string());
+            json!({ "timeline": range.timeline, "from": from, "to": to, "state": range.state })
+        };
+        let mut line = json!(self);
+        line["type"] = "backups".into();
+        line["ranges"] = json!(self.ranges.as_ref().map(|all| all.iter().map(range).collect::<Vec<_>>()));
+        line
+    }
+
+    pub(crate) fn text(&self, zone: &TimeZone) -> String {
+        let mut text = self.of.as_ref().map(|of| format!("\n{of}\n")).unwrap_or_default();
+        text.extend(self.running.map(|percent| format!("A backup is running: {percent} %.\n")));
+        if self.rows.is_empty() {
+            return text + "There is no backup yet.\n";
+        }
+        let row = |one: &Backup| {
+            vec![
+                format_time(one.completed, zone),
+                one.kind.clone(),
+                bytes(one.size),
+                bytes(one.kept),
+                one.label.clone(),
+            ]
+        };
+        let rows: Vec<Vec<String>> = self.rows.iter().map(row).collect();
+        text += &aligned(&["COMPLETED", "TYPE", "DB SIZE", "REPO SIZE", "LABEL"], &rows);
+        text + &self.ranges.as_ref().map(|ranges| self.ranges_text(ranges, zone)).unwrap_or_default()
+    }
+
+    fn ranges_text(&self, ranges: &[Range], zone: &TimeZone) -> String {
+        if ranges.is_empty() {
+            return "\nNo time is recoverable, because the archive lacks the WAL of these backups.\n"
+                .to_owned();
+        }
+        let row = |range: &Range| {
+            let state = match range.state {
+                TimelineState::Current => "current",
+                TimelineState::Ancestor => "ancestor",
+                TimelineState::Replaced => "replaced",
+            };
+            vec![
+                range.timeline.to_string(),
+                format_time(range.from, zone),
+                format_time(range.to, zone),
+                state.into(),
+            ]
+        };
+        let table =
+            aligned(&["TIMELINE", "FROM", "TO", "STATE"], &ranges.iter().map(row).collect::<Vec<_>>());
+        let of = self.of.as_ref().map(|of| format!(" --of {of}")).unwrap_or_default();
+        format!("\n{table}\n`hacluster restore TIME{of}` recovers to any time in these ranges.\n")
     }
 }
 
 fn backup(one: &Value) -> Option<Backup> {
+    let completed = Timestamp::from_second(one["timestamp"]["stop"].as_i64()?).ok()?;
     Some(Backup {
         label: one["label"].as_str()?.to_owned(),
         kind: one["type"].as_str()?.to_owned(),
-        end: Timestamp::from_second(one["timestamp"]["stop"].as_i64()?)
-            .ok()?
-            .strftime("%Y-%m-%dT%H:%M:%S+00")
-            .to_string(),
+        end: completed.strftime("%Y-%m-%dT%H:%M:%S+00").to_string(),
+        completed,
         size: one["info"]["size"].as_u64()?,
         kept: one["info"]["repository"]["delta"].as_u64()?,
     })
-}
-
-impl fmt::Display for Backups {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let of = self.of.as_deref();
-        if let Some(of) = of {
-            writeln!(f, "\n{of}")?;
-        }
-        if let Some(percent) = self.running {
-            writeln!(f, "A backup is being made: {percent} %.")?;
-        }
-        let Some(first) = self.rows.first() else {
-            return f.write_str("There is no backup yet.\n");
-        };
-        let row = |one: &Backup| vec![one.end.clone(), one.kind.clone(), bytes(one.size), bytes(one.kept)];
-        let rows: Vec<Vec<String>> = self.rows.iter().map(row).collect();
-        f.write_str(&aligned(&["WHOLE AT", "KIND", "DATA", "KEPT"], &rows))?;
-        let of = of.map(|of| format!(" --of {of}")).unwrap_or_default();
-        writeln!(f, "\n`hacluster restore TIME{of}` goes back to any moment since {}.", first.end)
-    }
 }
 
 #[cfg(test)]
@@ -114,18 +158,16 @@ mod tests {
         let other = r#"{"backup":[],"name":"cold-timescaledb","status":{"code":2}}"#;
         let both = format!("{},{other}]", INFO.trim_end_matches(']'));
         let backups = Backups::read(&both, "cold").unwrap();
-        let backups: String = backups.iter().map(ToString::to_string).collect();
+        let backups: String = backups.iter().map(|one| one.text(&TimeZone::UTC)).collect();
         insta::assert_snapshot!(backups, @"
-        WHOLE AT                KIND  DATA      KEPT
-        2026-12-20T09:31:43+00  full  22.4 MiB  2.6 MiB
-
-        `hacluster restore TIME` goes back to any moment since 2026-12-20T09:31:43+00.
+        COMPLETED                  TYPE  DB SIZE   REPO SIZE  LABEL
+        2026-12-20T09:31:43+00:00  full  22.4 MiB  2.6 MiB    20261220-093134F
 
         timescaledb
         There is no backup yet.
         ");
-        let none = Backups { of: None, rows: Vec::new(), running: Some(40) };
-        assert_eq!(none.to_string(), "A backup is being made: 40 %.\nThere is no backup yet.\n");
+        let none = Backups { of: None, rows: Vec::new(), running: Some(40), ranges: None };
+        assert_eq!(none.text(&TimeZone::UTC), "A backup is running: 40 %.\nThere is no backup yet.\n");
     }
 
     #[test]

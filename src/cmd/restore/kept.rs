@@ -1,0 +1,80 @@
+//! `restore --undo` and `restore --discard`: the data directories that restores have kept.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::session::Session;
+use super::switch::Switch;
+use crate::cli::RestoreArgs;
+use crate::cmd::consent;
+use crate::error::{Exit, Failure, Reason};
+
+/// Returns each kept directory as its slot and its member, oldest first.
+fn kept_directories(session: &Session<'_>) -> Vec<(String, usize)> {
+    let states = session.members.states.iter().enumerate();
+    let mut all: Vec<_> =
+        states.flat_map(|(at, state)| state.kept.iter().map(move |slot| (slot.clone(), at))).collect();
+    all.sort();
+    all
+}
+
+fn path(session: &Session<'_>, (slot, member): &(String, usize)) -> String {
+    format!("{}:{}.{slot}", session.members.states[*member].host, session.instance.data)
+}
+
+fn absent_warnings(session: &Session<'_>) -> String {
+    let warning =
+        |(_, cause): &(String, String)| format!("warning: {cause}, so its directories are not listed\n");
+    session.members.absent.iter().map(warning).collect()
+}
+
+pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Result<Exit, Failure> {
+    let newest = kept_directories(session).pop().ok_or_else(|| {
+        Failure::new(Reason::Usage, "no reachable node has a data directory that a restore kept")
+            .hint("restore to a time just before that restore instead; `hacluster history` shows when it ran")
+    })?;
+    let (slot, member, ttl) = (&newest.0, newest.1, session.setting("ttl"));
+    session.members.check_switchable(member, ttl).await?;
+    session.ui.say(&format!(
+        "Switch {title} of {} back to {}.\n\n\
+         Commits since that restore are removed. The current data is kept in turn.\n\
+         {title} stops briefly for the switch.\n{}\n",
+        session.world.name(),
+        path(session, &newest),
+        absent_warnings(session),
+        title = session.instance.title(),
+    ))?;
+    consent::name(session.ui, session.world.name(), args.confirm.as_deref())?;
+    let mut stops = session.begin("--undo").await?;
+    let reopened = session.work::<Value>(&mut stops, member, "reopen", json!({ "slot": slot })).await;
+    if reopened.map_err(|failure| failure.hint("nothing was changed"))?.is_none() {
+        return Ok(Exit::Interrupted);
+    }
+    session.report("the kept data starts and answers queries");
+    // The members have the history files, so an undo works without the repository.
+    Switch { member, history_files: BTreeMap::new(), highest_timeline: 1 }.run(session, &mut stops).await
+}
+
+pub(super) async fn discard(session: &mut Session<'_>, args: &RestoreArgs) -> Result<Exit, Failure> {
+    let (all, warnings) = (kept_directories(session), absent_warnings(session));
+    if all.is_empty() {
+        session.ui.done(&format!("No restore has kept a data directory.\n{warnings}"))?;
+        return Ok(Exit::Clean);
+    }
+    let paths: Vec<String> = all.iter().map(|kept| path(session, kept)).collect();
+    let lines: String = paths.iter().map(|path| format!("  {path}\n")).collect();
+    session.ui.say(&format!(
+        "Delete these directories; their restores can then not be undone:\n{lines}{warnings}\n"
+    ))?;
+    consent::name(session.ui, session.world.name(), args.confirm.as_deref())?;
+    let mut stops = session.begin("--discard").await?;
+    for ((slot, member), path) in all.iter().zip(paths) {
+        if session.work::<()>(&mut stops, *member, "discard_kept", json!({ "slot": slot })).await?.is_none() {
+            return Ok(Exit::Interrupted);
+        }
+        session.ui.json(&json!({ "type": "discarded", "directory": path }))?;
+        session.report(&format!("deleted {path}"));
+    }
+    Ok(Exit::Clean)
+}

@@ -1,0 +1,64 @@
+//! `hacluster restore`: point-in-time recovery of the cluster or of TimescaleDB.
+//!
+//! A restore has four phases:
+//!
+//! 1. Resolve the target to a backup and a timeline (`resolve`), and choose a node (`placement`).
+//! 2. Recover into a new directory on that node, and pause at the target (`replace`).
+//! 3. Verify that the paused server answers queries and that Patroni can elect it.
+//! 4. Switch: stop the members, promote, rename the directories, start and rejoin (`switch`).
+//!
+//! Nothing stops before the fourth phase, unless no node has room for a second copy. The work on
+//! the hosts is done by recovery agents (`members`), which clean up when their session ends.
+
+mod beside;
+mod kept;
+mod members;
+mod placement;
+mod replace;
+mod resolve;
+mod session;
+mod switch;
+
+use self::session::Session;
+use super::backup::with_backups;
+use super::block_on;
+use super::unlock::Vault;
+use super::world::World;
+use crate::cli::{Globals, RestoreArgs};
+use crate::component::pgbackrest::Instance;
+use crate::error::{Exit, Failure, Reason};
+use crate::report::ui::Ui;
+
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {
+    let world = World::load(globals, Vault::Shut)?;
+    with_backups(&world, globals)?;
+    let instance = instance(&world, args)?;
+    let request =
+        args.to.as_ref().map(|target| resolve::Request::new(&world, target, args.timeline)).transpose()?;
+    block_on(async {
+        let mut session = Session::open(ui, &world, instance).await?;
+        let outcome = match &request {
+            Some(request) if args.beside => beside::restore(&mut session, request, args).await,
+            Some(request) => replace::restore(&mut session, request, args).await,
+            None if args.undo => kept::undo(&mut session, args).await,
+            None => kept::discard(&mut session, args).await,
+        };
+        session.close(outcome).await
+    })?
+}
+
+fn instance(world: &World, args: &RestoreArgs) -> Result<Instance, Failure> {
+    let of = args.of.as_deref();
+    let instance = Instance::all(&world.inventory).into_iter().find(|instance| instance.component() == of);
+    let instance = instance.ok_or_else(|| {
+        let message = format!("{} does not have a PostgreSQL instance with backups", of.unwrap_or_default());
+        Failure::new(Reason::Usage, message).hint("leave out --of to restore the cluster")
+    })?;
+    let hosts = world.hosts.iter().filter(|host| instance.runs_on(host));
+    let names: Vec<&str> = hosts.map(|host| host.name.as_str()).collect();
+    match args.on.as_deref().filter(|on| !names.contains(on)) {
+        Some(on) => Err(Failure::new(Reason::Usage, format!("{on} does not run {}", instance.title()))
+            .hint(format!("choose from {}", names.join(", ")))),
+        None => Ok(instance),
+    }
+}

@@ -1,0 +1,47 @@
+"""Prints what `status` needs to decide whether the current timeline is restorable."""
+
+import contextlib
+import json
+import re
+
+from .archive import Archive
+from .instance import Instance
+from .process import AgentError, Json
+
+
+def lsn(text: str) -> int:
+    high, low = text.split("/")
+    return int(high, 16) << 32 | int(low, 16)
+
+
+def first_needed_log(info: Json, timeline: int, history: str) -> str:
+    """Limits the WAL listing to the newest backup, if the current timeline descends from it."""
+    if not info["backup"] or not (newest := info["backup"][-1])["archive"]["start"]:
+        return ""
+    start: str = newest["archive"]["start"]
+    forks = {int(parent): lsn(at) for parent, at in re.findall(r"^(\d+)\s+(\S+)", history, re.MULTILINE)}
+    parent = int(start[:8], 16)
+    is_ancestor = parent == timeline or forks.get(parent, 0) >= lsn(newest["lsn"]["stop"])
+    return start[8:16] if is_ancestor and not newest.get("annotation") else ""
+
+
+def report(instance: Instance) -> Json:
+    current = instance.query("select pg_walfile_name(pg_current_wal_lsn())")
+    # Read before the repository is listed: every earlier segment must be there.
+    horizon = min([current, *instance.unarchived_segments()], key=lambda name: name[8:])
+    timeline = int(current[:8], 16)
+    history = instance.histories().get(timeline, "")
+    archive = Archive(instance)
+    runs = archive.list_segments(first_needed_log(archive.info, timeline, history))
+    return {
+        "catalog": {"info": archive.info, "runs": runs, "timelines": [{"id": timeline, "history": history}]},
+        "system_id": instance.system_id(),
+        "timeline": timeline,
+        "horizon": horizon,
+    }
+
+
+def main(fields: Json) -> None:
+    # An unreadable repository is reported by the hosts' own backup check.
+    with contextlib.suppress(AgentError):
+        print(json.dumps(report(Instance.parse(fields))))

@@ -1,0 +1,142 @@
+"""The Patroni member on this host, and its cluster's keys in etcd."""
+
+import base64
+import contextlib
+import hashlib
+import hmac
+import http.client
+import json
+import os
+import ssl
+import time
+from functools import cached_property
+from pathlib import Path
+
+import yaml
+
+from .process import AgentError, Json, Progress, execute, run, sleep
+
+CONFIG = "/etc/patroni/config.yml"
+# Each describes the replaced data, and would keep the restored member from becoming the leader.
+STALE_KEYS = ["leader", "status", "sync", "history", "failover", "failsafe"]
+
+
+def encode(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+def scram_verifier(password: str) -> str:
+    salt = os.urandom(16)
+    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, 4096)
+    stored = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
+    return f"SCRAM-SHA-256$4096:{encode(salt)}${encode(stored)}:{encode(hmac.digest(salted, b'Server Key', 'sha256'))}"
+
+
+class Patroni:
+    @cached_property
+    def config(self) -> Json:
+        try:
+            config: Json = yaml.safe_load(Path(CONFIG).read_text())
+        except FileNotFoundError:
+            raise AgentError("Patroni is not installed yet: run `hacluster apply` first") from None
+        return config
+
+    @cached_property
+    def tls(self) -> ssl.SSLContext:
+        context = ssl.create_default_context(cafile=self.config["etcd3"]["cacert"])
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        context.load_cert_chain(self.config["etcd3"]["cert"], self.config["etcd3"]["key"])
+        return context
+
+    def _request(self, server: str, path: str, body: Json | None = None, token: str | None = None) -> Json:
+        """Sends a POST if there is a body, and a GET otherwise. Every failure is an OSError."""
+        method, data = ("GET", None) if body is None else ("POST", json.dumps(body))
+        with contextlib.closing(http.client.HTTPSConnection(server, timeout=5, context=self.tls)) as connection:
+            try:
+                connection.request(method, path, data, {"Authorization": token} if token else {})
+                response = connection.getresponse()
+                answer: Json = json.load(response)
+            except (http.client.HTTPException, ValueError) as error:
+                raise OSError(f"invalid response from {server}: {error}") from None
+        if response.status != http.client.OK:
+            raise OSError(f"{server}: {answer.get('message', response.reason)}")
+        return answer
+
+    def _transaction(self, operations: list[Json]) -> list[Json]:
+        etcd = self.config["etcd3"]
+        login = {"name": etcd["username"], "password": etcd["password"]}
+        # This host's own member is tried first, because it cannot be switched off.
+        own = self.config["restapi"]["connect_address"].split(":")[0] + ":"
+        failure: OSError | None = None
+        for endpoint in sorted(etcd["hosts"], key=lambda endpoint: not endpoint.startswith(own)):
+            try:
+                token = self._request(endpoint, "/v3/auth/authenticate", login)["token"]
+                answer = self._request(endpoint, "/v3/kv/txn", {"success": operations}, token)
+                return list(answer["responses"])
+            except OSError as error:
+                failure = error
+        raise AgentError(f"etcd is unavailable, so Patroni cannot elect a leader: {failure}")
+
+    def _key(self, name: str) -> str:
+        return encode(f"{self.config['namespace'].rstrip('/')}/{self.config['scope']}/{name}".encode())
+
+    def cluster(self) -> Json:
+        """Returns the leader, the running members, and whether failover is paused."""
+        members = {"key": self._key("members/"), "range_end": self._key("members0")}
+        ranges = [{"key": self._key("leader")}, {"key": self._key("config")}, members]
+        answers = self._transaction([{"request_range": keys} for keys in ranges])
+        leader, config, running = (answer["response_range"].get("kvs", []) for answer in answers)
+        return {
+            "leader": base64.b64decode(leader[0]["value"]).decode() if leader else None,
+            "is_paused": any(json.loads(base64.b64decode(entry["value"])).get("pause") for entry in config),
+            "members": [base64.b64decode(entry["key"]).decode().rpartition("/")[2] for entry in running],
+        }
+
+    def has_other_leader(self) -> bool:
+        with contextlib.suppress(AgentError):
+            return self.cluster()["leader"] not in (None, self.config["name"])
+        return False
+
+    def reset_cluster(self, system_id: str) -> None:
+        """Prepares etcd for other data. Every member must be stopped."""
+        deletions = [{"request_delete_range": {"key": self._key(name)}} for name in STALE_KEYS]
+        identity = {"request_put": {"key": self._key("initialize"), "value": encode(system_id.encode())}}
+        self._transaction([*deletions, identity])
+
+    def password_statements(self) -> str:
+        """Returns SQL that gives the internal roles the passwords that Patroni uses now."""
+        roles = self.config["postgresql"]["authentication"].values()
+        return "".join(
+            f"""alter role "{role["username"]}" password '{scram_verifier(role["password"])}';""" for role in roles
+        )
+
+    def state(self) -> Json:
+        port = self.config["restapi"]["listen"].rpartition(":")[2]
+        with contextlib.suppress(OSError):
+            return self._request(f"127.0.0.1:{port}", "/patroni")
+        return {}
+
+    def is_primary(self) -> bool:
+        state = self.state()
+        return state.get("state") == "running" and state.get("role") in ("primary", "master")
+
+    def wait_until_streaming(self, timeline: int, stall: float, progress: Progress) -> bool:
+        """Waits while this replica makes progress. Returns False after `stall` seconds without any."""
+        seen: set[str] = set()
+        since = time.monotonic()
+        while time.monotonic() - since < stall:
+            state = self.state()
+            if state.get("replication_state") == "streaming" and state.get("timeline", 0) >= timeline:
+                return True
+            is_copying = execute(["pgrep", "-u", "postgres", "-x", "pg_rewind|pg_basebackup"]).returncode == 0
+            replaying = execute(["pgrep", "-u", "postgres", "-af", "^postgres: .*startup"]).stdout
+            position = f"{state.get('state')} {state.get('xlog', {}).get('replayed_location')} {replaying.split()[1:]}"
+            if is_copying or position not in seen:
+                seen.add(position)
+                since = time.monotonic()
+            progress("copying from the primary" if is_copying else "rejoining the cluster")
+            sleep(0.5)
+        return False
+
+    def reinitialize(self) -> None:
+        run(["patronictl", "-c", CONFIG, "reinit", self.config["scope"], self.config["name"], "--force"])

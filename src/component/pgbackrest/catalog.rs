@@ -1,0 +1,249 @@
+//! The contents of a pgBackRest stanza: backups, the tree of timelines, and the archived WAL.
+//!
+//! Every promotion starts a timeline. After a failover the new timeline continues its parent, and
+//! holds the parent's last, incomplete segment. After a restore it forks earlier, and the rest of
+//! the parent stays in the archive as a second history.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::{SignedDuration, Timestamp};
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::wal::{Lsn, Segment, SegmentSize};
+
+/// The agent's report.
+#[derive(Deserialize)]
+struct Listing {
+    info: Value,
+    runs: Vec<ListedRun>,
+    timelines: Vec<ListedTimeline>,
+}
+
+/// Consecutive segments, and the time at which the last one was archived.
+#[derive(Deserialize)]
+struct ListedRun {
+    first: String,
+    last: String,
+    archived: i64,
+}
+
+#[derive(Deserialize)]
+struct ListedTimeline {
+    id: u32,
+    history: String,
+    began: Option<f64>,
+}
+
+/// A backup that is not known to be corrupt.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct BackupSet {
+    pub label: String,
+    pub timeline: u32,
+    pub start: Lsn,
+    pub stop: Lsn,
+    /// The earliest time to recover to. pgBackRest rounds its stop time down, so this is a second later.
+    pub usable_from: Timestamp,
+    pub size: u64,
+}
+
+/// A timeline with its ancestors, oldest first, each with the LSN at which it begins.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct History(Vec<(u32, Lsn)>);
+
+impl History {
+    pub(crate) fn timeline(&self) -> u32 {
+        self.0.last().map_or(1, |(timeline, _)| *timeline)
+    }
+
+    /// Returns the timeline on which this history's WAL at `lsn` was written.
+    pub(crate) fn timeline_at(&self, lsn: Lsn) -> u32 {
+        self.0.iter().rfind(|(_, begins)| *begins <= lsn).map_or(1, |(timeline, _)| *timeline)
+    }
+
+    pub(crate) fn contains(&self, backup: &BackupSet) -> bool {
+        self.timeline_at(Lsn(backup.stop.0.saturating_sub(1))) == backup.timeline
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(crate) struct Catalog {
+    /// The PostgreSQL major version and the system identifier of the newest data in the stanza.
+    pub version: String,
+    pub system_id: String,
+    /// The backups of that data, oldest first.
+    pub backups: Vec<BackupSet>,
+    pub segment_size: SegmentSize,
+    /// The archived history files, by timeline.
+    pub history_files: BTreeMap<u32, String>,
+    /// The parent of each timeline, and the LSN of the fork.
+    forks: BTreeMap<u32, (u32, Lsn)>,
+    began: BTreeMap<u32, Timestamp>,
+    /// Each segment, with the time at which the last segment of its run was archived.
+    segments: BTreeMap<Segment, Timestamp>,
+}
+
+impl Catalog {
+    pub(crate) fn parse(report: Value) -> Result<Self, String> {
+        let listing: Listing = serde_json::from_value(report)
+            .map_err(|error| format!("unexpected repository listing: {error}"))?;
+        let database = listing.info["db"].as_array().and_then(|all| all.last()).unwrap_or(&Value::Null);
+        let listed = listing.info["backup"].as_array().into_iter().flatten();
+        let listed: Vec<&Value> = listed.filter(|one| one["database"]["id"] == database["id"]).collect();
+        let samples: Vec<(Lsn, &str)> = listed.iter().filter_map(|one| start_of(one)).collect();
+        let mut catalog = Self {
+            version: database["version"].as_str().unwrap_or_default().to_owned(),
+            system_id: database["system-id"].to_string(),
+            backups: listed.into_iter().filter_map(backup_set).collect(),
+            segment_size: SegmentSize::infer(&samples),
+            history_files: BTreeMap::new(),
+            forks: BTreeMap::new(),
+            began: BTreeMap::new(),
+            segments: BTreeMap::new(),
+        };
+        for timeline in listing.timelines {
+            catalog.add_timeline(timeline);
+        }
+        for run in &listing.runs {
+            catalog.add_run(run).ok_or_else(|| format!("unexpected WAL segment {}", run.first))?;
+        }
+        Ok(catalog)
+    }
+
+    fn add_timeline(&mut self, ListedTimeline { id, history, began }: ListedTimeline) {
+        let fork = |line: &str| {
+            let mut words = line.split_whitespace();
+            Some((words.next()?.parse::<u32>().ok()?, words.next()?.parse::<Lsn>().ok()?))
+        };
+        let forks: Vec<(u32, Lsn)> = history.lines().filter_map(fork).collect();
+        let children = forks.iter().skip(1).map(|(timeline, _)| *timeline).chain([id]);
+        self.forks.extend(children.zip(forks.iter().copied()).filter(|(child, (parent, _))| parent < child));
+        let since_epoch = began.and_then(|seconds| SignedDuration::try_from_secs_f64(seconds).ok());
+        self.began.extend(since_epoch.and_then(|time| Some((id, Timestamp::from_duration(time).ok()?))));
+        self.history_files.insert(id, history);
+    }
+
+    fn add_run(&mut self, run: &ListedRun) -> Option<()> {
+        let (first, last) = (self.segment_size.parse(&run.first)?, self.segment_size.parse(&run.last)?);
+        let archived = Timestamp::from_second(run.archived).ok()?;
+        let segments = (first.number..=last.number).map(|number| (Segment { number, ..first }, archived));
+        self.segments.extend(segments);
+        Some(())
+    }
+
+    pub(crate) fn timelines(&self) -> BTreeSet<u32> {
+        let forked = self.forks.iter().flat_map(|(child, (parent, _))| [*child, *parent]);
+        let archived = self.segments.keys().map(|segment| segment.timeline);
+        forked.chain(archived).chain(self.backups.iter().map(|backup| backup.timeline)).collect()
+    }
+
+    /// Returns the newest timeline. A promotion always takes a number above all others.
+    pub(crate) fn current_timeline(&self) -> u32 {
+        self.timelines().last().copied().unwrap_or(1)
+    }
+
+    /// Returns the timelines in the order in which they were current, each with the time it began.
+    pub(crate) fn succession(&self) -> Vec<(u32, Timestamp)> {
+        let first_began = self.began.keys().next().copied().unwrap_or(u32::MAX);
+        let root = self.timelines().range(..first_began).next_back().map(|root| (*root, Timestamp::MIN));
+        root.into_iter().chain(self.began.iter().map(|(timeline, began)| (*timeline, *began))).collect()
+    }
+
+    pub(crate) fn timeline_current_at(&self, time: Timestamp) -> u32 {
+        self.succession().iter().rfind(|(_, began)| *began <= time).map_or(1, |(timeline, _)| *timeline)
+    }
+
+    /// Returns a timeline with its ancestors.
+    pub(crate) fn ancestry(&self, timeline: u32) -> History {
+        let parent = |timeline: &u32| self.forks.get(timeline).map(|(parent, _)| *parent);
+        let begins =
+            |timeline| (timeline, self.forks.get(&timeline).map(|(_, lsn)| *lsn).unwrap_or_default());
+        let mut line: Vec<(u32, Lsn)> = std::iter::successors(Some(timeline), parent).map(begins).collect();
+        line.reverse();
+        History(line)
+    }
+
+    /// Returns the history that holds all the WAL of a timeline, continued through later failovers.
+    pub(crate) fn history_through(&self, timeline: u32) -> History {
+        let continuation = |parent: &u32| {
+            let end = self.last_archived(*parent).map(|(last, _)| self.segment_size.start(last.number + 1));
+            let continues = |(of, at): &(u32, Lsn)| of == parent && end.is_none_or(|end| *at >= end);
+            let children = self.forks.iter().filter(|(_, fork)| continues(fork));
+            children.max_by_key(|(child, (_, at))| (*at, **child)).map(|(child, _)| *child)
+        };
+        self.ancestry(std::iter::successors(Some(timeline), continuation).last().unwrap_or(timeline))
+    }
+
+    /// Returns every history that has a backup, the current one first.
+    pub(crate) fn histories(&self) -> Vec<History> {
+        let ends: BTreeSet<u32> =
+            self.timelines().iter().map(|one| self.history_through(*one).timeline()).collect();
+        let all = ends.into_iter().rev().map(|timeline| self.ancestry(timeline));
+        all.filter(|history| self.backups_in(history).next().is_some()).collect()
+    }
+
+    pub(crate) fn backups_in(&self, history: &History) -> impl DoubleEndedIterator<Item = &BackupSet> {
+        self.backups.iter().filter(|backup| history.contains(backup))
+    }
+
+    /// Returns the segment that recovery along a history reads for this number.
+    pub(crate) fn segment_in(&self, history: &History, number: u64) -> Segment {
+        let last_byte = Lsn(self.segment_size.start(number + 1).0 - 1);
+        Segment { timeline: history.timeline_at(last_byte), number }
+    }
+
+    /// Returns the archived segments of a history, in order.
+    pub(crate) fn segments_in(&self, history: &History) -> impl DoubleEndedIterator<Item = Segment> {
+        self.segments.keys().copied().filter(|segment| self.segment_in(history, segment.number) == *segment)
+    }
+
+    /// Returns the first segment that the archive lacks when WAL is replayed from a backup.
+    pub(crate) fn first_missing(&self, history: &History, backup: &BackupSet) -> Segment {
+        let mut segment = self.segment_in(history, self.segment_size.number(backup.start));
+        while self.segments.contains_key(&segment) {
+            segment = self.segment_in(history, segment.number + 1);
+        }
+        segment
+    }
+
+    /// Returns the same segment if later ones exist, so that it is a gap and not the end.
+    pub(crate) fn gap_after(&self, history: &History, backup: &BackupSet) -> Option<Segment> {
+        let missing = self.first_missing(history, backup);
+        let is_needed = missing.number <= self.segment_size.number(Lsn(backup.stop.0.saturating_sub(1)));
+        let has_later =
+            self.segments_in(history).next_back().is_some_and(|last| last.number > missing.number);
+        (is_needed || has_later).then_some(missing)
+    }
+
+    /// Returns when a segment was archived. The time is exact only for the last segment of a run.
+    pub(crate) fn archived_at(&self, segment: Segment) -> Option<Timestamp> {
+        self.segments.get(&segment).copied()
+    }
+
+    fn last_archived(&self, timeline: u32) -> Option<(&Segment, &Timestamp)> {
+        self.segments
+            .range(Segment { timeline, number: 0 }..=Segment { timeline, number: u64::MAX })
+            .next_back()
+    }
+}
+
+fn start_of(backup: &Value) -> Option<(Lsn, &str)> {
+    Some((backup["lsn"]["start"].as_str()?.parse().ok()?, backup["archive"]["start"].as_str()?))
+}
+
+/// Whether a backup in pgBackRest's `info` has page checksum errors or failed verification.
+pub(super) fn is_corrupt(backup: &Value) -> bool {
+    backup["error"] == true || !backup["annotation"]["spoiled"].is_null()
+}
+
+fn backup_set(backup: &Value) -> Option<BackupSet> {
+    let (start, segment) = start_of(backup).filter(|_| !is_corrupt(backup))?;
+    Some(BackupSet {
+        label: backup["label"].as_str()?.to_owned(),
+        timeline: SegmentSize::DEFAULT.parse(segment)?.timeline,
+        start,
+        stop: backup["lsn"]["stop"].as_str()?.parse().ok()?,
+        usable_from: Timestamp::from_second(backup["timestamp"]["stop"].as_i64()? + 1).ok()?,
+        size: backup["info"]["size"].as_u64()?,
+    })
+}

@@ -1,0 +1,90 @@
+//! A PostgreSQL instance with backups, and the scripts that start the recovery agent for it.
+
+use serde::Serialize;
+use serde_json::json;
+
+use crate::inventory::{Host, Inventory};
+use crate::shell::words;
+
+macro_rules! modules {
+    ($($name:literal),*) => { &[$(($name, include_str!(concat!("agent/", $name, ".py")))),*] };
+}
+
+/// Each module comes after those that it imports.
+const READER: &[(&str, &str)] = modules!("process", "instance", "archive");
+const SESSION: &[(&str, &str)] = modules!("copies", "server", "patroni", "restore", "session");
+const HEALTH: &[(&str, &str)] = modules!("health");
+const TIMESCALEDB: &str = "timescaledb";
+
+/// The serialized fields are those of the agent's `Instance`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub(crate) struct Instance {
+    pub stanza: String,
+    pub version: u64,
+    pub data: String,
+    pub port: u16,
+    /// The systemd unit, which is also the role of the hosts that run the instance.
+    pub unit: &'static str,
+    config_file: Option<&'static str>,
+}
+
+impl Instance {
+    /// Returns the Patroni cluster, and TimescaleDB if the inventory has it.
+    pub(crate) fn all(inventory: &Inventory) -> Vec<Self> {
+        let (name, context) = (&*inventory.cluster.name, inventory.context());
+        let number = |table: &str, key: &str| context[table][key].as_u64().unwrap_or_default();
+        let cluster = Self {
+            stanza: name.to_owned(),
+            version: number("postgres", "version"),
+            data: context["postgres"]["data"].as_str().unwrap_or_default().to_owned(),
+            port: inventory.postgres.port,
+            unit: "patroni",
+            config_file: None,
+        };
+        let version = number(TIMESCALEDB, "version");
+        let timescaledb = (context[TIMESCALEDB]["enabled"] == true).then(|| Self {
+            stanza: format!("{name}-{TIMESCALEDB}"),
+            version,
+            data: format!("/var/lib/postgresql/{version}/{TIMESCALEDB}"),
+            port: number(TIMESCALEDB, "port").try_into().unwrap_or_default(),
+            unit: TIMESCALEDB,
+            config_file: Some("/etc/timescaledb/postgresql.conf"),
+        });
+        std::iter::once(cluster).chain(timescaledb).collect()
+    }
+
+    /// Returns the value of `--of`, which is `None` for the cluster.
+    pub(crate) fn component(&self) -> Option<&'static str> {
+        (self.unit == TIMESCALEDB).then_some(TIMESCALEDB)
+    }
+
+    /// Returns ` --of COMPONENT` for a command line, or nothing for the cluster.
+    pub(crate) fn flag(&self) -> String {
+        self.component().map(|component| format!(" --of {component}")).unwrap_or_default()
+    }
+
+    pub(crate) fn title(&self) -> &'static str {
+        if self.component().is_some() { "TimescaleDB" } else { "PostgreSQL" }
+    }
+
+    pub(crate) fn runs_on(&self, host: &Host) -> bool {
+        host.has(self.unit)
+    }
+
+    /// Returns a script that serves requests on its standard input.
+    pub(crate) fn session_script(&self) -> String {
+        format!("exec {}", self.agent(SESSION))
+    }
+
+    /// Returns a read-only script that reports on the current timeline, on the primary only.
+    pub(crate) fn health_script(&self) -> String {
+        let psql =
+            format!("runuser -u postgres -- psql -p {} -XAtwc 'select pg_is_in_recovery()'", self.port);
+        format!("cd /; [ \"$({psql} 2>/dev/null)\" != f ] || timeout 7 {} || :", self.agent(HEALTH))
+    }
+
+    fn agent(&self, modules: &[(&str, &str)]) -> String {
+        let (modules, fields) = (json!([READER, modules].concat()).to_string(), json!(self).to_string());
+        words(["python3", "-IB", "-c", include_str!("agent/loader.py"), &modules, &fields])
+    }
+}

@@ -1,0 +1,66 @@
+//! Whether the current timeline of an instance can be restored up to its newest archived WAL.
+
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::component::pgbackrest::catalog::Catalog;
+use crate::component::pgbackrest::instance::Instance;
+
+/// The agent's report from the primary.
+#[derive(Deserialize)]
+struct Report {
+    catalog: Value,
+    system_id: String,
+    timeline: u32,
+    /// The first segment that the primary has not archived yet.
+    horizon: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// Restorable from the backup with this label.
+    Restorable(String),
+    /// The first backup is pending. The check of the backups' age reports a backup that never comes.
+    NoBackupYet,
+    /// The cause and the remedy.
+    NotRestorable(String),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Restorability {
+    pub timeline: u32,
+    pub verdict: Verdict,
+}
+
+impl Restorability {
+    /// Returns `None` for a host that printed no report, such as a replica.
+    pub(crate) fn assess(instance: &Instance, report: &str) -> Option<Self> {
+        let report: Report = serde_json::from_str(report).ok()?;
+        let catalog = Catalog::parse(report.catalog).ok()?;
+        let history = catalog.ancestry(report.timeline);
+        let horizon = catalog.segment_size.parse(&report.horizon)?.number;
+        let lacks = |cause: String| Verdict::NotRestorable(format!("{cause}; run `hacluster backup now`"));
+        let verdict = match catalog.backups_in(&history).next_back() {
+            _ if catalog.system_id != report.system_id && catalog.version == instance.version.to_string() => {
+                let restore = format!("hacluster restore latest{}", instance.flag());
+                Verdict::NotRestorable(format!(
+                    "the backups are of other data, which `{restore}` brings back"
+                ))
+            }
+            _ if catalog.backups.is_empty() => Verdict::NoBackupYet,
+            None => lacks("no backup lies in its history".to_owned()),
+            Some(backup) => match catalog.first_missing(&history, backup) {
+                missing if missing.number < horizon => {
+                    lacks(format!("the archive lacks WAL segment {}", catalog.segment_size.name(missing)))
+                }
+                _ => Verdict::Restorable(backup.label.clone()),
+            },
+        };
+        Some(Self { timeline: report.timeline, verdict })
+    }
+
+    pub(crate) fn json(&self, name: &str) -> Value {
+        let backup = if let Verdict::Restorable(label) = &self.verdict { Some(label) } else { None };
+        json!({ "name": name, "timeline": self.timeline, "restorable": backup.is_some(), "backup": backup })
+    }
+}
