@@ -86,7 +86,7 @@ fn told(stage: &Stage) -> Result<f64> {
     let inserter = Inserter::start(stage)?;
     let at = clock();
     sql(stage, "select pg_switch_wal()")?;
-    let told = says(stage, &["status"], 2, "do not arrive where the backups are");
+    let told = says(stage, &["status"], 2, "WAL archiving is failing");
     std::thread::sleep(seconds(2));
     told.and(quiet(inserter, at))
 }

@@ -54,6 +54,7 @@ mod quorum_lost;
 mod reach;
 mod readonly;
 mod rebuilt;
+mod recovery;
 mod rejoin;
 mod reset;
 mod restored;
@@ -182,4 +183,5 @@ const SECOND: &[&[Drill]] = &[
     updates::DRILLS,
     way_back::DRILLS,
     guard::DRILLS,
+    recovery::DRILLS,
 ];

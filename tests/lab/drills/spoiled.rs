@@ -94,11 +94,8 @@ fn spoiled(stage: &mut Stage) -> Result<String> {
         says(stage, VERIFY, 0, "cold: all backups were read back, and are good")?;
     }
     says(stage, STATUS, 0, "newest backup")?;
-    // Onto a cluster that runs.
     says(stage, &["restore", "latest"], 1, "nothing was changed")?;
-    let by_hand = stage.lab.script("node1", seconds(30), "/etc/pgbackrest/restore back")?;
-    ensure!(by_hand.status == 1 && by_hand.stderr.contains("Patroni runs here"), "{}", by_hand.describe());
-    Ok(format!("{} faults named, nothing removed; restore onto a running cluster refused", FAULTS.len()))
+    Ok(format!("{} faults named, nothing removed; an unconfirmed restore refused", FAULTS.len()))
 }
 
 /// In the end: what nobody takes is noticed after a while.

@@ -1,0 +1,155 @@
+//! Point-in-time recovery and the backup repository, used as the manual describes them.
+
+mod docs;
+mod failures;
+mod histories;
+mod model;
+mod repository;
+
+use std::thread::sleep;
+use std::time::Duration;
+
+use super::restored::first_backup;
+use crate::command::{Output, Result, ensure, wait_for};
+use crate::lab::{HOSTS, seconds};
+use crate::product::read;
+use crate::runner::{Drill, Tier};
+use crate::stage::{Ground, Stage};
+
+const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
+    Drill { name, cases: &[], tier: Tier::Full, ground: Ground::Applied, disturbs: true, expected, run }
+}
+
+const MODEL: &str =
+    "30 random steps; after each restore the rows equal the model's and the cluster is healthy";
+
+pub const DRILLS: &[Drill] = &[
+    drill("restore-histories", "each restore has the rows of its target, on any timeline", |stage| {
+        keeping_secrets(stage, histories::run)
+    }),
+    drill(
+        "restore-failures",
+        "a failed or interrupted restore stops no write and leaves nothing",
+        failures::run,
+    ),
+    drill("restore-repository", "an empty host or repository never passes for the data", repository::run),
+    drill("restore-docs", "the commands of the backup and restore pages run as printed", docs::run),
+    drill("restore-model-1", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 1))),
+    drill("restore-model-2", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 2))),
+    drill("restore-model-3", MODEL, |stage| keeping_secrets(stage, |stage| model::run(stage, 3))),
+    Drill {
+        tier: Tier::Quick,
+        ..drill("restore-listed-time", "the time that `backup list` prints restores its rows", listed_time)
+    },
+];
+
+/// Runs a drill that rotates passwords. The next drill starts from a snapshot with the old ones.
+fn keeping_secrets(stage: &mut Stage, drill: fn(&mut Stage) -> Result<String>) -> Result<String> {
+    let secrets = read(&stage.folder.path("secrets.toml"))?;
+    let result = drill(stage);
+    stage.folder.write("secrets.toml", &secrets)?;
+    result
+}
+
+fn listed_time(stage: &mut Stage) -> Result<String> {
+    enable_backups(stage)?;
+    insert(stage, "kept")?;
+    let time = archived_time(stage, |stage| stage.expect(0, &["backup", "list"]))?;
+    sleep(seconds(1));
+    insert(stage, "removed")?;
+    let restored = restore(stage, &[&time], "kept")?;
+    Ok(format!("restored to {time} in {:.0} s", restored.took.as_secs_f64()))
+}
+
+/// Turns backups on, waits for the first ones, and creates the table that `insert` fills.
+fn enable_backups(stage: &mut Stage) -> Result {
+    stage.folder.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    first_backup(stage)?;
+    wait_for("the first backups", seconds(180), seconds(1), || {
+        let info = stage.lab.sh("nas", "runuser -u postgres -- pgbackrest info")?;
+        ensure!(info.matches("status: ok\n").count() == 2, "{info}");
+        Ok(())
+    })?;
+    query(stage, "create table letters (id serial, letter text)")?;
+    // A backup can be restored to from the second after its end.
+    sleep(seconds(1));
+    Ok(())
+}
+
+/// Runs SQL as a client does: through the VIP, with the current superuser password.
+fn query(stage: &Stage, statement: &str) -> Result<String> {
+    let sql = stage.sql()?;
+    wait_for("the VIP", seconds(30), Duration::from_millis(300), || sql.run("select"))?;
+    sql.run(statement)
+}
+
+fn insert(stage: &Stage, letter: &str) -> Result {
+    query(stage, &format!("insert into letters (letter) values ('{letter}')")).map(drop)
+}
+
+fn rows(stage: &Stage) -> Result<String> {
+    query(stage, "select string_agg(letter, ' ' order by id) from letters")
+}
+
+fn now() -> String {
+    jiff::Timestamp::now().to_string()
+}
+
+/// Archives the current WAL, and returns the end of the current range that `list` prints.
+fn archived_time(stage: &mut Stage, mut list: impl FnMut(&mut Stage) -> Result<Output>) -> Result<String> {
+    // The listed time is in whole seconds, and must lie after the last commit.
+    sleep(seconds(1));
+    query(stage, "select pg_create_restore_point('listed')")?;
+    archive_wal(stage)?;
+    let listed = list(stage)?.stdout;
+    let current = listed.lines().find(|line| line.ends_with(" current"));
+    current.and_then(|line| line.split_whitespace().nth(2)).map(str::to_owned).ok_or(listed)
+}
+
+/// Switches to a new WAL segment, and returns the name of the previous one once it is archived.
+fn archive_wal(stage: &Stage) -> Result<String> {
+    let segment = query(stage, "select pg_walfile_name(pg_switch_wal())")?;
+    wait_for("the segment in the archive", seconds(120), Duration::from_millis(300), || {
+        stage.lab.sh("nas", &format!("ls /srv/backups/postgres/archive/cold/*/*/{segment}-*"))
+    })?;
+    Ok(segment)
+}
+
+/// Restores the cluster, and requires these rows and a healthy cluster.
+fn restore(stage: &mut Stage, arguments: &[&str], expected: &str) -> Result<Output> {
+    let output = stage.expect(0, &[&["restore"], arguments, &["--confirm", "cold"]].concat())?;
+    let found = rows(stage)?;
+    ensure!(found == expected, "rows are {found:?} instead of {expected:?}: {}", output.describe());
+    ensure!(output.stdout.contains("took a new backup"), "{}", output.describe());
+    wait_healthy(stage)?;
+    Ok(output)
+}
+
+/// Requires a healthy cluster, and that `status` agrees and finds the timeline restorable.
+fn wait_healthy(stage: &mut Stage) -> Result {
+    stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
+    wait_for("a healthy status", seconds(90), seconds(2), || {
+        let status = stage.expect(0, &["status"])?;
+        ensure!(status.stdout.contains("cold: yes, timeline"), "{}", status.describe());
+        Ok(())
+    })
+}
+
+/// Requires that no agent, recovery server or unfinished copy is left on any host.
+fn wait_for_cleanup(stage: &Stage) -> Result {
+    let leftovers = "pgrep -a python3 | grep -o 'python3 -IB -c.*patroni'
+        systemctl list-units --no-legend 'hacluster-recovery*'
+        ls -d /var/lib/postgresql/17/*.restore /var/lib/hacluster/hacluster-recovery 2>/dev/null; true";
+    wait_for("the cleanup", seconds(60), seconds(1), || {
+        let found = stage.lab.on_all(&HOSTS, leftovers)?.concat();
+        ensure!(found.trim().is_empty(), "{}", found.chars().take(300).collect::<String>());
+        Ok(())
+    })
+}
+
+fn rotate_passwords(stage: &mut Stage) -> Result {
+    stage
+        .expect(0, &["secrets", "rotate", "postgres.replication", "postgres.rewind", "postgres.superuser"])?;
+    stage.expect(0, &["apply", "--auto-approve"]).map(drop)
+}
