@@ -11,7 +11,7 @@ use crate::report::clean::clean;
 use crate::report::page::put;
 use crate::report::problems;
 use crate::report::ui::Paint;
-use crate::secrets::SecretsError;
+use crate::secrets::{RECOVER_HINT, SecretsError};
 
 /// How a command ends. A later one outweighs an earlier one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -182,17 +182,14 @@ impl From<Unknown> for Failure {
 
 impl From<Outdated> for Failure {
     fn from(outdated: Outdated) -> Self {
-        Self::new(Reason::Secrets, outdated.to_string()).hint(outdated.hint())
+        Self::new(Reason::Secrets, outdated.to_string()).hint(outdated.hint()).hint(RECOVER_HINT)
     }
 }
 
 impl From<SecretsError> for Failure {
     fn from(error: SecretsError) -> Self {
         let failure = Self::new(Reason::Secrets, error.to_string());
-        match error.hint() {
-            Some(hint) => failure.hint(hint),
-            None => failure,
-        }
+        error.hints().into_iter().fold(failure, Self::hint)
     }
 }
 

@@ -9,6 +9,7 @@ use rcgen::{
     KeyPair, KeyUsagePurpose, date_time_ymd,
 };
 use sha2::{Digest, Sha256};
+use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificate};
 
 use crate::secret::Secret;
@@ -113,13 +114,20 @@ impl Authority {
         })
     }
 
-    /// Whether `leaf` carries this authority's signature.
+    /// Whether this CA signed `leaf`. A CA that was recovered from the hosts without its key may
+    /// consist of several certificates.
     pub fn signed(&self, leaf: &Described) -> bool {
-        let Ok((_, pem)) = x509_parser::pem::parse_x509_pem(self.cert_pem.as_bytes()) else { return false };
-        let Ok(own) = pem.parse_x509() else { return false };
-        X509Certificate::from_der(&leaf.der)
-            .is_ok_and(|(_, cert)| cert.verify_signature(Some(own.public_key())).is_ok())
+        let Ok((_, leaf)) = X509Certificate::from_der(&leaf.der) else { return false };
+        let mut own = Pem::iter_from_buffer(self.cert_pem.as_bytes()).map_while(Result::ok);
+        own.any(|pem| pem.parse_x509().is_ok_and(|own| leaf.verify_signature(Some(own.public_key())).is_ok()))
     }
+}
+
+/// Returns the valid certificates of a PEM bundle, each with a final newline.
+pub fn split_bundle(bundle: &str) -> Vec<String> {
+    let blocks = bundle.split_inclusive("-----END CERTIFICATE-----");
+    let blocks = blocks.filter_map(|block| block.get(block.find("-----BEGIN CERTIFICATE-----")?..));
+    blocks.map(|pem| format!("{pem}\n")).filter(|pem| describe(pem).is_some()).collect()
 }
 
 fn short(identifier: &[u8]) -> String {

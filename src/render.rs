@@ -17,7 +17,7 @@ use templates::Templates;
 
 use crate::problem::{Problem, Problems};
 use crate::resource::sha256;
-use crate::secrets::Secrets;
+use crate::secrets::{AUTHORITY, Secrets};
 use crate::shell::quote;
 use crate::span::{Place, Source};
 
@@ -68,6 +68,18 @@ impl Renderer {
         let by_name = sources.clone();
         env.set_loader(move |name| Ok(by_name.get(name).map(|source| source.text.clone())));
         Self { env, sources, lacked_secrets, unread }
+    }
+
+    /// Makes `secret(name)` and `authority()` return the result of `lookup` instead of real secrets.
+    #[must_use]
+    pub fn with_secret_lookup(mut self, lookup: impl Fn(&str) -> String + Send + Sync + 'static) -> Self {
+        let lookup = Arc::new(lookup);
+        let by_name = Arc::clone(&lookup);
+        self.env.add_function("secret", move |name: String| {
+            by_name(name.strip_prefix("secret://").unwrap_or(&name))
+        });
+        self.env.add_function("authority", move || lookup(AUTHORITY));
+        self
     }
 
     pub fn names(&self) -> impl Iterator<Item = &str> {

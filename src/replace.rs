@@ -3,7 +3,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 /// Of a file that was not there: nobody else's business.
@@ -16,6 +16,12 @@ pub fn target_of(file: &Path) -> PathBuf {
 
 pub fn folder_of(file: &Path) -> PathBuf {
     file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new(".")).to_owned()
+}
+
+/// Creates a private directory whose content git ignores, in whichever repository it lies.
+pub fn create_untracked_directory(directory: &Path) -> io::Result<()> {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+    fs::write(directory.join(".gitignore"), "*\n")
 }
 
 /// Writes beside it, to disk, and renames. Mode and owner stay as they were.

@@ -172,7 +172,8 @@ fn what_cannot_be_read_is_told_apart() {
     };
     insta::assert_snapshot!(error("stranger"), @"
     error: secrets.age: it is encrypted to none of the keys here (stranger)
-    hint: name the right key with --identity FILE; or let somebody who can read it add your public key to recipients in [secrets] and run `hacluster secrets rekey`
+    hint: pass the right key or the recovery key with --identity FILE, or have a colleague add your public key to `recipients` in [secrets] and run `hacluster secrets rekey`
+    hint: if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts
     ");
     insta::assert_snapshot!(error("absent"), @"
     error: --identity names absent, and there is no such file
@@ -181,7 +182,10 @@ fn what_cannot_be_read_is_told_apart() {
     fs::set_permissions(case.file("stranger"), fs::Permissions::from_mode(0o644)).unwrap();
     insta::assert_snapshot!(error("stranger"), @"error: secrets.age: stranger: readable by others (mode 0644), so it is not used; run `chmod 600 stranger`");
     fs::write(case.file("secrets.age"), sealed.replace(&sealed[90..93], "AAA")).unwrap();
-    insta::assert_snapshot!(error("mine"), @"error: secrets.age: it was changed or cut since it was encrypted; restore it from git or a backup");
+    insta::assert_snapshot!(error("mine"), @"
+    error: secrets.age: it was changed or cut since it was encrypted; restore it from git or a backup
+    hint: if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts
+    ");
     fs::write(case.file("secrets.age"), &sealed).unwrap();
     fs::write(case.file("secrets.toml"), "").unwrap();
     insta::assert_snapshot!(error("mine"), @"error: there are both secrets.toml and secrets.age: nobody can tell which one counts; remove the older one");

@@ -6,7 +6,7 @@ mod program;
 mod recipient;
 
 pub use identity::{Identity, candidates};
-pub use program::{Age, open, seal};
+pub use program::{Age, generate_key, open, seal};
 pub use recipient::check as check_recipient;
 
 /// Why something cannot be encrypted or read.

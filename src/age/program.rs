@@ -42,6 +42,15 @@ impl Age {
     }
 }
 
+/// Generates a key with `age-keygen`, and returns the public key and the key file's content.
+pub fn generate_key(age: &Age) -> Result<(String, Secret), AgeError> {
+    let output = Age(age.0.with_file_name("age-keygen")).run(&[], "")?;
+    let key = Secret::new(String::from_utf8_lossy(&output.stdout));
+    let public = key.expose().lines().find_map(|line| line.strip_prefix("# public key: "));
+    let public = public.filter(|_| output.status.success()).ok_or_else(|| AgeError::Said(said(&output)))?;
+    Ok((public.to_owned(), key))
+}
+
 /// The text encrypted to all recipients, as printable lines.
 pub fn seal(age: &Age, recipients: &[&str], text: &Secret) -> Result<String, AgeError> {
     let mut arguments = vec!["--encrypt", "--armor"];

@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use clap::Args;
 
 use super::hosts::{TrustArgs, fingerprint};
+use crate::age::check_recipient;
 
 /// Look at your machines, and write a first cluster.toml for them.
 ///
@@ -34,6 +35,14 @@ pub struct InitArgs {
     /// Take host keys without asking (trust on first use). Never takes a changed one.
     #[arg(long)]
     pub accept_new: bool,
+    /// Encrypt the secrets to this public key too, instead of creating a recovery key.
+    #[arg(long, value_name = "PUBLIC_KEY", value_parser = recipient)]
+    pub recovery_recipient: Option<String>,
+}
+
+fn recipient(text: &str) -> Result<String, String> {
+    let checked = check_recipient(text).map_err(|wrong| format!("it is {}; {}", wrong.why, wrong.fix));
+    checked.map(|()| text.trim().to_owned())
 }
 
 impl InitArgs {

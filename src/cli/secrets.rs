@@ -36,4 +36,14 @@ pub enum SecretsCommand {
     },
     /// Encrypt again, to the recipients as they stand in the inventory now.
     Rekey,
+    /// Rebuild a lost or unreadable secrets file from the hosts.
+    ///
+    /// Reads passwords and the backup passphrase back from the hosts' configuration files, and
+    /// reissues the CA and passwords that hosts store only as hashes. An existing file is saved
+    /// in secrets.replaced/. No host changes until the next `apply`.
+    Recover {
+        /// Continue if a secret is stored only on an unreachable host.
+        #[arg(long)]
+        allow_missing: bool,
+    },
 }

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::net::Ipv4Addr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
+use super::recovery_key::RecoveryKey;
 use super::world::World;
 use super::{hosts, look, own_key};
 use crate::cli::{Globals, InitArgs};
@@ -34,6 +35,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     let machines = if args.machines.is_empty() { ask(ui)? } else { args.machines.clone() };
     enough(&machines, args)?;
     let mut sketch = first(file, args, &machines);
+    check_recovery_recipient(&sketch)?;
     let world = World::sketched(globals, &sketch)?;
     let names = sketch.all().map(|machine| machine.name.clone()).collect();
     if hosts::trust(ui, &world, &crate::cli::TrustArgs { nodes: names, ..args.trust() })? != Exit::Clean {
@@ -46,19 +48,79 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
         sketch.cluster = Some(found.scope.clone()).filter(|name| is_name(name)).unwrap_or(sketch.cluster);
     }
     sketch.read()?;
+    let key = add_recovery_key(ui, &mut sketch);
     write(file, &sketch.text())?;
-    ui.json(&json!({ "type": "inventory", "file": file }))?;
-    ui.say(&format!("\n{table}\n"))?;
-    let next = match &sketch.found {
+    ui.json(&json!({ "type": "inventory", "file": file, "recovery_key": key }))?;
+    ui.say(&format!("\n{table}\n{}\n", backup_advice(&sketch, key.as_deref())))?;
+    let next = next_step(&sketch);
+    ui.done(&format!("{} describes them. Read it, and change what you like.\n{next}", file.display()))?;
+    Ok(Exit::Clean)
+}
+
+fn next_step(sketch: &Sketch) -> String {
+    match &sketch.found {
         Some(found) => format!(
             "They run the Patroni cluster {} already.\n\
              Next: `hacluster adopt`. It takes that over, and PostgreSQL goes on meanwhile.\n",
             found.scope
         ),
         None => "Next: `hacluster plan`, then `hacluster apply`.\n".to_owned(),
+    }
+}
+
+/// A recovery recipient must be a second key, in addition to the user's own.
+fn check_recovery_recipient(sketch: &Sketch) -> Result<(), Failure> {
+    let Some(recovery) = &sketch.recovery_recipient else { return Ok(()) };
+    let Some(own) = &sketch.recipient else {
+        let message = "cannot use --recovery-recipient: the secrets cannot be encrypted on this machine";
+        return Err(Failure::new(Reason::Usage, message)
+            .hint("install `age`, and create ~/.ssh/id_ed25519 without a passphrase")
+            .hint("or omit the option, and list your keys in `recipients` in [secrets] afterwards"));
     };
-    ui.done(&format!("{} describes them. Read it, and change what you like.\n{next}", file.display()))?;
-    Ok(Exit::Clean)
+    if own.split_whitespace().take(2).eq(recovery.split_whitespace().take(2)) {
+        return Err(Failure::new(Reason::Usage, "--recovery-recipient is this machine's own key")
+            .hint("pass a key that is stored elsewhere, or omit the option to create a recovery key"));
+    }
+    Ok(())
+}
+
+/// Creates a recovery key if the secrets will be encrypted to one key only, and returns its path.
+fn add_recovery_key(ui: &Ui, sketch: &mut Sketch) -> Option<PathBuf> {
+    if sketch.recipient.is_none() || sketch.recovery_recipient.is_some() {
+        return None;
+    }
+    let warn = |why: &String| ui.complain(&format!("warning: no recovery key was created: {why}"));
+    let key = RecoveryKey::create(&sketch.cluster).inspect_err(warn).ok()?;
+    sketch.recovery_recipient = Some(key.recipient);
+    Some(key.path)
+}
+
+/// Tells the user what must survive the loss of this machine.
+fn backup_advice(sketch: &Sketch, recovery_key: Option<&Path>) -> String {
+    let advice = match (&sketch.recipient, &sketch.recovery_recipient, recovery_key) {
+        (_, _, Some(path)) => format!(
+            "Created the recovery key {}\n\
+             Store it offline, for example in a password manager or on paper, then delete it here.\n\
+             Keep the inventory and secrets.age, which the first `plan` creates, in git or a backup.",
+            path.display()
+        ),
+        (_, Some(_), None) => "Store the recovery recipient's private key away from this machine.\n\
+             Keep the inventory and secrets.age, which the first `plan` creates, in git or a backup."
+            .to_owned(),
+        (Some(_), None, None) => {
+            "Store a copy of ~/.ssh/id_ed25519 offline. No other key can decrypt the secrets.\n\
+             Keep the inventory and secrets.age, which the first `plan` creates, in git or a backup."
+                .to_owned()
+        }
+        (None, None, None) => {
+            "The first `plan` creates secrets.toml, which is not encrypted and must stay out of git.\n\
+             Store a copy of it and of the inventory offline."
+                .to_owned()
+        }
+    };
+    format!(
+        "{advice}\nYou need these files to manage the cluster and read its backups if this machine is lost.\n"
+    )
 }
 
 fn ask(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
@@ -108,6 +170,7 @@ fn first(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> Sketch {
         vip: None,
         postgres: *Major::default(),
         recipient: own_key::ready(),
+        recovery_recipient: args.recovery_recipient.clone(),
         found: None,
     }
 }

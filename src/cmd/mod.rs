@@ -72,6 +72,7 @@ mod preflight;
 mod reach;
 mod reading;
 mod reads;
+mod recovery_key;
 mod render;
 mod saved;
 mod scenario;

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::recovery_key;
 use super::world::World;
 use crate::error::{Failure, Reason};
 use crate::exec::now;
@@ -12,7 +13,7 @@ use crate::ledger::Ledger;
 use crate::plan::Observed;
 use crate::problem::{Problem, Problems};
 use crate::report::ui::Ui;
-use crate::secrets::{Form, GENERATED, Secrets};
+use crate::secrets::{Form, GENERATED, RECOVER_HINT, Secrets};
 
 /// The inventory named this secret when the host was last set up.
 fn knew(ledger: &Ledger, secret: &str) -> bool {
@@ -36,6 +37,7 @@ impl World {
         for weak in self.secrets.iter().flat_map(|secrets| secrets.weak()) {
             ui.note(&format!("warning: {weak}"));
         }
+        recovery_key::warn_if_local(ui, &self.inventory);
         Ok(())
     }
 
@@ -73,6 +75,7 @@ impl World {
             _ => "Keep it safe and out of git",
         };
         ui.note(&format!("Made {shown}: the cluster's secrets. {keep}."));
+        recovery_key::warn_if_single_recipient(ui, &self.inventory);
         self.hold(secrets);
         Ok(())
     }
@@ -108,9 +111,7 @@ impl World {
                 ledger.resources.contains_key(id) && !new
             };
             if let Some((name, id)) = lacking.iter().find(had) {
-                let message =
-                    format!("{} has no {name}, and {host} was set up with it ({id})", path.display());
-                return Err(self.lost(message));
+                return Err(self.lost_value(name, host, id));
             }
         }
         let held: Vec<&str> = secrets.iter().map(|(name, _)| name).collect();
@@ -212,10 +213,18 @@ impl World {
         self.secrets = Some(secrets);
     }
 
+    fn lost_value(&self, name: &str, host: &str, id: &str) -> Failure {
+        let path = self.secrets_path();
+        self.lost(format!("{} has no {name}, and {host} was set up with it ({id})", path.display()))
+            .hint(format!("if you know the value, enter it with `hacluster secrets set {name}`"))
+    }
+
     fn lost(&self, message: String) -> Failure {
-        Failure::new(Reason::Secrets, message).hint(format!(
-            "copy {} from where this cluster was made; new secrets would lock everybody out",
-            self.secrets_path().display()
-        ))
+        Failure::new(Reason::Secrets, message)
+            .hint(format!(
+                "copy {} from where this cluster was made; new secrets would lock everybody out",
+                self.secrets_path().display()
+            ))
+            .hint(RECOVER_HINT)
     }
 }

@@ -38,6 +38,8 @@ pub struct Sketch {
     pub postgres: u32,
     /// Public key that may read the secrets, which are then kept encrypted.
     pub recipient: Option<String>,
+    /// A second public key, whose private key is stored away from this machine.
+    pub recovery_recipient: Option<String>,
     /// What runs there already.
     pub found: Option<Found>,
 }
@@ -88,12 +90,7 @@ impl Sketch {
         if self.user != "root" {
             text.push_str(&format!("\n[ssh]\nuser = {}\n", quoted(&self.user)));
         }
-        if let Some(recipient) = &self.recipient {
-            text.push_str(&format!(
-                "\n# Only this key can read the passwords. So secrets.age may go into git.\n[secrets]\nrecipients = [{}]\n",
-                quoted(recipient)
-            ));
-        }
+        text.push_str(&self.secrets());
         text.push_str(&self.members());
         if let Some(vip) = self.vip.filter(|_| !alone) {
             text.push_str(&format!(
@@ -102,6 +99,17 @@ impl Sketch {
             ));
         }
         laid_out(&(text + &self.postgres()))
+    }
+
+    fn secrets(&self) -> String {
+        let Some(own) = self.recipient.as_deref().map(quoted) else { return String::new() };
+        let (comment, list) = match self.recovery_recipient.as_deref().map(quoted) {
+            Some(recovery) => ("Your key and the recovery key", format!("\n  {own},\n  {recovery},\n")),
+            None => ("Only this key", own),
+        };
+        format!(
+            "\n# {comment} can decrypt secrets.age, so that file may go into git.\n[secrets]\nrecipients = [{list}]\n"
+        )
     }
 
     fn postgres(&self) -> String {
@@ -169,6 +177,7 @@ mod tests {
             vip: Some(Ipv4Addr::new(192, 168, 15, 200)),
             postgres: 17,
             recipient: None,
+            recovery_recipient: None,
             found: None,
         }
     }

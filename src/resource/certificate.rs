@@ -11,6 +11,7 @@ use super::paths::{owners, parents};
 use super::{Manage, Prerequisite, Removal, ResolveError, Resolver, Retire, Script, Turn, file};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::pki::{self, Authority, Described, LeafSpec};
+use crate::secrets::Stage;
 use crate::shell::{quote, words};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -41,6 +42,9 @@ pub struct Certificate {
     /// The other one while one follows another.
     #[serde(skip)]
     pub other: Option<Authority>,
+    /// Whether a certificate from `other` stays, because some hosts do not trust `authority` yet.
+    #[serde(skip)]
+    pub accepts_other: bool,
     /// Seconds since 1970, set when the diff is made.
     #[serde(skip)]
     pub now: u64,
@@ -130,7 +134,7 @@ impl Manage for Certificate {
             ("key_file", &format!("{} {}:{}", file::octal(&self.mode), self.owner, self.group)),
         ]);
         // Which one it is only the secrets say.
-        let id = self.authority.as_ref().and_then(Authority::id);
+        let id = self.authority.as_ref().filter(|_| !self.accepts_other).and_then(Authority::id);
         want.extend(id.map(|id| ("authority".to_owned(), id)));
         Some(want)
     }
@@ -186,6 +190,7 @@ impl Manage for Certificate {
         let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
         self.authority = Some(secrets.authority.clone());
         self.other = secrets.other_authority().cloned();
+        self.accepts_other = secrets.stage() == Some(Stage::Recover);
         self.now = with.now();
         Ok(())
     }

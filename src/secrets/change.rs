@@ -19,19 +19,24 @@ impl Secrets {
         self.generations.last().map(String::as_str)
     }
 
-    /// Whether they are those of that name, or came of them.
+    /// Whether these secrets are that generation or descend from it. The history of recovered
+    /// secrets starts above 1, and they descend from every generation before its start.
     pub fn came_of(&self, generation: &str) -> bool {
-        self.generations.iter().any(|own| own == generation)
+        let first = number(self.generations.first().map(String::as_str));
+        (1..first).contains(&number(Some(generation))) || self.generations.iter().any(|own| own == generation)
     }
 
     /// These as a change of `before`, if anything is otherwise. Whoever makes the same
     /// of the same gets the same name.
-    pub(super) fn following(mut self, before: &Self) -> Self {
-        if self != *before {
-            let text = disk::text(&self).unwrap_or_else(|_| Secret::new(String::new()));
-            let digest = keyed(&self.authority.key_pem, text.expose());
-            self.generations.push(format!("{}-{}", self.generations.len() + 1, &digest[..DIGEST]));
-        }
+    pub(super) fn following(self, before: &Self) -> Self {
+        let next = number(self.generation()).saturating_add(1);
+        if self == *before { self } else { self.with_generation(next) }
+    }
+
+    pub(super) fn with_generation(mut self, number: u64) -> Self {
+        let text = disk::text(&self).unwrap_or_else(|_| Secret::new(String::new()));
+        let digest = keyed(&self.authority.key_pem, text.expose());
+        self.generations.push(format!("{number}-{}", &digest[..DIGEST]));
         self
     }
 
@@ -64,11 +69,12 @@ impl Secrets {
 
     /// Once an `apply` ended on every host; `None` where nothing waits for that.
     pub fn settled(&self) -> Option<Self> {
-        if self.previous.is_empty() && self.succession.is_none() {
+        if self.previous.is_empty() && self.succession.is_none() && !self.recovered {
             return None;
         }
         let (authority, succession) = self.advanced();
-        let settled = Self { authority, succession, previous: BTreeMap::new(), ..self.clone() };
+        let settled =
+            Self { authority, succession, previous: BTreeMap::new(), recovered: false, ..self.clone() };
         Some(settled.following(self))
     }
 

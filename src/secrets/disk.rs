@@ -20,6 +20,8 @@ struct OnDisk {
     /// Names of those they came of and of themselves.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     generations: Vec<String>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    recovered: bool,
     values: Values,
     /// Until every host knows the new ones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -80,6 +82,7 @@ pub(super) fn parse(text: &str) -> Result<Secrets, usize> {
             other: Authority { cert_pem: other.certificate, key_pem: Secret::new(other.key) },
         }),
         generations: disk.generations,
+        recovered: disk.recovered,
     })
 }
 
@@ -88,6 +91,7 @@ pub(super) fn text(secrets: &Secrets) -> std::io::Result<Secret> {
         authority_certificate: secrets.authority.cert_pem.clone(),
         authority_key: secrets.authority.key_pem.expose().to_owned(),
         generations: secrets.generations.clone(),
+        recovered: secrets.recovered,
         values: show(secrets),
         previous: secrets
             .previous

@@ -5,6 +5,7 @@ mod change;
 mod disk;
 mod forms;
 mod mask;
+mod recovery;
 mod store;
 mod succession;
 
@@ -14,6 +15,7 @@ use rand::distr::{Alphanumeric, SampleString as _};
 
 pub use change::number;
 pub use mask::Mask;
+pub use recovery::Salvage;
 pub use store::{Form, Keys, Store};
 pub use succession::{Stage, Succession};
 
@@ -81,14 +83,28 @@ impl SecretsError {
         matches!(self, Self::Age { source, .. } if source.lacks_key())
     }
 
-    /// What somebody else must do.
-    pub fn hint(&self) -> Option<&'static str> {
-        matches!(self, Self::Age { source: AgeError::NotForUs { .. }, .. }).then_some(
-            "name the right key with --identity FILE; or let somebody who can read it add your public key to \
-             recipients in [secrets] and run `hacluster secrets rekey`",
+    /// Whether the file is corrupt, or no key on this machine can decrypt it.
+    pub fn is_lost(&self) -> bool {
+        use AgeError::{Damaged, NoIdentity, NotForUs};
+        matches!(
+            self,
+            Self::Format { .. } | Self::Age { source: Damaged | NoIdentity { .. } | NotForUs { .. }, .. }
         )
     }
+
+    /// Returns the user's next steps, the least disruptive first.
+    pub fn hints(&self) -> Vec<&'static str> {
+        let other_key = matches!(self, Self::Age { source: AgeError::NotForUs { .. }, .. }).then_some(
+            "pass the right key or the recovery key with --identity FILE, or have a colleague add your public \
+             key to `recipients` in [secrets] and run `hacluster secrets rekey`",
+        );
+        other_key.into_iter().chain(self.is_lost().then_some(RECOVER_HINT)).collect()
+    }
 }
+
+/// The last resort for every error about a missing, unreadable or outdated secrets file.
+pub const RECOVER_HINT: &str =
+    "if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts";
 
 /// A new value for each name.
 fn values(names: &[&str]) -> BTreeMap<String, Secret> {
@@ -108,6 +124,8 @@ pub struct Secrets {
     succession: Option<Succession>,
     /// Names of those they came of and of themselves, the oldest first.
     generations: Vec<String>,
+    /// Set from `secrets recover` until an `apply` has completed on every host.
+    recovered: bool,
 }
 
 impl Secrets {
@@ -118,6 +136,7 @@ impl Secrets {
             previous: BTreeMap::new(),
             succession: None,
             generations: Vec::new(),
+            recovered: false,
         })
     }
 

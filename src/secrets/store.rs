@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use super::{Secrets, SecretsError, disk};
 use crate::age::{self, Age, AgeError, Identity};
 use crate::plain_file::{self, LIMIT};
-use crate::replace::{folder_of, replace};
+use crate::replace::{create_untracked_directory, folder_of, replace};
 use crate::secret::Secret;
 
 /// What an encrypted file is read with.
@@ -141,6 +141,27 @@ impl Store {
     pub fn replace(&self, secrets: &Secrets) -> Result<(), SecretsError> {
         let form = self.form()?.unwrap_or_else(|| self.wanted());
         self.write(form, secrets)
+    }
+
+    /// Checks that this machine could decrypt a file encrypted to the current recipients.
+    pub fn check_recipients(&self) -> Result<(), SecretsError> {
+        if self.wanted() == Form::Sealed { self.seal(&Secret::new("test")).map(drop) } else { Ok(()) }
+    }
+
+    /// Writes the file in the form that the inventory requires, after saving a copy of any existing
+    /// file in a directory that git ignores. Returns the path of the copy.
+    pub fn replace_keeping_copy(&self, secrets: &Secrets, now: u64) -> Result<Option<PathBuf>, SecretsError> {
+        let Some(form) = self.form()? else { return self.create(secrets).map(|()| None) };
+        let (old, directory) = (self.file(form), self.plain.with_file_name("secrets.replaced"));
+        let name = old.file_name().unwrap_or_default().to_string_lossy();
+        let copy = directory.join(format!("{now}-{:04x}-{name}", rand::random::<u16>()));
+        let saved = create_untracked_directory(&directory).and_then(|()| fs::copy(old, &copy));
+        saved.and_then(|_| File::open(&copy)?.sync_all()).map_err(|error| io(&copy, error))?;
+        self.write(self.wanted(), secrets)?;
+        if form != self.wanted() {
+            fs::remove_file(old).map_err(|error| io(old, error))?;
+        }
+        Ok(Some(copy))
     }
 
     /// Plain secrets become encrypted ones. The plain file goes only when the

@@ -13,6 +13,9 @@ use crate::pki::Authority;
 pub enum Stage {
     /// The next one is trusted too; the present one issues.
     Trust,
+    /// Takes the place of `Trust` if the former CA's key is lost. Valid certificates stay, and
+    /// the new CA issues any that cannot wait for the next stage.
+    Recover,
     /// The new one issues; the former one is still trusted.
     Issue,
     /// The former one is trusted no more.
@@ -22,7 +25,7 @@ pub enum Stage {
 impl Stage {
     fn next(self) -> Option<Self> {
         match self {
-            Self::Trust => Some(Self::Issue),
+            Self::Trust | Self::Recover => Some(Self::Issue),
             Self::Issue => Some(Self::Drop),
             Self::Drop => None,
         }
@@ -31,7 +34,9 @@ impl Stage {
     /// What an `apply` does now.
     pub fn now(self) -> &'static str {
         match self {
-            Self::Trust => "1 of 3: every host learns to trust the next one too; certificates stay",
+            Self::Trust | Self::Recover => {
+                "1 of 3: every host learns to trust the next one too; certificates stay"
+            }
             Self::Issue => "2 of 3: every certificate comes from the new one; the former one is trusted too",
             Self::Drop => "3 of 3: hosts stop trusting the former one",
         }
@@ -40,7 +45,7 @@ impl Stage {
     /// What is true once an `apply` of it ended on every host, and what comes then.
     pub fn done(self) -> &'static str {
         match self {
-            Self::Trust => {
+            Self::Trust | Self::Recover => {
                 "Every host trusts both authorities. Before the next `apply`, which issues all certificates anew, give /etc/hacluster/pki/ca.crt of any host to every client that checks the database's certificate."
             }
             Self::Issue => {
@@ -78,7 +83,7 @@ impl Secrets {
             Some(Succession { stage: Stage::Trust, other }) => {
                 format!("{own}\n{}\n", other.cert_pem.trim_end())
             }
-            Some(Succession { stage: Stage::Issue, other }) => {
+            Some(Succession { stage: Stage::Recover | Stage::Issue, other }) => {
                 format!("{}\n{own}\n", other.cert_pem.trim_end())
             }
             Some(Succession { stage: Stage::Drop, .. }) | None => format!("{own}\n"),

@@ -184,9 +184,9 @@ fn each_of_the_clusters_own_says_what_it_is_for() {
 fn whoever_lacks_a_key_is_told_how_to_get_in() {
     let error = |source| SecretsError::Age { path: "secrets.age".to_owned(), source };
     let not_for_us = error(AgeError::NotForUs { keys: "one".to_owned() });
-    assert!(not_for_us.lacks_key() && not_for_us.hint().unwrap().contains("hacluster secrets rekey"));
+    assert!(not_for_us.lacks_key() && not_for_us.hints()[0].contains("hacluster secrets rekey"));
     let damaged = error(AgeError::Damaged);
-    assert!(!damaged.lacks_key() && damaged.hint().is_none());
+    assert!(!damaged.lacks_key() && damaged.hints() == [crate::secrets::RECOVER_HINT]);
 }
 
 #[test]

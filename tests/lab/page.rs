@@ -43,6 +43,13 @@ impl Page {
         Self::parse(path, read(&root().join(path))?)
     }
 
+    /// Reads the section of a page that has this second-level heading.
+    pub fn read_section(path: &str, heading: &str) -> Result<Self> {
+        let text = read(&root().join(path))?;
+        let section = text.split("\n## ").find(|section| section.lines().next() == Some(heading));
+        Self::parse(path, section.ok_or_else(|| format!("{path} has no section '{heading}'"))?.to_owned())
+    }
+
     fn parse(path: &str, text: String) -> Result<Self> {
         let scripts = code_blocks(&text, &["sh", "bash", "shell"]).concat().replace("\\\n", "");
         let lines = scripts.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
@@ -74,6 +81,12 @@ impl Page {
         self.substitutions.retain(|(earlier, _)| earlier != example);
         self.substitutions.push((example.to_owned(), value.to_owned()));
         Ok(())
+    }
+
+    /// Returns the first TOML block that contains `part`, with the substitutions applied.
+    pub fn toml_block(&self, part: &str) -> Result<String> {
+        let block = code_blocks(&self.text, &["toml"]).into_iter().find(|block| block.contains(part));
+        Ok(self.substituted(block.ok_or_else(|| format!("{} has no TOML block with '{part}'", self.path))?))
     }
 
     /// Runs the next command that starts with `start`, and requires exit code 0.

@@ -4,7 +4,7 @@
 use crate::cli::Globals;
 use crate::cmd::unlock::Vault;
 use crate::cmd::world::World;
-use crate::cmd::{block_on, own_key, reach, reading};
+use crate::cmd::{block_on, own_key, reach, reading, recovery_key};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::needs;
 use crate::report::Reporter;
@@ -40,6 +40,7 @@ fn encrypt(ui: &Ui, world: &World) -> Result<Exit, Failure> {
         to.display(),
         from.display()
     ))?;
+    recovery_key::warn_if_single_recipient(ui, &world.inventory);
     Ok(Exit::Clean)
 }
 

@@ -7,6 +7,7 @@ mod get;
 mod init;
 mod list;
 mod prompt;
+mod recover;
 
 use std::fs::File;
 
@@ -16,17 +17,19 @@ use crate::cli::{Globals, SecretsCommand};
 use crate::error::{Exit, Failure, Reason};
 use crate::inventory::{Inventory, nearest};
 use crate::report::ui::Ui;
-use crate::secrets::{GENERATED, Secrets, Store};
+use crate::secrets::{GENERATED, RECOVER_HINT, Secrets, Store};
 
 use super::{beside, unlock};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Exit, Failure> {
-    if matches!(command, SecretsCommand::Init) {
-        return init::run(ui, globals);
+    match command {
+        SecretsCommand::Init => return init::run(ui, globals),
+        SecretsCommand::Recover { allow_missing } => return recover::run(ui, globals, *allow_missing),
+        _ => {}
     }
     let safe = Safe::open(globals, !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. }))?;
     match command {
-        SecretsCommand::Init | SecretsCommand::List => list::run(ui, &safe)?,
+        SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => list::run(ui, &safe)?,
         SecretsCommand::Get { name } => get::run(ui, &safe, name)?,
         SecretsCommand::Set { name } => change::set(ui, &safe, name)?,
         SecretsCommand::Edit => edit::run(ui, &safe)?,
@@ -52,7 +55,8 @@ impl Safe {
         let Some(secrets) = store.load()? else {
             let message = format!("{} is not there", store.path().display());
             return Err(Failure::new(Reason::Secrets, message)
-                .hint("copy it from where this cluster was made; a new cluster's is made by `hacluster secrets init` or the first plan"));
+                .hint("copy it from where this cluster was made; a new cluster's is made by `hacluster secrets init` or the first plan")
+.hint(RECOVER_HINT));
         };
         Ok(Self { inventory, store, secrets, _held: held })
     }

@@ -156,6 +156,7 @@ fn secrets_that_are_not_the_newest_are_refused_whatever_was_rotated() {
     insta::assert_snapshot!(folder.shown(&failure.text(Paint::default())), @"
     error: secrets.toml: generation 0 of the secrets is here, and n2 was given generation 1: somebody changed them since; nothing was done
     hint: take the newest secrets file: `git pull` where it is in git, else copy it from whoever applied last
+    hint: if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts
     ");
     assert_eq!(std::fs::read(folder.store().path()).unwrap(), before);
     // Whoever has the newer file, or what it became, goes on.

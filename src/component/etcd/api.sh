@@ -27,17 +27,24 @@ etcd_login() {
     *'user name is empty'*) ;;
     *) return 0 ;;
     esac
-    until [ -s "$etcd_header" ] || [ -z "$etcd_password" ]; do
-        printf '{"name":"root","password":"%s"}' "${etcd_password%%"$etcd_break"*}" |
-            etcd_curl /v3/auth/authenticate >"$etcd_header.answer"
+    etcd_authenticate "$etcd_password" && return 0
+    # The first apply after `secrets recover` also defines etcd_reset_root.
+    [ -n "${etcd_reset_key:-}" ] && etcd_reset_root && etcd_authenticate "$etcd_password" && return 0
+    echo "etcd refused root's password from the secrets file" >&2
+    return 1
+}
+
+# etcd_authenticate PASSWORDS: stores root's token for the first password that etcd accepts.
+etcd_authenticate() {
+    etcd_untried=$1
+    until [ -s "$etcd_header" ] || [ -z "$etcd_untried" ]; do
+        printf '{"name":"root","password":"%s"}' "${etcd_untried%%"$etcd_break"*}" |
+            etcd_curl /v3/auth/authenticate >"$etcd_header.answer" || return 1
         sed -n 's/.*"token": *"\([^"]*\)".*/Authorization: \1/p' "$etcd_header.answer" >"$etcd_header"
         rm -f "$etcd_header.answer"
-        etcd_password=${etcd_password#*"$etcd_break"}
+        etcd_untried=${etcd_untried#*"$etcd_break"}
     done
-    if [ ! -s "$etcd_header" ]; then
-        echo "etcd refused root's password from the secrets file" >&2
-        return 1
-    fi
+    [ -s "$etcd_header" ]
 }
 
 # etcd_curl PATH <body

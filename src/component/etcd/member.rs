@@ -3,15 +3,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::etcd::api::{ETCD_API, json_lines};
 use crate::component::etcd::facts::{EtcdEndpoint, EtcdRow, EtcdView};
+use crate::component::etcd::login::RootLogin;
 use crate::component::etcd::members::members;
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::resource::change::{Change, Field, Fields, Have, fields};
 use crate::resource::file::sha256;
 use crate::resource::paths::parents;
 use crate::resource::{Manage, Prerequisite, ResolveError, Resolver, Script};
-use crate::secret::Secret;
 use crate::shell::quote;
 
 /// What a member is whose join was cut off: it has the data and no vote.
@@ -42,7 +41,7 @@ pub struct EtcdMember {
     #[serde(skip)]
     pub token: Option<String>,
     #[serde(skip)]
-    pub password: Vec<Secret>,
+    pub root: RootLogin,
 }
 
 impl EtcdMember {
@@ -89,9 +88,8 @@ impl EtcdMember {
     }
 
     pub(crate) fn login(&self) -> String {
-        let (ca, identity) = (quote(&self.ca), quote(&self.identity));
-        let password = quote(&json_lines(&self.password));
-        format!("{ETCD_API}\netcd_login {ca} {identity} {password} {}\n", self.others())
+        let others: Vec<&str> = self.endpoints.split_whitespace().filter(|url| *url != self.client).collect();
+        self.root.script(&self.ca, &self.identity, &others.join(" "), &self.endpoints)
     }
 
     /// The initial values live in /run: etcd reads them once, without data.
@@ -223,12 +221,10 @@ impl Manage for EtcdMember {
 
     /// `to` is a member's id. Only the leader itself hands over, so it is asked.
     fn hand_over(&self, _from: &str, to: &str) -> Option<Script> {
-        let (ca, identity, own) = (quote(&self.ca), quote(&self.identity), quote(&self.client));
-        let password = quote(&json_lines(&self.password));
+        let login = self.root.script(&self.ca, &self.identity, &self.client, &self.endpoints);
         let body = quote(&format!("{{\"targetID\":\"{to}\"}}"));
         Some(Script::new(format!(
-            "{ETCD_API}\netcd_login {ca} {identity} {password} {own}\n\
-             etcd_call /v3/maintenance/transfer-leadership {body} || {{ echo \"etcd: $etcd_answer\" >&2; exit 1; }}\n"
+            "{login}etcd_call /v3/maintenance/transfer-leadership {body} || {{ echo \"etcd: $etcd_answer\" >&2; exit 1; }}\n"
         )))
     }
 
@@ -236,7 +232,7 @@ impl Manage for EtcdMember {
         let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
         // No secret: etcd logs it. The authority names this cluster and no other.
         self.token = Some(sha256(&secrets.authority.cert_pem)[..16].to_owned());
-        self.password = secrets.known("etcd.root");
+        self.root = RootLogin::resolve(with)?;
         Ok(())
     }
 

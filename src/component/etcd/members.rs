@@ -4,14 +4,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::etcd::api::{ETCD_API, json_lines};
 use crate::component::etcd::facts::{EtcdRow, EtcdView};
+use crate::component::etcd::login::RootLogin;
 use crate::facts::{Facts, Needs, View};
 use crate::quorum::{majority, margin};
 use crate::resource::change::{self, Change, Field, Fields, Have, fields};
 use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
-use crate::secret::Secret;
-use crate::shell::{quote, words};
+use crate::shell::words;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -26,7 +25,7 @@ pub struct EtcdMembers {
     /// Path stem of a client certificate.
     pub identity: String,
     #[serde(skip)]
-    pub password: Vec<Secret>,
+    pub root: RootLogin,
 }
 
 /// What a member is called; one that was never started has no name yet.
@@ -143,18 +142,14 @@ impl Manage for EtcdMembers {
 
     fn apply(&self, change: &Change) -> Script {
         Script::new(format!(
-            "{ETCD_API}\netcd_login {ca} {identity} {password} {endpoints}\netcd_remove {ids}\n",
-            ca = quote(&self.ca),
-            identity = quote(&self.identity),
-            password = quote(&json_lines(&self.password)),
-            endpoints = words(self.endpoints.split_whitespace()),
+            "{login}etcd_remove {ids}\n",
+            login = self.root.script(&self.ca, &self.identity, &self.endpoints, &self.endpoints),
             ids = words(change.to("removes").unwrap_or_default().split_whitespace()),
         ))
     }
 
     fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
-        self.password = secrets.known("etcd.root");
+        self.root = RootLogin::resolve(with)?;
         Ok(())
     }
 }

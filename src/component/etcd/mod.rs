@@ -5,6 +5,7 @@ pub(crate) mod api;
 pub(crate) mod auth;
 pub(crate) mod group;
 pub(crate) mod leave;
+pub(crate) mod login;
 pub(crate) mod member;
 pub(crate) mod members;
 pub(crate) mod password;

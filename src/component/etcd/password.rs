@@ -4,7 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::component::etcd::api::{ETCD_API, json_lines, json_quoted};
+use crate::component::etcd::api::json_quoted;
+use crate::component::etcd::login::RootLogin;
 use crate::facts::{Fact, Facts, Needs, STATE, View};
 use crate::pki::Authority;
 use crate::resource::change::{self, Change, Fields, Have, fields};
@@ -12,7 +13,7 @@ use crate::resource::file::sha256;
 use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
 use crate::scram::keyed;
 use crate::secret::Secret;
-use crate::shell::{quote, words};
+use crate::shell::quote;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -25,9 +26,8 @@ pub struct EtcdPassword {
     pub endpoints: String,
     pub ca: String,
     pub identity: String,
-    /// Root's, the newest first.
     #[serde(skip)]
-    pub root: Vec<Secret>,
+    pub root: RootLogin,
     #[serde(skip)]
     pub password: Option<Secret>,
     /// What the host's mark shall be.
@@ -113,12 +113,8 @@ impl Manage for EtcdPassword {
     fn apply(&self, _change: &Change) -> Script {
         let settle = if self.settle.is_empty() { "0" } else { &self.settle };
         Script::new(format!(
-            "{ETCD_API}\netcd_login {ca} {identity} {root} {endpoints}\n\
-             etcd_password {user} {password} {settle}\n{put}",
-            ca = quote(&self.ca),
-            identity = quote(&self.identity),
-            root = quote(&json_lines(&self.root)),
-            endpoints = words(self.endpoints.split_whitespace()),
+            "{login}etcd_password {user} {password} {settle}\n{put}",
+            login = self.root.script(&self.ca, &self.identity, &self.endpoints, &self.endpoints),
             user = quote(&self.user),
             password = quote(&json_quoted(self.password.as_ref())),
             settle = quote(settle),
@@ -131,7 +127,7 @@ impl Manage for EtcdPassword {
         let password = secrets.get(&format!("etcd.{}", self.user)).ok_or(ResolveError::NoSecrets)?;
         self.mark = Some(mark(&secrets.authority, &self.user, password));
         self.password = Some(password.clone());
-        self.root = secrets.known("etcd.root");
+        self.root = RootLogin::resolve(with)?;
         Ok(())
     }
 
@@ -157,7 +153,7 @@ mod tests {
             endpoints: String::new(),
             ca: String::new(),
             identity: String::new(),
-            root: Vec::new(),
+            root: RootLogin::default(),
             password: None,
             mark: Some("new".into()),
         }

@@ -54,7 +54,8 @@ fn first_file(stage: &mut Stage) -> Result<String> {
     let text = read(&stage.folder.path("new/cluster.toml"))?;
     ensure!(!text.contains("\"192.168.15.200\""), "the address of another cluster is proposed:\n{text}");
     ensure!(text.contains("database = \"192.168.15.20"), "no address is proposed:\n{text}");
-    ensure!(text.contains("recipients = [\"ssh-ed25519 "), "the secrets are kept in plain:\n{text}");
+    ensure!(text.contains("\"ssh-ed25519 "), "the secrets are kept in plain:\n{text}");
+    ensure!(text.contains("\"age1"), "the secrets have no recovery key:\n{text}");
     stage.expect(0, &[&file[..], &["validate"]].concat())?;
     let again = stage.expect(1, &init(&file))?;
     ensure!(again.stderr.contains("is there already"), "{}", again.describe());

@@ -24,6 +24,8 @@ mod destroyed;
 mod dirty;
 mod divided;
 mod docs_nodes;
+mod docs_quick_start;
+mod docs_secrets;
 mod drift;
 mod drift_postgres;
 mod drift_table;
@@ -63,6 +65,7 @@ mod rolling;
 mod rotate;
 mod scanners;
 mod secret;
+mod secrets_recover;
 mod selected;
 mod sentinel;
 mod skew;
@@ -136,6 +139,7 @@ const FIRST: [&[Drill]; 31] = [
 const SECOND: &[&[Drill]] = &[
     reset::DRILLS,
     init::FRESH,
+    docs_quick_start::DRILLS,
     adopted::DRILLS,
     major::DRILLS,
     bookworm::DRILLS,
@@ -176,6 +180,8 @@ const SECOND: &[&[Drill]] = &[
     put_back::DRILLS,
     rotate::DRILLS,
     authority::DRILLS,
+    secrets_recover::DRILLS,
+    docs_secrets::DRILLS,
     members::DRILLS,
     docs_nodes::DRILLS,
     asked::DRILLS,

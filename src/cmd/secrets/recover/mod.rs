@@ -1,0 +1,179 @@
+//! `secrets recover`: rebuilds a lost secrets file from the hosts.
+//!
+//! `Survey` finds the files that hold secrets and reads them through a read-only probe. Each secret
+//! then gets an `Outcome`, and `Salvage` builds the new file. Hosts change only in the next `apply`.
+//!
+//! A secret is reissued only if `apply` can set the new value without losing data. Any other secret
+//! that cannot be read back, such as the backup passphrase, is left out of the file.
+
+mod extract;
+mod report;
+mod survey;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use report::Report;
+use survey::{Sighting, Survey};
+
+use crate::age::AgeError;
+use crate::cli::Globals;
+use crate::cmd::unlock::Vault;
+use crate::cmd::world::World;
+use crate::cmd::{block_on, own_key, reach, reading};
+use crate::error::{Exit, Failure, Reason};
+use crate::exec::now;
+use crate::plan::Observed;
+use crate::report::Reporter;
+use crate::report::ui::Ui;
+use crate::secrets::{GENERATED, Salvage, Secrets, SecretsError, number};
+
+/// Where a secret's value in the new file comes from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+enum Outcome {
+    /// The files that hold the value, and those that hold a different one.
+    ReadBack {
+        files: Vec<String>,
+        conflicting: Vec<String>,
+    },
+    /// Taken from the existing secrets file.
+    Kept,
+    /// A new value replaces one that hosts store only as a hash, or do not use.
+    Reissued {
+        is_used: bool,
+    },
+    Missing,
+}
+
+struct Recovery {
+    secrets: Secrets,
+    outcomes: BTreeMap<String, Outcome>,
+}
+
+pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exit, Failure> {
+    let world = World::load(globals, Vault::Shut)?;
+    let _lock = world.store.lock()?;
+    let existing = load_existing(ui, &world)?;
+    world.store.check_recipients().map_err(|error| recipients_failure(&world, error))?;
+    let survey = Survey::new(&world);
+    let reporter = Reporter::reading(ui);
+    let observed = block_on(async {
+        let reached = reach::probers(&world, &reading::names(&world), &reporter).await?;
+        reach::observe(&world, &reached, &survey.needs(&world), &reporter).await
+    });
+    reporter.finish();
+    let observed = observed??;
+    let recovery = recover(&world, &survey, &observed, existing.as_ref(), allow_missing)?;
+    let is_changed = existing.as_ref() != Some(&recovery.secrets);
+    let copy = if is_changed { world.store.replace_keeping_copy(&recovery.secrets, now())? } else { None };
+    let report =
+        Report { world: &world, observed: &observed, recovery: &recovery, existing: existing.as_ref(), copy };
+    report.print(ui)?;
+    Ok(report.exit())
+}
+
+/// Returns the existing secrets if they can be read. Errors that the user can fix in place, such
+/// as a wrong file mode, end the command.
+fn load_existing(ui: &Ui, world: &World) -> Result<Option<Secrets>, Failure> {
+    match world.store.load() {
+        Err(error) if error.is_lost() => {
+            ui.note(&format!("The existing file cannot be used: {error}"));
+            Ok(None)
+        }
+        loaded => Ok(loaded?),
+    }
+}
+
+fn recipients_failure(world: &World, error: SecretsError) -> Failure {
+    let SecretsError::Age { source: AgeError::NotForUs { .. } | AgeError::NoIdentity { .. }, .. } = error
+    else {
+        return error.into();
+    };
+    let message = format!(
+        "cannot recover secrets: no key on this machine belongs to `recipients` in [secrets] of {}",
+        world.file.display()
+    );
+    Failure::new(Reason::Secrets, message).hint(match own_key::public() {
+        Some(key) => format!("replace the lost key in that list with your new one: \"{key}\""),
+        None => "create a key with `ssh-keygen -t ed25519`, and replace the lost key in that list with it"
+            .to_owned(),
+    })
+}
+
+fn recover(
+    world: &World,
+    survey: &Survey<'_>,
+    observed: &Observed,
+    existing: Option<&Secrets>,
+    allow_missing: bool,
+) -> Result<Recovery, Failure> {
+    check_cluster(world, observed)?;
+    let generation = observed.heads().map(|(_, head)| number(head.secrets.as_deref())).max().unwrap_or(0);
+    let mut salvage =
+        Salvage { trusted: survey.common_authorities(observed)?, generation, ..Salvage::default() };
+    let current = existing.filter(|file| observed.outdated(file).is_none() && salvage.is_related_to(file));
+    let given: Vec<String> = world.inventory.secrets_given().into_iter().map(|one| one.name).collect();
+    let used = survey.used_names();
+    let mut outcomes = BTreeMap::new();
+    for name in required_names(world, &used, &given) {
+        let is_in = |file: Option<&Secrets>| file.is_some_and(|file| file.get(&name).is_some());
+        let sightings = if is_in(current) { Vec::new() } else { survey.sightings(&name, observed) };
+        let unread = survey.unread_files(&name, observed);
+        let is_replaceable = GENERATED.contains(&name.as_str()) || survey.is_hashed(&name);
+        let outcome = match &sightings[..] {
+            [common, others @ ..] => read_back(common, others),
+            [] if is_in(existing) => Outcome::Kept,
+            [] if !unread.is_empty() && !allow_missing => return Err(unread_failure(&name, &unread)),
+            [] if is_replaceable => Outcome::Reissued { is_used: true },
+            [] if used.contains(&name) || given.contains(&name) => Outcome::Missing,
+            [] => Outcome::Reissued { is_used: false },
+        };
+        salvage.values.insert(name.clone(), sightings.into_iter().map(|sighting| sighting.value).collect());
+        outcomes.insert(name, outcome);
+    }
+    let reissued = outcomes.iter().filter(|(_, outcome)| matches!(outcome, Outcome::Reissued { .. }));
+    let reissue: Vec<&str> = reissued.map(|(name, _)| name.as_str()).collect();
+    let secrets = match current {
+        Some(current) => salvage.complete(current, &reissue),
+        None => salvage.rebuild(world.name(), now(), existing, &reissue)?,
+    };
+    Ok(Recovery { secrets, outcomes })
+}
+
+fn required_names(world: &World, used: &BTreeSet<String>, given: &[String]) -> BTreeSet<String> {
+    let of_components = world.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
+    used.iter().chain(given).cloned().chain(GENERATED.map(str::to_owned)).chain(of_components).collect()
+}
+
+fn read_back(common: &Sighting, others: &[Sighting]) -> Outcome {
+    let conflicting = others.iter().flat_map(|other| other.files.clone()).collect();
+    Outcome::ReadBack { files: common.files.clone(), conflicting }
+}
+
+fn unread_failure(name: &str, files: &[String]) -> Failure {
+    let message =
+        format!("cannot recover {name}: it is stored only in {}, which cannot be read", files.join(", "));
+    Failure::new(Reason::Unreachable, message)
+        .hint("nothing was written; find out why with `hacluster status`, and run this command again")
+        .hint("if the host is lost for good, `hacluster secrets recover --allow-missing` recovers the rest")
+}
+
+/// Refuses hosts that were never set up, or that belong to a different cluster.
+fn check_cluster(world: &World, observed: &Observed) -> Result<(), Failure> {
+    if let Some((host, head)) = observed.heads().find(|(_, head)| head.cluster != world.name()) {
+        let message = format!(
+            "cannot recover secrets: {host} belongs to cluster {}, not {}",
+            head.cluster,
+            world.name()
+        );
+        return Err(Failure::new(Reason::Foreign, message)
+            .hint(format!("check the cluster name and the addresses in {}", world.file.display())));
+    }
+    if observed.heads().next().is_none() {
+        let message = "cannot recover secrets: hacluster has not set up any reachable host";
+        return Err(Failure::new(Reason::Secrets, message)
+            .hint("for a new cluster, `hacluster plan` creates the secrets"));
+    }
+    Ok(())
+}

@@ -1,0 +1,92 @@
+//! Runs the README's quick start as printed. A spare lab host is the control machine, because the
+//! last step installs a systemd timer.
+
+use std::fs;
+use std::path::Path;
+
+use crate::command::{Result, ensure};
+use crate::lab::{HOSTS, seconds};
+use crate::page::{Page, printed_word};
+use crate::runner::{Drill, Tier};
+use crate::stage::{Ground, Stage};
+
+pub const DRILLS: &[Drill] = &[Drill {
+    name: "docs-quick-start",
+    cases: &[],
+    tier: Tier::Full,
+    ground: Ground::Fresh,
+    disturbs: true,
+    expected: "every command works as printed; the recovery key alone decrypts the secrets",
+    run: |stage| {
+        let result = quick_start(stage);
+        // The timer must not check the clusters of later drills.
+        let stopped = stage.lab.power(&["kill", LAPTOP]);
+        result.and_then(|seen| stopped.map(|_| seen))
+    },
+}];
+
+const LAPTOP: &str = "node5";
+const INSTALL: &str = "export DEBIAN_FRONTEND=noninteractive; chmod 600 ~/.ssh/id_ed25519
+apt-get -q update && apt-get -qy install age exim4-daemon-light bsd-mailx";
+const KEY_WARNING: &str = "the recovery key is still on this machine";
+
+fn quick_start(stage: &mut Stage) -> Result<String> {
+    prepare_laptop(stage)?;
+    let mut page = Page::read_section("README.md", "Quick start")?;
+    page.use_host(Some(LAPTOP));
+    let initialized = page.run_typing(stage, "hacluster init", &HOSTS.map(|_| "yes"))?;
+    let planned = page.run(stage, "hacluster plan")?;
+    ensure!(planned.stderr.contains(KEY_WARNING), "{}", planned.describe());
+    page.run_typing(stage, "hacluster apply", &["yes"])?;
+    let status = page.run(stage, "hacluster status")?;
+    ensure!(status.stdout.contains(": healthy."), "{}", status.describe());
+    store_recovery_key(stage, &printed_word(&initialized, "/root/.local/share/")?)?;
+    page.run(stage, "hacluster drift-check timer")?;
+    stage.lab.sh(LAPTOP, "systemctl is-enabled hacluster-drift-cold.timer")?;
+    stage.lab.sh(LAPTOP, "systemctl start hacluster-drift-cold.service")?;
+    init_with_own_recipient(stage)?;
+    page.finish()
+}
+
+fn prepare_laptop(stage: &Stage) -> Result {
+    stage.lab.call(seconds(300), &["up", LAPTOP])?;
+    stage.lab.power(&["reset", LAPTOP])?;
+    let disk = stage.lab.call(seconds(5), &["root", LAPTOP])?.stdout;
+    let files = [
+        (stage.folder.binary().to_owned(), "usr/local/bin/hacluster"),
+        (stage.lab.cache.join("id_ed25519"), "root/.ssh/id_ed25519"),
+        (stage.lab.cache.join("id_ed25519.pub"), "root/.ssh/id_ed25519.pub"),
+    ];
+    for (from, to) in files {
+        fs::copy(from, Path::new(disk.trim()).join(to)).map_err(|error| format!("{to}: {error}"))?;
+    }
+    stage.lab.script(LAPTOP, seconds(180), INSTALL)?.ok().map(drop)
+}
+
+/// Step 4: the files to commit hold no private key, and the warning ends when the key is moved.
+fn store_recovery_key(stage: &Stage, key: &str) -> Result {
+    let files = stage.lab.sh(LAPTOP, "cd cold && ! grep -r AGE-SECRET-KEY . && ls")?;
+    ensure!(files == "cluster.toml\nsecrets.age\n", "the inventory's directory holds:\n{files}");
+    let moved =
+        format!("cd cold && mv {key} /mnt/key && hacluster --identity /mnt/key plan --detailed-exitcode");
+    let planned = stage.lab.script(LAPTOP, seconds(60), &moved)?.ok()?;
+    ensure!(!planned.stderr.contains(KEY_WARNING), "{}", planned.describe());
+    Ok(())
+}
+
+/// With `--recovery-recipient`, `init` lists that key and creates none. It must be a second key.
+fn init_with_own_recipient(stage: &Stage) -> Result {
+    let init = |key: &str| {
+        let script =
+            format!("hacluster --file other.toml init 192.168.15.101 --recovery-recipient \"{key}\"");
+        stage.lab.script(LAPTOP, seconds(60), &script)
+    };
+    for (key, error) in [("$(cat .ssh/id_ed25519.pub)", "own key"), ("age1typo", "damaged age key")] {
+        let refused = init(key)?;
+        ensure!(refused.status == 1 && refused.stderr.contains(error), "{}", refused.describe());
+    }
+    init("$(age-keygen -y /mnt/key)")?.ok()?;
+    let check =
+        "grep -F $(age-keygen -y /mnt/key) other.toml && ! ls .local/share/hacluster/recovery-keys/*.txt";
+    stage.lab.sh(LAPTOP, check).map(drop)
+}
