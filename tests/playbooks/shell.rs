@@ -5,7 +5,7 @@ use std::process::Command;
 
 use hacluster::resource::Kind;
 
-use super::Cluster;
+use super::{Cluster, shipped};
 
 /// Lines that hosts run or ask, and files that are scripts.
 fn texts(cluster: &Cluster) -> Vec<String> {
@@ -35,8 +35,14 @@ fn texts(cluster: &Cluster) -> Vec<String> {
 #[test]
 fn shellcheck_finds_nothing() {
     let folder = tempfile::tempdir().unwrap();
-    let cluster = Cluster::lab();
-    let texts = texts(&cluster);
+    let mut texts = texts(&Cluster::lab());
+    for loss in ["cache", "1s"] {
+        let text = shipped("lab.toml").source().text.replace("[sentinel]\nenabled = false", "[sentinel]");
+        let redis = format!("[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\nloss = \"{loss}\"");
+        let text = text.replace("[redis]\nhosts = [\"node1\"]", &redis);
+        let cluster = Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
+        texts.push(cluster.text("node1/file:/usr/local/sbin/redis-hand-over"));
+    }
     assert!(texts.len() > 15 && texts.iter().any(|text| text.starts_with("#!/bin/sh")), "{texts:#?}");
     let mut check = Command::new("shellcheck");
     check.args(["-s", "sh", "-f", "gcc", "-S", "style"]);
