@@ -106,3 +106,21 @@ fn what_a_router_answers_is_for_people_to_enter() {
     let ours = Place::new(&format!("{GOOD}{external}resolver = \"dnsmasq\"\n")).run(&["explain", "dns"]);
     assert!(ours.code == 0 && !ours.out.contains("Your router"), "{}", ours.out);
 }
+
+#[test]
+fn synchronous_replication_limits_the_survivable_losses() {
+    let nas = format!("{NAS}failover_priority = 0\n");
+    let synchronous = GOOD.replace("[postgres]\n", "[postgres]\nsynchronous = true\n");
+    let place = Place::new(&format!("{synchronous}{nas}"));
+    let restricted = "writes go on unless the primary and its synchronous standbys are lost";
+    assert_eq!(outcome_without(&place, "node1", "PostgreSQL"), "survived: writes go on");
+    assert_eq!(outcome_without(&place, "node1,node2", "PostgreSQL"), restricted);
+    assert!(place.run(&["explain", "faults"]).out.contains(restricted));
+
+    // The NAS only votes, so one node is left without a standby.
+    let strict = synchronous.replace("[postgres]\n", "[postgres]\nsynchronous_mode_strict = true\n");
+    let place = Place::new(&format!("{strict}{nas}roles = [\"-postgres\", \"-patroni\", \"-keepalived\"]\n"));
+    let blocked = "no writes: strict mode blocks commits without a standby";
+    assert_eq!(outcome_without(&place, "node1,node2", "PostgreSQL"), blocked);
+    assert!(place.run(&["explain", "faults"]).out.contains(blocked));
+}

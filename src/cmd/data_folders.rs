@@ -37,11 +37,14 @@ pub(super) fn new<'a>(world: &'a World, observed: &Observed, host: &str) -> Vec<
     let all: Vec<&Directory> = here.filter_map(|resource| data(&resource.kind)).collect();
     let within = |path: &str, other: &str| other.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'));
     let made = |directory: &&&Directory| !directory.may_hold_data(facts);
+    // The Patroni playbook checks the cluster's own data directory.
+    let patroni_data = world.inventory.postgres.data.as_deref();
     let new = |directory: &&'a Directory| {
         let named = facts.entries.get(&directory.path).and_then(Fact::present);
         New {
             path: &directory.path,
             bare: directory.owner == "postgres"
+                && patroni_data != Some(&directory.path)
                 && !all.iter().any(|other| within(&directory.path, &other.path)),
             lost_and_found: named.is_some_and(|names| names.contains("lost+found")),
         }

@@ -8,6 +8,7 @@ use super::world::World;
 use super::{apply, block_on, consent, handover, maintenance, reach, status};
 use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
 use crate::component::patroni::group::{switchover_of, unfit};
+use crate::component::patroni::mount_guard;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::LockedHosts;
 use crate::group::{GroupId, Handover};
@@ -59,6 +60,9 @@ async fn ask(ui: &Ui, world: &World, wish: Wish<'_>, is_approved: bool) -> Resul
         consent::yes_if_interactive(ui, question)?;
     }
     let hosts = LockedHosts::lock(&reached.ok, asked.word).await.map_err(apply::failure)?;
+    if let Wish::Reinit(member) = wish {
+        check_data_directory(&hosts, member).await?;
+    }
     let started = Instant::now();
     if let Wish::Switchover(_) = wish {
         for remark in hosts.announce(GroupId::PATRONI, &leader).await {
@@ -79,6 +83,15 @@ async fn ask(ui: &Ui, world: &World, wish: Wish<'_>, is_approved: bool) -> Resul
         maintenance::ends_by_itself(&hosts, members, command).await.map_err(|why| failed(&why))?;
     }
     Ok(ui.done(&format!("{} ({:.0} s)\n", asked.done, started.elapsed().as_secs_f64()))?)
+}
+
+/// Fails if Patroni would delete unrelated files along with the member's data directory.
+async fn check_data_directory(hosts: &LockedHosts, member: &str) -> Result<(), Failure> {
+    let failure =
+        |reason, why: &str| Failure::new(reason, format!("cannot reinitialize {member}: {}", why.trim()));
+    let output = hosts.run(member, &mount_guard::command(), Duration::from_mins(1)).await;
+    let output = output.map_err(|why| failure(Reason::Host, &why))?;
+    if output.success() { Ok(()) } else { Err(failure(Reason::Unsafe, &output.complaint())) }
 }
 
 fn unsafe_now(why: &str) -> Failure {

@@ -152,8 +152,9 @@ impl<'w> Scenario<'w> {
 fn survived(world: &World, leader: &Host, hit: &[&Host]) -> bool {
     let names: Vec<&str> = hit.iter().map(|host| host.name.as_str()).collect();
     let away = |host: &Host| names.contains(&host.name.as_str());
-    let leads = |host: &Host| host.has("patroni") && host.failover_priority > 0 && !away(host);
-    world.inventory.votes().survives(&names) && (!away(leader) || world.hosts.iter().any(leads))
+    let has_primary = !away(leader) || losses::has_primary_without(&world.inventory, &names);
+    let is_restricted = losses::synchronous_restriction_without(&world.inventory, &names).is_some();
+    world.inventory.votes().survives(&names) && has_primary && !is_restricted
 }
 
 /// Who leads, where all members are well.

@@ -122,6 +122,8 @@ table! {
         roles: Vec<RoleChange>;
         /// the higher, the sooner it leads at equal data; 0 never leads
         failover_priority: u8 = 100;
+        /// never a synchronous standby, and therefore never promoted automatically in synchronous mode
+        nosync: bool = false;
     }
 }
 
@@ -142,6 +144,8 @@ table! {
         etcd_members: u32 = 2;
         /// the higher, the sooner it leads at equal data; 0 never leads
         failover_priority: u8 = 1;
+        /// never a synchronous standby, and therefore never promoted automatically in synchronous mode
+        nosync: bool = false;
         /// port of sshd, where it is not that of [ssh]
         port: Option<u16>;
         /// account to log in as, where it is not that of [ssh]

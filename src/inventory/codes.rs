@@ -96,6 +96,14 @@ const CODES: &[(&str, &str)] = &[
         "Settings that prevent the failover the file asks for: synchronous mode with an asynchronous NAS, pg_rewind without full page writes, a watchdog that must be there and is not.",
     ),
     ("HAC-W052", "A member with more lag than this is refused as leader. The NAS replicates asynchronously."),
+    (
+        "HAC-E054",
+        "Synchronous replication cannot work as configured: an option is set without `synchronous = true`, or more standbys are required than there are eligible members.",
+    ),
+    (
+        "HAC-W054",
+        "Synchronous replication protects less, or blocks more, than expected: no standby is eligible, strict mode has only one, or `synchronous_commit` does not wait for a standby.",
+    ),
     ("HAC-E055", "A version that is not supported, or a parameter that hacluster or Patroni sets itself."),
     (
         "HAC-E056",

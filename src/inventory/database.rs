@@ -18,6 +18,8 @@ choice! {
     Packages: "\"debian\" or \"pgdg\"" { Debian = "debian", Pgdg = "pgdg" }
     /// Where Patroni keeps its lock.
     Dcs: "\"etcd\"" { Etcd = "etcd" }
+    /// How the standbys that must confirm a commit are chosen.
+    SynchronousMode: "\"priority\" or \"quorum\"" { Priority = "priority", Quorum = "quorum" }
     /// Use of a hardware or software watchdog by Patroni.
     Watchdog: "\"automatic\", \"required\" or \"off\"" {
         Automatic = "automatic", Required = "required", Off = "off",
@@ -69,8 +71,14 @@ table! {
         loop_wait: Option<u32>;
         /// seconds Patroni retries etcd and PostgreSQL; by preset
         retry_timeout: Option<u32>;
-        /// commit only when a second member has the data
+        /// a commit waits for a standby while one is available
         synchronous: bool = false;
+        /// with `synchronous`: "priority" waits for the standbys that Patroni chose, "quorum" for the fastest ones
+        synchronous_mode: SynchronousMode = SynchronousMode::Priority;
+        /// with `synchronous`: commits block while no standby is available
+        synchronous_mode_strict: bool = false;
+        /// with `synchronous`: number of standbys that must confirm a commit
+        synchronous_node_count: u32 = 1;
         /// bytes a member may lag and still become leader
         maximum_lag_on_failover: u64 = 33_554_432;
         /// connections, the same on every member

@@ -40,10 +40,20 @@ pub struct Found {
     max_connections: u32,
     #[serde(default)]
     synchronous: bool,
+    #[serde(flatten)]
+    synchronous_options: SynchronousOptions,
     parameters: BTreeMap<String, String>,
     users: Vec<User>,
     databases: Vec<Database>,
     rules: Vec<Rule>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+struct SynchronousOptions {
+    quorum: bool,
+    strict: bool,
+    standbys: u32,
 }
 
 #[derive(Debug, Clone, Deserialize)]
@@ -86,7 +96,7 @@ impl Found {
             text.push_str(&format!("port = {}\n", self.port));
         }
         if self.synchronous {
-            text.push_str("synchronous = true\n");
+            text.push_str(&self.synchronous_settings());
         }
         let ours = |name: &str| {
             !NOT_OURS.contains(&name) && !NOT_OURS_BEGIN.iter().any(|begin| name.starts_with(begin))
@@ -106,6 +116,21 @@ impl Found {
         let rules = self.rules.iter().flat_map(Rule::texts);
         let contents: String = users.chain(databases).chain(rules).collect();
         format!("{text}\n[postgres.parameters]\n{parameters}{contents}")
+    }
+
+    fn synchronous_settings(&self) -> String {
+        let options = &self.synchronous_options;
+        let mut text = "synchronous = true\n".to_owned();
+        if options.quorum {
+            text.push_str("synchronous_mode = \"quorum\"\n");
+        }
+        if options.strict {
+            text.push_str("synchronous_mode_strict = true\n");
+        }
+        if options.standbys > 1 {
+            text.push_str(&format!("synchronous_node_count = {}\n", options.standbys));
+        }
+        text
     }
 }
 
@@ -173,6 +198,15 @@ mod tests {
                 {"type": "host", "databases": ["replication"], "users": ["repl"], "address": "10.0.0.0", "netmask": "255.0.0.0", "method": "md5"},
                 {"type": "host", "databases": ["app", "old"], "users": ["app"], "address": "192.168.15.0", "netmask": "255.255.255.0", "method": "md5"},
                 {"type": "hostssl", "databases": ["all"], "users": ["all"], "address": "all", "netmask": null, "method": "reject"}]}"#;
+
+    #[test]
+    fn synchronous_settings_are_kept() {
+        let settings = r#""synchronous": true, "quorum": true, "strict": true, "standbys": 2"#;
+        let found: Found = serde_json::from_str(&SAID.replace(r#""synchronous": false"#, settings)).unwrap();
+        let expected = "synchronous = true\nsynchronous_mode = \"quorum\"\n\
+                        synchronous_mode_strict = true\nsynchronous_node_count = 2\n";
+        assert!(found.text().contains(expected), "{}", found.text());
+    }
 
     #[test]
     fn a_cluster_that_is_there_becomes_tables() {

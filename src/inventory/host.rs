@@ -41,6 +41,8 @@ pub struct Host {
     pub etcd_members: Vec<EtcdMember>,
     pub is_nas: bool,
     pub failover_priority: u8,
+    /// Patroni never chooses it as a synchronous standby.
+    pub nosync: bool,
     /// Position in the inventory, from 0; the NAS comes last.
     pub index: usize,
     pub ssh_user: String,
@@ -94,6 +96,7 @@ fn node(tables: &Tables, index: usize) -> Host {
         tags,
         is_nas: false,
         failover_priority: node.failover_priority,
+        nosync: node.nosync,
         index,
         ssh_user: node.user.as_ref().unwrap_or(&tables.ssh.user).to_string(),
         ssh_port: node.port.unwrap_or(tables.ssh.port),
@@ -120,6 +123,7 @@ fn nas(tables: &Tables, index: usize) -> Host {
         tags,
         is_nas: true,
         failover_priority: nas.failover_priority,
+        nosync: nas.nosync,
         index,
         ssh_user: if made { ROOT.to_owned() } else { user(tables) },
         ssh_port: if made { SSH } else { nas.port.unwrap_or(tables.ssh.port) },
@@ -145,6 +149,7 @@ fn carrier(tables: &Tables, address: Ipv4Addr, index: usize) -> Host {
         tags: Vec::new(),
         is_nas: false,
         failover_priority: 0,
+        nosync: false,
         index,
         ssh_user: user(tables),
         ssh_port: nas.port.unwrap_or(tables.ssh.port),

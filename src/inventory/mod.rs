@@ -78,7 +78,7 @@ pub use choice::{Period, Scalar};
 pub use cluster::{Cluster, HostKeys, Network, Node, Secrets, Site, Ssh, Truenas, Vip};
 pub use codes::{codes, explain};
 pub use component::{Component, components};
-pub use database::{Dcs, Etcd, Packages, Postgres, Preset, Watchdog};
+pub use database::{Dcs, Etcd, Packages, Postgres, Preset, SynchronousMode, Watchdog};
 pub use date::Date;
 pub use declaration::{Declaration, Setting};
 pub use declared::{

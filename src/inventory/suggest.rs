@@ -29,7 +29,7 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("ssh_user", "ssh.user"),
     ("private_key", "ssh.key"),
     ("ntp", "ntp_servers"),
-    ("synchronous_mode", "synchronous"),
+    ("strict", "synchronous_mode_strict"),
     ("priority", "failover_priority"),
 ];
 

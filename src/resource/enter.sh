@@ -106,10 +106,17 @@ hac_link() (
     ln -sfnT -- "$2" "$hac_name" && sync .
 )
 
-# hac_erase PATH: it and all that lies in it, on its own file system.
+# hac_erase PATH: removes it with its contents. A mounted file system may hold other data, so
+# nothing is removed if one is mounted at or below PATH.
 hac_erase() (
     [ -d "${1%/*}/" ] || exit 0
-    hac_enter "${1%/}" && rm -rf --one-file-system -- "$hac_name" && sync .
+    hac_enter "${1%/}" || exit 1
+    hac_mount=$(findmnt -ln -o TARGET | hac_at="${PWD%/}/$hac_to/" awk 'index($0 "/", ENVIRON["hac_at"]) == 1 { print; exit }')
+    if [ -n "$hac_mount" ]; then
+        echo "$hac_mount is a mount point, so $1 was not removed: unmount it and run the command again" >&2
+        exit 1
+    fi
+    rm -rf --one-file-system -- "$hac_name" && sync .
 )
 
 # hac_rmdir PATH: only where nothing lies in it.

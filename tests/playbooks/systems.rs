@@ -187,3 +187,14 @@ fn a_system_that_is_misspelt_is_named() {
         Some("write one of debian12, debian13, ubuntu2404, or default for all others")
     );
 }
+
+#[test]
+fn quorum_mode_is_refused_before_patroni_4() {
+    let text = fifteen().inventory.source().text.replace("[truenas]", "[truenas]\nfailover_priority = 0");
+    let text =
+        text.replace("version = 15", "version = 15\nsynchronous = true\nsynchronous_mode = \"quorum\"");
+    let cluster = Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
+    let refusal = "quorum mode requires Patroni 4.0";
+    assert!(said(&cluster, &hosts(&cluster, |_| DEBIAN_12)).contains(refusal));
+    assert!(!said(&cluster, &hosts(&cluster, |_| DEBIAN_13)).contains(refusal));
+}

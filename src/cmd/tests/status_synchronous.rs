@@ -1,29 +1,47 @@
-//! Owns the tests of `status` where only a synchronous standby may take over.
+//! Tests of `status` with synchronous replication.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::status::{observed, world};
 use crate::cmd::status::status;
 use crate::facts::Fact;
 
-/// What is said of it, where n1 and n2 have these roles.
-fn trouble(roles: [&str; 2]) -> Option<String> {
+/// Returns the problem about synchronous standbys for a cluster with exactly these members.
+fn trouble(config: &Value, roles: &[&str]) -> Option<String> {
     let found = observed(|all, _| {
         for facts in all.values_mut() {
             let Some(Fact::Present(patroni)) = &mut facts.services.patroni else { continue };
-            patroni.config = Some(json!({ "ttl": 20, "synchronous_mode": true }));
-            for (row, role) in roles.iter().enumerate() {
-                patroni.cluster.as_mut().unwrap()["members"][row]["role"] = json!(role);
+            patroni.config = Some(config.clone());
+            let members = patroni.cluster.as_mut().unwrap()["members"].as_array_mut().unwrap();
+            members.truncate(roles.len());
+            for (member, role) in members.iter_mut().zip(roles) {
+                member["role"] = json!(role);
             }
         }
     });
     status(&world(), &found).troubles.into_iter().find(|trouble| trouble.contains("synchronous"))
 }
 
-/// It passed for healthy, and the leader's death then left the cluster without one.
 #[test]
 fn a_cluster_without_a_synchronous_standby_is_not_healthy() {
-    assert_eq!(trouble(["leader", "sync_standby"]), None);
-    assert!(trouble(["leader", "replica"]).unwrap().ends_with("nobody would take over from the leader"));
-    assert!(trouble(["replica", "replica"]).unwrap().ends_with("bring it back"));
+    let config = json!({ "synchronous_mode": true });
+    assert_eq!(trouble(&config, &["leader", "sync_standby"]), None);
+    assert!(trouble(&config, &["leader", "replica"]).unwrap().contains("commits exist only on the leader"));
+    assert!(trouble(&config, &["leader"]).unwrap().contains("commits exist only on the leader"));
+    assert!(trouble(&config, &["replica", "replica"]).unwrap().ends_with("bring it back"));
+    assert_eq!(trouble(&json!({ "synchronous_mode": false }), &["leader"]), None);
+}
+
+#[test]
+fn strict_mode_without_a_standby_reports_blocked_commits() {
+    let config = json!({ "synchronous_mode": "on", "synchronous_mode_strict": true });
+    assert!(trouble(&config, &["leader"]).unwrap().contains("strict mode blocks commits"));
+}
+
+#[test]
+fn quorum_standbys_count_toward_the_required_number() {
+    let config = json!({ "synchronous_mode": "quorum", "synchronous_node_count": 2 });
+    assert_eq!(trouble(&config, &["leader", "quorum_standby", "quorum_standby"]), None);
+    let shortage = trouble(&config, &["leader", "quorum_standby", "replica"]).unwrap();
+    assert!(shortage.ends_with("commits wait for 1 instead of 2"), "{shortage}");
 }

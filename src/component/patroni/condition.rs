@@ -1,12 +1,9 @@
 //! Owns what is wrong with Patroni's cluster and what of it is not known, a sentence each.
 
+use super::synchronous::SynchronousSettings;
 use crate::facts::{Health, Known};
 use crate::inventory::Host;
 use crate::report::section::{Cluster, Condition};
-
-/// Patroni names one within two of its loops, once a standby streams.
-const UNGUARDED: &str = "no standby is synchronous yet: nobody would take over from the leader";
-const STUCK: &str = "no standby is synchronous, so only the last leader surely has all writes: bring it back";
 
 /// ` (node2 says so)`
 fn source(known: &Known<'_>) -> String {
@@ -31,9 +28,7 @@ pub(super) fn condition(cluster: &Cluster<'_>) -> Condition {
     if patroni.config.as_ref().is_some_and(|config| config["pause"] == true) {
         found.wrong.push("Patroni is paused: nobody would take over from the leader".to_owned());
     }
-    if patroni.lacks_synchronous_standby() {
-        found.wrong.push(if patroni.locked().is_some() { UNGUARDED } else { STUCK }.to_owned());
-    }
+    found.wrong.extend(SynchronousSettings::of(patroni).and_then(|settings| settings.shortage(patroni)));
     let foreign =
         patroni.members.iter().filter(|row| !cluster.hosts.iter().any(|host| host.name == row.name));
     for row in foreign {

@@ -1,6 +1,7 @@
 //! Owns the faults of `hacluster drill`, and who watches them on the hosts. Each fault ends by
 //! itself. Must not know whom it hits.
 
+use super::mount_guard;
 use crate::inventory::Cidr;
 use crate::shell::quote;
 
@@ -61,7 +62,8 @@ pub(crate) fn freeze(units: &str, seconds: u32) -> String {
 pub(crate) fn wipe(data: &str) -> String {
     let steps =
         format!("systemctl stop patroni; find {} -mindepth 1 -delete; systemctl start patroni", quote(data));
-    format!("systemd-run -q --collect --unit=hacluster-drill-wipe sh -c {}", quote(&steps))
+    let guard = mount_guard::command();
+    format!("{guard} && systemd-run -q --collect --unit=hacluster-drill-wipe sh -c {}", quote(&steps))
 }
 
 /// A file takes all the room that is left for PostgreSQL, which then wants new files for its

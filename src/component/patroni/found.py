@@ -40,7 +40,11 @@ if not path or is_ours(found):
 said = json.loads(sql(SQL, found["postgresql"]["listen"].rsplit(":", 1)[1]))
 try:
     with open(f"{said['data']}/patroni.dynamic.json") as file:
-        said["synchronous"] = bool(json.load(file).get("synchronous_mode"))
+        dynamic = json.load(file)
+    said["synchronous"] = bool(dynamic.get("synchronous_mode"))
+    said["quorum"] = str(dynamic.get("synchronous_mode")).lower() == "quorum"
+    said["strict"] = str(dynamic.get("synchronous_mode_strict")).lower() in ("true", "on", "yes", "1")
+    said["standbys"] = int(dynamic.get("synchronous_node_count") or 1)
 except OSError:
     pass
 print(json.dumps({**said, "scope": found["scope"]}))

@@ -3,6 +3,7 @@
 
 use serde_json::Value;
 
+use super::synchronous::{SynchronousSettings, is_synchronous_standby};
 use super::waiting::{Waiting, waiting};
 use crate::component::patroni::facts::{PatroniRow, PatroniView};
 use crate::facts::{Health, View};
@@ -44,7 +45,7 @@ fn fitness(host: &str, view: &View) -> Result<(u64, u64), String> {
     let tag = |name: &str| tags.map_or(&Value::Null, |tags| &tags[name]);
     let priority = patroni.priority(host);
     let row = patroni.members.iter().find(|row| row.name == patroni.name(host));
-    let synchronous = patroni.config.as_ref().is_some_and(|config| config["synchronous_mode"] == true);
+    let synchronous = SynchronousSettings::of(patroni).is_some();
     if !patroni.well(host) {
         return Err("does not stream".to_owned());
     }
@@ -54,7 +55,7 @@ fn fitness(host: &str, view: &View) -> Result<(u64, u64), String> {
     match row.and_then(|row| row.lag) {
         None => Err("has a lag nobody knows".to_owned()),
         Some(lag) if lag > LAG => Err(format!("lags {lag} bytes")),
-        Some(_) if synchronous && row.is_none_or(|row| row.role != "sync_standby") => {
+        Some(_) if synchronous && !row.is_some_and(is_synchronous_standby) => {
             Err("is not the synchronous standby".to_owned())
         }
         Some(lag) => Ok((priority, lag)),
@@ -108,7 +109,11 @@ impl Group for Patroni {
         let Some(leader) = view.services.patroni.leader_host() else { return false };
         let streaming =
             view.services.patroni.own.keys().filter(|host| view.services.patroni.well(host)).count();
-        view.services.patroni.well(leader) && (streaming > 1 || view.services.patroni.members.len() < 2)
+        // In strict mode a leader without a standby cannot commit, so steps that write would block.
+        let is_strict =
+            SynchronousSettings::of(&view.services.patroni).is_some_and(|settings| settings.is_strict);
+        let may_be_alone = view.services.patroni.members.len() < 2 && !is_strict;
+        view.services.patroni.well(leader) && (streaming > 1 || may_be_alone)
     }
 
     /// Members that do not stream or are not known, how many do, and who leads.

@@ -25,8 +25,43 @@ fn runs_postgres(host: &Host) -> bool {
     host.has("patroni")
 }
 
-fn can_be_primary(host: &Host) -> bool {
-    runs_postgres(host) && host.failover_priority > 0
+/// In synchronous mode, Patroni promotes only a synchronous standby.
+fn can_be_primary(inventory: &Inventory, host: &Host) -> bool {
+    runs_postgres(host) && host.failover_priority > 0 && !(inventory.postgres.synchronous && host.nosync)
+}
+
+/// Returns the restriction that synchronous replication puts on a cluster that still has a quorum
+/// and a candidate. `lost_candidates` could have been promoted; `members_left` run PostgreSQL.
+fn synchronous_restriction(
+    inventory: &Inventory,
+    lost_candidates: usize,
+    members_left: usize,
+) -> Option<&'static str> {
+    let postgres = &inventory.postgres;
+    if postgres.synchronous_mode_strict && members_left < 2 {
+        Some("no writes: strict mode blocks commits without a standby")
+    } else if postgres.synchronous && lost_candidates > postgres.synchronous_node_count as usize {
+        Some("writes go on unless the primary and its synchronous standbys are lost")
+    } else {
+        None
+    }
+}
+
+/// The same for exactly these hosts.
+pub(crate) fn synchronous_restriction_without(inventory: &Inventory, lost: &[&str]) -> Option<&'static str> {
+    let hosts = inventory.hosts();
+    let is_lost = |host: &Host| lost.contains(&host.name.as_str());
+    let lost_candidates =
+        hosts.iter().filter(|host| is_lost(host) && can_be_primary(inventory, host)).count();
+    let members_left = hosts.iter().filter(|host| !is_lost(host) && runs_postgres(host)).count();
+    synchronous_restriction(inventory, lost_candidates, members_left)
+}
+
+/// Returns how many of the hosts that match `filter` are lost and left in the worst case.
+fn worst_case(hosts: &[Host], loss: Loss, filter: impl Fn(&Host) -> bool) -> (usize, usize) {
+    let count = |nas: bool| hosts.iter().filter(|host| host.is_nas == nas && filter(host)).count();
+    let gone = count(false).min(loss.nodes) + if loss.nas { count(true) } else { 0 };
+    (gone, count(false) + count(true) - gone)
 }
 
 /// The VIP follows the primary, so without a primary clients cannot even read through it.
@@ -43,7 +78,7 @@ fn availability(inventory: &Inventory, has_primary: bool, has_server: bool) -> &
 
 /// Whether the hosts that remain can elect a primary.
 pub(crate) fn has_primary_without(inventory: &Inventory, lost: &[&str]) -> bool {
-    let is_candidate = |host: &Host| can_be_primary(host) && !lost.contains(&host.name.as_str());
+    let is_candidate = |host: &Host| can_be_primary(inventory, host) && !lost.contains(&host.name.as_str());
     inventory.votes().survives(lost) && inventory.hosts().iter().any(is_candidate)
 }
 
@@ -62,8 +97,23 @@ pub(crate) fn without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
     let proxies =
         [("pgbouncer", "unusable: there is no primary"), ("haproxy", "no writes: there is no primary")];
     let proxies = proxies.into_iter().filter(|(name, _)| !has_primary && remains(name));
-    let postgres = ("postgres", availability(inventory, has_primary, remains("patroni")));
+    let restriction = synchronous_restriction_without(inventory, lost).filter(|_| has_primary);
+    let postgres =
+        ("postgres", restriction.unwrap_or(availability(inventory, has_primary, remains("patroni"))));
     proxies.chain([postgres]).map(|(component, then)| Outcome { component, then: then.to_owned() }).collect()
+}
+
+/// Describes the effect of losing a replica.
+fn replica_loss(inventory: &Inventory) -> &'static str {
+    match (inventory.postgres.synchronous, inventory.postgres.synchronous_mode_strict) {
+        (false, _) => "Losing a replica does not stop writes.",
+        (true, false) => {
+            "Losing a synchronous standby can delay commits\nuntil Patroni replaces it. Without any standby, commits exist only on the primary."
+        }
+        (true, true) => {
+            "Losing a synchronous standby can delay commits\nuntil Patroni replaces it. Without any standby, strict mode blocks commits."
+        }
+    }
 }
 
 pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
@@ -72,14 +122,15 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
         return None;
     }
     let hosts = inventory.hosts();
-    // The worst case: the hosts that matter are lost first.
-    let remains = |loss: Loss, matters: fn(&Host) -> bool| {
-        let count = |nas: bool| hosts.iter().filter(|host| host.is_nas == nas && matters(host)).count();
-        count(false) > loss.nodes || (!loss.nas && count(true) > 0)
-    };
     let then = |loss: Loss, has_quorum: bool| {
-        availability(inventory, has_quorum && remains(loss, can_be_primary), remains(loss, runs_postgres))
+        let (lost_candidates, candidates) = worst_case(&hosts, loss, |host| can_be_primary(inventory, host));
+        let (_, members) = worst_case(&hosts, loss, runs_postgres);
+        let has_primary = has_quorum && candidates > 0;
+        let restriction =
+            synchronous_restriction(inventory, lost_candidates, members).filter(|_| has_primary);
+        restriction.unwrap_or(availability(inventory, has_primary, members > 0))
     };
+    let replica = replica_loss(inventory);
     let loop_wait = inventory.postgres.loop_wait.unwrap_or(inventory.postgres.preset.timing().loop_wait);
     let (ttl, worst) = (ttl(inventory), worst(inventory));
     let (soonest, latest) = (ttl.saturating_sub(loop_wait), ttl + AFTERWARDS);
@@ -91,7 +142,7 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     Some(Losses {
         times: format!(
             "Without the leader's host no writes for {soonest} to {latest} s; up to {worst} s when etcd's leader\n\
-             dies with it (Patroni ttl {ttl}, loop_wait {loop_wait}). Losing a replica does not stop writes.{in_turn}",
+             dies with it (Patroni ttl {ttl}, loop_wait {loop_wait}). {replica}{in_turn}",
         ),
         seconds: json!({ "soonest": soonest, "latest": latest, "worst": worst }),
         ..Losses::new("postgres", "PostgreSQL", votes, then)

@@ -5,6 +5,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::condition::condition;
+use super::synchronous::SynchronousSettings;
 use crate::component::patroni::facts::{PatroniRow, PatroniView};
 use crate::facts::Health;
 use crate::report::section::{Cluster, Section, Tone};
@@ -58,6 +59,9 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
         let none = || ("none".to_owned(), Tone::Alarm);
         let (words, tone) = leader.as_ref().map_or_else(none, |leader| (leader.words(), Tone::Calm));
         section.lines.push(("Patroni leader", words, tone));
+    }
+    if let Some(settings) = SynchronousSettings::of(patroni) {
+        section.lines.push(("synchronous", settings.summary(), Tone::Calm));
     }
     let waits = waits(patroni);
     if !waits.is_empty() {

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::{Fact, Facts, Identity};
-use crate::inventory::{Host, Inventory, Packages};
+use crate::inventory::{Host, Inventory, Packages, SynchronousMode};
 use crate::problem::Problem;
 use crate::release::{Feature, Release, lacking, patroni};
 
@@ -19,7 +19,25 @@ pub struct Systems<'a> {
 impl<'a> Systems<'a> {
     /// What would fail half way: said before anything is changed.
     pub fn refused(&self) -> Vec<Problem> {
-        if self.packages() == Packages::Pgdg { self.nameless() } else { self.unpackaged() }
+        let packages = if self.packages() == Packages::Pgdg { self.nameless() } else { self.unpackaged() };
+        packages.into_iter().chain(self.unsupported_quorum_mode()).collect()
+    }
+
+    /// Patroni before 4.0 reads `synchronous_mode: quorum` as off.
+    fn unsupported_quorum_mode(&self) -> Option<Problem> {
+        let is_old = |facts: &Facts| patroni(facts, self.packages()).is_some_and(|version| version < (4, 0));
+        let old = self.with("patroni").filter(|(_, facts)| is_old(facts));
+        let hosts: Vec<&str> = old.map(|(host, _)| host.name.as_str()).collect();
+        (self.inventory.postgres.synchronous_mode == SynchronousMode::Quorum && !hosts.is_empty()).then(
+            || {
+                let message = format!(
+                    "quorum mode requires Patroni 4.0, and the version on {} is older",
+                    hosts.join(", ")
+                );
+                let help = "remove this line, or first upgrade Patroni with packages = \"pgdg\"";
+                self.problem("postgres.synchronous_mode", message).help(help)
+            },
+        )
     }
 
     fn packages(&self) -> Packages {

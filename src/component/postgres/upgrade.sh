@@ -42,6 +42,10 @@ upgrade() {
         echo "$new holds data already; if nobody needs it, move it away" >&2
         return 1
     fi
+    if mountpoint -q "$new" || [ -n "$(ls -A "$new" 2>/dev/null)" ]; then
+        echo "$new is a mount point or is not empty: set data in [postgres] to a new subdirectory" >&2
+        return 1
+    fi
     install -d -o postgres -g postgres "$folder"
     upgrade_room "$folder" "$old" || return 1
     rm -rf "$work"
@@ -63,7 +67,7 @@ upgrade() {
         return 1
     fi
     if [ "$how" = go ]; then
-        mv "$work/data" "$new" && sync "$folder" || return 1
+        mv -T "$work/data" "$new" && sync "$folder" || return 1
         upgrade_tell "$("$programs/pg_controldata" "$new" | sed -n 's/^Database system identifier: *//p')" || {
             # The old server goes on, so nobody may find this older copy later.
             rm -rf "$new"

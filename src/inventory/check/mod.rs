@@ -25,6 +25,7 @@ mod references;
 mod relations;
 mod sites;
 mod slots;
+mod synchronous;
 mod timing;
 mod vip;
 mod votes;
@@ -101,6 +102,10 @@ const RULES: &[Rule] = &[
     limits::some,
     postgres::schema,
     postgres::synchronous_nas,
+    synchronous::options_without_mode,
+    synchronous::standby_count,
+    synchronous::unused_nosync,
+    synchronous::local_commits,
     postgres::lag,
     parameters::owned,
     parameters::known,

@@ -102,7 +102,9 @@ impl Drill {
         let lost = match (self.lost(), self.synchronous) {
             (0, _) => "none".to_owned(),
             (lost, true) => format!("{lost}, in spite of synchronous = true"),
-            (lost, false) => format!("{lost}. With synchronous = true it would be none"),
+            (lost, false) => {
+                format!("{lost}. Synchronous replication prevents this while a standby is available")
+            }
         };
         let rows =
             format!("{} were acknowledged. Lost of them: {lost}.", count(self.course.acknowledged(), "row"));
@@ -159,7 +161,7 @@ mod tests {
           20.2 s  node2 leads
 
         Nobody could write for 21.0 s; at most 31 s are expected.
-        20 rows were acknowledged. Lost of them: 1. With synchronous = true it would be none.
+        20 rows were acknowledged. Lost of them: 1. Synchronous replication prevents this while a standby is available.
         As expected.
         ");
         assert!(drill(false, Some(31)).passed() && drill(false, None).passed());

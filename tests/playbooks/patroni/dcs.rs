@@ -64,3 +64,23 @@ fn a_crashed_leader_hands_over_at_once_only_where_nothing_is_lost() {
     assert_eq!(timeout(Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap())), 0);
     assert_eq!(timeout(Cluster::lab()), 30);
 }
+
+#[test]
+fn synchronous_options_reach_patroni_only_when_they_are_set() {
+    let rendered = |options: &str| {
+        let text = include_str!("../../../inventories/lab.toml")
+            .replace("[truenas]", "[truenas]\nfailover_priority = 0\nnosync = true")
+            .replace("preset  = \"fast\"", &format!("synchronous = true\n{options}"));
+        let cluster = Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
+        let has_tag =
+            |host| cluster.text(&format!("{host}/file:/etc/patroni/config.yml")).contains("nosync: true");
+        assert_eq!(["node1", "nas"].map(has_tag), [false, true]);
+        let id = "cluster/patroni_config:settings of the whole cluster";
+        let Kind::PatroniConfig(patroni) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+        ["synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"]
+            .map(|key| patroni.config[key].to_string())
+    };
+    assert_eq!(rendered(""), ["true", "null", "null"]);
+    let all = "synchronous_mode = \"quorum\"\nsynchronous_mode_strict = true\nsynchronous_node_count = 2";
+    assert_eq!(rendered(all), ["\"quorum\"", "true", "2"]);
+}

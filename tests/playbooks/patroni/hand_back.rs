@@ -48,6 +48,8 @@ fn a_nas_gives_back_what_a_node_can_lead() {
     assert_eq!(handed(&cluster("\"pause\": true, ", &[nas.clone(), node2.clone()])), None);
     assert_eq!(handed(&cluster("", &[nas.clone(), node1.clone()])), None);
     // A standby that may lack something is none, and neither is anybody while a node leads.
+    let quorum = member("node1", "quorum_standby", 0, 100);
+    assert_eq!(handed(&cluster("", &[nas.clone(), node2.clone(), quorum])), Some((5, "node1".into())));
     let synchronous = member("node1", "sync_standby", 0, 100);
     assert_eq!(handed(&cluster("", &[nas, node2, synchronous])), Some((5, "node1".into())));
     assert_eq!(

@@ -64,12 +64,6 @@ impl PatroniView {
         self.members.iter().find(leads).map(|m| m.name.as_str())
     }
 
-    /// Only a synchronous standby may take over, and there is none.
-    pub(crate) fn lacks_synchronous_standby(&self) -> bool {
-        let wanted = self.config.as_ref().is_some_and(|config| config["synchronous_mode"] == true);
-        wanted && self.members.len() > 1 && !self.members.iter().any(|row| row.role == "sync_standby")
-    }
-
     /// What Patroni on `host` calls its member.
     pub fn name<'a>(&'a self, host: &'a str) -> &'a str {
         self.own.get(host).and_then(|own| own.get("patroni")?.get("name")?.as_str()).unwrap_or(host)

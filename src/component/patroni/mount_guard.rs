@@ -1,0 +1,11 @@
+//! Protection for a data directory that is a mount point.
+
+use crate::shell::quote;
+
+const SCRIPT: &str = include_str!("mount_guard.sh");
+
+/// Returns a command for a member's host that fails if clearing the data directory would delete
+/// files that are not PostgreSQL's.
+pub(crate) fn command() -> String {
+    format!("sh -c {}", quote(SCRIPT))
+}

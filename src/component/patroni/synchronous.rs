@@ -1,0 +1,68 @@
+//! Synchronous replication as it is in effect in the running cluster.
+
+use serde_json::Value;
+
+use super::facts::{PatroniRow, PatroniView};
+use crate::facts::Health;
+
+/// The synchronous replication settings in Patroni's dynamic configuration.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct SynchronousSettings {
+    is_quorum: bool,
+    pub(super) is_strict: bool,
+    node_count: u64,
+}
+
+impl SynchronousSettings {
+    /// Returns `None` if replication is asynchronous or the configuration is unknown.
+    pub(super) fn of(patroni: &PatroniView) -> Option<Self> {
+        let config = patroni.config.as_ref()?;
+        let mode = &config["synchronous_mode"];
+        let is_quorum = mode.as_str().is_some_and(|mode| mode.eq_ignore_ascii_case("quorum"));
+        (is_quorum || is_true(mode)).then(|| Self {
+            is_quorum,
+            is_strict: is_true(&config["synchronous_mode_strict"]),
+            node_count: config["synchronous_node_count"].as_u64().unwrap_or(1).max(1),
+        })
+    }
+
+    /// Describes the mode for `status`, such as `quorum, strict, 1 standby required`.
+    pub(super) fn summary(self) -> String {
+        let mode = if self.is_quorum { "quorum" } else { "priority" };
+        let strict = if self.is_strict { "strict" } else { "not strict" };
+        let standbys = if self.node_count == 1 { "standby" } else { "standbys" };
+        format!("{mode}, {strict}, {} {standbys} per commit", self.node_count)
+    }
+
+    /// Describes the consequence of having too few synchronous standbys, if that is the case.
+    pub(super) fn shortage(self, patroni: &PatroniView) -> Option<String> {
+        let is_usable = |row: &&PatroniRow| patroni.known(patroni.host(&row.name)).health != Health::Broken;
+        let standbys = || patroni.members.iter().filter(|row| is_synchronous_standby(row));
+        if patroni.locked().is_none() {
+            // Without a primary no standby streams, so only the roles count.
+            let text = "no standby is synchronous, so only the last leader is known to have all commits: bring it back";
+            return (!patroni.members.is_empty() && standbys().next().is_none()).then(|| text.to_owned());
+        }
+        let available = standbys().filter(is_usable).count() as u64;
+        Some(match available {
+            0 if self.is_strict => "no standby is synchronous: strict mode blocks commits until a standby streams, and automatic failover is not possible".to_owned(),
+            0 => "no standby is synchronous: commits exist only on the leader, and automatic failover is not possible".to_owned(),
+            _ if available < self.node_count => format!(
+                "too few standbys are synchronous: commits wait for {available} instead of {}",
+                self.node_count
+            ),
+            _ => return None,
+        })
+    }
+}
+
+/// Whether Patroni lists the member as a synchronous standby, in either mode.
+pub(super) fn is_synchronous_standby(row: &PatroniRow) -> bool {
+    matches!(row.role.as_str(), "sync_standby" | "quorum_standby")
+}
+
+/// Patroni also accepts these spellings, which `patronictl edit-config` can store.
+fn is_true(value: &Value) -> bool {
+    let text = value.as_str().map_or_else(|| value.to_string(), str::to_lowercase);
+    ["true", "on", "yes", "1"].contains(&text.as_str())
+}
