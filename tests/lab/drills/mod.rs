@@ -48,6 +48,7 @@ mod major;
 mod members;
 mod pitr;
 mod ports;
+mod mount_point;
 mod offsite;
 mod power;
 mod prune;
@@ -78,6 +79,7 @@ mod storm;
 mod storm_faults;
 mod strangers;
 mod switchover;
+mod synchronous;
 mod systemd;
 mod timescaledb;
 mod told;
@@ -100,7 +102,7 @@ pub fn lanes() -> [Vec<Drill>; 2] {
 pub const LAST: &[Drill] = secret::DRILLS;
 
 /// K3s alone wants hosts as new, and so does the first apply after it.
-const FIRST: [&[Drill]; 31] = [
+const FIRST: [&[Drill]; 34] = [
     k3s_objects::DRILLS,
     database::DRILLS,
     idempotent::DRILLS,
@@ -129,6 +131,9 @@ const FIRST: [&[Drill]; 31] = [
     components::DRILLS,
     budget::DRILLS,
     sentinel::DRILLS,
+    sentinel::start_guard::DRILLS,
+    synchronous::DRILLS,
+    mount_point::DRILLS,
     rolling::DRILLS,
     switchover::DRILLS,
     rejoin::DRILLS,

@@ -3,6 +3,7 @@
 
 mod client;
 mod cut_off;
+pub(super) mod start_guard;
 pub(super) mod writer;
 
 use std::time::Duration;
@@ -59,6 +60,7 @@ fn sentinel(stage: &mut Stage) -> Result<String> {
     let mut client = Client::new(stage)?;
     client.write_for(seconds(2))?;
     dumped(stage)?;
+    replace_deleted_dumps(stage)?;
 
     let victim = client.host()?;
     stage.lab.power(&["kill", victim])?;
@@ -114,6 +116,15 @@ fn dumped(stage: &Stage) -> Result {
     let value = stage.lab.sh("node1", &read)?;
     ensure!(value.trim() == "1", "the file has {value:?}");
     Ok(())
+}
+
+/// `apply` takes a new dump after all dumps were deleted.
+fn replace_deleted_dumps(stage: &mut Stage) -> Result {
+    stage.lab.sh("node1", "find /srv/dumps -name '*.age' ! -name 'cluster.*' -delete")?;
+    stage.expect(2, &["plan", "--detailed-exitcode"])?;
+    stage.expect(0, &APPLY)?;
+    wait_for("a new dump", seconds(60), seconds(1), || stage.lab.sh("node1", "ls /srv/dumps/redis.*.age"))?;
+    stage.expect_converged().map(drop)
 }
 
 /// A follower's host comes with an empty disk. Everybody knows it, and nobody besides.
