@@ -54,7 +54,7 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
     let of_page =
         |(name, text): (String, String)| blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b));
     let blocks: Vec<(String, String)> = texts().into_iter().flat_map(of_page).collect();
-    assert_eq!(blocks.len(), 35, "a block was added: this test reads all of them");
+    assert_eq!(blocks.len(), 37, "a block was added: this test reads all of them");
     for (name, block) in blocks {
         toml_block(&name, &block, &first);
     }
