@@ -117,6 +117,6 @@ fn recover_from_hosts(stage: &mut Stage, page: &mut Page, lost_key: &str, passwo
     let copy = printed_word(&recovered, "secrets.replaced/")?;
     ensure!(read(&stage.folder.path(&copy))? == unreadable, "{copy} is not the previous file");
     stage.folder.write("app-password.txt", &format!("{password}\n"))?;
-    page.run(stage, "hacluster secrets set postgres-app")?;
+    page.run(stage, "cat app-password.txt")?;
     replace_ca(stage, page, password)
 }

@@ -7,6 +7,7 @@
 //! that cannot be read back, such as the backup passphrase, is left out of the file.
 
 mod extract;
+mod outcome;
 mod report;
 mod survey;
 #[cfg(test)]
@@ -14,6 +15,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use outcome::{Outcome, Recovery};
 use report::Report;
 use survey::{Sighting, Survey};
 
@@ -28,28 +30,6 @@ use crate::plan::Observed;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::secrets::{GENERATED, Salvage, Secrets, SecretsError, number};
-
-/// Where a secret's value in the new file comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Outcome {
-    /// The files that hold the value, and those that hold a different one.
-    ReadBack {
-        files: Vec<String>,
-        conflicting: Vec<String>,
-    },
-    /// Taken from the existing secrets file.
-    Kept,
-    /// A new value replaces one that hosts store only as a hash, or do not use.
-    Reissued {
-        is_used: bool,
-    },
-    Missing,
-}
-
-struct Recovery {
-    secrets: Secrets,
-    outcomes: BTreeMap<String, Outcome>,
-}
 
 pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exit, Failure> {
     let world = World::load(globals, Vault::Shut)?;

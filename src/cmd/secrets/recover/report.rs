@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde_json::json;
 
-use super::{Outcome, Recovery};
+use super::outcome::{Outcome, Recovery};
 use crate::cmd::world::World;
 use crate::error::{Exit, Failure};
 use crate::plan::Observed;
