@@ -156,7 +156,8 @@ class RecoveryServer:
         """Leaves the promoted copy running on a local socket. Stopping its unit removes the copy."""
         self.settings = {name: value for name, value in self.settings.items() if not name.startswith("recovery_")}
         self.settings |= {"port": str(port), "unix_socket_directories": SOCKETS}
-        cleanup = f"ExecStopPost=+/bin/rm -rf --one-file-system {self.copy.root} {self.work}"
+        # In the unit's own mount namespace, the writable directories are mount points and cannot be removed.
+        cleanup = f"ExecStopPost=+/usr/bin/nsenter -t 1 -m rm -rf --one-file-system {self.copy.root} {self.work}"
         if not self._run_until(ACCEPTING, f"ReadWritePaths={SOCKETS}", cleanup):
             raise AgentError(f"the restored copy did not start on port {port}")
         if self.child:

@@ -71,8 +71,8 @@ fn interrupt(stage: &Stage, time: &str, name: &str) -> Result<Output> {
 /// Moves every member's data to a disk that has no room for a second copy.
 fn in_place(stage: &mut Stage, time: &str) -> Result {
     let shrink = "set -e; systemctl stop patroni; ! systemctl -q is-active timescaledb || systemctl stop timescaledb
-        cd /var/lib/postgresql; mv 17 17.old; mkdir 17; mount -t tmpfs -o size=900m,uid=postgres,mode=755 none 17
-        cp -a 17.old/. 17; fallocate -l $(($(df -B1 --output=avail 17 | tail -n 1) - 480000000)) 17/ballast
+        cd /var/lib/postgresql; mv 17 17.old; mkdir 17; mount -t tmpfs -o size=2g,uid=postgres,mode=755 none 17
+        cp -a 17.old/. 17; rm -rf 17.old; mount -o remount,size=$(($(df -B1 --output=used 17 | tail -n 1) + 480000000)) 17
         systemctl start patroni; ! test -d 17/timescaledb || systemctl start timescaledb";
     stage.lab.on_all(&HOSTS, shrink)?;
     wait_healthy(stage)?;
