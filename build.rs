@@ -1,8 +1,33 @@
-//! Rebuilds the crate when a built-in playbook or template is added: the macro
-//! that compiles them in notices changed files only.
+//! Records the commit for `--version`, and rebuilds the crate when a built-in playbook or template
+//! is added, because the macro that embeds them notices only changes to existing files.
 #![allow(clippy::print_stdout)] // Cargo reads a build script's standard output.
+
+use std::path::Path;
+use std::process::Command;
 
 fn main() {
     println!("cargo:rerun-if-changed=playbooks");
     println!("cargo:rerun-if-changed=templates");
+    let commit = commit().unwrap_or_else(|| "unknown commit".to_owned());
+    println!("cargo:rustc-env=BUILD_COMMIT={commit}");
+}
+
+/// Returns the checked-out commit, or `None` for a source archive.
+fn commit() -> Option<String> {
+    // Git would otherwise describe whichever repository encloses the unpacked archive.
+    if !Path::new(".git").exists() {
+        return None;
+    }
+    // The reflog changes with every commit, even where the branch is a packed ref.
+    for name in ["HEAD", "logs/HEAD"] {
+        if let Some(path) = git(&["rev-parse", "--git-path", name]).filter(|path| Path::new(path).exists()) {
+            println!("cargo:rerun-if-changed={path}");
+        }
+    }
+    git(&["rev-parse", "--short=7", "HEAD"])
+}
+
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = Command::new("git").args(arguments).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

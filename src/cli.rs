@@ -45,7 +45,7 @@ pub use upgrade::UpgradeArgs;
 #[derive(Debug, Parser)]
 #[command(
     name = "hacluster",
-    version,
+    version = concat!(env!("CARGO_PKG_VERSION"), " (", env!("BUILD_COMMIT"), ")"),
     propagate_version = true,
     subcommand_required = true,
     arg_required_else_help = false,

@@ -5,6 +5,7 @@ use std::io;
 
 use serde_json::{Value, json};
 
+use crate::format_version::{NewerFormat, UPGRADE_HINT};
 use crate::plan::{Outdated, Unknown};
 use crate::problem::{self, Problem, Problems};
 use crate::report::clean::clean;
@@ -72,6 +73,8 @@ pub enum Reason {
     Declined,
     /// The reader of our output went away.
     BrokenPipe,
+    /// A later release wrote the data.
+    NewerFormat,
     Internal,
 }
 
@@ -91,6 +94,7 @@ impl Reason {
             Self::Foreign => "foreign_file",
             Self::Declined => "declined",
             Self::BrokenPipe => "broken_pipe",
+            Self::NewerFormat => "newer_format",
             Self::Internal => "internal",
         }
     }
@@ -186,9 +190,17 @@ impl From<Outdated> for Failure {
     }
 }
 
+impl From<NewerFormat> for Failure {
+    fn from(error: NewerFormat) -> Self {
+        Self::new(Reason::NewerFormat, error.to_string()).hint(UPGRADE_HINT)
+    }
+}
+
 impl From<SecretsError> for Failure {
     fn from(error: SecretsError) -> Self {
-        let failure = Self::new(Reason::Secrets, error.to_string());
+        let is_newer = matches!(error, SecretsError::NewerFormat(_));
+        let failure =
+            Self::new(if is_newer { Reason::NewerFormat } else { Reason::Secrets }, error.to_string());
         error.hints().into_iter().fold(failure, Self::hint)
     }
 }

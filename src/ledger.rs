@@ -38,18 +38,19 @@ pub struct Ledger {
 /// What is asked of every ledger: reading no more than this takes a tenth of the time.
 #[derive(Debug, Deserialize)]
 pub struct Head {
-    version: u32,
+    pub version: u32,
+    /// Optional, so that the version of any later format can be read.
+    #[serde(default)]
     pub cluster: String,
     #[serde(default)]
     pub secrets: Option<String>,
 }
 
 impl Head {
-    /// `None` where `Ledger::of` has none either.
+    /// Returns `None` if the host has no ledger, or a corrupt one.
     pub fn of(host: &Facts) -> Option<Self> {
         let text = host.ledger.as_ref()?.text();
-        let head: Self = serde_json::Deserializer::from_str(&text).into_iter().next()?.ok()?;
-        (head.version <= VERSION).then_some(head)
+        serde_json::Deserializer::from_str(&text).into_iter().next()?.ok()
     }
 }
 

@@ -6,6 +6,7 @@
 //! whose files belong to other modules' floors.
 
 pub mod plain_file;
+pub mod format_version;
 pub mod replace;
 pub mod shared;
 pub mod compressed;

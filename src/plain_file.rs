@@ -46,6 +46,16 @@ pub fn text(path: &Path, limit: u64) -> Result<String> {
         .map_err(|_| Error::new(ErrorKind::InvalidData, "it is no text in UTF-8"))
 }
 
+/// Returns the text without a leading byte order mark, which some Windows editors add.
+pub fn without_bom(text: &str) -> &str {
+    text.strip_prefix('\u{feff}').unwrap_or(text)
+}
+
+/// Returns the text as it would be saved on Linux: without a byte order mark, and with LF line ends.
+pub fn normalized(text: &str) -> String {
+    without_bom(text).replace("\r\n", "\n")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

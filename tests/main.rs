@@ -6,6 +6,7 @@ mod alone;
 mod house;
 mod cases;
 mod cli;
+mod compat;
 mod explain;
 mod flags;
 mod graph;

@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use super::AgeError;
+use crate::plain_file;
 use crate::secret::Secret;
 
 /// No key is larger; a device or a log named by mistake is not read to its end.
@@ -45,7 +46,7 @@ impl Identity {
         }
         let mut text = String::new();
         file.take(LIMIT).read_to_string(&mut text).map_err(failed)?;
-        let text = Secret::new(text);
+        let text = Secret::new(plain_file::normalized(Secret::new(text).expose()));
         let bad = |why| AgeError::BadIdentity { path: shown(), why };
         let native = if is_ssh(text.expose()) { None } else { Some(text) };
         if let Some(text) = &native {

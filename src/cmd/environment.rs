@@ -1,14 +1,12 @@
-//! Owns which environment variables there are. Must not know what they mean: the
-//! command line declares each beside its flag.
+//! Warns about `HACLUSTER_*` environment variables that no flag declares.
 
 use clap::{Command, CommandFactory as _};
 
 use crate::cli::Cli;
-use crate::error::{Failure, Reason};
 use crate::inventory::nearest;
 
 const OURS: &str = "HACLUSTER_";
-/// What this project's own test suite and benchmark are told; the program reads none.
+/// Prefixes of the variables that only the test suite and the benchmarks read.
 const SUITE: [&str; 9] = [
     "HACLUSTER_LAB",
     "HACLUSTER_BENCH",
@@ -21,8 +19,8 @@ const SUITE: [&str; 9] = [
     "HACLUSTER_BATCH",
 ];
 
-/// A misspelt variable would be a setting that is not in force.
-pub(super) fn check(variables: impl Iterator<Item = String>) -> Result<(), Failure> {
+/// Returns a warning for each unknown variable, because a misspelt setting has no effect.
+pub(super) fn warnings(variables: impl Iterator<Item = String>) -> Vec<String> {
     let mut known = Vec::new();
     collect(&Cli::command(), &mut known);
     let suite = |name: &str| {
@@ -33,13 +31,12 @@ pub(super) fn check(variables: impl Iterator<Item = String>) -> Result<(), Failu
     let mut unknown: Vec<String> =
         variables.filter(|name| name.starts_with(OURS) && !known.contains(name) && !suite(name)).collect();
     unknown.sort();
-    let Some(first) = unknown.first() else { return Ok(()) };
-    let message = format!("the environment has {}, which hacluster does not know", unknown.join(", "));
-    let failure = Failure::new(Reason::Usage, message);
-    Err(match nearest(&first[OURS.len()..], known.iter().filter_map(|name| name.strip_prefix(OURS))) {
-        Some(near) => failure.hint(format!("did you mean {OURS}{near}? Otherwise `unset {first}`")),
-        None => failure.hint(format!("`unset {first}`; known are {}", known.join(", "))),
-    })
+    let warning = |name: &String| {
+        let similar = nearest(&name[OURS.len()..], known.iter().filter_map(|name| name.strip_prefix(OURS)));
+        let hint = similar.map(|similar| format!("; did you mean {OURS}{similar}?")).unwrap_or_default();
+        format!("warning: ignoring unknown environment variable {name}{hint}")
+    };
+    unknown.iter().map(warning).collect()
 }
 
 fn collect(command: &Command, known: &mut Vec<String>) {
@@ -54,28 +51,17 @@ fn collect(command: &Command, known: &mut Vec<String>) {
 mod tests {
     use super::*;
 
-    fn said(names: &[&str]) -> String {
-        let names = names.iter().map(|name| (*name).to_owned());
-        check(names)
-            .map_or_else(|failure| format!("{} | {}", failure.message, failure.hints[0]), |()| String::new())
+    fn warnings_for(names: &[&str]) -> Vec<String> {
+        warnings(names.iter().map(|name| (*name).to_owned()))
     }
 
     #[test]
-    fn a_variable_that_nobody_reads_is_a_slip() {
-        insta::assert_snapshot!(said(&["HACLUSTER_PARALELISM"]), @"the environment has HACLUSTER_PARALELISM, which hacluster does not know | did you mean HACLUSTER_PARALLELISM? Otherwise `unset HACLUSTER_PARALELISM`");
-        assert!(
-            said(&["HACLUSTER_NONSENSE", "HACLUSTER_LABOUR"])
-                .contains("HACLUSTER_LABOUR, HACLUSTER_NONSENSE")
-        );
-        assert!(said(&["HACLUSTER_NONSENSE"]).contains("known are HACLUSTER_AGE_KEY_FILE, HACLUSTER_COLOR"));
-        let fine = [
-            "HACLUSTER_FILE",
-            "HACLUSTER_TARGET",
-            "HACLUSTER_LAB",
-            "HACLUSTER_LAB_KEEP",
-            "HACLUSTER_CASES",
-            "PATH",
-        ];
-        assert_eq!(said(&fine), "");
+    fn each_unknown_variable_gets_a_warning() {
+        insta::assert_snapshot!(warnings_for(&["HACLUSTER_PARALELISM", "HACLUSTER_LABOUR"]).join("\n"), @r"
+        warning: ignoring unknown environment variable HACLUSTER_LABOUR
+        warning: ignoring unknown environment variable HACLUSTER_PARALELISM; did you mean HACLUSTER_PARALLELISM?
+        ");
+        let known = ["HACLUSTER_FILE", "HACLUSTER_TARGET", "HACLUSTER_LAB", "HACLUSTER_LAB_KEEP", "PATH"];
+        assert_eq!(warnings_for(&known), [""; 0]);
     }
 }

@@ -1,10 +1,10 @@
 //! Owns `history`: earlier runs from this machine. Contacts no host.
 
 use super::beside;
-use super::state::state_of;
+use super::state::{recorded_runs, state_of};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure};
-use crate::exec::{Operation, OperationOutcome, Past, history, operations};
+use crate::exec::{Operation, OperationOutcome, Past, operations};
 use crate::report::plan::tagged;
 use crate::report::table::aligned;
 use crate::report::ui::Ui;
@@ -15,7 +15,7 @@ const NAMED: usize = 2;
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let inventory = beside::inventory(globals)?;
     let (state, name) = (state_of(&globals.file), &inventory.cluster.name);
-    let (past, operations) = (history(&state, name), operations(&state, name));
+    let (past, operations) = (recorded_runs(&globals.file, name)?, operations(&state, name));
     for one in &past {
         ui.json(&tagged("run", one))?;
     }

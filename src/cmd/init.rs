@@ -216,11 +216,15 @@ fn write(file: &Path, text: &str) -> Result<(), Failure> {
     let new = OpenOptions::new().write(true).create_new(true).open(file);
     new.and_then(|mut new| new.write_all(text.as_bytes())).map_err(|error| failed(file, error))?;
     let ignore = file.with_file_name(".gitignore");
-    let there = fs::read_to_string(&ignore).unwrap_or_default();
+    let bytes = fs::read(&ignore).unwrap_or_default();
+    let there = String::from_utf8_lossy(&bytes);
     if there.lines().any(|line| line == IGNORED.trim_end()) {
         return Ok(());
     }
     let newline = if there.is_empty() || there.ends_with('\n') { "" } else { "\n" };
-    fs::write(&ignore, format!("{there}{newline}{IGNORED}*.toml.old\n"))
+    // Appending keeps the existing bytes, whatever their encoding.
+    let opened = OpenOptions::new().append(true).create(true).open(&ignore);
+    opened
+        .and_then(|mut opened| writeln!(opened, "{newline}{IGNORED}*.toml.old"))
         .map_err(|error| failed(&ignore, error))
 }

@@ -6,13 +6,15 @@ use super::state::state_of;
 use super::world::World;
 use crate::component::sections::LOSSES;
 use crate::error::Failure;
-use crate::exec::applied;
+use crate::exec::{applied, check_journal_formats};
 use crate::inventory::Inventory;
 use crate::report::ui::Ui;
 
 /// Compares the file with what the newest run from this machine applied.
 pub(super) fn warn(ui: &Ui, world: &World) -> Result<(), Failure> {
-    let Some(text) = applied(&state_of(&world.file), world.name()) else { return Ok(()) };
+    let state = state_of(&world.file);
+    check_journal_formats(&state, world.name())?;
+    let Some(text) = applied(&state, world.name()) else { return Ok(()) };
     for (title, now, before) in lowered(&world.inventory, &text) {
         ui.json(&json!({ "type": "survives_less", "component": title, "now": now, "before": before }))?;
         let (now, before) = (words(&now), words(&before));

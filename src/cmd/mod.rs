@@ -124,8 +124,10 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     };
     let ui = Ui::new(wishes(&cli.globals));
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let asked = environment::check(variables).and_then(|()| own_files::identity(&cli.globals));
-    let result = match (asked, &cli.command) {
+    for warning in environment::warnings(variables) {
+        ui.note(&warning);
+    }
+    let result = match (own_files::identity(&cli.globals), &cli.command) {
         (Ok(()), _) => run(&ui, &cli),
         (Err(failure), Command::DriftCheck(args)) => drift_check::fail(&ui, &cli.globals, args, failure),
         (Err(failure), _) => Err(failure),

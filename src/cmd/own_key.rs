@@ -4,11 +4,13 @@ use std::env;
 use std::fs;
 
 use crate::age::Age;
+use crate::plain_file::without_bom;
 use crate::transport::identity::{KeyFile, read};
 
 /// The public key of this user, as a file of secrets names it.
 pub(super) fn public() -> Option<String> {
     let own = fs::read_to_string(env::home_dir()?.join(".ssh/id_ed25519.pub")).ok()?;
+    let own = without_bom(&own);
     own.starts_with("ssh-ed25519 ").then(|| own.trim().to_owned())
 }
 

@@ -211,6 +211,7 @@ pub(super) async fn observe(
 
 /// There must be one cluster to plan for: of two, one would be overwritten.
 pub(super) fn one_cluster(observed: &Observed) -> Result<(), Failure> {
+    observed.check_ledger_formats()?;
     let divided = observed.view.services.divided();
     if divided.is_empty() {
         return Ok(());

@@ -1,10 +1,10 @@
 //! `rollback`: restores the inventory of an earlier run and applies it.
 
-use super::state::state_of;
+use super::state::recorded_runs;
 use super::{apply, beside, consent, node};
 use crate::cli::{ApplyArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::{Past, history};
+use crate::exec::Past;
 use crate::replace::replace;
 use crate::report::diff::unified;
 use crate::report::ui::Ui;
@@ -12,7 +12,7 @@ use crate::report::ui::Ui;
 pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> Result<Exit, Failure> {
     let inventory = beside::inventory(globals)?;
     let (file, current) = (&globals.file, &inventory.source().text);
-    let mut past = history(&state_of(file), &inventory.cluster.name);
+    let mut past = recorded_runs(file, &inventory.cluster.name)?;
     past.retain(|past| !past.text.is_empty());
     let target = run.map_or_else(|| before_last_change(&past), |run| named(&past, run))?;
     ui.say(&format!("Rolling back to the inventory of run {}.\n", target.run))?;

@@ -48,7 +48,7 @@ pub(super) fn put(path: &Path, text: &str) -> std::io::Result<()> {
 /// A plan that was saved by `write`.
 pub(super) fn read(path: &Path) -> Result<Saved, Failure> {
     let text = plain_file::text(path, LARGEST).map_err(|error| error.to_string());
-    text.and_then(|text| Saved::read(&text)).map_err(|why| {
+    text.and_then(|text| Saved::read(plain_file::without_bom(&text))).map_err(|why| {
         let failure = Failure::new(Reason::Usage, format!("{}: {why}", path.display()));
         failure.hint("make one with `hacluster plan --out FILE`")
     })

@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::exec::{Past, check_journal_formats, history};
+use crate::format_version::NewerFormat;
 use crate::replace::{folder_of, target_of};
 use crate::resource::sha256;
 
@@ -16,6 +18,18 @@ fn state_dir() -> PathBuf {
 pub(super) fn state_of(inventory: &Path) -> PathBuf {
     let path = std::fs::canonicalize(inventory).unwrap_or_else(|_| inventory.to_owned());
     state_dir().join(&sha256(&path.to_string_lossy())[..16])
+}
+
+/// Returns the applies that this machine recorded for the cluster, oldest first.
+pub(super) fn recorded_runs(inventory: &Path, cluster: &str) -> Result<Vec<Past>, NewerFormat> {
+    let state = state_of(inventory);
+    check_journal_formats(&state, cluster)?;
+    let mut runs = history(&state, cluster);
+    // The first release filed its journals under the cluster's name alone.
+    runs.extend(history(&state_dir(), cluster));
+    runs.sort_by(|one, other| one.run.cmp(&other.run));
+    runs.dedup_by(|one, other| one.run == other.run);
+    Ok(runs)
 }
 
 /// Like `state_of`, but does not follow a link in the file name, so the directory stays the same

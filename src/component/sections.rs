@@ -22,6 +22,7 @@ pub(crate) const SECTIONS: [fn(&Cluster<'_>) -> Section; 7] = [
 pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     k3s::status::ask(inventory, needs);
     ingress::status::ask(inventory, host, needs);
+    patroni::promotion_hook::add_needs(host, needs);
     pgbackrest::status::ask(inventory, host, needs);
     postgres::status::ask(inventory, host, needs);
 }

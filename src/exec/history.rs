@@ -4,9 +4,11 @@ use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use super::journal::{Record, records, runs};
+use super::journal::{Record, VERSION, records, runs};
+use super::operation;
+use crate::format_version::NewerFormat;
 
 /// An earlier run of this user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -35,8 +37,27 @@ pub fn history(state: &Path, cluster: &str) -> Vec<Past> {
 pub fn applied(state: &Path, cluster: &str) -> Option<String> {
     let files = fs::read_dir(runs(state, cluster)).ok()?.flatten().map(|file| file.path());
     // Its first record has it; megabytes may follow.
-    let first = BufReader::new(fs::File::open(files.max()?).ok()?).split(b'\n').next()?.ok()?;
-    Some(read(&first)?.text).filter(|text| !text.is_empty())
+    Some(read(&first_line(&files.max()?)?)?.text).filter(|text| !text.is_empty())
+}
+
+/// Fails if a later release wrote any journal or operation record of the cluster.
+pub fn check_journal_formats(state: &Path, cluster: &str) -> Result<(), NewerFormat> {
+    #[derive(Deserialize)]
+    struct Header {
+        version: u32,
+    }
+    let directories = [runs(state, cluster), operation::directory(state, cluster)];
+    for file in directories.iter().flat_map(fs::read_dir).flatten().flatten() {
+        let path = file.path();
+        if let Some(Ok(Header { version })) = first_line(&path).map(|line| serde_json::from_slice(&line)) {
+            NewerFormat::check(format_args!("journal {}", path.display()), version, VERSION)?;
+        }
+    }
+    Ok(())
+}
+
+fn first_line(path: &Path) -> Option<Vec<u8>> {
+    BufReader::new(fs::File::open(path).ok()?).split(b'\n').next()?.ok()
 }
 
 fn read(bytes: &[u8]) -> Option<Past> {

@@ -10,12 +10,18 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::event::Outcome;
+use crate::format_version;
+
+/// The format of journals and operation records. The first line of each file carries it.
+pub(super) const VERSION: u32 = 1;
 
 /// One line of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "record")]
 pub(super) enum Record {
     RunStarted {
+        #[serde(default = "format_version::first")]
+        version: u32,
         run: String,
         cluster: String,
         time: u64,

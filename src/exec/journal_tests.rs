@@ -7,7 +7,9 @@ fn a_cut_run_names_what_it_was_doing() {
     let dir = tempfile::tempdir().unwrap();
     let mut journal = Journal::open(dir.path(), "cold", "run1").unwrap();
     let (run, cluster, text) = ("run1".to_owned(), "cold".to_owned(), String::new());
-    journal.write(&Record::RunStarted { run: run.clone(), cluster, time: 1, text }).unwrap();
+    journal
+        .write(&Record::RunStarted { version: VERSION, run: run.clone(), cluster, time: 1, text })
+        .unwrap();
     let steps = vec!["node1/a".to_owned(), "node1/b".to_owned()];
     let host = "node1".to_owned();
     journal.write(&Record::BatchStarted { host, unit: "u".into(), steps, time: 2 }).unwrap();

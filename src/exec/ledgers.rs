@@ -11,7 +11,7 @@ use super::mutex::lock;
 use super::remember::remember;
 use super::work::Worker;
 use crate::facts::{LEDGER, LEDGER_KEY, STATE};
-use crate::ledger::{Ledger, Owned, VERSION};
+use crate::ledger::{Head, Ledger, Owned, VERSION};
 use crate::plan::{Assessment, Plan};
 use crate::resource::{Change, Kind, PRELUDE};
 use crate::shell::quote;
@@ -100,6 +100,10 @@ impl Worker<'_> {
                 continue;
             }
             let old = Ledger::of(facts);
+            // A later release may have run between the plan and the lock.
+            if old.is_none() && Head::of(facts).is_some_and(|head| head.version > VERSION) {
+                continue;
+            }
             let mut ledger = old.clone().unwrap_or_else(|| Ledger::new(&self.cluster, String::new()));
             ledger.version = VERSION;
             if ledger.salt.is_empty() {

@@ -57,7 +57,7 @@ pub use deed::Deed;
 pub use error::{ApplyError, Busy};
 pub use event::{Event, Outcome, Sink};
 pub use gather::{Gathered, away, connect, probe_all};
-pub use history::{Past, applied, history};
+pub use history::{Past, applied, check_journal_formats, history};
 pub use journal::{Cut, replay};
 pub use listen::{Listener, Said};
 pub use locked_hosts::LockedHosts;

@@ -9,8 +9,10 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::journal::VERSION;
 use super::lock::run_id;
 use super::summary::now;
+use crate::format_version;
 use crate::replace::replace;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,6 +25,8 @@ pub enum OperationOutcome {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
+    #[serde(default = "format_version::first")]
+    version: u32,
     pub run: String,
     /// The command, with its resolved arguments.
     pub command: String,
@@ -39,7 +43,8 @@ impl Operation {
         let (run, directory) = (run_id(), directory(state, cluster));
         fs::DirBuilder::new().mode(0o700).recursive(true).create(&directory)?;
         let file = directory.join(format!("{run}.json"));
-        let operation = Self { run, command, started: now(), seconds: None, outcome: None, file };
+        let operation =
+            Self { version: VERSION, run, command, started: now(), seconds: None, outcome: None, file };
         operation.save().map(|()| operation)
     }
 
@@ -62,7 +67,7 @@ pub fn operations(state: &Path, cluster: &str) -> Vec<Operation> {
     all
 }
 
-fn directory(state: &Path, cluster: &str) -> PathBuf {
+pub(super) fn directory(state: &Path, cluster: &str) -> PathBuf {
     state.join(cluster).join("operations")
 }
 

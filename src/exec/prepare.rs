@@ -39,7 +39,13 @@ impl Apply<'_> {
         }
         let mut journal = Journal::open(&self.state_dir, &self.cluster, run)?;
         let (run, cluster, text) = (run.to_owned(), self.cluster.clone(), std::mem::take(&mut self.text));
-        journal.write(&Record::RunStarted { run: run.clone(), cluster, time: now(), text })?;
+        journal.write(&Record::RunStarted {
+            version: journal::VERSION,
+            run: run.clone(),
+            cluster,
+            time: now(),
+            text,
+        })?;
         for record in &adopted {
             journal.write(record)?;
         }

@@ -6,7 +6,8 @@ use std::sync::OnceLock;
 
 use super::Unreachable;
 use crate::facts::{Facts, View};
-use crate::ledger::{Head, Ledger};
+use crate::format_version::NewerFormat;
+use crate::ledger::{Head, Ledger, VERSION};
 
 /// What the probes brought.
 #[derive(Debug, Default)]
@@ -45,6 +46,14 @@ impl Observed {
     pub fn heads(&self) -> impl Iterator<Item = (&str, &Head)> {
         self.facts.iter().filter_map(|(host, facts)| {
             Some((&**host, self.heads.get(host)?.get_or_init(|| Head::of(facts)).as_ref()?))
+        })
+    }
+
+    /// Fails if a later release wrote the ledger of any host. Without its ledger, a host would
+    /// look new, and the next apply would forget which resources hacluster owns there.
+    pub fn check_ledger_formats(&self) -> Result<(), NewerFormat> {
+        self.heads().try_for_each(|(host, head)| {
+            NewerFormat::check(format_args!("the ledger on {host}"), head.version, VERSION)
         })
     }
 

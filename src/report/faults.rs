@@ -20,6 +20,8 @@ pub struct Losses {
     pub times: String,
     /// The same for programs.
     pub seconds: Value,
+    /// For each row, the number of remaining hosts that could become the leader.
+    pub candidates: Vec<usize>,
 }
 
 impl Losses {
@@ -31,24 +33,25 @@ impl Losses {
         then: impl Fn(Loss, bool) -> &'static str,
     ) -> Self {
         let row = |loss: Loss| (loss, then(loss, votes.left(loss) >= votes.quorum()));
-        let rows = votes.partial_losses().into_iter().map(row).collect();
-        Self { component, title, votes, rows, times: String::new(), seconds: Value::Null }
+        let rows: Vec<_> = votes.partial_losses().into_iter().map(row).collect();
+        let candidates = rows.iter().map(|(loss, _)| votes.left(*loss) as usize).collect();
+        Self { component, title, votes, rows, times: String::new(), seconds: Value::Null, candidates }
     }
 
     fn json(&self) -> Vec<Value> {
         let votes = &self.votes;
-        let row = |(loss, then): &(Loss, &str)| {
+        let row = |((loss, then), candidates): (&(Loss, &str), &usize)| {
             let left = votes.left(*loss);
             json!({
                 "type": "loss", "component": self.component, "lost": votes.words(*loss),
-                "left": left, "decides": left >= votes.quorum(), "then": then,
+                "left": left, "decides": left >= votes.quorum(), "then": then, "candidates": candidates,
             })
         };
         let summary = json!({
             "type": "losses", "component": self.component, "votes": votes.layout(),
             "total": votes.total(), "quorum": votes.quorum(), "margin": votes.margin(), "seconds": self.seconds,
         });
-        self.rows.iter().map(row).chain([summary]).collect()
+        self.rows.iter().zip(&self.candidates).map(row).chain([summary]).collect()
     }
 
     fn text(&self, paint: Paint) -> String {
@@ -112,7 +115,15 @@ impl Place {
 
 impl Faults {
     pub fn json(&self) -> Vec<Value> {
-        let summary = json!({ "type": "faults_summary", "cluster": self.cluster });
+        // The summary repeats the database's quorum, for scripts that predate the `losses` record.
+        let database = self.components.iter().find(|losses| losses.component == "postgres");
+        let votes = database.map(|losses| &losses.votes);
+        let summary = json!({
+            "type": "faults_summary", "cluster": self.cluster,
+            "votes": votes.map(Votes::layout), "total": votes.map(Votes::total),
+            "quorum": votes.map(Votes::quorum), "margin": votes.map(Votes::margin),
+            "failover_seconds": database.map(|losses| &losses.seconds),
+        });
         let service = |place: &Place| {
             let Place { component, then, .. } = place;
             json!({ "type": "service", "component": component, "hosts": place.on(), "then": then })

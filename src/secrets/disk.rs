@@ -8,13 +8,25 @@ use serde::{Deserialize, Serialize};
 use super::{Secrets, Stage, Succession};
 use crate::pki::Authority;
 use crate::secret::Secret;
+use crate::{format_version, plain_file};
 
 const HEAD: &str = "# The cluster's secrets. Keep this file safe and out of git: without it no host\n\
     # can be added or rebuilt. Made by hacluster; 0600. `hacluster secrets` changes it.\n";
 
+/// The newest format of the file that this program reads, and the one it writes.
+pub(super) const VERSION: u32 = 1;
+
+/// The only field that every future format must keep.
+#[derive(Deserialize)]
+struct Header {
+    version: u32,
+}
+
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct OnDisk {
+    #[serde(default = "format_version::first")]
+    version: u32,
     authority_certificate: String,
     authority_key: String,
     /// Names of those they came of and of themselves.
@@ -44,8 +56,15 @@ type Values = BTreeMap<String, String>;
 
 /// The line that is wrong, counted from 1. The parser's own words may quote it.
 fn read<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, usize> {
+    // The parser keeps CRLF inside multi-line strings, which would change the CA's certificate.
+    let text = Secret::new(plain_file::normalized(text));
+    let text = text.expose();
     toml::from_str(text)
         .map_err(|error| error.span().map_or(1, |span| text[..span.start].matches('\n').count() + 1))
+}
+
+pub(super) fn version(text: &str) -> u32 {
+    read::<Header>(text).map_or(format_version::first(), |header| header.version)
 }
 
 pub(super) fn parse_values(text: &str) -> Result<BTreeMap<String, Secret>, usize> {
@@ -88,6 +107,7 @@ pub(super) fn parse(text: &str) -> Result<Secrets, usize> {
 
 pub(super) fn text(secrets: &Secrets) -> std::io::Result<Secret> {
     let disk = OnDisk {
+        version: VERSION,
         authority_certificate: secrets.authority.cert_pem.clone(),
         authority_key: secrets.authority.key_pem.expose().to_owned(),
         generations: secrets.generations.clone(),

@@ -20,6 +20,7 @@ pub use store::{Form, Keys, Store};
 pub use succession::{Stage, Succession};
 
 use crate::age::AgeError;
+use crate::format_version::{NewerFormat, UPGRADE_HINT};
 use crate::pki::{Authority, PkiError};
 use crate::secret::Secret;
 
@@ -75,6 +76,8 @@ pub enum SecretsError {
     Busy { path: String },
     #[error(transparent)]
     Pki(#[from] PkiError),
+    #[error(transparent)]
+    NewerFormat(#[from] NewerFormat),
 }
 
 impl SecretsError {
@@ -98,7 +101,8 @@ impl SecretsError {
             "pass the right key or the recovery key with --identity FILE, or have a colleague add your public \
              key to `recipients` in [secrets] and run `hacluster secrets rekey`",
         );
-        other_key.into_iter().chain(self.is_lost().then_some(RECOVER_HINT)).collect()
+        let upgrade = matches!(self, Self::NewerFormat(_)).then_some(UPGRADE_HINT);
+        other_key.into_iter().chain(upgrade).chain(self.is_lost().then_some(RECOVER_HINT)).collect()
     }
 }
 

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use super::{Secrets, SecretsError, disk};
 use crate::age::{self, Age, AgeError, Identity};
+use crate::format_version::NewerFormat;
 use crate::plain_file::{self, LIMIT};
 use crate::replace::{create_untracked_directory, folder_of, replace};
 use crate::secret::Secret;
@@ -104,6 +105,7 @@ impl Store {
                 Secret::new(plain_file::text(path, LIMIT).map_err(|error| io(path, error))?)
             }
         };
+        NewerFormat::check(path.display(), disk::version(text.expose()), disk::VERSION)?;
         disk::parse(text.expose())
             .map_err(|line| SecretsError::Format { path: path.display().to_string(), line })
     }

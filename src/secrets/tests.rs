@@ -209,3 +209,39 @@ fn each_stage_of_a_new_authority_says_where_it_is() {
     let done = ["trusts both", "is the new authority's", "No host trusts"];
     assert!(stages.iter().zip(done).all(|(stage, words)| stage.done().contains(words)));
 }
+
+#[test]
+fn a_file_saved_with_crlf_and_a_byte_order_mark_holds_the_same_secrets() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = store(&dir, &[], "key");
+    let secrets = made().set("windows", Secret::new("one\r\ntwo\n"));
+    store.create(&secrets).unwrap();
+    let text = fs::read_to_string(store.path()).unwrap();
+    fs::write(store.path(), format!("\u{feff}{}", text.replace('\n', "\r\n"))).unwrap();
+    assert_eq!(store.load().unwrap(), Some(secrets));
+}
+
+#[test]
+fn an_encrypted_file_and_its_key_may_have_crlf() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = store(&dir, &[&key(&dir, "key")], "key");
+    let secrets = made();
+    store.create(&secrets).unwrap();
+    for (path, mark) in [(store.path().to_owned(), ""), (dir.path().join("key"), "\u{feff}")] {
+        let text = fs::read_to_string(&path).unwrap();
+        fs::write(path, format!("{mark}{}", text.replace('\n', "\r\n"))).unwrap();
+    }
+    assert_eq!(store.load().unwrap(), Some(secrets));
+}
+
+#[test]
+fn a_newer_format_is_refused_and_does_not_count_as_lost() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = store(&dir, &[], "key");
+    store.create(&made()).unwrap();
+    let text = fs::read_to_string(store.path()).unwrap();
+    fs::write(store.path(), text.replace("version = 1\n", "version = 2\nunknown = true\n")).unwrap();
+    let error = store.load().unwrap_err();
+    assert!(matches!(&error, SecretsError::NewerFormat(format) if format.found == 2), "{error}");
+    assert!(!error.is_lost());
+}

@@ -89,6 +89,7 @@ pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
         return Err(KeyError::Permissions { path: path.to_owned(), mode });
     }
     let text = Secret::new(plain_file::text(path, LIMIT).map_err(cannot_read)?);
+    let text = Secret::new(plain_file::normalized(text.expose()));
     if text.expose().trim_start().starts_with("PuTTY-User-Key-File") {
         let fix = "`puttygen FILE -O private-openssh -o NEW` makes one ssh and hacluster can read";
         return Err(unusable("it is a key of PuTTY".into(), fix));

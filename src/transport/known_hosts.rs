@@ -120,7 +120,7 @@ impl KnownHosts {
     fn add(&mut self, file: &Path, text: &str) {
         let place = |line| Place { file: file.to_owned(), line };
         let entry = |(text, line)| Entry::parse(text, &self.host, || place(line));
-        let entries: Vec<Entry> = text.lines().zip(1..).filter_map(entry).collect();
+        let entries: Vec<Entry> = plain_file::without_bom(text).lines().zip(1..).filter_map(entry).collect();
         self.entries.extend(entries);
     }
 

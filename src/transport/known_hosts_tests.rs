@@ -69,6 +69,7 @@ fn plain_lines() {
         (format!("{HOST} {RSA}\n{HOST} {A}"), HOST, B, changed(2)),
         (format!("{HOST} {RSA}"), HOST, RSA, Verdict::Trusted),
         (format!("{HOST} {A}\r\n"), HOST, A, Verdict::Trusted),
+        (format!("\u{feff}{HOST} {A}"), HOST, B, changed(1)),
         (format!("node1, {HOST} {A}"), HOST, A, unknown()),
         (format!("{HOST},[{HOST}]:2222,node1 {A}"), HOST, A, Verdict::Trusted),
         (format!(" \t {HOST}   {A}"), HOST, A, Verdict::Trusted),

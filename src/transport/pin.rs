@@ -14,6 +14,7 @@ use super::host_pattern;
 use super::known_hosts::Lookup;
 use super::offered::Offered;
 use super::target::Target;
+use crate::plain_file::without_bom;
 use crate::replace::{folder_of, replace, target_of};
 
 /// Bytes of a hashed name's salt, as ssh makes it.
@@ -36,7 +37,7 @@ fn put(file: &Path, host: &str, key: &Offered) -> io::Result<()> {
         read => read?,
     };
     let line = format!("{} {}", key.kind, BASE64.encode(&key.key.to_bytes().map_err(io::Error::other)?));
-    replace(&file, &repin(&old, host, &line))
+    replace(&file, &repin(without_bom(&old), host, &line))
 }
 
 /// The text with `key` (type and base64) as the only pin of `host`, in the place

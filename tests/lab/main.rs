@@ -25,6 +25,8 @@ mod forms;
 mod history;
 mod inserter;
 mod internet;
+#[path = "../compat/json_fields.rs"]
+mod json_fields;
 mod kubernetes;
 mod lab;
 mod matrix;

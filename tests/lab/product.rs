@@ -196,6 +196,11 @@ impl Folder {
         pids.find_map(own).ok_or_else(|| format!("no hacluster {command} runs in {}", folder.display()))
     }
 
+    /// Runs another build of hacluster from now on, and returns the previous one.
+    pub fn use_program(&mut self, program: PathBuf) -> PathBuf {
+        std::mem::replace(&mut self.binary, program)
+    }
+
     pub fn binary(&self) -> &Path {
         &self.binary
     }

@@ -58,6 +58,8 @@ fn make(ui: &Ui, mut world: World) -> Result<Exit, Failure> {
         reach::observe(&world, &reached, &needs(&world.resources), &reporter).await
     });
     reporter.finish();
-    world.init_secrets(&observed??, ui)?;
+    let observed = observed??;
+    observed.check_ledger_formats()?;
+    world.init_secrets(&observed, ui)?;
     Ok(Exit::Clean)
 }

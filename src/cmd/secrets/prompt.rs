@@ -32,6 +32,9 @@ fn typed(terminal: &Term, name: &str) -> io::Result<Secret> {
 fn piped() -> io::Result<Secret> {
     let mut text = String::new();
     io::stdin().lock().take(LIMIT + 1).read_to_string(&mut text)?;
+    if text.starts_with('\u{feff}') {
+        text.remove(0);
+    }
     if text.ends_with('\n') {
         text.pop();
     }

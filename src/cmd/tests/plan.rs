@@ -10,6 +10,7 @@ use crate::cmd::reach::one_cluster;
 use crate::cmd::reading::{Asked, Reading, reached_all, read};
 use crate::component::etcd::facts::EtcdFact;
 use crate::component::services::ServiceFacts;
+use crate::compressed::Compressed;
 use crate::error::{Exit, Reason};
 use crate::exec::Gathered;
 use crate::facts::{Fact, Facts};
@@ -212,6 +213,17 @@ async fn a_host_with_another_key_is_told_from_a_silent_one() {
 }
 
 /// One side of a divided cluster would be lost by any change.
+#[test]
+fn a_ledger_of_a_later_release_is_refused() {
+    let observed = |ledger: &str| {
+        let facts = Facts { ledger: Some(Compressed::new(ledger)), ..Facts::default() };
+        Observed::new([("n1".to_owned(), facts)].into(), BTreeMap::new(), 1)
+    };
+    one_cluster(&observed(r#"{"version":3,"cluster":"cold"}"#)).unwrap();
+    let failure = one_cluster(&observed(r#"{"version":4,"layout":"unknown"}"#)).unwrap_err();
+    assert_eq!(failure.reason, Reason::NewerFormat);
+}
+
 #[test]
 fn two_clusters_are_nothing_to_plan_for() {
     let member = |id: &str| EtcdFact { cluster_id: Some(id.to_owned()), ..EtcdFact::default() };

@@ -1,5 +1,6 @@
 //! Owns what is wrong with Patroni's cluster and what of it is not known, a sentence each.
 
+use super::promotion_hook;
 use super::synchronous::SynchronousSettings;
 use crate::facts::{Health, Known};
 use crate::inventory::Host;
@@ -29,6 +30,7 @@ pub(super) fn condition(cluster: &Cluster<'_>) -> Condition {
         found.wrong.push("Patroni is paused: nobody would take over from the leader".to_owned());
     }
     found.wrong.extend(SynchronousSettings::of(patroni).and_then(|settings| settings.shortage(patroni)));
+    found.wrong.extend(promotion_hook::problems(cluster));
     let foreign =
         patroni.members.iter().filter(|row| !cluster.hosts.iter().any(|host| host.name == row.name));
     for row in foreign {

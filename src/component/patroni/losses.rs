@@ -139,7 +139,9 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     } else {
         String::new()
     };
+    let candidates_left = |loss| worst_case(&hosts, loss, |host| can_be_primary(inventory, host)).1;
     Some(Losses {
+        candidates: votes.partial_losses().into_iter().map(candidates_left).collect(),
         times: format!(
             "Without the leader's host no writes for {soonest} to {latest} s; up to {worst} s when etcd's leader\n\
              dies with it (Patroni ttl {ttl}, loop_wait {loop_wait}). {replica}{in_turn}",

@@ -17,5 +17,6 @@ pub(crate) mod trial;
 pub(crate) mod waiting;
 pub(crate) mod way_back;
 pub(crate) mod condition;
+pub(crate) mod promotion_hook;
 pub(crate) mod status;
 mod synchronous;

@@ -51,6 +51,7 @@ mod ports;
 mod mount_point;
 mod offsite;
 mod power;
+mod promotion_hook;
 mod prune;
 mod put_back;
 mod quorum_lost;
@@ -59,6 +60,7 @@ mod readonly;
 mod rebuilt;
 mod recovery;
 mod rejoin;
+mod releases;
 mod reset;
 mod restored;
 mod rolled_back;
@@ -102,11 +104,12 @@ pub fn lanes() -> [Vec<Drill>; 2] {
 pub const LAST: &[Drill] = secret::DRILLS;
 
 /// K3s alone wants hosts as new, and so does the first apply after it.
-const FIRST: [&[Drill]; 34] = [
+const FIRST: &[&[Drill]] = &[
     k3s_objects::DRILLS,
     database::DRILLS,
     idempotent::DRILLS,
     readonly::DRILLS,
+    releases::JSON,
     wrong::DRILLS,
     init::DRILLS,
     speed::DRILLS,
@@ -145,6 +148,7 @@ const SECOND: &[&[Drill]] = &[
     reset::DRILLS,
     init::FRESH,
     docs_quick_start::DRILLS,
+    releases::UPGRADES,
     adopted::DRILLS,
     major::DRILLS,
     bookworm::DRILLS,
@@ -180,6 +184,7 @@ const SECOND: &[&[Drill]] = &[
     drift_timer::DRILLS,
     confirmation::DRILLS,
     quorum_lost::DRILLS,
+    promotion_hook::DRILLS,
     alter_system::DRILLS,
     lockout::DRILLS,
     put_back::DRILLS,

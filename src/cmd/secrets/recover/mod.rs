@@ -44,6 +44,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exi
     });
     reporter.finish();
     let observed = observed??;
+    observed.check_ledger_formats()?;
     let recovery = recover(&world, &survey, &observed, existing.as_ref(), allow_missing)?;
     let is_changed = existing.as_ref() != Some(&recovery.secrets);
     let copy = if is_changed { world.store.replace_keeping_copy(&recovery.secrets, now())? } else { None };

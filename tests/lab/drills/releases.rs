@@ -1,0 +1,211 @@
+//! Upgrades from earlier releases, and the JSON output that their users' scripts read.
+//!
+//! With `HACLUSTER_LAB_RECORD=1`, an upgrade drill saves the earlier release's JSON output and
+//! stored files in `tests/compat`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::thread::sleep;
+
+use super::restored::first_backup;
+use crate::command::{Call, Result, ensure};
+use crate::inserter::{Inserter, clock};
+use crate::json_fields::{RELEASES, broken_fields};
+use crate::lab::{HOSTS, root, seconds};
+use crate::product::read;
+use crate::runner::{Drill, Tier};
+use crate::stage::{Ground, Stage};
+
+const fn upgrade_drill(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
+    let expected = "no row lost, the VIP never on a replica, a second apply changes nothing, failover works";
+    Drill { name, cases: &[], tier: Tier::Full, ground: Ground::Fresh, disturbs: true, expected, run }
+}
+
+pub const UPGRADES: &[Drill] = &[
+    upgrade_drill("upgrade-from-d008000", |stage| upgrade(stage, RELEASES[0])),
+    upgrade_drill("upgrade-from-112e3be", |stage| upgrade(stage, RELEASES[1])),
+];
+
+pub const JSON: &[Drill] = &[Drill {
+    name: "json-fields",
+    cases: &[],
+    tier: Tier::Quick,
+    ground: Ground::Applied,
+    disturbs: false,
+    expected: "every JSON field of the earlier releases is still there, with the same type",
+    run: |stage| stage.as_another(json_fields),
+}];
+
+const APPLY: &[&str] = &["apply", "--auto-approve"];
+
+/// The name of each JSON sample, its command and its exit status, on a converged cluster.
+const CONVERGED: [(&str, &[&str], i32); 6] = [
+    ("status", &["status"], 0),
+    ("lock-status", &["lock", "status"], 0),
+    ("secrets-list", &["secrets", "list"], 0),
+    ("plan", &["plan"], 0),
+    ("drift-check", &["drift-check"], 0),
+    ("apply", APPLY, 0),
+];
+
+/// The same after `PLAYBOOK` has been added.
+const PENDING: [(&str, &[&str], i32); 3] = [
+    ("plan-changes", &["plan", "--detailed-exitcode"], 2),
+    ("drift-check-pending", &["drift-check"], 3),
+    ("apply-changes", APPLY, 0),
+];
+
+const PLAYBOOK: &str = r#"[playbook]
+name = "sample"
+on   = "patroni"
+
+[[step]]
+name      = "directory"
+directory = { path = "/srv/sample" }
+"#;
+
+/// Records, each time that the VIP is added to the host, whether PostgreSQL there is in recovery.
+const WATCH_VIP: &str = r#"cat >/run/watch-vip <<'END'
+ip -o monitor address | while read -r event; do
+    case $event in
+    Deleted*) ;;
+    *' 192.168.15.200/'*) runuser -u postgres -- psql -XAtc 'select pg_is_in_recovery()' >>/run/vip-events 2>&1 ;;
+    esac
+done
+END
+: >/run/vip-events
+systemd-run --quiet --unit=watch-vip --property=RuntimeMaxSec=1800 sh /run/watch-vip"#;
+
+fn fixtures(release: &str) -> PathBuf {
+    root().join("tests/compat").join(release)
+}
+
+fn json_fields(stage: &mut Stage) -> Result<String> {
+    let outputs = json_outputs(stage)?;
+    for release in RELEASES {
+        for (name, output) in &outputs {
+            let sample = read(&fixtures(release).join(format!("json/{name}.jsonl")))?;
+            let broken = broken_fields(release, &sample, output);
+            ensure!(broken.is_empty(), "{name} of {release}: {}\n{output}", broken.join(", "));
+        }
+    }
+    Ok(format!("{} commands against {} releases", outputs.len(), RELEASES.len()))
+}
+
+/// Runs every sampled command, and leaves the cluster as it was.
+fn json_outputs(stage: &mut Stage) -> Result<Vec<(&'static str, String)>> {
+    let run = |stage: &mut Stage, (name, arguments, status): (&'static str, &[&str], i32)| {
+        stage.expect(status, &[&["--json"], arguments].concat()).map(|output| (name, output.stdout))
+    };
+    let mut outputs = CONVERGED.into_iter().map(|sample| run(stage, sample)).collect::<Result<Vec<_>>>()?;
+    fs::create_dir_all(stage.folder.path("playbooks")).map_err(|error| error.to_string())?;
+    let playbook = stage.folder.write("playbooks/sample.toml", PLAYBOOK)?;
+    for sample in PENDING {
+        outputs.push(run(stage, sample)?);
+    }
+    fs::remove_file(playbook).map_err(|error| error.to_string())?;
+    stage.expect(0, APPLY)?;
+    Ok(outputs)
+}
+
+fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
+    let script = root().join("tests/compat/build-release");
+    let built = Call::new(seconds(1800), [script.as_os_str(), release.as_ref()]).run()?.ok()?;
+    let current = stage.folder.use_program(built.stdout.trim().into());
+    let prepared = apply_earlier_release(stage, release);
+    stage.folder.use_program(current);
+    let restore_target = prepared?;
+
+    stage.expect(0, &["history"]).and_then(|history| {
+        ensure!(history.stdout.contains(" apply"), "the earlier runs are missing: {}", history.describe());
+        Ok(())
+    })?;
+    let stale = stage.expect(1, &["apply", "old.plan"])?;
+    ensure!(stale.stderr.contains("0.1.0"), "the plan's release is not named: {}", stale.describe());
+    let (rows, gap) = upgrade_under_load(stage)?;
+    stage.expect_converged()?;
+    stage.expect(0, &["drift-check"])?;
+    stage.expect(0, &["status"])?;
+    fail_over(stage)?;
+    let mut summary = format!("{rows} rows kept, longest gap {gap:.1} s");
+    if let Some(time) = restore_target {
+        stage.expect(0, &["restore", &time, "--confirm", "cold"])?;
+        stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
+        let found = stage.sql()?.run("select string_agg(letter, ' ') from letters")?;
+        ensure!(found == "kept", "the restored rows are {found:?}");
+        summary += ", its backup restored";
+    }
+    Ok(summary)
+}
+
+/// Builds the cluster. If the release makes backups, returns a time that they can restore.
+fn apply_earlier_release(stage: &mut Stage, release: &str) -> Result<Option<String>> {
+    let inventory = read(&fixtures(release).join("cluster.toml"))?;
+    let cache = stage.lab.cache.to_string_lossy();
+    stage.folder.write("cluster.toml", &inventory.replace("~/.cache/hacluster-lab", &cache))?;
+    stage.expect(0, APPLY)?;
+    // The next drill must not mistake these hosts for fresh ones.
+    stage.disturbed();
+    stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
+    stage.expect(0, &["plan", "--out", "old.plan"])?;
+    if std::env::var_os("HACLUSTER_LAB_RECORD").is_some() {
+        record(stage, &fixtures(release))?;
+    }
+    if release == RELEASES[0] {
+        return Ok(None);
+    }
+    stage.folder.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
+    stage.expect(0, APPLY)?;
+    first_backup(stage)?;
+    let sql = stage.sql()?;
+    sql.run("create table letters as select 'kept' as letter")?;
+    sleep(seconds(2));
+    let time = jiff::Timestamp::now().to_string();
+    sql.run("insert into letters values ('removed')")?;
+    Ok(Some(time))
+}
+
+fn record(stage: &mut Stage, directory: &Path) -> Result {
+    let mut files: Vec<(String, String)> =
+        json_outputs(stage)?.into_iter().map(|(name, text)| (format!("json/{name}.jsonl"), text)).collect();
+    for (name, arguments) in [("validate", &["validate"][..]), ("explain-faults", &["explain", "faults"])] {
+        let output = stage.expect(0, &[&["--json"], arguments].concat())?;
+        files.push((format!("json/{name}.jsonl"), output.stdout));
+    }
+    // The newest journal is short, because its run removed only the sample directory.
+    let journal = "cat \"$(find state -name '*.jsonl' | sort | tail -n 1)\"";
+    let journal = stage.folder.shell(&stage.lab, seconds(10), journal)?.run()?.ok()?.stdout;
+    files.push(("journal.jsonl".to_owned(), journal));
+    files.push(("ledger.json".to_owned(), stage.lab.sh("node1", "cat /var/lib/hacluster/ledger.json")?));
+    files.push(("saved.plan".to_owned(), read(&stage.folder.path("old.plan"))?));
+    files.push(("stored-secrets.toml".to_owned(), read(&stage.folder.path("secrets.toml"))?));
+    fs::create_dir_all(directory.join("json")).map_err(|error| error.to_string())?;
+    files.iter().try_for_each(|(name, text)| fs::write(directory.join(name), text).map_err(|e| e.to_string()))
+}
+
+/// Returns the number of acknowledged rows and the longest time without a write.
+fn upgrade_under_load(stage: &mut Stage) -> Result<(usize, f64)> {
+    stage.lab.on_all(&HOSTS, WATCH_VIP)?;
+    let inserter = Inserter::start(stage)?;
+    let began = clock();
+    stage.expect(0, APPLY)?;
+    stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
+    inserter.wait_acks(clock(), 10, seconds(30))?;
+    let log = inserter.finish()?;
+    ensure!(log.lost(began).0 == 0, "{} acknowledged rows are lost", log.lost(began).0);
+    let events = stage.lab.on_all(&HOSTS, "systemctl stop watch-vip && cat /run/vip-events")?;
+    for (host, events) in HOSTS.iter().zip(events) {
+        ensure!(events.lines().all(|line| line == "f"), "the VIP was on the replica {host}: {events}");
+    }
+    Ok((log.acked(), log.gap(began)?))
+}
+
+fn fail_over(stage: &mut Stage) -> Result {
+    let primary = stage.cluster()?.leader("node1")?;
+    let others: Vec<&str> = HOSTS.into_iter().filter(|host| *host != primary).collect();
+    stage.lab.power(&["kill", &primary])?;
+    stage.cluster()?.wait_healthy(&others, seconds(120))?;
+    Inserter::start(stage)?.finish()?;
+    stage.lab.power(&["boot", &primary])?;
+    stage.cluster()?.wait_healthy(&HOSTS, seconds(120)).map(drop)
+}
