@@ -24,9 +24,12 @@ const TRUTHS: [(&str, bool); 6] =
 
 /// The text gives the value that the server tells.
 pub(super) fn same(text: &str, setting: &SettingFact) -> bool {
+    let numbers = || number(text, setting).zip(number(&setting.value, setting));
     match setting.kind.as_str() {
         "bool" => truth(text).is_some() && truth(text) == truth(&setting.value),
-        "integer" | "real" => number(text, setting).zip(number(&setting.value, setting)).is_some_and(alike),
+        "integer" => numbers().is_some_and(alike),
+        // The server prints six significant digits.
+        "real" => numbers().is_some_and(|(wanted, actual)| (wanted - actual).abs() <= actual.abs() * 1e-5),
         "enum" => {
             let truths = truth(text).zip(truth(&setting.value));
             text.eq_ignore_ascii_case(&setting.value) || truths.is_some_and(|(a, b)| a == b)
@@ -155,6 +158,7 @@ mod tests {
     #[test]
     fn other_values_are_told_apart() {
         for (kind, unit, value, text) in [
+            ("real", "", "0.9", "0.5"),
             ("integer", "MB", "-1", "4GB"),
             ("integer", "8kB", "524288", "4096GB"),
             ("integer", "MB", "4096", "4Gb"),
