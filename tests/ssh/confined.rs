@@ -84,7 +84,7 @@ async fn a_confined_guard_gets_nothing_back() {
         "! unshare -rm mount -o remount,bind,rw /",
         "! mknod /dev/shm/x b 8 0",
         "! sh -c 'echo 10 >/proc/sys/vm/swappiness'",
-        "! sh -c 'echo b >/proc/sysrq-trigger'",
+        "! sh -c 'echo h >/proc/sysrq-trigger'",
         "! touch /dev/x",
     ];
     for guard in guards {
