@@ -9,8 +9,8 @@ use std::path::{Path, PathBuf};
 
 use hacluster::ledger::Ledger;
 use hacluster::plan::Saved;
-use hacluster::resource::sha256;
 use serde_json::Value;
+use sha2::{Digest as _, Sha256};
 
 use super::json_fields::{RELEASES, broken_fields};
 use crate::cli::{Ended, Place, ended};
@@ -39,7 +39,7 @@ fn succeed(output: Ended) -> String {
 fn journal_path(workspace: &Place, release: &str) -> PathBuf {
     let state = workspace.path().join(".local/state/hacluster");
     let inventory = workspace.path().join("cluster.toml").canonicalize().unwrap();
-    let digest = sha256(&inventory.to_string_lossy());
+    let digest = data_encoding::HEXLOWER.encode(&Sha256::digest(inventory.to_string_lossy().as_bytes()));
     let directory = if release == RELEASES[0] { state } else { state.join(&digest[..16]) };
     directory.join("cold/runs/run.jsonl")
 }
