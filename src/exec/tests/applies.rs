@@ -1,5 +1,5 @@
-//! Owns whole runs over two hosts: what is done, told, written down, and what
-//! a step that goes wrong takes along. Must not look into the scheduler.
+//! End-to-end runs on two hosts: applied changes, events, journal records and the effects of a
+//! failed step.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Child, Command, Stdio};
@@ -9,7 +9,7 @@ use crate::exec::event::{Event, Outcome};
 use crate::exec::{ApplyError, Summary};
 use crate::ledger::Ledger;
 
-/// Three files, one with a secret, and a command that prints it.
+/// Three files, one of which contains a secret, and a command that prints the secret.
 pub(super) const STEPS: &str = r#"
 [[step]]
 name = "one"
@@ -29,7 +29,7 @@ after = ["one", "two", "word"]
 command = { run = "cat ROOT/word; echo done >ROOT/done", creates = "ROOT/done" }
 "#;
 
-/// Ids that ended so, without what was said. Hosts end in any order.
+/// Returns the ids from a summary list, sorted because hosts finish in any order.
 pub(super) fn ids(list: &[(String, String)]) -> Vec<&str> {
     let mut ids: Vec<&str> = list.iter().map(|(id, _)| id.as_str()).collect();
     ids.sort_unstable();
@@ -149,7 +149,7 @@ async fn a_step_that_undoes_another_is_named_as_a_bug() {
 
 #[tokio::test]
 async fn what_cannot_be_read_after_the_run_is_no_bug() {
-    // The guard answers once after its command ran, and never again.
+    // The guard succeeds once after its command has run, and times out from then on.
     let guard = "unless = \"test -e ROOT/done || exit 1; test ! -e ROOT/told || exit 124; echo >ROOT/told\"";
     let lab = Lab::new(&STEPS.replace("creates = \"ROOT/done\"", guard));
     let summary = lab.run().await.unwrap();
@@ -159,7 +159,7 @@ async fn what_cannot_be_read_after_the_run_is_no_bug() {
 
 #[tokio::test]
 async fn what_cannot_be_read_is_not_done() {
-    // A guard that runs out of time tells nothing, so its command must not run.
+    // A guard that times out is inconclusive, so its command must not run.
     let lab = Lab::new(&STEPS.replace("creates = \"ROOT/done\"", "unless = \"exit 124\""));
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:command", "n2/command:command"]);
@@ -185,7 +185,7 @@ async fn what_does_not_answer_yet_is_asked_again() {
     assert!(lab.read("n1", "root/done").is_some());
 }
 
-/// Holds the lock of a host as another run would.
+/// Starts a process that holds the lock of `host`, as another run would.
 fn holder(lab: &Lab, host: &str) -> Child {
     let run = lab.path(host, "run").display().to_string();
     let script =
@@ -203,7 +203,7 @@ async fn a_busy_lock_names_its_holder_and_nothing_is_written() {
     let lab = Lab::new(STEPS);
     let mut other = holder(&lab, "n2");
     let mut apply = lab.apply().await;
-    // Not selected, and locked all the same: both may belong to one group.
+    // n2 must be locked although it is not selected, because both hosts may be in one group.
     apply.selection = lab.world.select(["", "", "n1"]);
     let (_heard, stops) = tokio::sync::mpsc::unbounded_channel();
     let ended = apply.run_until(stops).await;

@@ -1,4 +1,4 @@
-//! Owns scripts on hosts that do not end as they should: what is told, and of which step.
+//! Tests of batches that end abnormally: which step is blamed, and with which message.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::exec::event::Outcome;
 use crate::transport::Output;
 use crate::transport::fake::Fake;
 
-/// As where /run is full; what it says may hold anything.
+/// This happens if `/run` is full, for example. The error output may contain secrets.
 #[tokio::test]
 async fn one_that_did_not_start_says_why_without_secrets() {
     let mut lab = Lab::new(STEPS);
@@ -24,7 +24,7 @@ async fn one_that_did_not_start_says_why_without_secrets() {
     assert_eq!(failed, ["it never ran: no room for (patroni.rest)"; 3], "{summary:?}");
 }
 
-/// All steps of a script have their time together.
+/// The steps of a batch share the sum of their timeouts.
 #[tokio::test]
 async fn one_that_takes_too_long_is_cut_and_says_how_far_it_came() {
     let step = |name: &str| {
@@ -44,7 +44,7 @@ async fn one_that_takes_too_long_is_cut_and_says_how_far_it_came() {
     assert_eq!(failed, [stopped, "it never ran: a step before it was cut"], "{summary:?}");
 }
 
-/// Somebody else has the lock by now.
+/// Another run has taken the lock in the meantime.
 #[tokio::test]
 async fn one_that_was_overtaken_says_so() {
     let lab = Lab::new(STEPS);

@@ -1,4 +1,4 @@
-//! Owns how resources become steps of one script. Must not run one.
+//! Tests of how resources are composed into the steps of a batch.
 
 use std::collections::BTreeMap;
 
@@ -94,7 +94,7 @@ fn versions_and_units_that_scripts_of_packages_leave_alone() {
     }
 }
 
-/// And on another host it may run without them.
+/// The same unit may have no packages on another host, and is not held there.
 #[test]
 fn a_unit_is_held_where_it_runs_and_named_where_a_change_must_be_confirmed() {
     let mut world =
@@ -122,7 +122,7 @@ fn a_package_that_comes_after_another_has_a_transaction_of_its_own() {
     assert_eq!((steps.len(), at[&alpha], at[&beta]), (2, 0, 1));
 }
 
-/// In a run that also installs: what goes is a step of its own.
+/// A removal is a separate step even if the batch also installs packages.
 #[test]
 fn a_package_that_goes_is_none_that_is_installed() {
     let world = World::tiny(STEPS, None);

@@ -1,5 +1,5 @@
-//! Owns changes that must be confirmed, over hosts that are folders: one host at a
-//! time, taken back where no fresh connection works. Must not know what they are.
+//! Tests of changes that need confirmation. They run on one host at a time and are reverted if no
+//! new connection succeeds.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -51,8 +51,8 @@ after = ["before"]
 unit  = { name = "a", state = "started", on_change = "reload" }
 "#;
 
-/// Power that is cut between a confirmed change and its unit's reload would leave what
-/// nobody tried.
+/// A power failure between the confirmation and the unit's reload would otherwise leave an untested
+/// change in place.
 #[test]
 fn a_change_and_the_unit_that_reads_it_are_one_script() {
     let read = World::tiny(READ, None);
@@ -69,7 +69,7 @@ fn a_change_and_the_unit_that_reads_it_are_one_script() {
     }
 }
 
-/// What goes first where these steps have something to do.
+/// Returns the steps of the first work that starts if only `changes` have a change.
 fn first(steps: &str, changes: &[&str]) -> String {
     let world = World::tiny(steps, None);
     next(&world, &mut schedule(&world, changes), &View::default()).1
@@ -80,7 +80,7 @@ fn it_waits_for_what_holds_up_its_own_unit_and_no_other() {
     let (change, unit, before) = ("n1/etc/one", "n1/unit:a", "n1/command:before");
     assert_eq!(first(READ, &[change, unit, "n2/command:before", "n2/unit:a"]), "n1/etc/one n1/unit:a");
     assert_eq!(first(READ, &[change, unit, before]), before);
-    // What must be confirmed as well goes along, also through a step that has nothing to do.
+    // A dependency that also needs confirmation joins the batch, even through an unchanged step.
     let two = "confirm = true\nfile = { path = \"/etc/two\", content = \"2\" }\n\
                [[step]]\nname = \"idle\"\nafter = [\"before\"]\nfile = { path = \"/idle\", content = \"\" }";
     let along = READ
@@ -89,7 +89,7 @@ fn it_waits_for_what_holds_up_its_own_unit_and_no_other() {
     assert_eq!(first(&along, &[change, unit, "n1/etc/two"]), "n1/etc/one n1/etc/two n1/unit:a");
 }
 
-/// Changes that must be confirmed, each with the unit of its host that it notifies.
+/// Returns each change that needs confirmation, paired with each unit that it notifies on its host.
 fn pairs(world: &World) -> Vec<(usize, usize)> {
     let all = || world.resources.iter().enumerate();
     let reads = |change: &Resource, other: &Resource| match &other.kind {
@@ -106,7 +106,7 @@ fn pairs(world: &World) -> Vec<(usize, usize)> {
         .collect()
 }
 
-/// A host that lets nobody in for the first `times` fresh connections.
+/// Makes a host refuse the first `times` confirmation attempts.
 fn shut(lab: &mut Lab, name: &str, times: usize) {
     let left = Mutex::new(times);
     let dir = lab.path(name, "");
@@ -136,7 +136,7 @@ async fn a_change_that_a_fresh_connection_confirms_stays() {
 #[tokio::test]
 async fn a_host_that_lets_nobody_in_takes_it_back_and_others_are_left_alone() {
     let mut lab = Lab::new(STEPS);
-    // Either may be the first.
+    // Either host may go first.
     shut(&mut lab, "n1", 4);
     shut(&mut lab, "n2", 4);
     let summary = lab.run().await.unwrap();

@@ -1,5 +1,5 @@
-//! Owns how much a plan computes, in instructions: valgrind counts them, so that a slower
-//! engine is noticed on a noisy machine. Must not know what a host computes.
+//! Counts the instructions of planning with valgrind, so that a slowdown is detected even on a
+//! noisy machine.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -10,16 +10,17 @@ use super::plans::{converge, observe, plan};
 use crate::playbook;
 use crate::span::Source;
 
-/// Millions of instructions by size, as `HACLUSTER_CASES=update` writes them.
+/// The file with the baseline for each cluster size, in millions of instructions.
+/// `HACLUSTER_CASES=update` rewrites it.
 const FIGURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/exec/tests/counted.toml");
-/// As in the benchmark, 1.3 kB.
+/// The 1.3 kB template that the benchmark uses.
 const TEMPLATE: &str = include_str!("../../../tests/bench/work/service.conf.j2");
-/// What built the program when they were written.
+/// The compiler version with which the baselines were recorded.
 const COMPILER: &str = "rustc 1.95.";
 const SIZES: &str = "HACLUSTER_COUNTED_SIZES";
 const SIZE: &str = "HACLUSTER_COUNTED";
 
-/// So many hosts with so many steps each.
+/// Returns a model with the given number of hosts and of steps per host.
 fn world(hosts: usize, steps: usize) -> World {
     let templates = tempfile::tempdir().unwrap();
     fs::write(templates.path().join("service.j2"), TEMPLATE).unwrap();
@@ -48,7 +49,7 @@ fn world(hosts: usize, steps: usize) -> World {
     World::new(&inventory, &[playbook], Some(templates.path()))
 }
 
-/// What valgrind runs; alone it is a plan of two small hosts.
+/// The workload that valgrind measures. Run by itself, it plans two small hosts.
 #[test]
 fn a_cluster_with_many_steps_has_converged() {
     let size = std::env::var(SIZE).unwrap_or_else(|_| "2x12".to_owned());
@@ -60,7 +61,7 @@ fn a_cluster_with_many_steps_has_converged() {
     assert!(plan(&world, &observed).is_empty());
 }
 
-/// The largest size takes minutes: `tests/all` names it in the full tier.
+/// The largest size takes minutes, so only the full tier of `tests/all` includes it.
 #[test]
 fn a_plan_computes_as_much_as_it_did() {
     let mut figures: BTreeMap<String, u64> = toml::from_str(&fs::read_to_string(FIGURES).unwrap()).unwrap();
@@ -78,7 +79,7 @@ fn a_plan_computes_as_much_as_it_did() {
     }
 }
 
-/// Per cent; another compiler makes other instructions.
+/// Returns the allowed deviation in percent, which is larger with a different compiler version.
 fn may_differ() -> u64 {
     let version = Command::new("rustc").arg("--version").output().unwrap().stdout;
     if String::from_utf8(version).unwrap().starts_with(COMPILER) { 5 } else { 30 }

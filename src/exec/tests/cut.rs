@@ -1,5 +1,5 @@
-//! Owns what happens when a run is cut: the connection, the journal, Ctrl-C.
-//! Nothing may count as done that was not seen. Must not wait for real time.
+//! Tests of interrupted runs: lost connections, an unwritable journal and Ctrl-C. No step may count
+//! as done unless a probe confirmed it.
 
 use std::fs;
 use std::time::Duration;
@@ -14,8 +14,8 @@ use crate::exec::event::Event;
 use crate::ledger::Ledger;
 use crate::transport::fake::Fake;
 
-/// The calls of a run on each host: the lock, the probe, the claim, then the
-/// first batch.
+/// The index of the first batch among a run's calls to a host. It follows the lock, the probe and
+/// the ledger claim.
 const BATCH: usize = 3;
 
 #[tokio::test]
@@ -34,7 +34,7 @@ async fn a_batch_whose_answer_was_lost_is_found_again() {
 #[tokio::test]
 async fn a_batch_whose_output_is_gone_is_unknown_not_undone() {
     let mut lab = Lab::new(STEPS);
-    // As after a reboot: /run is empty.
+    // Empty `/run`, as a reboot does.
     let run = lab.path("n1", "run");
     let reboot = move |script: &str| {
         if script.contains("|| exit 1\nhac_pid=") {
@@ -50,7 +50,7 @@ async fn a_batch_whose_output_is_gone_is_unknown_not_undone() {
     assert_eq!(failed.len(), 3, "{summary:?}");
     assert!(failed.iter().all(|id| id.starts_with("n1/file:")));
     assert!(summary.failed.iter().all(|(_, why)| why.contains("outcome is unknown")), "{summary:?}");
-    // It was done all the same, and the last reading of the run saw it.
+    // The steps did run, and the final probe found their results.
     assert_eq!(ledger(&lab, "n1").len(), 3);
 }
 
@@ -94,7 +94,7 @@ async fn a_host_lost_before_the_lock_is_deferred_and_the_other_is_done() {
     lab.host("n1", |fake| fake.cut_at(BATCH - 3));
     let (_heard, stops) = unbounded_channel();
     let mut apply = lab.apply().await;
-    // Also where the reading is young.
+    // The host is deferred even if the facts are recent enough to be reused.
     apply.approved = true;
     let summary = apply.run_until(stops).await.unwrap();
     assert!(summary.unreachable, "{summary:?}");
@@ -115,7 +115,7 @@ async fn with_every_host_gone_before_the_lock_there_is_no_run() {
 
 #[tokio::test]
 async fn a_run_that_was_overtaken_writes_nothing_more() {
-    // Somebody else took the lock after this run's first batch began.
+    // Simulate another run that takes the lock after this run's first batch has begun.
     let lab = Lab::new(&STEPS.replace("echo done", "echo 99 >/var/lib/hacluster/fence; echo done"));
     let summary = lab.run().await.unwrap();
     assert_eq!(summary.changed, 8);
@@ -151,13 +151,13 @@ async fn the_first_ctrl_c_waits_for_what_runs() {
     let lab = Lab::new(STEPS);
     let summary = lab.run_pressed(1).await.unwrap();
     assert!(summary.interrupted);
-    // Both hosts' first batch had begun; the commands wait for a later one.
+    // The first batch had begun on both hosts. The commands belong to a later batch.
     assert_eq!((summary.changed, ids(&summary.skipped).len()), (6, 2), "{summary:?}");
     assert!(lab.journal().contains("run_ended"));
     assert_eq!(ledger(&lab, "n1").len(), 3);
 }
 
-/// Two steps of 20 s at most.
+/// Two steps with a timeout of 20 s each leave just under 40 s.
 #[tokio::test]
 async fn whoever_waits_after_ctrl_c_is_told_for_whom_and_how_long() {
     let step = |name: &str| {
@@ -190,10 +190,10 @@ async fn the_second_ctrl_c_leaves_it_to_the_hosts() {
 async fn the_next_run_says_that_the_last_was_cut() {
     let lab = Lab::new(STEPS);
     lab.run_pressed(2).await.unwrap();
-    // Journals are told apart by the second they begin in.
+    // Journals are ordered by their start time, which has a resolution of one second.
     tokio::time::sleep(Duration::from_millis(1100)).await;
     let summary = lab.run().await.unwrap();
-    // What was left to the hosts they have done.
+    // The hosts have completed the batches that were left running.
     assert_eq!(summary.changed, 2, "{summary:?}");
     let events = lab.heard.0.lock().unwrap();
     assert!(events.iter().any(|event| matches!(event, Event::Resumed { .. })));
@@ -217,7 +217,7 @@ async fn a_young_reading_counts_as_one_under_the_lock() {
     let (_heard, stops) = unbounded_channel();
     let summary = apply.run_until(stops).await.unwrap();
     assert_eq!(summary.changed, 8, "{summary:?}");
-    // the lock, the claim, then the first batch: no second probe before it
+    // The first batch directly follows the lock and the ledger claim, without another probe.
     assert!(lab.fakes["n1"].calls()[BATCH - 1].contains("hacluster-"));
 }
 

@@ -1,5 +1,4 @@
-//! Owns what a failure takes along: what depends on it, and nothing else.
-//! Must not know why a step fails.
+//! Tests that a failure skips its dependents and nothing else.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,13 +13,13 @@ use crate::facts::View;
 use crate::group::GroupId;
 use crate::playbook;
 
-/// Resources on one host, which does not answer.
+/// Returns the resources of `host`, deferred because the host is unreachable.
 fn away(world: &World, host: &str) -> BTreeMap<usize, String> {
     let there = world.resources.iter().enumerate().filter(|(_, resource)| *resource.hosts == [host]);
     there.map(|(index, _)| (index, format!("{host} does not answer"))).collect()
 }
 
-/// Some hard predecessor came to no good end.
+/// Returns whether a hard dependency of the resource did not succeed.
 fn doomed(world: &World, sim: &Sim<'_>, deferred: &BTreeMap<usize, String>, index: usize) -> bool {
     let bad = |before: &usize| {
         let ended = sim.ended.get(before);
@@ -89,7 +88,7 @@ fn an_unreachable_host_leaves_the_others_work_whole() {
     }
 }
 
-/// With new passwords of the cluster's own.
+/// Returns the lab model during a rotation of the cluster's internal passwords.
 fn rotating() -> World {
     let mut files = crate::shipped::playbooks();
     for (name, source) in &mut files {
@@ -135,7 +134,8 @@ fn a_gate_nobody_could_be_tried_for_is_deferred_with_its_members() {
     assert!(outcomes.iter().all(|deferred| *deferred), "{:?}", sim.ended);
 }
 
-/// What stands behind the gate tells the member that was tried; else why none was.
+/// A step behind the gate names the member that failed or, if no member was attempted, the reason
+/// for the deferral.
 #[test]
 fn a_gate_names_the_member_that_failed_before_those_that_are_away() {
     let world = World::lab();
@@ -159,8 +159,8 @@ fn a_gate_names_the_member_that_failed_before_those_that_are_away() {
     assert!(matches!(&named, Outcome::Skipped { because } if because.contains("nas-b")), "{named:?}");
 }
 
-/// Found in review: where the group was still to be formed and its members failed,
-/// its gate was asked for as long as a group may take, because one was left out.
+/// If the group is not formed and its selected members fail, an unselected member must not make the
+/// run poll the gate until its timeout.
 #[test]
 fn a_gate_of_a_group_that_could_not_be_formed_is_not_asked() {
     let world = World::lab();

@@ -1,10 +1,10 @@
-//! Owns how long somebody waits for a group: not after Ctrl-C, nor where nothing will come.
+//! Tests that a wait for a group ends after Ctrl-C or when a service is in a crash loop.
 
 use std::time::Duration;
 
 use super::lab::Lab;
 
-/// It may take minutes, and nothing is done on hosts meanwhile.
+/// A gate can take minutes and changes nothing on the hosts.
 #[tokio::test]
 async fn whoever_stops_a_run_waits_for_no_gate() {
     let step =
@@ -15,7 +15,8 @@ async fn whoever_stops_a_run_waits_for_no_gate() {
     assert!(summary.interrupted && summary.changed == 2, "{summary:?}");
 }
 
-/// Its patience is minutes. It was started, and whoever comes next looks how it is.
+/// A member's timeout is several minutes. The member has been started, and the next run checks its
+/// health.
 #[tokio::test]
 async fn whoever_stops_a_run_waits_for_no_member() {
     let lab = Lab::new(
@@ -27,7 +28,7 @@ async fn whoever_stops_a_run_waits_for_no_member() {
     assert!(lab.path("n1", "units/member.service").exists());
 }
 
-/// Its unit runs already, as systemd sees it: it ends again and again.
+/// systemd reports the unit as active although its process keeps exiting.
 #[tokio::test]
 async fn a_gate_ends_where_a_service_does_not_come_and_says_why() {
     let lab = Lab::new(

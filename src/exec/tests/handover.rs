@@ -1,5 +1,5 @@
-//! Owns members whose file changes: another one leads before the leader restarts, and their
-//! hosts are asked no more than it needs. Must not know how leadership is handed over.
+//! Tests of changes to Patroni members: leadership moves before the leader restarts, and hosts are
+//! probed no more than necessary.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -13,7 +13,8 @@ use crate::exec::event::Outcome;
 use crate::exec::last_words::LastWords;
 use crate::group::GroupId;
 
-/// Patroni on both hosts, whose file changes; `on_change` is what its unit does then.
+/// Returns a cluster with Patroni on both hosts and a changed file. `on_change` is the unit's
+/// reaction to the change.
 fn lab(members: &Members, on_change: &str) -> Lab {
     let steps = format!(
         "group = \"patroni\"\n\
@@ -43,7 +44,7 @@ async fn another_one_leads_before_a_leader_restarts_but_not_for_a_reload() {
     }
 }
 
-/// Patroni is paused, so nobody is fit.
+/// Patroni is paused, so no member can safely be restarted.
 #[tokio::test]
 async fn whoever_has_nothing_to_do_waits_for_nobody_and_others_not_for_ever() {
     let members = Members::start();
@@ -57,7 +58,7 @@ async fn whoever_has_nothing_to_do_waits_for_nobody_and_others_not_for_ever() {
     assert!(matches!(&outcomes[..], [(_, Outcome::Failed { .. })]), "{outcomes:?}");
 }
 
-/// Only units of members, and since the wait began.
+/// Only the units of members are queried, and only for the time since the wait began.
 #[tokio::test]
 async fn services_are_asked_for_their_last_words_now_and_then() {
     let lab = lab(&Members::start(), "restart");
@@ -80,7 +81,7 @@ async fn services_are_asked_for_their_last_words_now_and_then() {
     assert!(since.split('s').next().unwrap().parse::<u64>().unwrap() > 40, "{asked}");
 }
 
-/// What belongs to no group needs its own host alone.
+/// A resource outside any group needs a probe of its own host only.
 #[tokio::test]
 async fn members_elsewhere_are_read_for_what_a_group_orders() {
     let mut lab = lab(&Members::start(), "restart");

@@ -1,5 +1,5 @@
-//! Owns hosts that are folders: every script runs in a real shell, with the
-//! paths it would touch put below the folder. Must not touch anything else.
+//! Fake hosts backed by directories. Every script runs in a real shell, with its paths rewritten to
+//! lie below the host's directory.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,22 +9,23 @@ use std::process::{Command, Stdio};
 use crate::transport::Output;
 use crate::transport::fake::Fake;
 
-/// Where a host's own files lie, in playbooks.
+/// The path under which test playbooks put a host's files.
 pub(super) const ROOT: &str = "/hac-test-root";
 
-/// What a host is asked to write outside of its root, and where it goes.
+/// The path prefixes that scripts use, each with the subdirectory that it is rewritten to.
 const MOVED: [(&str, &str); 4] =
     [(ROOT, "root"), ("/var/lib/hacluster", "state"), ("/run/hacluster", "run"), ("/run/systemd", "none")];
 
-/// In the place of systemd, which a folder has not.
+/// A stub for `systemctl`, because a fake host has no systemd.
 const SYSTEMCTL: &str = include_str!("systemctl.sh");
-/// All of its journal is of the unit that somebody asks for; how is kept.
+/// A stub for `journalctl` that prints the host's `journal` file for any unit and appends its
+/// arguments to the file `asked`.
 const JOURNALCTL: &str = "#!/bin/sh\necho \"$*\" >>\"${0%/*}/../asked\"\n[ ! -e \"${0%/*}/../journal\" ] || cat \"${0%/*}/../journal\"\n";
 
-/// What the member on its host is called in playbooks.
+/// The placeholder in playbooks for the URL of the host's Patroni member.
 pub(super) const MEMBER: &str = "http://member.test";
 
-/// A host whose scripts run in the folder `dir`.
+/// Creates a fake host whose scripts run in `dir`.
 pub(super) fn fake(name: &str, dir: PathBuf) -> Fake {
     for (_, folder) in MOVED.iter().filter(|(_, folder)| *folder != "none") {
         fs::create_dir_all(dir.join(folder)).unwrap();
@@ -32,13 +33,13 @@ pub(super) fn fake(name: &str, dir: PathBuf) -> Fake {
     serve(&dir);
     let here = dir.clone();
     let fake = Fake::new(name).held_here(move |script| {
-        // The only one that takes more than beats.
+        // The upload receiver is the only long-lived script that reads more than heartbeats.
         script.contains("iflag=fullblock").then(|| placed(script, &here))
     });
     on(fake, dir)
 }
 
-/// A host's own systemd.
+/// Installs the systemd stubs in the host's directory.
 fn serve(dir: &Path) {
     for folder in ["bin", "units"] {
         fs::create_dir_all(dir.join(folder)).unwrap();
@@ -52,7 +53,7 @@ fn serve(dir: &Path) {
     }
 }
 
-/// A script with a host's paths put below `dir`, and its own programs first.
+/// Rewrites the paths in `script` to lie below `dir`, and puts the stubs first in `PATH`.
 fn placed(script: &str, dir: &Path) -> String {
     let own =
         |text: String, (from, to): &(&str, &str)| text.replace(from, &dir.join(to).display().to_string());
@@ -61,14 +62,14 @@ fn placed(script: &str, dir: &Path) -> String {
     MOVED.iter().fold(script.replace("PATH=/usr/", &path).replace(MEMBER, &member), own)
 }
 
-/// Whatever no rule before answers runs in a shell.
+/// Makes `fake` run every script in a shell that none of its earlier rules handles.
 pub(super) fn on(fake: Fake, dir: PathBuf) -> Fake {
     fake.on_script(move |script| Some(shell(script, &dir)))
 }
 
-/// Runs a script with a host's paths put below `dir`.
+/// Runs `script` with its paths rewritten to lie below `dir`.
 fn shell(script: &str, dir: &Path) -> Output {
-    // A probe's wrapper is the transport's own and is tested there.
+    // Strip the probe wrapper, which belongs to the transport and is tested there.
     let probe = script.split_once("\n__END__\n");
     let body = probe.map_or(script, |(_, body)| body);
     let file = tempfile::NamedTempFile::new_in(dir).unwrap();

@@ -1,6 +1,5 @@
-//! Owns a control process that is killed, at every point where its journal is
-//! written: the next run ends where one that nobody disturbed ends. Must not
-//! wait for real time.
+//! Kills the control process at every point where it writes the journal, and checks that the next
+//! run reaches the same state as an uninterrupted run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -15,7 +14,7 @@ use crate::exec::journal::kill;
 use crate::exec::{ApplyError, Summary};
 use crate::ledger::Ledger;
 
-/// Two batches a host, and one that waits for both hosts.
+/// Two files on each host, and a run-once step that waits for both hosts.
 const STEPS: &str = r#"
 [[step]]
 name = "one"
@@ -33,8 +32,8 @@ after = ["word"]
 command = { name = "all", run = "cat ROOT/one >>ROOT/all", creates = "ROOT/all" }
 "#;
 
-/// What a killed run left running may end between the reading and the lock:
-/// the plan is refused then, and made again.
+/// Applies the plan, and retries once if it was stale. A batch left by a killed run can finish
+/// between the probe and the lock.
 fn run(lab: &Lab) -> Summary {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     match runtime.block_on(lab.run()) {
@@ -44,7 +43,7 @@ fn run(lab: &Lab) -> Summary {
     .unwrap()
 }
 
-/// What a host holds: mode and content of files, and what its ledger says.
+/// Returns the state of the hosts: the mode and content of each file, and the ids in each ledger.
 fn digest(lab: &Lab) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     for host in ["n1", "n2"] {
@@ -53,7 +52,7 @@ fn digest(lab: &Lab) -> BTreeMap<String, String> {
             let text = fs::read_to_string(entry.path()).unwrap();
             found.insert(format!("{host}/{}", entry.file_name().display()), format!("{mode:o} {text}"));
         }
-        // Its salt is its own, and so are the contents it stands for.
+        // Compare only the ids, because each ledger hashes contents with its own salt.
         let ledger = Ledger::read(lab.read(host, "state/ledger.json").as_deref()).unwrap_or_default();
         let held: Vec<&String> = ledger.resources.keys().chain(ledger.owned.keys()).collect();
         found.insert(format!("{host} remembers"), format!("{held:?}"));
@@ -63,12 +62,13 @@ fn digest(lab: &Lab) -> BTreeMap<String, String> {
     found
 }
 
-/// Killed at this point; whether there was such a point.
+/// Kills a run at `point` and checks that the next run recovers. Returns false if the run ended
+/// before that point.
 fn killed_at(point: usize, expected: &BTreeMap<String, String>) -> bool {
     let lab = Arc::new(Lab::new(STEPS));
     let (dead, heard) = channel();
     let doomed = Arc::clone(&lab);
-    // It stops for good in the middle of what it does, and holds on to nothing.
+    // At the kill point the thread blocks forever, and it holds no lock on the hosts.
     thread::spawn(move || {
         kill::at(point, dead.clone());
         run(&doomed);
@@ -82,7 +82,7 @@ fn killed_at(point: usize, expected: &BTreeMap<String, String>) -> bool {
     killed
 }
 
-/// Whoever was killed cleans up no more.
+/// Removes the directory of a killed run, whose blocked thread never drops the cluster.
 fn remove(dir: &Path, killed: bool) {
     if killed {
         fs::remove_dir_all(dir).unwrap();

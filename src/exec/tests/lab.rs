@@ -1,5 +1,5 @@
-//! Owns a cluster of two hosts that are folders, what a run on them says, and Ctrl-C.
-//! Must not know how a host runs a script.
+//! A test cluster of two hosts backed by temporary directories, with event recording and simulated
+//! Ctrl-C.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,13 +24,16 @@ use crate::plan::{Observed, Plan, Selection};
 use crate::transport::fake::Fake;
 use crate::transport::{Connection, Prober};
 
-/// Keeps every event.
+/// An event sink that records all events and can simulate Ctrl-C.
+///
+/// The fields are the events, one sender for each Ctrl-C to send, and the text of the wait that
+/// triggers them.
 #[derive(Default)]
 pub(super) struct Heard(pub(super) Mutex<Vec<Event>>, Mutex<Vec<UnboundedSender<()>>>, Mutex<&'static str>);
 
 impl Sink for Heard {
-    /// With the first batch Ctrl-C is pressed, where somebody asked for it; or when this is
-    /// waited for.
+    /// Records `event`. Sends the pending stop signals at the first wait that matches the trigger
+    /// text or, if that text is empty, at the first batch.
     fn event(&self, event: Event) {
         let wait = *self.2.lock().unwrap();
         let now = match &event {
@@ -45,7 +48,7 @@ impl Sink for Heard {
     }
 }
 
-/// A world and its hosts; gone when dropped.
+/// A model and its fake hosts, whose directories are deleted on drop.
 pub(super) struct Lab {
     pub(super) world: World,
     pub(super) fakes: BTreeMap<String, Fake>,
@@ -58,7 +61,8 @@ impl Lab {
         Self::with_settings(steps, "{}")
     }
 
-    /// With members of Patroni on its hosts, whose configuration this is to be.
+    /// Creates a cluster whose hosts talk to the fake Patroni `members`. `settings` is the desired
+    /// Patroni configuration.
     pub(super) fn with_members(steps: &str, members: &Members, settings: &str) -> Self {
         let lab = Self::with_settings(steps, settings);
         for host in ["n1", "n2"] {
@@ -78,14 +82,15 @@ impl Lab {
         Self { world, fakes: fakes.into(), heard: Arc::default(), dir }
     }
 
-    /// From now on these steps are asked for; what ledgers hold beyond them goes.
+    /// Replaces the playbook with `steps`, and plans the removal of all other resources in the
+    /// ledgers.
     pub(super) async fn ask_for(&mut self, steps: &str, destroy: bool) {
         self.world = World::tiny(&filled(steps), Some(&self.dir.path().join("templates")));
         let observed = self.observe().await;
         self.world.prune(&observed, destroy);
     }
 
-    /// Changes how a host answers.
+    /// Replaces the fake transport of a host with the result of `change`.
     pub(super) fn host(&mut self, name: &str, change: impl FnOnce(Fake) -> Fake) {
         let fake = self.fakes.remove(name).unwrap();
         self.fakes.insert(name.to_owned(), change(fake));
@@ -104,13 +109,13 @@ impl Lab {
         self.dir.path().join("journal")
     }
 
-    /// Whether a run said this.
+    /// Returns whether a run emitted a note that contains `needle`.
     pub(super) fn told(&self, words: &str) -> bool {
         let said = |event: &Event| matches!(event, Event::Note { text } if text.contains(words));
         self.heard.0.lock().unwrap().iter().any(said)
     }
 
-    /// Every line of every journal.
+    /// Returns the concatenated text of all journals.
     pub(super) fn journal(&self) -> String {
         let runs = fs::read_dir(self.state_dir().join("tiny/runs")).into_iter().flatten().flatten();
         runs.map(|file| fs::read_to_string(file.path()).unwrap()).collect()
@@ -122,7 +127,7 @@ impl Lab {
     }
 
     pub(super) async fn observe(&self) -> Observed {
-        // Fresh hosts: what is counted and cut are the calls of a run.
+        // Use separate fakes, so that only a run's own calls are counted and interrupted.
         let probe = |name: &String| {
             let link = Connection::Fake(fake(name, self.dir.path().join(name)));
             (name.clone(), Prober::new(Arc::new(link)))
@@ -145,7 +150,7 @@ impl Lab {
         }
     }
 
-    /// A run that did nothing yet.
+    /// Returns the worker of a run that has not done anything yet.
     pub(super) async fn worker(&self) -> Worker<'_> {
         let journal = Journal::open(&self.state_dir(), "tiny", "run").unwrap();
         self.apply().await.worker("run".to_owned(), Lock::default(), journal, &BTreeMap::new())
@@ -158,7 +163,7 @@ impl Lab {
         ended
     }
 
-    /// Ctrl-C is pressed so often as soon as something runs.
+    /// Applies the plan and sends Ctrl-C `times` times as soon as the first batch starts.
     pub(super) async fn run_pressed(&self, times: usize) -> Result<Summary, ApplyError> {
         let (heard, stops) = tokio::sync::mpsc::unbounded_channel();
         *self.heard.1.lock().unwrap() = vec![heard.clone(); times];
@@ -167,7 +172,8 @@ impl Lab {
         ended
     }
 
-    /// Ctrl-C is pressed when this is waited for.
+    /// Applies the plan and sends Ctrl-C when the run waits for something whose name contains
+    /// `wait`.
     pub(super) async fn run_pressed_at(&self, wait: &'static str) -> Result<Summary, ApplyError> {
         *self.heard.2.lock().unwrap() = wait;
         self.run_pressed(1).await
@@ -178,7 +184,7 @@ impl Lab {
     }
 }
 
-/// A run that reaches no host.
+/// Returns an `Apply` that has no connections.
 pub(super) fn bare(world: &World, observed: Observed, state_dir: PathBuf) -> Apply<'_> {
     Apply {
         planner: world.planner(),
@@ -201,7 +207,7 @@ pub(super) fn bare(world: &World, observed: Observed, state_dir: PathBuf) -> App
     }
 }
 
-/// Steps with the user of the tests and the folder of the hosts.
+/// Replaces `OWN` in `steps` with the current user and group, and `ROOT` with the hosts' root path.
 fn filled(steps: &str) -> String {
     let own = format!("owner = \"{}\", group = \"{}\"", id("-un"), id("-gn"));
     steps.replace("OWN", &own).replace("ROOT", ROOT)

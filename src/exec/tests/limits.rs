@@ -1,5 +1,4 @@
-//! Owns how much of a run goes on at once: hosts and named limits. Must not
-//! know what is selected.
+//! Tests of the parallelism limits on hosts and on named steps.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +6,7 @@ use super::World;
 use super::sim::{Sim, all};
 use crate::exec::task::{Parallelism, Work};
 
-/// The simulation checks the limits at every start.
+/// The simulation asserts the limits whenever work starts.
 #[test]
 fn never_more_at_once_than_was_said() {
     let world = World::lab();

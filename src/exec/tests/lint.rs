@@ -1,5 +1,5 @@
-//! Owns that a file which breaks a rule of its format is refused while planning, with
-//! its place and no secret. Must not know the rules.
+//! Tests that planning rejects a file that violates the rules of its format, and that the error has
+//! a location and no secret.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -7,7 +7,7 @@ use std::fs;
 use super::World;
 use crate::plan::Observed;
 
-/// Hosts that hold nothing yet.
+/// Plans against empty hosts and returns the errors, or the number of changes if there are none.
 fn refused(world: &World) -> String {
     let needs = crate::expand::needs(&world.resources);
     let empty = |(host, needs): (&String, &crate::facts::Needs)| {

@@ -1,5 +1,5 @@
-//! Owns the lock on a host, in real shells: who gets it, who waits, what is said.
-//! Must not wait for the silence of a vanished client; the lab does.
+//! Tests of the host lock in real shells: acquisition, waiting and messages. The heartbeat timeout
+//! is too slow for these tests and is covered by the lab tests.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Lines};
@@ -19,7 +19,7 @@ use crate::exec::{Apply, ApplyError};
 use crate::transport::fake::Fake;
 use crate::transport::{Connection, Output};
 
-/// Somebody at a host's lock.
+/// A process that tries to lock a host.
 struct Contender {
     child: Child,
     lines: Lines<BufReader<ChildStdout>>,
@@ -37,7 +37,7 @@ impl Contender {
         Self { child, lines }
     }
 
-    /// Without how long somebody has had it.
+    /// Returns the next output line, without the duration in a `busy` line.
     fn line(&mut self) -> String {
         let line = self.lines.next().map(Result::unwrap).unwrap_or_default();
         match line.strip_prefix("busy ").and_then(|rest| rest.split_once(' ')) {
@@ -46,7 +46,7 @@ impl Contender {
         }
     }
 
-    /// Its connection ends.
+    /// Closes the process's input, as a disconnect would, and waits for it to exit.
     fn leave(mut self) {
         drop(self.child.stdin.take());
         assert!(self.child.wait().unwrap().success());
@@ -71,7 +71,7 @@ fn one_holds_it_and_the_counter_goes_up() {
     third.leave();
     first.leave();
     assert!(!host.path().join("run/holder").exists());
-    // torn by a power cut
+    // Simulate a token file that a power failure has corrupted.
     fs::write(host.path().join("state/fence"), "1\u{fffd}2\n").unwrap();
     let mut fourth = Contender::new(host.path(), "bob");
     assert_eq!(fourth.line(), "held 1");
@@ -101,7 +101,8 @@ fn what_still_runs_is_waited_for_and_its_output_kept() {
     next.leave();
 }
 
-/// What a killed run left may hold passwords, also one of an older version.
+/// The files of a killed run may contain passwords. This includes the file names that older
+/// versions used.
 #[test]
 fn what_a_killed_run_left_is_gone_as_soon_as_the_lock_is_taken() {
     let host = host();
@@ -124,8 +125,8 @@ fn what_a_killed_run_left_is_gone_as_soon_as_the_lock_is_taken() {
     assert!(host.path().join("hacluster-firewall").exists(), "it is a service's");
 }
 
-/// A run was cut between a change and its confirmation, and the next one comes before
-/// the timer's end.
+/// A run was interrupted between a change and its confirmation, and the next run starts before the
+/// revert timer expires.
 #[test]
 fn what_a_cut_run_did_not_confirm_goes_back_before_the_next_one() {
     let host = host();
@@ -182,7 +183,8 @@ async fn how_it_ended_is_told_and_written_down() {
     assert!(lab.journal().contains(r#""steps":{"n1/a":0,"n1/b":0,"n1/c":3}"#), "{}", lab.journal());
 }
 
-/// What a host's lock says, one call after the other, and how often it was asked.
+/// Acquires the lock from a host that returns `responses` in turn. Returns the result and the
+/// number of attempts.
 async fn asked(answers: &'static [&'static str]) -> (Result<Lock, ApplyError>, usize) {
     let calls = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&calls);
@@ -195,7 +197,7 @@ async fn asked(answers: &'static [&'static str]) -> (Result<Lock, ApplyError>, u
     (lock, calls.load(Relaxed))
 }
 
-/// Two runs that began at the same moment both let go.
+/// Retries matter because two runs that start at the same moment both release their locks.
 #[tokio::test]
 async fn a_lock_is_tried_three_times_and_then_its_holder_is_named() {
     let (lock, calls) = asked(&["busy 1 eve\n", "busy 1 eve\n", "held 7\n"]).await;
@@ -218,7 +220,8 @@ fn a_run_has_a_name_of_its_own_and_the_holder_says_it() {
     );
 }
 
-/// How often a run reads n1, whose plan was approved a moment ago.
+/// Returns the number of times that an auto-approved run probes `n1`, after `change` has adjusted
+/// the run.
 async fn readings(change: impl Fn(&Lab, &mut Apply<'_>)) -> usize {
     let lab = Lab::new(STEPS);
     let (_heard, stops) = tokio::sync::mpsc::unbounded_channel();
@@ -229,7 +232,7 @@ async fn readings(change: impl Fn(&Lab, &mut Apply<'_>)) -> usize {
     lab.fakes["n1"].calls().iter().filter(|script| script.contains("sub identity")).count()
 }
 
-/// `apply --auto-approve` right after its plan, where nobody had the lock in between.
+/// This is `apply --auto-approve` directly after planning, with no other run in between.
 #[tokio::test]
 async fn a_young_reading_counts_as_one_under_the_lock() {
     let once = readings(|_, _| {}).await;

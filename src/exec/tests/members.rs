@@ -1,5 +1,5 @@
-//! Owns a stand-in for Patroni: the REST API of two members, with what they do when their
-//! configuration changes. Real curl asks it. Must not know who does.
+//! A fake Patroni cluster. It serves the REST API of two members to the real `curl`, and models
+//! their reaction to configuration changes.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -8,36 +8,37 @@ use std::thread;
 
 use serde_json::{Value, json};
 
-/// With this many connections no member starts.
+/// The value of `max_connections` with which no member starts.
 pub(super) const TOO_MANY: u64 = 9999;
 const HOSTS: [&str; 2] = ["n1", "n2"];
-/// Parameter that members restart for.
+/// The parameter whose change requires a restart.
 const PARAMETER: &str = "max_connections";
 
+/// The state of the fake cluster. The arrays have one element per host.
 #[derive(Debug)]
 pub(super) struct State {
     pub leader: usize,
-    /// What etcd holds for all of them.
+    /// The dynamic configuration, which real members share through etcd.
     pub config: Value,
-    /// What each PostgreSQL runs with; nothing where it does not start.
+    /// The `max_connections` that each server runs with, or `None` if it failed to start.
     pub runs: [Option<u64>; 2],
-    /// How often it will say yet that it starts.
+    /// The number of status queries until each member stops reporting `starting`.
     pub starts: [u32; 2],
-    /// For how many questions yet its log grows while it starts.
+    /// The number of further status queries during which the WAL replay position advances.
     pub grows: u64,
-    /// It runs, but gets no rows.
+    /// Whether each member is running without streaming from the leader.
     pub apart: [bool; 2],
-    /// Every request that changes something: `n1 POST /restart`.
+    /// All requests other than `GET`, such as `n1 POST /restart`.
     pub asked: Vec<String>,
     urls: [String; 2],
 }
 
-/// The same cluster for everybody who has a clone.
+/// A handle to the fake cluster. All clones share one state.
 #[derive(Clone)]
 pub(super) struct Members(Arc<Mutex<State>>);
 
 impl Members {
-    /// n1 leads, and both run with 100 connections.
+    /// Starts a cluster in which `n1` is the leader and both members run with 100 connections.
     pub(super) fn start() -> Self {
         let listeners = HOSTS.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
         let urls = [0, 1].map(|at| format!("http://{}", listeners[at].local_addr().unwrap()));
@@ -56,7 +57,7 @@ impl Members {
         self.0.lock().unwrap()
     }
 
-    /// Where the member on a host answers.
+    /// Returns the API URL of the member on `host`.
     pub(super) fn url(&self, host: &str) -> String {
         self.state().urls[usize::from(host == "n2")].clone()
     }
@@ -77,14 +78,14 @@ impl Members {
         reader.read_exact(&mut body).unwrap();
         let (status, said) = self.state().answer(at, line.trim_end_matches(" HTTP/1.1\r\n"), &body);
         let length = said.len();
-        // Whoever asked may be gone.
+        // The client may have disconnected.
         let _ =
             write!(call, "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{said}");
     }
 }
 
 impl State {
-    /// A number, or a text with one.
+    /// Returns the configured `max_connections`, which may be a number or a numeric string.
     fn wants(&self) -> u64 {
         let value = &self.config["postgresql"]["parameters"][PARAMETER];
         value.as_u64().unwrap_or_else(|| value.as_str().unwrap().parse().unwrap())
@@ -107,7 +108,8 @@ impl State {
                 ("200 OK", self.config.to_string())
             }
             "POST /restart" => self.restart(at),
-            // Nobody asks a Patroni for it: a test does, of the other one.
+            // This endpoint and the next exist only for tests. This one stops the other member from
+            // streaming.
             "POST /apart" => {
                 self.apart[1 - at] = true;
                 ("200 OK", String::new())
@@ -146,7 +148,8 @@ impl State {
         }
     }
 
-    /// As Patroni 4 says it of itself, in its order: shell functions of ours read it so.
+    /// Returns a member's status as Patroni 4 does, with the same key order, which the shell
+    /// functions rely on.
     fn member(&self, at: usize) -> String {
         let streams = if self.apart[at] { "in archive recovery" } else { "streaming" };
         let mut said = vec![("state", json!(self.word(at))), ("role", json!(self.role(at)))];
@@ -179,7 +182,7 @@ impl State {
     }
 }
 
-/// A null takes away, as Patroni's own merge does it.
+/// Merges `from` into `into`. As in Patroni, a null removes the key.
 fn merge(into: &mut Value, from: &Value) {
     let (Some(map), Some(from)) = (into.as_object_mut(), from.as_object()) else { panic!("{from}") };
     for (key, value) in from {

@@ -1,12 +1,13 @@
-//! Owns what may take a host down for a moment: not where a group cannot do without its
-//! member, nor while another one is away since the run began. Must not know why it may.
+//! Tests that a disruptive step is refused if a group cannot spare the host, or if another member
+//! has become unhealthy during the run.
 
 use super::host::MEMBER;
 use super::lab::Lab;
 use super::members::Members;
 use crate::exec::Summary;
 
-/// n1 and n2 have Patroni, and `step` on each is one of those.
+/// Runs the steps in `before` and then a file step with the options in `step`, on two hosts with
+/// Patroni.
 async fn run(members: &Members, before: &str, step: &str) -> Summary {
     let steps = format!(
         "group = \"patroni\"\n{before}[[step]]\nname = \"risky\"\n{step}\n\
@@ -28,7 +29,7 @@ async fn a_leader_that_nobody_could_follow_is_not_missed() {
     members.state().apart[1] = true;
     let why = "no replica streams, so nobody could take over from this leader";
     assert_eq!(failed(&run(&members, "", "serial = true").await), [("n1/file:/hac-test-root/risky", why)]);
-    // What is taken back where nobody can log in any more may go on, and what takes nobody down.
+    // Changes with a revert timer may still proceed, and so may steps that are not disruptive.
     assert!(failed(&run(&members, "", "confirm = true").await).is_empty());
     assert!(failed(&run(&members, "", "").await).is_empty());
 }
@@ -45,7 +46,7 @@ async fn one_that_streams_again_soon_is_waited_for() {
     assert!(failed(&run(&members, "", "serial = true").await).is_empty());
 }
 
-/// What its members say meanwhile may lack most.
+/// The members' responses may be incomplete while the group is unhealthy.
 #[tokio::test]
 async fn nothing_is_judged_by_a_group_that_is_away_for_a_moment() {
     let once = |name: &str, run: &str| {
@@ -59,7 +60,7 @@ async fn nothing_is_judged_by_a_group_that_is_away_for_a_moment() {
     assert!(failed(&run(&Members::start(), &steps, "").await).is_empty());
 }
 
-/// Also where it may be missed otherwise.
+/// This applies even to a change with a revert timer, which is otherwise exempt.
 #[tokio::test]
 async fn nobody_is_missed_beside_one_who_fell_since_the_run_began() {
     let falls = format!(

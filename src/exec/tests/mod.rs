@@ -1,5 +1,10 @@
-//! Owns what the tests of the executor share: a cluster made of files, and the
-//! names of its parts. Must not open a connection to anything real.
+//! Tests of the executor, and the fixtures that they share. No test connects to a real host.
+//!
+//! `TestModel` holds the resources and the graph that an inventory and its playbooks expand to.
+//! Scheduler tests run a model through `Simulation`, which completes work in a seeded random order
+//! and checks the scheduling invariants whenever work starts. End-to-end tests use `TestCluster`,
+//! whose two hosts are temporary directories in which the real scripts run, and `FakePatroni` if
+//! they need a group.
 
 mod applies;
 mod batches;
@@ -85,17 +90,17 @@ enabled = false
 hosts = ["n1"]
 "#;
 
-/// As a first run makes them.
+/// Returns the secrets that a first run generates.
 fn first_secrets() -> Secrets {
     Secrets::generate("tests", 1_790_000_000).unwrap()
 }
 
-/// With those that templates of the lab's components read.
+/// Returns the initial secrets plus those that the templates of the lab's components use.
 pub(super) fn secrets() -> Arc<Secrets> {
     Arc::new(first_secrets().with(&["redis", "timescaledb-password"]))
 }
 
-/// Everything that follows from an inventory and its playbooks.
+/// The hosts, resources and graph that an inventory and its playbooks expand to.
 pub(super) struct World {
     pub(super) hosts: Vec<Host>,
     pub(super) resources: Vec<Resource>,
@@ -110,7 +115,7 @@ impl World {
         Self::with(secrets(), inventory, playbooks, templates)
     }
 
-    /// The same secrets make the same contents.
+    /// Like `new`, but with the given secrets, so that two models render identical files.
     pub(super) fn with(
         secrets: Arc<Secrets>,
         inventory: &str,
@@ -124,7 +129,7 @@ impl World {
         Self { hosts: inventory.hosts(), resources, graph, playbooks: playbooks.to_vec(), renderer, secrets }
     }
 
-    /// The lab's cluster under the built-in playbooks.
+    /// Returns the model of the lab inventory with the built-in playbooks.
     pub(super) fn lab() -> &'static Self {
         static LAB: LazyLock<World> = LazyLock::new(|| {
             World::new(include_str!("../../../inventories/lab.toml"), &playbook::built_in().unwrap(), None)
@@ -132,14 +137,14 @@ impl World {
         &LAB
     }
 
-    /// Two hosts, n1 and n2, with these steps on each.
+    /// Returns a model of two hosts, `n1` and `n2`, that both run `steps`.
     pub(super) fn tiny(steps: &str, templates: Option<&Path>) -> Self {
         let text = format!("[playbook]\nname = \"base\"\ntitle = \"tests\"\non = \"base\"\n{steps}");
         let playbook = playbook::parse(&Source::new("base.toml", text)).unwrap();
         Self::with(Arc::new(first_secrets()), TINY, &[playbook], templates)
     }
 
-    /// Takes in what ledgers hold beyond the steps.
+    /// Adds the removals of resources that are in the ledgers but no longer in the playbooks.
     pub(super) fn prune(&mut self, observed: &Observed, destroy: bool) {
         let inventory = BTreeMap::new();
         let wanted = Wanted {
@@ -163,7 +168,7 @@ impl World {
         }
     }
 
-    /// As with these flags: `--target`, `--exclude`, `--on`.
+    /// Returns the selection for the given values of `--target`, `--exclude` and `--on`.
     pub(super) fn select(&self, [target, exclude, on]: [&str; 3]) -> Selection {
         let words = |text: &str| text.split_whitespace().map(str::to_owned).collect();
         let wish = Wish { target: words(target), exclude: words(exclude), on: words(on) };
@@ -181,7 +186,7 @@ impl World {
         &self.resources[index].id
     }
 
-    /// Names of the etcd members, and their hosts.
+    /// Maps the name of each etcd member to its host.
     pub(super) fn members(&self) -> BTreeMap<String, String> {
         let member = |resource: &Resource| match &resource.kind {
             Kind::EtcdMember(member) => Some((member.name.clone(), resource.hosts[0].clone())),
@@ -190,7 +195,7 @@ impl World {
         self.resources.iter().filter_map(member).collect()
     }
 
-    /// Servers of K3s, which are called as their hosts.
+    /// Maps the name of each K3s server to its host. The two names are the same.
     pub(super) fn servers(&self) -> BTreeMap<String, String> {
         let server = |resource: &Resource| match &resource.kind {
             Kind::K3sMember(server) => Some((server.name.clone(), resource.hosts[0].clone())),
@@ -199,7 +204,8 @@ impl World {
         self.resources.iter().filter_map(server).collect()
     }
 
-    /// Hard predecessors of a resource, through phases, playbooks and gates.
+    /// Returns the resources that `index` has a hard dependency on, directly or through phase,
+    /// playbook and gate nodes.
     pub(super) fn before(&self, index: usize) -> Vec<usize> {
         let node = |index| {
             let is = |node: &NodeIndex| self.graph.dag[*node] == Node::Resource(index);

@@ -1,5 +1,4 @@
-//! Owns the order in which a fresh cluster comes up, whatever ends first.
-//! Must not know what a step does.
+//! Tests of the order in which a new cluster is brought up, whichever work finishes first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +17,7 @@ fn fresh(seed: u64) -> Sim<'static> {
     Sim::new(world, all(world), &BTreeMap::new(), seed).drive()
 }
 
-/// Where in the log a resource starts.
+/// Returns the position in the log of the work that contains the resource.
 fn start(sim: &Sim<'_>, index: usize) -> usize {
     sim.log.iter().position(|work| steps_of(work).contains(&index)).unwrap()
 }
@@ -85,7 +84,7 @@ fn patroni_comes_after_etcd_and_its_accounts_and_keepalived_after_it() {
     }
 }
 
-/// keepalived keeps to Patroni's order, and here is no Patroni.
+/// keepalived follows Patroni's order, but this inventory has no Patroni.
 #[test]
 fn nobody_waits_for_a_group_without_members() {
     let text = include_str!("../../../inventories/lab-k3s.toml");
@@ -98,7 +97,7 @@ fn nobody_waits_for_a_group_without_members() {
     assert_eq!(gates.collect::<Vec<_>>(), [GroupId::K3S]);
 }
 
-/// The others could do nothing but wait, and the gate with them.
+/// On any other host the step could only wait, which would also block the gate.
 #[test]
 fn what_is_for_the_leader_is_deferred_where_that_cannot_be_reached() {
     let world = World::lab();

@@ -1,5 +1,5 @@
-//! Owns plans over facts that nobody probed: fresh, converged, and what a
-//! changed file makes its unit owe. Must not open a connection.
+//! Tests of plans computed from synthetic facts: new hosts, converged hosts, and the restarts that
+//! a changed file causes.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ fn absent<T>(keys: impl IntoIterator<Item = String>) -> BTreeMap<String, Fact<T>
     keys.into_iter().map(|key| (key, Fact::Absent)).collect()
 }
 
-/// Nothing of what is asked for is there.
+/// Returns the facts of a host on which none of the needed objects exist.
 fn fresh(needs: &Needs) -> Facts {
     let unit = || UnitFact { load: "not-found".into(), active: "inactive".into(), ..UnitFact::default() };
     let needs = needs.clone();
@@ -88,7 +88,7 @@ pub(super) fn plan(world: &World, observed: &Observed) -> Plan {
     world.planner().plan(observed).unwrap()
 }
 
-/// Makes true what a plan wants; kinds of the steps above only.
+/// Updates the facts as if `plan` had been applied. Supports only the kinds in `STEPS`.
 pub(super) fn converge(plan: &Plan, observed: &mut Observed) {
     for Assessment { host, kind, .. } in &plan.assessments {
         let facts = observed.facts.get_mut(host.as_str()).unwrap();
@@ -107,7 +107,7 @@ pub(super) fn converge(plan: &Plan, observed: &mut Observed) {
     }
 }
 
-/// The file as it should be, or with another hash.
+/// Adds `file` to the facts, with its desired content or with the given content hash.
 fn put(facts: &mut Facts, file: &File, hash: Option<&str>) {
     let [mode, owner, group] = [&file.mode, &file.owner, &file.group].map(Clone::clone);
     let fact = PathFact { kind: PathType::File, mode, owner, group, target: None };
@@ -130,7 +130,7 @@ fn found<'a>(plan: &'a Plan, id: &str) -> &'a Assessment {
     plan.assessments.iter().find(|a| a.id == id).unwrap()
 }
 
-/// Both hosts converged, and then another content of this file on n1.
+/// Returns the plan for converged hosts after the file `id` was edited on `n1`.
 fn edited(world: &World, id: &str) -> Plan {
     let mut observed = observe(world);
     let first = plan(world, &observed);
@@ -154,8 +154,8 @@ fn the_labs_cluster_is_formed_from_fresh_hosts() {
     let world = World::lab();
     let first = plan(world, &observe(world));
     let counts = first.counts();
-    // All but five: no member of etcd left, as there is none, and what never
-    // started owes no restart.
+    // Five resources have no change: a new etcd has no departed member to remove, and a server that
+    // never started needs no restart.
     assert_eq!(counts.iter().sum::<usize>(), world.resources.len() - 5, "{counts:?}");
     assert_eq!((counts[2], counts[3]), (0, 12), "{counts:?}");
     assert_eq!(

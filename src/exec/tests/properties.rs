@@ -1,5 +1,5 @@
-//! Owns what must hold whatever way an inventory is written: the order of its
-//! tables and keys, its comments and its blanks mean nothing to a plan.
+//! Tests that a plan does not depend on the order of an inventory's tables and keys, or on its
+//! comments and whitespace.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ fn shuffle<T>(list: &mut [T], dice: &mut Dice) {
     }
 }
 
-/// Tables with their lines, as `[name]` begins each. Nodes stay in their order:
-/// they are a list.
+/// Shuffles the tables of an inventory and the keys within each table. Nodes keep their relative
+/// order, because they form a list.
 fn reordered(text: &str, dice: &mut Dice) -> String {
     let lines = text.lines().map(|line| line.split(" #").next().unwrap().trim_end());
     let mut tables: Vec<Vec<&str>> = Vec::new();
@@ -36,14 +36,14 @@ fn reordered(text: &str, dice: &mut Dice) -> String {
     let (nodes, mut others): (Vec<_>, Vec<_>) = tables.into_iter().partition(|table| table[0] == "[[node]]");
     shuffle(&mut others, dice);
     for node in nodes.into_iter().rev() {
-        // Each before the one that was placed last, so that their order stays.
+        // Insert each node before the previously inserted one, to preserve their order.
         let first = others.iter().position(|table| table[0] == "[[node]]").unwrap_or(others.len());
         others.insert(dice.below(first + 1), node);
     }
     others.concat().join("\n")
 }
 
-/// Comments and blanks wherever TOML allows them.
+/// Adds random comments and whitespace wherever TOML allows them.
 fn decorated(text: &str, dice: &mut Dice) -> String {
     let mut out = String::new();
     for line in text.lines() {
@@ -62,7 +62,7 @@ fn decorated(text: &str, dice: &mut Dice) -> String {
     out
 }
 
-/// All of a plan that a reader could see, in its order.
+/// Returns everything in a plan that a user could see, in order.
 fn told(plan: &Plan) -> Vec<String> {
     let row = |a: &crate::plan::Assessment| {
         format!("{} {} {:?} {:?}", a.id, a.host, a.change, a.kind.manage().want())

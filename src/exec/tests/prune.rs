@@ -1,5 +1,4 @@
-//! Owns whole runs in which something goes, or lies in the way. Must not look
-//! into the scheduler.
+//! End-to-end runs that remove orphaned resources or encounter unmanaged files.
 
 use std::fs;
 
@@ -32,7 +31,7 @@ name = "other"
 file = { path = "ROOT/other", content = "o\n", OWN }
 "#;
 
-/// The last of the steps under another name.
+/// Only the last step of `STEPS`, under a different name.
 const LESS: &str = r#"
 [[step]]
 name = "called otherwise"
@@ -45,7 +44,7 @@ fn owned(lab: &Lab, host: &str) -> Vec<String> {
     ledger.owned.into_keys().map(name).collect()
 }
 
-/// Ids of one host in the order in which they ended.
+/// Returns the ids of the changed steps on `host`, in the order in which they ended.
 fn ended(lab: &Lab, host: &str) -> Vec<String> {
     let events = lab.heard.0.lock().unwrap();
     let ended = events.iter().filter_map(|event| match event {
@@ -84,7 +83,7 @@ async fn what_nothing_asks_for_goes_and_data_stays_until_it_may() {
     assert_eq!(owned(&lab, "n1"), ["file:/other"]);
 }
 
-/// Nothing of what else its host waits for comes with it, nor holds it back.
+/// The host's other pending changes are neither applied with the removal nor block it.
 #[tokio::test]
 async fn a_removal_can_be_all_that_is_selected() {
     let mut lab = Lab::new(STEPS);
@@ -135,7 +134,7 @@ async fn what_was_there_before_is_forgotten() {
 async fn what_a_cut_run_made_is_known_to_be_ours() {
     let mut lab = Lab::new(STEPS);
     assert!(lab.run_pressed(2).await.unwrap().interrupted);
-    // What it left to the hosts goes on there.
+    // The abandoned batch continues on the host and creates the file.
     fs::write(lab.path("n1", "root/other"), "o\n").unwrap();
     lab.ask_for(&STEPS.replace("\"o\\n\"", "\"new\\n\""), false).await;
     assert_eq!(lab.plan().await.in_the_way().count(), 0);

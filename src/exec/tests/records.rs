@@ -1,4 +1,4 @@
-//! Owns what a run leaves in writing: ledgers on hosts, and the journal here.
+//! Tests of what a run records in the hosts' ledgers and in the local journal.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +11,7 @@ use super::lab::Lab;
 use crate::exec::Summary;
 use crate::ledger::Ledger;
 
-/// Of an inventory with this one value.
+/// Applies the plan with a flattened inventory that contains only `value`.
 async fn run(lab: &Lab, value: &str) -> Summary {
     let (_heard, stops) = unbounded_channel();
     let mut apply = lab.apply().await;
@@ -36,7 +36,7 @@ async fn a_host_keeps_the_inventory_that_it_has_wholly() {
     }
 }
 
-/// Another one may lead next time.
+/// A different host may be the leader in the next run.
 #[tokio::test]
 async fn what_runs_once_is_known_wherever_it_may_run() {
     let step = |name: &str| {
@@ -53,7 +53,7 @@ async fn what_runs_once_is_known_wherever_it_may_run() {
     assert_eq!(ledger(&lab, "n2"), ["cluster/command:both"]);
 }
 
-/// As where the disk of this machine fails: what cannot be synced is told.
+/// Syncing `/dev/null` fails, as it would on a broken local disk.
 #[tokio::test]
 async fn a_journal_that_is_not_on_the_disk_is_told() {
     let lab = Lab::new(STEPS);

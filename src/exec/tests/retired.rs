@@ -1,4 +1,4 @@
-//! Owns what happens to a host that leaves. Must not know why it does.
+//! Tests of taking a host out of service.
 
 use super::lab::Lab;
 use crate::exec::{ApplyError, Retirement};

@@ -1,5 +1,5 @@
-//! Owns the rules of a group that holds data: one member at a time over the
-//! whole cluster, the leader's host last. Must not know how a gate looks.
+//! Scheduler tests for formed groups: one member changes at a time across the cluster, and the
+//! leader's host goes last.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ fn formed(seed: u64, leader: &str, tasks: BTreeMap<usize, Task>) -> Sim<'static>
     sim.drive()
 }
 
-/// Hosts of the rolling steps that make members of a group, in order.
+/// Returns the hosts of the rolling steps that create members of `group`, in order.
 fn rolled(sim: &Sim<'_>, group: GroupId) -> Vec<String> {
     hosts(sim, group, true)
 }
@@ -48,7 +48,8 @@ fn the_leaders_host_is_last_whatever_is_ready_first() {
     }
 }
 
-/// Whatever else on its host takes longer than elsewhere. It may lead: a full disk does not end that.
+/// This holds even if the member's host is slower than the others, or if the member is the leader,
+/// which it can remain with a full disk.
 #[test]
 fn who_is_down_is_mended_before_anybody_else_is_missed() {
     for seed in 1..32 {
@@ -63,7 +64,7 @@ fn who_is_down_is_mended_before_anybody_else_is_missed() {
 
 #[test]
 fn one_step_at_a_time() {
-    // The simulation ends work in any order, so two at once would show.
+    // The simulation completes work in random order and asserts that no two steps overlap.
     for seed in 1..16 {
         let world = World::lab();
         let mut sim = Sim::new(world, all(world), &BTreeMap::new(), seed);
@@ -73,7 +74,7 @@ fn one_step_at_a_time() {
     }
 }
 
-/// What may take a whole host down is a disturbance of every group there.
+/// A step that may take down a whole host disrupts every group on that host.
 #[test]
 fn what_may_take_a_host_down_is_done_beside_nothing_of_the_kind() {
     let world = World::lab();
@@ -155,7 +156,7 @@ fn who_can_only_follow_the_leader_comes_after_it() {
     }
 }
 
-/// What the gates of a run look at.
+/// Returns the groups whose gates were polled, in order.
 fn gates(sim: &Sim<'_>) -> Vec<GroupId> {
     let gate = |work: &Work| if let Work::Gate { group, .. } = work { Some(*group) } else { None };
     sim.log.iter().filter_map(gate).collect()
@@ -189,7 +190,7 @@ fn what_runs_once_on_the_leader_goes_where_it_is_by_now() {
     assert_eq!(host, Some("node3"));
 }
 
-/// Read anew where they will be done, as the leader may be another one by then.
+/// The objects are probed again where they will be applied, because the leader may have changed.
 #[test]
 fn what_is_declared_in_postgres_is_done_by_whoever_leads_by_then() {
     let more = "[[postgres.database]]\nname = \"shop\"\nowner = \"app\"\nextensions = [\"pg_trgm\"]\n[[postgres.user]]\nname = \"app\"\n";
@@ -221,7 +222,7 @@ fn what_cannot_be_read_is_read_again_before_it_is_done() {
     assert_eq!(sim.log.iter().filter(|work| late(work)).count(), 1);
 }
 
-/// The address goes with the leader, so the leader's host is last.
+/// The VIP follows the leader, so keepalived restarts last on the leader's host.
 #[test]
 fn a_guest_that_restarts_keeps_to_the_groups_order_and_one_that_starts_does_not() {
     let world = World::lab();

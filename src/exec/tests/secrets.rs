@@ -1,5 +1,5 @@
-//! Owns what ledgers remember of the secrets that hosts were given: which, when, and
-//! what a run with older ones does under the lock. Must not know what is in them.
+//! Tests of the generation of secrets that ledgers record, and of the refusal to apply older
+//! secrets.
 
 use std::fs;
 use std::process::Command;
@@ -25,7 +25,7 @@ fn turned(lab: &mut Lab) -> Secrets {
 async fn hosts_remember_what_they_were_given_and_a_run_without_changes_writes_nothing() {
     let mut lab = Lab::new(STEPS);
     lab.run().await.unwrap();
-    // As always where nothing was ever rotated.
+    // No generation is recorded until the first rotation.
     assert_eq!(given(&lab, "n1"), None);
     assert!(!lab.read("n1", "state/ledger.json").unwrap().contains("secrets"));
     turned(&mut lab);
@@ -44,19 +44,20 @@ async fn hosts_remember_what_they_were_given_and_a_run_without_changes_writes_no
     assert_eq!((writes(&lab), given(&lab, "n1")), (before, newest));
 }
 
-/// What was cut may have given a host some of them already.
+/// An interrupted run may already have delivered some of the new secrets.
 #[tokio::test]
 async fn they_remember_it_before_the_first_change() {
     let mut lab = Lab::new(STEPS);
     turned(&mut lab);
-    // The lock, the probe and the claim; then its connection is gone for good.
+    // The connection is lost permanently after the lock, the probe and the ledger claim.
     lab.host("n1", |fake| fake.cut_at(3));
     lab.run().await.unwrap();
     assert_eq!(lab.read("n1", "root/one"), None);
     assert_eq!(given(&lab, "n1").as_deref(), lab.world.secrets.generation());
 }
 
-/// Two read the hosts; one rotated and applied while the other was asked.
+/// Two runs probe the hosts. One rotates and applies the secrets while the other waits for
+/// confirmation.
 #[tokio::test]
 async fn older_ones_are_refused_under_the_lock() {
     let mut lab = Lab::new(STEPS);
@@ -75,7 +76,7 @@ async fn older_ones_are_refused_under_the_lock() {
     assert_eq!((lab.journal().as_str(), lab.read("n1", "root/one")), ("", None));
 }
 
-/// It was written into the ledger until format 2, of which copies were kept.
+/// Ledger formats up to version 2 contain the key, and so do their backup copies.
 #[tokio::test]
 async fn the_key_of_the_ledger_lies_in_a_file_of_its_own_only() {
     let lab = Lab::new(STEPS);
@@ -90,7 +91,7 @@ async fn the_key_of_the_ledger_lies_in_a_file_of_its_own_only() {
     lab.run().await.unwrap();
     let with = Command::new("grep").args(["-rl", key]).arg(lab.path("n1", "state")).output().unwrap();
     assert_eq!(String::from_utf8(with.stdout).unwrap().trim(), key_path.to_str().unwrap());
-    // What was written with it still compares.
+    // Hashes that were made with the key still match.
     let observed = lab.observe().await;
     let ledger = observed.ledger("n1").unwrap();
     let plan = lab.plan().await;

@@ -1,5 +1,4 @@
-//! Owns what a selection makes of a plan and of a run: what is done, what
-//! waits and why. Must not know the flags.
+//! Tests of how a selection affects a plan and a run: what is applied, what is deferred, and why.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +13,8 @@ use crate::group::GroupId;
 use crate::plan::{Assessment, Plan, Selection, Wish};
 use crate::resource::Change;
 
-/// A plan where these resources change, or all.
+/// Returns a plan in which the resources in `changed` have a change, or all resources if it is
+/// empty.
 fn plan(world: &World, changed: &[&str]) -> Plan {
     let judged = |(index, resource): (usize, &crate::expand::Resource)| {
         let moves = changed.is_empty() || changed.contains(&resource.id.as_str());
@@ -24,7 +24,7 @@ fn plan(world: &World, changed: &[&str]) -> Plan {
     Plan { assessments: world.resources.iter().enumerate().map(judged).collect(), ..Plan::default() }
 }
 
-/// What is selected, and what waits with its reason.
+/// Returns the ids of the selected changes, and the deferred changes with their reasons.
 fn split(
     world: &World,
     selection: &Selection,
@@ -56,7 +56,8 @@ name = "service"
 unit = { name = "a", state = "started", enabled = true }
 "#;
 
-/// Flags, then what is done on n1 and on n2, by the first letter of each step.
+/// Each case lists the flags and the steps that are applied on `n1` and on `n2`, with one letter
+/// per step.
 #[test]
 fn flags_select_with_what_is_stood_on() {
     let world = World::tiny(CHAIN, None);
@@ -92,7 +93,7 @@ fn flags_select_with_what_is_stood_on() {
     for (flags, first, second) in cases {
         assert_eq!(done(flags, &[]), (first.to_owned(), second.to_owned()), "{flags:?}");
     }
-    // What is converged needs nothing, and what it stands on is reached through it.
+    // A converged resource is not selected, but dependencies are followed through it.
     let changed = ["n1/directory:/etc/a", "n1/unit:a", "n1/file:/etc/b"];
     assert_eq!(done(["n1/unit:a", "", ""], &changed).0, "fu");
     assert_eq!(done(["", "directory:/etc/a", ""], &changed).0, "o");
@@ -112,7 +113,7 @@ fn each_that_waits_says_why() {
     let (chosen, left) = split(&world, &saved, &plan(&world, &[]), &View::default());
     assert_eq!(chosen, ["n1/file:/etc/b"], "a saved plan takes nothing along");
     assert_eq!(left["n1/unit:a"], "it stands on n1/file:/etc/a/conf, which is left out");
-    // What is in between and as it should be is not to blame.
+    // The reason names the excluded change, not the converged resource in between.
     let folder = world.select(["", "n1/directory:/etc/a", ""]);
     let two = plan(&world, &["n1/directory:/etc/a", "n1/unit:a"]);
     let (_, left) = split(&world, &folder, &two, &View::default());
@@ -157,7 +158,8 @@ fn a_word_that_means_nothing_is_named_with_what_may_have_been_meant() {
     ");
 }
 
-/// While there is no group, what needs it takes its members along; later not.
+/// Selecting a step that needs a group also selects the members, but only until the group is
+/// formed.
 #[test]
 fn a_gate_stands_on_its_members_until_there_is_a_group() {
     let world = World::lab();
@@ -173,8 +175,8 @@ fn a_gate_stands_on_its_members_until_there_is_a_group() {
     assert_eq!(members(&view), 0);
 }
 
-/// Found in a lab: a gate whose members had only not been selected ended as
-/// deferred, with all that was selected behind it.
+/// Unselected members must not defer the gate, because that would also defer the selected steps
+/// behind it.
 #[test]
 fn a_gate_whose_members_were_not_selected_is_asked() {
     let world = World::lab();

@@ -1,5 +1,5 @@
-//! Owns steps that go one host at a time: what goes beside them, what ends with them, what
-//! stays where one failed. Must not run them.
+//! Scheduler tests for serial steps: what may run concurrently, where a batch ends, and what a
+//! failure cancels.
 
 use std::collections::BTreeMap;
 
@@ -53,7 +53,8 @@ fn world(texts: &[&str]) -> World {
     World::new(super::TINY, &texts.iter().map(parse).collect::<Vec<_>>(), None)
 }
 
-/// Of all steps these change: `n1/x`.
+/// Returns a schedule in which only the steps in `changes` have a change. They are given as short
+/// ids, such as `n1/x`.
 pub(super) fn schedule<'a>(world: &'a World, changes: &[&str]) -> Schedule<'a> {
     let mut tasks = all(world);
     for (index, task) in &mut tasks {
@@ -67,7 +68,7 @@ fn short(world: &World, index: usize) -> String {
     world.id(index).replace("file:/", "")
 }
 
-/// What begins next, and its steps.
+/// Starts the next work and returns it with the sorted short ids of its steps.
 pub(super) fn next(world: &World, schedule: &mut Schedule<'_>, view: &View) -> (Option<Work>, String) {
     schedule.settle();
     let work = schedule.next(view);
@@ -80,7 +81,7 @@ fn ended(work: &Work, outcome: &Outcome) -> Vec<(usize, Outcome)> {
     steps_of(work).into_iter().map(|step| (step, outcome.clone())).collect()
 }
 
-/// Whether there is a group on the hosts or not.
+/// The rule applies whether or not a group is formed.
 #[test]
 fn only_its_like_on_another_host_waits() {
     let world = world(&[BASE, OTHER]);
@@ -105,7 +106,7 @@ fn it_ends_the_turn_of_its_host() {
     let work = work.unwrap();
     turns.end(&work, &ended(&work, &Outcome::Changed));
     assert_eq!(next(&one, &mut turns, &view).1, "n1/z");
-    // Else they are one script, and the last one stands on the first.
+    // Without `serial`, the steps share one batch in which the last requires the first.
     let plain = world(&[&BASE.replace("serial = true", "")]);
     let Some(Work::Batch { steps, .. }) = next(&plain, &mut schedule(&plain, &changes), &view).0 else {
         panic!()
@@ -125,7 +126,7 @@ fn where_one_failed_its_like_stays_as_it_is() {
     assert_eq!(next(&world, &mut schedule, &view).1, "n2/w n2/y");
 }
 
-/// A file of a member, and something that needs its group.
+/// The changes are a member's file and a step that depends on the member's group.
 #[test]
 fn nothing_goes_through_a_gate_in_one_script() {
     let members =
@@ -170,7 +171,7 @@ fn ended_gate() -> Vec<(usize, Outcome)> {
     vec![(0, Outcome::Failed { why: "no".to_owned() })]
 }
 
-/// A standby that only follows what its leader lowered, say.
+/// An example is a replica that can lower a setting only after its leader has.
 #[test]
 fn who_did_what_it_could_has_its_turn_again() {
     let world = World::lab();

@@ -1,5 +1,5 @@
-//! Owns the check of the shell texts that the executor makes around steps. What
-//! steps are made of is checked with their cases. Must not run any.
+//! Runs `shellcheck` on the scripts that the executor wraps around steps. The scripts of the steps
+//! themselves are checked by the resource cases.
 
 use std::fs;
 use std::process::Command;
@@ -36,8 +36,8 @@ fn texts() -> Vec<String> {
     ]
 }
 
-/// As for the scripts of cases: shared functions that one script does not call
-/// (2317), a `$` in single quotes (2016), and a `\` before their end (1003).
+/// The checks that are disabled, as for the resource cases: shared functions that a script does not
+/// call (2317), a `$` in single quotes (2016), and a `\` before a closing quote (1003).
 const EXCEPT: &str = "SC1003,SC2016,SC2317";
 
 #[test]

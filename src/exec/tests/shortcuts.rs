@@ -1,4 +1,4 @@
-//! Owns batches that take shortcuts: the same comes of them, with fewer processes and readings.
+//! Tests that fast paths give the same result with fewer processes and probes.
 
 use std::fmt::Write as _;
 
@@ -43,7 +43,8 @@ after = ["c"]
 file = { path = "ROOT/late", content = "x", OWN }
 "#;
 
-/// The batch of steps in this order; after `+` the number of steps of a shortcut.
+/// Returns the step names of the batch that is built from `order`. A suffix `+N` marks a fast path
+/// that covers N steps.
 async fn batch(order: &[&str], guard: Option<&str>) -> String {
     let lab = Lab::new(STEPS);
     let worker = lab.worker().await;
@@ -80,7 +81,7 @@ async fn a_first_apply_reads_each_host_once_after_its_batch() {
     assert_eq!(lab.plan().await.changes().count(), 0);
 }
 
-/// Its answer may be another once the other hosts are done.
+/// The result of the check may change when the other hosts finish.
 #[tokio::test]
 async fn a_host_with_a_check_is_read_again_at_the_end() {
     let check =

@@ -1,5 +1,5 @@
-//! Owns a worker that only pretends: it drives a schedule to its end in a
-//! chosen order and checks the rules at every start. Must not know a host.
+//! A simulated worker that runs a schedule to completion in a seeded random order, and checks the
+//! scheduling invariants whenever work starts.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,11 +15,11 @@ use crate::exec::task::{Task, Work};
 use crate::facts::View;
 use crate::group::GroupId;
 
-/// The same throws for the same seed.
+/// A random number generator that gives the same sequence for the same seed.
 pub(super) struct Dice(pub(super) u64);
 
 impl Dice {
-    /// A number below `sides` (xorshift64*, Vigna 2014).
+    /// Returns a number below `bound`, using xorshift64* (Vigna 2014).
     pub(super) fn below(&mut self, sides: usize) -> usize {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;
@@ -29,24 +29,26 @@ impl Dice {
     }
 }
 
+/// A schedule together with the simulated cluster that it runs against.
 pub(super) struct Sim<'a> {
     pub(super) world: &'a World,
     pub(super) schedule: Schedule<'a>,
     pub(super) view: View,
     pub(super) dice: Dice,
-    /// Work in the order of its start.
+    /// All work, in the order in which it started.
     pub(super) log: Vec<Work>,
-    /// How each resource ended, once.
+    /// The outcome of each resource. A resource may end only once.
     pub(super) ended: BTreeMap<usize, Outcome>,
-    /// Resources whose script fails, and gates that never open.
+    /// The resources whose script fails.
     pub(super) fails: BTreeSet<usize>,
+    /// The group whose gate fails.
     pub(super) shut: Option<GroupId>,
-    /// Where they are counted.
+    /// The vote tracker, in tests that check quorum.
     pub(super) votes: Option<Votes>,
     running: Vec<Work>,
 }
 
-/// Every resource has something to do.
+/// Returns tasks in which every resource has a change.
 pub(super) fn all(world: &World) -> BTreeMap<usize, Task> {
     let task = |(index, resource): (usize, &crate::expand::Resource)| {
         (
@@ -86,7 +88,7 @@ impl<'a> Sim<'a> {
         }
     }
 
-    /// Until nothing runs any more.
+    /// Runs the schedule until no work is left, and asserts that every resource has ended.
     pub(super) fn drive(mut self) -> Self {
         loop {
             for (index, outcome) in self.schedule.settle() {
@@ -151,7 +153,7 @@ impl<'a> Sim<'a> {
         outcomes
     }
 
-    /// The rules that hold at every start.
+    /// Asserts the invariants that must hold whenever work starts.
     fn check(&self, work: &Work) {
         let busy: BTreeSet<String> = self.running.iter().flat_map(|work| self.hosts(work)).collect();
         for host in self.hosts(work) {
@@ -178,7 +180,7 @@ impl<'a> Sim<'a> {
             for before in self.world.before(step) {
                 let succeeded =
                     matches!(self.ended.get(&before), Some(Outcome::Changed | Outcome::Unchanged));
-                // What needs no work is passed within a script.
+                // Within a batch, a dependency that needs no work counts as satisfied.
                 let idle = self.schedule.tasks.get(&before).is_some_and(|task| !task.changes);
                 let inside = matches!(work, Work::Batch { .. }) && (idle || done.contains(&before));
                 let (step, before) = (self.world.id(step), self.world.id(before));
@@ -188,7 +190,7 @@ impl<'a> Sim<'a> {
         }
     }
 
-    /// Never more at once than was said; a group is formed as a whole.
+    /// Asserts the parallelism limits. The formation of a group is exempt from the host limit.
     fn check_limits(&self, work: &Work) {
         let hosts = |of: &dyn Fn(usize) -> bool| -> BTreeSet<String> {
             let steps = self.running.iter().chain([work]).flat_map(steps_of).filter(|step| of(*step));
@@ -211,7 +213,7 @@ impl<'a> Sim<'a> {
     }
 }
 
-/// The resources of a piece of work, in their order.
+/// Returns the resources of a piece of work, in order.
 pub(super) fn steps_of(work: &Work) -> Vec<usize> {
     match work {
         Work::Batch { steps, .. } => steps.iter().map(|(step, _)| *step).collect(),
@@ -221,7 +223,7 @@ pub(super) fn steps_of(work: &Work) -> Vec<usize> {
     }
 }
 
-/// The view of a group whose members all do their part, led from `leader`.
+/// Updates `view` to show `group` as formed and healthy, with its leader on the host `leader`.
 pub(super) fn form(view: &mut View, world: &World, group: GroupId, leader: &str) {
     let voters = |etcd: &mut EtcdView, members: BTreeMap<String, String>| {
         let row = |name: &String| EtcdRow { id: name.clone(), name: name.clone(), ..EtcdRow::default() };

@@ -1,5 +1,5 @@
-//! Owns the trial of what a batch leaves in /run: all of its script or nothing of
-//! it, and nothing that holds a secret, however it ends. Must not know steps.
+//! Tests of a batch's files in `/run`: the script runs only if all of it fits, and no file that may
+//! contain a secret remains, however the batch ends.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -11,7 +11,7 @@ use crate::exec::batch::{Step, body, launch};
 use crate::facts::Running;
 use crate::resource::Script;
 
-/// Runs a batch of one step where `run` is a file system of this size.
+/// Runs a batch of one step with a tmpfs of the given size as the runtime directory.
 fn batch(dir: &TempDir, size: &str, step: &str) -> Output {
     let steps = [Step::new("n1/one".to_owned(), Script::new(step))];
     let running = Running { unit: "hacluster-r-1".into(), nonce: "N".into(), ..Running::default() };
@@ -40,7 +40,7 @@ fn a_batch_that_does_not_fit_into_run_does_not_begin() {
     let dir = tempfile::tempdir().unwrap();
     let proof = dir.path().join("proof");
     let step = format!("touch {}\n: {}", proof.display(), "x".repeat(200 << 10));
-    // Half of it fits; all of it, and no room for its output; all.
+    // The sizes fit half of the script, the script without its output, and everything.
     for (size, fits) in [("100k", false), ("260k", false), ("2m", true)] {
         let output = batch(&dir, size, &step);
         let said = out(&output);

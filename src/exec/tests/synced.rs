@@ -1,9 +1,9 @@
-//! Owns: what the journal says is on the disk before a run goes on. strace sees the system calls.
+//! Uses `strace` to check that each journal record is synced to disk before the run continues.
 
 use std::fs;
 use std::process::Command;
 
-/// A test that writes four records into a new journal.
+/// The name of a test that writes four records to a new journal.
 const WRITES: &str = "exec::journal::tests::a_cut_run_names_what_it_was_doing";
 
 #[test]

@@ -1,4 +1,4 @@
-//! Owns the rule of a group that rests: all its members start at once. Must not know how.
+//! Tests that the members of a completely stopped group start together.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,8 @@ use crate::group::GroupId;
 use crate::plan::Assessment;
 use crate::resource::Kind;
 
-/// All were stopped, or their units were removed and came back: none of them is well alone.
+/// All members were stopped, or their units were removed and added again. No member can become
+/// healthy alone.
 #[test]
 fn a_group_that_rests_starts_at_once() {
     let world = World::lab();
@@ -44,7 +45,8 @@ fn a_group_that_rests_starts_at_once() {
     }
 }
 
-/// Whether etcd's members start together where all of them are off, but for what `change` says.
+/// Returns whether etcd counts as stopped if all of its members are off and `change` then adjusts
+/// the tasks.
 fn rests(formed: bool, change: impl Fn(&mut BTreeMap<usize, Task>)) -> bool {
     let world = World::lab();
     let mut tasks = all(world);
@@ -77,7 +79,7 @@ fn one_that_runs_or_has_more_to_change_is_no_rest() {
     assert!(rests(true, |tasks| drop(tasks.remove(&unit(tasks)))), "nobody knows of its host");
 }
 
-/// The others do their work.
+/// The other members are healthy.
 #[test]
 fn one_member_that_is_off_is_no_group_at_rest() {
     let world = World::lab();

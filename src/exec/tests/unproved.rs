@@ -1,5 +1,5 @@
-//! Owns what a run does with members that restart for a setting: in which order, what
-//! proves it, and what comes back where one does not start. Must not know how it is asked.
+//! Tests of cluster-wide settings that require a restart: the restart order, verification, and
+//! rollback if a member does not start.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use super::members::{Members, State, TOO_MANY};
 use crate::exec::Summary;
 use crate::group::GroupId;
 
-/// As the playbook of Patroni has it.
+/// Returns a cluster with the same steps as the Patroni playbook and the given `max_connections`.
 fn lab(members: &Members, connections: u64) -> Lab {
     let at =
         format!("url = \"{MEMBER}\", ca = \"ROOT/ca\", identity = \"ROOT/client\", data = \"ROOT/data\"");
@@ -40,7 +40,7 @@ fn connections(config: &Value) -> &Value {
     &config["postgresql"]["parameters"]["max_connections"]
 }
 
-/// Requests that took a PostgreSQL down, in their order.
+/// Returns the requests that restarted a PostgreSQL server, in order.
 fn restarts(state: &State) -> Vec<&str> {
     state.asked.iter().map(String::as_str).filter(|asked| !asked.contains("PATCH")).collect()
 }
@@ -65,7 +65,7 @@ async fn standbys_restart_first_then_another_leads_and_it_is_proved() {
     assert_eq!(state.config["hacluster"], Value::Null, "nothing is left to prove");
 }
 
-/// It fails where it was restarted; the leader and the configuration are as before.
+/// The restart step fails, and the leader and the configuration end up unchanged.
 #[tokio::test]
 async fn a_member_that_does_not_start_gets_its_old_settings_back() {
     let members = Members::start();
@@ -82,7 +82,7 @@ async fn a_member_that_does_not_start_gets_its_old_settings_back() {
     assert!(lab.told("cluster/patroni_config:settings was taken back, as not every member was well with it"));
 }
 
-/// As a run that was killed leaves it: the next one asks for something else.
+/// A killed run left the change, and the next run wants a different value.
 #[tokio::test]
 async fn what_an_earlier_run_left_unproved_goes_back_first() {
     let members = Members::start();
@@ -100,7 +100,7 @@ async fn what_an_earlier_run_left_unproved_goes_back_first() {
     assert!(lab.told("patroni: its members are well with what they had before"));
 }
 
-/// They start with them, as after a power cut.
+/// A member is still starting with the new settings, as after a power failure.
 #[tokio::test]
 async fn members_that_come_well_with_what_was_left_unproved_keep_it() {
     let members = Members::start();
@@ -116,7 +116,7 @@ async fn members_that_come_well_with_what_was_left_unproved_keep_it() {
     assert_eq!(members.state().config["hacluster"], Value::Null);
 }
 
-/// Nobody knows what was there before: what the file asks for is what members need.
+/// No previous value is recorded, so the inventory's value is the only available repair.
 #[tokio::test]
 async fn members_that_are_down_get_first_what_may_cure_them() {
     let members = Members::start();
@@ -128,7 +128,7 @@ async fn members_that_are_down_get_first_what_may_cure_them() {
     assert!(lab.told("cluster/patroni_config:settings: made first, as members are down that need it"));
 }
 
-/// Nobody asked for them.
+/// A repair respects the selection like any other change.
 #[tokio::test]
 async fn what_may_cure_members_is_left_out_where_it_was_not_selected() {
     let members = Members::start();
@@ -143,7 +143,7 @@ async fn what_may_cure_members_is_left_out_where_it_was_not_selected() {
     assert_eq!(members.state().runs, [Some(100), None]);
 }
 
-/// The next run goes on with it.
+/// The next run performs the restarts.
 #[tokio::test]
 async fn settings_that_members_did_not_restart_for_are_named() {
     let members = Members::start();
@@ -158,7 +158,7 @@ async fn settings_that_members_did_not_restart_for_are_named() {
     assert_eq!((state.runs, &state.config["hacluster"]), ([Some(200); 2], &Value::Null));
 }
 
-/// A dry start fails on the standby alone.
+/// The dry run fails on the replica only.
 #[tokio::test]
 async fn settings_that_one_server_cannot_start_with_are_made_nowhere() {
     let members = Members::start();
@@ -178,7 +178,7 @@ async fn settings_that_one_server_cannot_start_with_are_made_nowhere() {
     assert_eq!((connections(&state.config), restarts(&state).len()), (&json!(100), 0));
 }
 
-/// What is not proved yet has seconds only. A member whose log grows has more.
+/// An unverified change has a timeout of seconds, which is extended while WAL replay advances.
 #[tokio::test]
 async fn whoever_comes_nearer_is_waited_for() {
     let members = Members::start();
@@ -196,7 +196,7 @@ async fn whoever_comes_nearer_is_waited_for() {
     assert!(waited[0] + Duration::from_secs(1) < waited[1], "{waited:?}");
 }
 
-/// Each member restarts for it, one after the other.
+/// Every member must restart for the change, one after the other.
 #[tokio::test]
 async fn settings_wait_for_members_that_are_away() {
     let members = Members::start();
@@ -210,7 +210,7 @@ async fn settings_wait_for_members_that_are_away() {
     }
 }
 
-/// They come by themselves, with whatever settings.
+/// The members become healthy without a repair, whatever their settings.
 #[tokio::test]
 async fn members_that_only_start_get_time() {
     let members = Members::start();
@@ -220,7 +220,7 @@ async fn members_that_only_start_get_time() {
     assert!(!lab.told("made first"));
 }
 
-/// A standby keeps what its primary runs with.
+/// A replica cannot run with a lower value than its primary.
 #[tokio::test]
 async fn what_is_lowered_the_leader_lowers_first() {
     let members = Members::start();
@@ -230,7 +230,7 @@ async fn what_is_lowered_the_leader_lowers_first() {
     assert_eq!(restarts(&state), ["n1 POST /restart", "n2 POST /restart"]);
 }
 
-/// Patroni says so as long as it wants; nobody waits for it after Ctrl-C.
+/// Patroni can stay paused indefinitely, so the run must not wait for it after Ctrl-C.
 #[tokio::test]
 async fn whoever_stops_a_run_waits_for_no_member_that_is_not_fit() {
     let members = Members::start();

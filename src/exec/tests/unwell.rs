@@ -1,10 +1,10 @@
-//! Owns a unit that is not well with a change: its host has the old file again, and so has
-//! every other that was to read it. Must not know how a host does that.
+//! Tests that a change that makes a unit unhealthy is rolled back on that host and on every host
+//! where it was still pending.
 
 use super::applies::ids;
 use super::lab::Lab;
 
-/// Its check takes every content but one.
+/// A settings file, and a unit whose health check fails if the file contains `bad`.
 const STEPS: &str = r#"
 [[step]]
 name   = "settings"

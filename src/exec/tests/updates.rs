@@ -1,5 +1,5 @@
-//! Owns plans in which packages are updated: who will restart for it, in which
-//! order, and what that costs. Must not open a connection.
+//! Tests of plans with package updates: which services restart, in which order, and with what
+//! effect on availability.
 
 use std::collections::BTreeMap;
 
@@ -18,12 +18,13 @@ use crate::resource::{Change, Field, Kind};
 const HOSTS: [&str; 4] = ["node1", "node2", "node3", "nas"];
 const NOW: u64 = 1_790_000_000;
 
-/// A formed cluster that node1 leads, with these packages pinned.
+/// Returns the lab model with the given version pins appended to its inventory.
 fn world(pins: &str) -> World {
     let text = format!("{}{pins}", include_str!("../../../inventories/lab.toml"));
     World::new(&text, &playbook::built_in().unwrap(), None)
 }
 
+/// Returns the observations of a formed cluster whose Patroni leader is `node1`.
 fn formed(world: &World) -> Observed {
     let mut observed = observe(world);
     super::sim::form(&mut observed.view, world, GroupId::ETCD, "node3");
@@ -51,7 +52,7 @@ fn formed(world: &World) -> Observed {
     observed
 }
 
-/// Services use what they are to use.
+/// Adds the facts that show each service running with its desired settings.
 fn answer(world: &World, observed: &mut Observed) {
     for resource in &world.resources {
         let Some(facts) = resource.host().and_then(|host| observed.facts.get_mut(host)) else { continue };
@@ -64,7 +65,7 @@ fn answer(world: &World, observed: &mut Observed) {
     }
 }
 
-/// Everything that there is runs, since a while.
+/// Marks all packages as installed and all units as started some time after that.
 fn run(facts: &mut Facts, own: serde_json::Value) {
     facts.identity.time = NOW;
     for fact in facts.packages.values_mut() {
@@ -86,7 +87,7 @@ fn run(facts: &mut Facts, own: serde_json::Value) {
     }
 }
 
-/// Which servers would restart for an update, without their hosts.
+/// Counts the resources that would restart for an update, by id without the host.
 fn restarts(plan: &Plan) -> BTreeMap<String, usize> {
     let mut found = BTreeMap::new();
     let update = |field: &Field| field.to.contains("/package:") || field.from.contains(": ");
@@ -98,7 +99,8 @@ fn restarts(plan: &Plan) -> BTreeMap<String, usize> {
     found
 }
 
-/// Its `PostgreSQL` is of the same package.
+/// Returns the expected restart of TimescaleDB, whose server comes from the same PostgreSQL
+/// package.
 fn timescaledb() -> (String, usize) {
     ("unit:timescaledb.service".to_owned(), 1)
 }
@@ -137,7 +139,7 @@ fn a_pinned_postgresql_restarts_through_patroni() {
     insta::assert_snapshot!(says(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time behind Patroni's health: nas, then node3, then node2, then a switchover from node1 to node2, with which node1 restarts");
 }
 
-/// Which version it has to have is known once the package is there.
+/// The extension's target version is known only after its package is installed.
 #[test]
 fn an_extension_is_judged_after_its_package() {
     let judged = |pins: &str| {

@@ -1,5 +1,5 @@
-//! Owns that no moment of a run costs a majority: what is disturbed is down meanwhile, and
-//! votes are counted. Must not know how a group counts them.
+//! Randomized test that a run never loses quorum. The simulation takes each member down while it is
+//! being changed, and counts the remaining votes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -14,45 +14,47 @@ use crate::group::GroupId;
 use crate::playbook;
 use crate::resource::Kind;
 
-/// Patroni's etcd, and that of K3s.
+/// The groups that have a quorum: Patroni's etcd and the embedded etcd of K3s.
 const VOTING: [GroupId; 2] = [GroupId::ETCD, GroupId::K3S];
 
 fn etcd(view: &mut View, group: GroupId) -> &mut EtcdView {
     if group == GroupId::ETCD { &mut view.services.etcd } else { &mut view.services.k3s }
 }
 
-/// Another one leads where one of these did.
+/// Elects a new leader if the current leader is among `gone`.
 fn elect(etcd: &mut EtcdView, gone: &[String]) {
     if etcd.leader.as_ref().is_some_and(|leader| gone.contains(leader)) {
         etcd.leader = etcd.healthy.first().cloned();
     }
 }
 
-/// Who is down because of the run, and whose restart goes wrong.
+/// Tracks the members that the run has taken down, and the steps after which a member stays down.
 #[derive(Default)]
 pub(super) struct Votes {
     began: View,
     down: BTreeMap<String, Vec<(GroupId, String)>>,
     breaks: BTreeSet<usize>,
-    /// Members that were disturbed, and steps that were refused.
+    /// The number of disruptions that were carried out.
     rolled: usize,
+    /// The number of disruptions that were refused.
     refused: usize,
 }
 
 impl Votes {
-    /// Hosts with a member that was well when the run began and is not now.
+    /// Returns the hosts with a member that was healthy when the run began and is unhealthy now.
     fn disrupted(&self, view: &View) -> BTreeSet<String> {
         let fell = |group: &GroupId| group.fell(&self.began, view);
         VOTING.iter().flat_map(fell).map(|(host, _)| host).collect()
     }
 
-    /// As a worker judges it right before.
+    /// Returns whether the worker's safety check would refuse the disruption.
     fn refuses(&self, group: GroupId, host: &str, member: Option<&str>, whole: bool, view: &View) -> bool {
         let why = if whole { group.misses(host, view) } else { group.refuses(host, member, view) };
         why.is_some() || self.disrupted(view).iter().any(|other| other != host)
     }
 
-    /// Steps that are refused; of the others the members are down from now on.
+    /// Takes down the members that `work` interrupts, unless that is refused. Returns the steps
+    /// that fail.
     fn disturb(&mut self, sim: (&World, &mut View), work: &Work, risky: &[usize]) -> Vec<usize> {
         let (world, view) = sim;
         let (groups, steps, member) = match work {
@@ -78,7 +80,7 @@ impl Votes {
             etcd.healthy.retain(|name| !names.contains(name));
             elect(etcd, &names);
             for name in names {
-                // Who joins has no vote until it is well.
+                // A joining member is a learner, without a vote, until it is healthy.
                 if !whole && !etcd.members.iter().any(|row| row.name == name) {
                     etcd.members.push(EtcdRow {
                         id: name.clone(),
@@ -93,7 +95,7 @@ impl Votes {
         steps.into_iter().filter(|step| self.breaks.contains(step)).collect()
     }
 
-    /// Whoever was disturbed is well again, but where that went wrong.
+    /// Brings the interrupted members back up, unless one of the steps is a breaking step.
     fn mend(&mut self, world: &World, view: &mut View, outcomes: &[(usize, Outcome)]) {
         for (step, outcome) in outcomes {
             let group = match world.resources[*step].kind {
@@ -117,7 +119,8 @@ impl Votes {
         }
     }
 
-    /// The two rules, by nobody's arithmetic but this.
+    /// Asserts that each group has quorum and that at most one host is disrupted. The votes are
+    /// counted independently of the production code.
     fn check(&self, view: &mut View, work: &Work) {
         for group in VOTING {
             let etcd = etcd(view, group);
@@ -131,7 +134,8 @@ impl Votes {
 }
 
 impl Sim<'_> {
-    /// Where votes are counted: what the work takes down, or what of it is refused.
+    /// If votes are tracked, takes down the members that `work` interrupts or fails its refused
+    /// steps.
     pub(super) fn disturb(&mut self, work: &Work) {
         let disrupts = |step: &usize| self.schedule.tasks.get(step).is_some_and(|task| task.disrupts);
         let risky: Vec<usize> = steps_of(work).into_iter().filter(disrupts).collect();
@@ -148,10 +152,11 @@ impl Sim<'_> {
     }
 }
 
-/// A member whose machine left the file.
+/// The name of a member whose host was removed from the inventory.
 const LEFT: &str = "left";
 
-/// Some only run pods, and some of those hold no data. Votes are odd.
+/// The numbers and roles of additional nodes. Some are only K3s agents, with or without a database.
+/// The number of votes is always odd.
 const MORE: [(usize, &str); 5] = [
     (0, ""),
     (1, "roles = [\"k3s_agent\", \"-etcd\", \"-postgres\", \"-patroni\"]\n"),
@@ -160,7 +165,7 @@ const MORE: [(usize, &str); 5] = [
     (3, "roles = [\"k3s_agent\", \"-etcd\", \"-postgres\", \"-patroni\"]\n"),
 ];
 
-/// Three nodes, and some of [`MORE`].
+/// Returns a model with three nodes plus one entry of [`EXTRA_NODES`].
 fn generated((more, roles): (usize, &str)) -> World {
     let mut text =
         "[cluster]\nname = \"any\"\n[network]\nsubnet = \"10.0.0.0/24\"\n[vip]\ndatabase = \"10.0.0.200\"\n\
@@ -173,7 +178,8 @@ fn generated((more, roles): (usize, &str)) -> World {
     World::new(&text, &playbook::built_in().unwrap(), None)
 }
 
-/// One member of `group` is down, has yet to join, or left the file.
+/// Randomly leaves `group` intact, or makes one member be down, not yet joined, or removed from the
+/// inventory.
 fn unlike(sim: &mut Sim<'_>, group: GroupId) {
     let kind = sim.dice.below(4);
     let etcd = etcd(&mut sim.view, group);

@@ -1,5 +1,5 @@
-//! Owns what holds for three groups on the same hosts, whatever a plan has in it: one
-//! host at a time is disturbed. Must not know how a group counts its votes.
+//! Randomized tests with three groups on the same hosts. Whatever the plan contains, only one host
+//! is disrupted at a time.
 
 use super::World;
 use super::sim::{Dice, Sim, all, form};
@@ -9,7 +9,7 @@ use crate::playbook;
 
 const GROUPS: [GroupId; 3] = [GroupId::ETCD, GroupId::K3S, GroupId::PATRONI];
 
-/// The database and Kubernetes on three nodes, and a NAS with two votes.
+/// Returns a model with PostgreSQL and Kubernetes on three nodes, and a NAS with two votes.
 fn seed_000() -> World {
     let text = include_str!("../../../inventories/cold-storage.toml");
     World::new(text, &playbook::built_in().unwrap(), None)
@@ -30,7 +30,7 @@ fn no_plan_disturbs_two_hosts_at_any_time() {
         for group in GROUPS {
             form(&mut sim.view, &world, group, ["node1", "node2", "node3"][dice.below(3)]);
         }
-        // The simulation refuses a second disturbance beside one that goes on.
+        // The simulation itself asserts that two disruptions never overlap.
         for work in &sim.drive().log {
             if let Work::Roll { group, .. } = work {
                 rolled[GROUPS.iter().position(|known| known == group).unwrap()] += 1;
@@ -40,7 +40,7 @@ fn no_plan_disturbs_two_hosts_at_any_time() {
     assert!(rolled.iter().all(|count| *count > 100), "{rolled:?}");
 }
 
-/// Also while something else keeps the leader's host busy.
+/// This must hold even while other work keeps the leader's host busy.
 #[test]
 fn what_only_a_leader_can_lower_it_lowers_first() {
     let world = seed_000();

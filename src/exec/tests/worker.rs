@@ -1,5 +1,5 @@
-//! Owns what a worker judges before it asks any host: who is missed, who may start, what was
-//! never judged. Must not open a connection.
+//! Tests of the decisions that a worker makes without any connection: which members block a change,
+//! when a group may form, and when polls are shared.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -25,7 +25,7 @@ use crate::group::{GroupId, Handover};
 use crate::plan::{Assessment, Plan};
 use crate::resource::{Change, Fate, Gone, Kind};
 
-/// etcd of the lab does its work, but for these members.
+/// Returns a view in which the lab's etcd is formed and all members except `down` are healthy.
 fn formed(down: &[&str]) -> View {
     let mut view = View::default();
     form(&mut view, World::lab(), GroupId::ETCD, "node1");
@@ -33,7 +33,7 @@ fn formed(down: &[&str]) -> View {
     view
 }
 
-/// Nothing was judged yet.
+/// Returns a worker without connections or assessments.
 fn worker(world: &World, began: View) -> Worker<'_> {
     let dir = tempfile::tempdir().unwrap();
     let journal = Journal::open(dir.path(), "tiny", "run").unwrap();
@@ -43,7 +43,7 @@ fn worker(world: &World, began: View) -> Worker<'_> {
     apply.worker("run".to_owned(), Lock::default(), journal, &BTreeMap::new())
 }
 
-/// Units that make members of a group.
+/// Returns the units that run the members of `group`.
 fn members(group: GroupId) -> Vec<usize> {
     let member = |(_, r): &(usize, &Resource)| {
         r.group == Some(group) && r.rolling && r.makes_member() && matches!(r.kind, Kind::Unit(_))
@@ -51,7 +51,7 @@ fn members(group: GroupId) -> Vec<usize> {
     World::lab().resources.iter().enumerate().filter(member).map(|(index, _)| index).collect()
 }
 
-/// Takes in how a plan for fresh hosts judges them.
+/// Copies the assessments of `indices` from `plan` into the worker.
 fn judge(worker: &Worker<'_>, plan: &Plan, indices: &[usize]) {
     let judged = plan.assessments.iter().filter(|a| indices.contains(&a.index));
     lock(&worker.assessed).extend(judged.map(|a| (a.index, a.clone())));
@@ -90,7 +90,8 @@ fn one_that_leaves_its_group_may_be_away() {
     assert_eq!(fell("node3"), None);
 }
 
-/// Fewer would start with data and never have a majority. One PostgreSQL is enough.
+/// A minority of etcd members would create data without reaching quorum. Patroni can start with one
+/// member.
 #[tokio::test]
 async fn a_first_start_of_voters_needs_a_majority() {
     let worker = worker(World::lab(), View::default());
@@ -99,7 +100,7 @@ async fn a_first_start_of_voters_needs_a_majority() {
     let skipped = |index: &usize| (*index, Outcome::Skipped { because: because.to_owned() });
     let refused: Vec<_> = etcd[..2].iter().map(skipped).collect();
     assert_eq!(worker.form(GroupId::ETCD, &etcd[..2]).await, refused);
-    // Nobody knows their hosts, so nothing follows.
+    // Both calls pass the majority check. They return nothing because the steps have no assessment.
     assert_eq!(worker.form(GroupId::ETCD, &etcd[..3]).await, []);
     assert_eq!(worker.form(GroupId::PATRONI, &patroni[..1]).await, []);
 }
@@ -137,7 +138,7 @@ async fn what_was_not_judged_is_not_done_nor_what_requires_it() {
     );
 }
 
-/// Two members are on the NAS.
+/// The NAS runs two members, and the script must address the one that is the leader.
 #[test]
 fn the_member_that_leads_is_asked_to_hand_over() {
     let worker = worker(World::lab(), formed(&[]));
@@ -156,7 +157,7 @@ fn the_member_that_leads_is_asked_to_hand_over() {
     }
 }
 
-/// It may be a bad one.
+/// The update may be faulty.
 #[test]
 fn a_package_is_updated_on_one_host_at_a_time() {
     let dir = tempfile::tempdir().unwrap();
@@ -174,7 +175,7 @@ fn hosts_of_members_are_asked_for_their_group_and_no_others() {
     assert!(group_needs(&World::tiny(plans::STEPS, None).resources).is_empty());
 }
 
-/// Those who wait for members of one group would each read all of them otherwise.
+/// Otherwise every waiter would probe all members of the group separately.
 #[tokio::test]
 async fn one_reading_serves_all_who_wait_and_counts_once_for_each() {
     let worker = worker(World::lab(), View::default());
@@ -184,7 +185,7 @@ async fn one_reading_serves_all_who_wait_and_counts_once_for_each() {
     assert!(worker.look_after(one).await > one);
 }
 
-/// What was read since the last change counts, and nothing that was read before it.
+/// A poll made since the last change is reused, and an earlier poll is not.
 #[tokio::test]
 async fn a_gate_goes_by_two_readings_after_the_last_change() {
     let worker = worker(World::lab(), View::default());
@@ -205,7 +206,8 @@ async fn a_gate_goes_by_two_readings_after_the_last_change() {
     }
 }
 
-/// Members that start need their hosts' time. What passes a gate is a look at all groups.
+/// This reduces the load on hosts with starting members. The poll that passes the gate still covers
+/// all groups.
 #[tokio::test]
 async fn a_group_that_is_not_well_is_read_alone() {
     let worker = worker(World::lab(), View::default());
