@@ -1,4 +1,4 @@
-//! Owns that hosts hear of a handover before it begins. Must not know what they do about it.
+//! Lets hosts prepare for a leader handover before it begins.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,12 +9,13 @@ use futures_util::future::join_all;
 use crate::group::GroupId;
 use crate::transport::Connection;
 
-/// A leader may have to write all its memory to a slow disk.
+/// The time limit for the leader, which may have to flush all of its memory to a slow disk.
 const LEADER: Duration = Duration::from_mins(5);
-/// Clients may wait meanwhile, so a silent host is soon left out.
+/// The time limit for each host. It is short because clients may be paused in the meantime.
 const EVERYONE: Duration = Duration::from_secs(5);
 
-/// Runs the group's announcement. Returns a sentence for each host that did not get ready.
+/// Runs the group's preparation scripts, first on the leader and then on all hosts. Returns a
+/// warning for each script that failed.
 pub(super) async fn announce(
     links: &BTreeMap<String, Arc<Connection>>,
     group: GroupId,

@@ -1,5 +1,5 @@
-//! Owns batches: steps of one host become one detached script with a receipt
-//! per step. Pure text here; `runner` sends it. Must not know resources.
+//! Generates the shell scripts of a batch. The steps of one host become one detached script that
+//! reports a result for each step. The `runner` module sends the scripts.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -8,45 +8,51 @@ use crate::facts::Running;
 use crate::resource::{PRELUDE, Script};
 use crate::shell::quote;
 
-/// One step of a batch.
+/// One step of a batch: a script with its preconditions.
 #[derive(Debug, Clone)]
 pub(super) struct Step {
-    /// Ids it stands for: a package transaction stands for many.
+    /// The ids of the resources that the step applies. A package transaction has several.
     pub ids: Vec<String>,
     pub script: Script,
-    /// Positions in the batch that must have succeeded.
+    /// The positions of the earlier steps in the batch that must have succeeded.
     pub requires: Vec<usize>,
-    /// Units that owe something from the moment this step begins.
+    /// The units that are marked as pending a restart or reload as soon as the step begins, each
+    /// with that action.
     pub owes: Vec<(String, &'static str)>,
     pub shortcut: Option<Shortcut>,
 }
 
 impl Step {
-    /// One that requires nothing.
+    /// Creates a step without dependencies.
     pub(super) fn new(id: String, script: Script) -> Self {
         Self { ids: vec![id], script, requires: Vec::new(), owes: Vec::new(), shortcut: None }
     }
 }
 
-/// One script for a step and those that follow it. It prints a dot for each that it did, from the
-/// first on; the others run by themselves.
+/// A script that performs several consecutive steps at once.
+///
+/// It prints one dot for each step that it completed, starting with the first. The remaining steps
+/// then run individually.
 #[derive(Debug, Clone)]
 pub(super) struct Shortcut {
     pub script: Script,
-    /// For how many steps it stands.
+    /// The number of steps that the script covers.
     pub steps: usize,
 }
 
-/// What systemd gives its services on this host is for them, not for steps. The lab waits less
-/// for apt.
+/// Re-executes the script in a clean environment, so that steps do not inherit the variables that
+/// systemd sets for services. `HAC_APT_SECONDS` is kept so that tests can shorten the wait for apt.
 const ALONE: &str = "[ -n \"${HAC_ALONE:-}\" ] || exec /usr/bin/env -i HAC_ALONE=yes HAC_APT_SECONDS=\"${HAC_APT_SECONDS:-}\" LC_ALL=C \
                      PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin sh \"$0\"";
 
-/// Opens the lock of steps as descriptor 9. Whoever may read it can hold it, so only root may.
+/// Opens the step lock as descriptor 9. Any user who can read the file can hold the lock, so only
+/// root may read it.
 pub(super) const OPEN_STEP_LOCK: &str = "umask 077; exec 9>>/run/hacluster/step.lock; umask 022";
 
-/// The detached script. `fence` is the lock's counter: a batch of an older
-/// holder ends before it touches anything. Only what downloads asks `proxy`.
+/// Returns the detached script that runs `steps`.
+///
+/// `fence` is the lock's fencing token: if another run has taken the lock since, the script exits
+/// before its first step. `proxy` is used only for downloads.
 pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy: Option<&str>) -> String {
     let (nonce, run) = (running.nonce.as_str(), running.run.as_str());
     let mut text = format!(
@@ -65,7 +71,7 @@ pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy:
              echo 'another hacluster run took over'; printf '%s over\\n' {nonce}; exit 1; fi\n"
         );
     }
-    // Whoever takes the lock after us finds out what is left running.
+    // The next lock holder reads this file to find a batch that is still running.
     let line = serde_json::to_string(running).unwrap_or_default();
     let _ = writeln!(
         text,
@@ -81,7 +87,8 @@ pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy:
     text
 }
 
-/// `hac_done` has a dot for each of the next steps that a shortcut did.
+/// Returns the part of the script that runs the steps. In it, `hac_done` holds one dot for each
+/// upcoming step that a fast path has already completed.
 fn steps_text(steps: &[Step], nonce: &str) -> String {
     let mut text = String::from("hac_done=\n");
     for (position, step) in steps.iter().enumerate() {
@@ -100,12 +107,13 @@ fn steps_text(steps: &[Step], nonce: &str) -> String {
     text
 }
 
-/// A condition: the steps at these positions succeeded.
+/// Returns a shell condition that is true if the steps at `positions` succeeded.
 fn guard<'a>(positions: impl IntoIterator<Item = &'a usize>) -> String {
     positions.into_iter().map(|p| format!("[ \"$hac_{p}\" = 0 ] && ")).collect::<String>() + "true"
 }
 
-/// It is taken only where all succeeded that any of its steps requires.
+/// Returns the shell code for the fast path that starts at `first`, if there is one. It runs only
+/// if the earlier dependencies of all of its steps succeeded.
 fn shortcut(steps: &[Step], first: usize) -> String {
     let Some(Shortcut { script, steps: count }) = &steps[first].shortcut else { return String::new() };
     let required = steps[first..first + count].iter().flat_map(|step| &step.requires);
@@ -114,13 +122,16 @@ fn shortcut(steps: &[Step], first: usize) -> String {
     format!("if {guard}; then\nhac_done=$(\nexec </dev/null 2>/dev/null 9>&-\nset -eu\n{script}\n)\nfi\n")
 }
 
-/// Bytes that must be free for its output: without receipts nothing is known.
+/// The number of bytes that must be free for a batch's output, without which the step results would
+/// be lost.
 const ROOM: usize = 64 << 10;
 
-/// The script that starts a detached unit with `body` and follows it, unless less
-/// than all of it fits into /run. After `seconds` the unit is stopped. Its output
-/// stays until the next run takes the lock: whether we have read it to its end is not
-/// known on the host. What may hold secrets goes with the unit, however that ends.
+/// Returns the script that starts `body` as a detached unit and streams its output. The unit is
+/// stopped after `seconds`. Nothing runs unless the whole body fits into `/run`.
+///
+/// The output file stays until the next run takes the lock, because the host cannot know whether it
+/// was read completely. Files that may contain secrets are removed when the unit ends, however it
+/// ends.
 pub(super) fn launch(body: &str, unit: &str, seconds: u64) -> String {
     let mut end = "HACLUSTER_BATCH_END".to_owned();
     while body.contains(&end) {
@@ -144,9 +155,11 @@ pub(super) fn launch(body: &str, unit: &str, seconds: u64) -> String {
     )
 }
 
-/// The script that finds a unit again after the connection was lost; it fails
-/// where the unit left no output. The step lock is held until a unit ends, also
-/// where there is no systemd to ask.
+/// Returns the script that waits for `unit` after a reconnect and prints its output. The script
+/// fails if the unit left no output file.
+///
+/// It also waits for the step lock, which a batch holds until it ends, so that it works on hosts
+/// without systemd.
 pub(super) fn follow(unit: &str) -> String {
     format!(
         "hac=/run/hacluster/{unit}\n[ -e \"$hac.out\" ] || exit 1\n\
@@ -166,7 +179,7 @@ mod tests {
         Step { requires: requires.to_vec(), ..Step::new(script.into(), Script::new(script)) }
     }
 
-    /// Runs the steps' part of a body in a shell and reads its receipts.
+    /// Runs the steps in a shell and parses their results.
     fn run(steps: &[Step]) -> Reader {
         let text = steps_text(steps, "N") + "printf '%s over\\n' N\n";
         let out = Command::new("sh").arg("-c").arg(&text).output().unwrap();
@@ -208,7 +221,7 @@ mod tests {
         assert_eq!(ran("false", "printf ..."), "a0 b0 - d0");
     }
 
-    /// After a boot no run has made it yet.
+    /// After a boot the lock file does not exist, so the script that opens it sets its mode.
     #[test]
     fn the_lock_of_steps_is_for_root_alone() {
         let folder = tempfile::tempdir().unwrap();

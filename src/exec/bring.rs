@@ -1,5 +1,4 @@
-//! Owns bringing files of the bundle from here to hosts that cannot fetch them.
-//! Must not know what the files are for.
+//! Uploads files from the local bundle to hosts, which may be unable to download them.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -10,11 +9,11 @@ use super::upload::Upload;
 use super::work::Worker;
 use crate::resource::Packed;
 
-/// Bytes at once.
+/// The size of one upload chunk.
 const PIECE: u64 = 4 << 20;
 
 impl Worker<'_> {
-    /// What these steps need and the bundle holds, before they begin.
+    /// Uploads the files that `steps` need and that the bundle contains.
     pub(super) async fn bring(&self, host: &str, steps: &[(usize, Vec<usize>)]) -> Result<(), String> {
         let Some(bundle) = &self.bundle else { return Ok(()) };
         for (index, _) in steps {

@@ -1,5 +1,5 @@
-//! Owns how resources become the steps of a batch; all packages are one
-//! transaction. Pure. Must not know how a batch is sent.
+//! Converts assessed resources into the steps of a batch, merging package installations into one
+//! transaction where possible.
 
 use std::collections::BTreeMap;
 
@@ -9,11 +9,11 @@ use crate::expand::Resource;
 use crate::plan::Assessment;
 use crate::resource::{Change, Kind, Package};
 
-/// Steps, and which of them each resource is.
+/// The steps of a batch, and a map from resource index to step position.
 pub(super) type Composed = (Vec<Step>, BTreeMap<usize, usize>);
 
-/// Makes the batch's steps of resources that were judged. Under `guard` goes what
-/// must be confirmed.
+/// Builds the steps of a batch from assessed resources. Changes that need confirmation arm the
+/// revert timer with the id `guard`.
 pub(super) fn compose(
     resources: &[Resource],
     judged: &BTreeMap<usize, Assessment>,
@@ -28,7 +28,7 @@ pub(super) fn compose(
         let requires: Vec<usize> = requires.iter().filter_map(|r| positions.get(r).copied()).collect();
         let mut position = made.len();
         if let Some(package) = installs(assessment) {
-            // One that must come after a step in between is a transaction of its own.
+            // A package that depends on the open transaction, or on a later step, starts a new one.
             let open = packages.take().filter(|(first, _)| requires.iter().all(|r| r < first));
             let (first, mut names) = open.unwrap_or((position, Vec::new()));
             names.push(package);
@@ -69,7 +69,8 @@ fn step(resources: &[Resource], assessment: &Assessment, requires: Vec<usize>, g
     }
 }
 
-/// Units on `host` that are restarted in their turn, never by a package's script.
+/// Returns the units on `host` that package maintainer scripts must not restart, because hacluster
+/// restarts them in order.
 fn held(resources: &[Resource], host: &str) -> Vec<String> {
     let here = resources.iter().filter(|resource| resource.host() == Some(host));
     let unit = |resource: &Resource| match &resource.kind {
@@ -79,7 +80,7 @@ fn held(resources: &[Resource], host: &str) -> Vec<String> {
     here.filter_map(unit).collect()
 }
 
-/// The package that is to be installed.
+/// Returns the package that the assessment installs or updates, if any.
 fn installs(assessment: &Assessment) -> Option<&Package> {
     match (&assessment.kind, &assessment.change) {
         (_, Change::Remove | Change::Forget(_)) => None,

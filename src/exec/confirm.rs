@@ -1,5 +1,5 @@
-//! Owns changes that may lock us out: a timer on the host takes them back, or its
-//! next start, unless a fresh connection confirms them. Must not know what they are.
+//! Confirms changes that could lock hacluster out of a host. Unless a new connection confirms such
+//! a change, the host reverts it when a timer expires or at its next boot.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,15 +11,15 @@ use super::revert_timer::{SECONDS, confirms};
 use super::work::Worker;
 use crate::transport::Connection;
 
-/// Before each try of a fresh connection, in tenths of a second. Few: sshd holds
-/// refused logins against who makes them.
+/// The pause before each connection attempt, in tenths of a second. There are few attempts because
+/// sshd penalizes clients for refused logins.
 const PAUSES: [u64; 4] = [0, 20, 40, 80];
 const TENTH: Duration = if cfg!(test) { Duration::from_millis(1) } else { Duration::from_millis(100) };
-/// How often a host that took its change back is looked for, every 2 s.
+/// The number of attempts, 2 s apart, to reach a host after its revert timer has expired.
 const LOOKS: u32 = 15;
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// What a host says of its timer over a connection of its own.
+/// Runs the confirmation script over a new connection and returns its output.
 async fn ask(link: &Arc<Connection>, id: &str) -> Result<String, String> {
     let fresh = link.reopen().await.map_err(|error| error.to_string())?;
     let output = fresh.run(&confirms(id), LIMIT, None).await.map_err(|error| error.to_string())?;
@@ -30,8 +30,8 @@ async fn ask(link: &Arc<Connection>, id: &str) -> Result<String, String> {
 }
 
 impl Worker<'_> {
-    /// Confirms what was changed under `id` since `armed`, or a little later; an error
-    /// where it was taken back.
+    /// Confirms the change `id`, whose revert timer started at `armed_at` or slightly later. Fails
+    /// if the host reverted the change or stays unreachable.
     pub(super) async fn confirm(&self, host: &str, id: &str, armed: Instant) -> Result<(), String> {
         let link = self.links.get(host).ok_or("there is no connection to it")?;
         let mut why = String::new();

@@ -1,5 +1,4 @@
-//! Owns when a change that must be confirmed may go: in one script with the units
-//! that read it. Pure. Must not know what the change does.
+//! Keeps a change that needs confirmation in the same batch as the units that it notifies.
 
 use std::collections::BTreeSet;
 
@@ -12,8 +11,11 @@ use crate::graph::Node;
 use crate::resource::Kind;
 
 impl Schedule<'_> {
-    /// A unit that reads it cannot go along yet. Confirmed before, nothing would take
-    /// it back where the power is cut before that unit reads it.
+    /// Returns whether a change that needs confirmation must wait, because a unit that it notifies
+    /// cannot join the batch yet.
+    ///
+    /// If the change were confirmed before the unit loaded it, a power failure in between would
+    /// activate an untested change with nothing to revert it.
     pub(super) fn too_early(&self, index: usize) -> bool {
         self.resources[index].confirm
             && self.resource_nodes().find(|(_, other)| *other == index).is_some_and(|(node, _)| {
@@ -22,12 +24,13 @@ impl Schedule<'_> {
             })
     }
 
-    /// Its host's turn is over with it. A change that must be confirmed is read before.
+    /// Returns whether the step's dependents must go into a later batch. This holds for serial
+    /// steps, except those that need confirmation, whose units must follow in the same batch.
     pub(super) fn ends_turn(&self, index: usize) -> bool {
         self.tasks.get(&index).is_some_and(|task| task.serial) && !self.resources[index].confirm
     }
 
-    /// Units on its host that will read it.
+    /// Returns the waiting units on the same host that the step notifies.
     fn readers(&self, index: usize) -> impl Iterator<Item = NodeIndex> {
         let step = &self.resources[index];
         let reads = |other: usize| match &self.resources[other].kind {
@@ -44,7 +47,8 @@ impl Schedule<'_> {
             .map(|(node, _)| node)
     }
 
-    /// Something that neither waits for the change nor can go along is in the way.
+    /// Returns whether `unit` has an unfinished dependency that neither depends on `change` nor can
+    /// join its batch.
     fn held_up(&self, reader: NodeIndex, change: NodeIndex) -> bool {
         let (mut open, mut seen) = (vec![reader], BTreeSet::new());
         while let Some(node) = open.pop() {

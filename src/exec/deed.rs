@@ -1,22 +1,22 @@
-//! Owns what a step that was done did to its resource, in the words of the plan: what
-//! it adds there is added here. Must not know how it was done.
+//! Classifies what a step did to its resource, in the same categories as the plan.
 
 use serde::Serialize;
 
 use crate::plan::Assessment;
 use crate::resource::{Change, Kind, sealed};
 
+/// The action that a step performs on its resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Deed {
     Added,
-    /// What was there in its place is kept elsewhere, or gone.
+    /// An existing object was moved aside or deleted to make room for the resource.
     Replaced,
     Changed,
     Removed,
-    /// Another password.
+    /// A password was changed.
     Rotated,
-    /// Another certificate.
+    /// A certificate was reissued.
     Renewed,
 }
 
@@ -32,7 +32,7 @@ impl Deed {
         }
     }
 
-    /// What will be done; `None` where nothing can.
+    /// Returns the action for an assessment, or `None` if there is no change that can be applied.
     pub(super) fn of(assessment: &Assessment) -> Option<Self> {
         let changes = |name: &str| assessment.change.to(name).is_some();
         match &assessment.change {
@@ -56,7 +56,8 @@ impl Deed {
         }
     }
 
-    /// Where the plan counts it: to add, to change, to remove.
+    /// Returns the action's index in the plan's counts: 0 for added, 1 for changed and 2 for
+    /// removed.
     pub fn slot(self) -> usize {
         match self {
             Self::Added | Self::Replaced => 0,
@@ -90,7 +91,7 @@ mod tests {
         let (create, update) =
             (|names: &[&str]| Change::Create(fields(names)), |names: &[&str]| Change::Update(fields(names)));
         let why = String::new;
-        // kind, change, its word, where it counts: added, changed, removed
+        // Each case is a kind, a change, and the expected action name and count index.
         for (kind, change, expected) in [
             (&group, create(&["exists"]), Some(("added", 0))),
             (&group, create(&["exists", "replaces"]), Some(("replaced", 0))),

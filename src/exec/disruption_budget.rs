@@ -1,5 +1,5 @@
-//! Owns whether a host may be missed for a moment: by every group that has members
-//! there, as they are right before. Must not know what is done to the host.
+//! Checks, immediately before a disruptive step, that every group can tolerate a brief outage of
+//! the host.
 
 use std::time::{Duration, Instant};
 
@@ -14,10 +14,12 @@ use crate::group::{GroupId, Reason, Refusal};
 use crate::resource::Kind;
 
 impl Worker<'_> {
-    /// Of these steps those that may take the host's members down, where some group
-    /// cannot do without them. What a group itself orders is judged by that group.
-    /// What is confirmed or taken back may go on where a group has no member to spare:
-    /// open connections outlive it, and a host that is to help has to be let in.
+    /// Returns failures for the steps that may take down the host's members, if a group cannot
+    /// spare them.
+    ///
+    /// Rolling steps are exempt, because their own group checks them. Changes with a revert timer
+    /// may proceed even if a group has no member to spare: open connections survive them, and a new
+    /// host may need them in order to join.
     pub(super) async fn over_budget(
         &self,
         host: &str,
@@ -40,8 +42,8 @@ impl Worker<'_> {
         }
     }
 
-    /// Reads until every group can do without the host, or at least has nobody else
-    /// who fell since the run began.
+    /// Polls until every group can spare `host` and no member elsewhere has become unhealthy during
+    /// the run. With `has_revert_timer`, only the second condition applies.
     async fn spare(&self, host: &str, confirmed: bool) -> Result<(), String> {
         let formed = |group: &GroupId| group.formed(&self.view());
         if !GroupId::ALL.iter().any(formed) {
@@ -66,8 +68,8 @@ impl Worker<'_> {
         }
     }
 
-    /// A member, other than this one of a host, that does not do its part for whatever
-    /// reason. One that this run starts is not there yet.
+    /// Returns a refusal that names the group's unhealthy members, if there are any. Ignores
+    /// `except`, which is a host and a member name, and members that this run has yet to start.
     pub(super) fn absent(
         &self,
         group: GroupId,
@@ -87,14 +89,16 @@ impl Worker<'_> {
         (!down.is_empty()).then(|| Refusal::new(Reason::Missing, says()))
     }
 
-    /// Of whichever group: a host that is half down is one less for all of them.
+    /// Applies `check_newly_unhealthy` to every formed group, because a partly failed host is a
+    /// risk to all of them.
     pub(super) fn anybody_fell(&self, host: &str, view: &View) -> Option<(GroupId, Refusal)> {
         let mut formed = GroupId::ALL.into_iter().filter(|group| group.formed(view));
         formed.find_map(|group| Some((group, self.fell(group, host, view)?)))
     }
 
-    /// Members elsewhere that were well when the run began, and are not now. Those
-    /// that were away before may stay away.
+    /// Returns a refusal that names the members on other hosts that were healthy when the run began
+    /// and are unhealthy now. Members that were already unhealthy, or are being removed, are
+    /// ignored.
     pub(super) fn fell(&self, group: GroupId, host: &str, view: &View) -> Option<Refusal> {
         let leaves = |other: &str| {
             let gone = |r: &&crate::expand::Resource| {

@@ -1,6 +1,8 @@
-//! Owns disturbing one member of a formed group: the group is fit, leadership is
-//! elsewhere, the change is made, the member is healthy again. Each time by what
-//! was read right before. Must not know what a member's change is.
+//! Changes one member of a formed group.
+//!
+//! The worker waits until the group can tolerate the change, moves leadership elsewhere, applies
+//! the change and waits until the member is healthy again. Each decision is based on a probe made
+//! immediately before it.
 
 use std::time::{Duration, Instant};
 
@@ -18,11 +20,12 @@ use crate::group::{GroupId, Handover};
 use crate::plan::Assessment;
 use crate::resource::Script;
 
-/// Seconds a group may take to be fit for disturbing one of its members.
+/// The number of seconds to wait for a group to be able to spare a member.
 pub(super) const FIT_SECONDS: u64 = if cfg!(test) { 3 } else { 60 };
 
 impl Worker<'_> {
-    /// One member of a formed group. No outcome where it goes back in line.
+    /// Applies a rolling step to one member of a formed group. Returns no outcome if the step must
+    /// be requeued.
     pub(super) async fn roll(&self, group: GroupId, index: usize) -> Vec<(usize, Outcome)> {
         let Some(host) = self.assessment(index).map(|a| a.host) else { return Vec::new() };
         let mut outcomes = match self.disturb(group, index, &host).await {
@@ -44,7 +47,7 @@ impl Worker<'_> {
             return Ok(vec![(index, Outcome::Unchanged)]);
         }
         if group.waits_for_leader(host, &self.view()) {
-            // It was chosen by what was known before: its turn comes once more.
+            // The step was scheduled from older facts, so it is requeued once.
             if lock(&self.sent_back).insert(index) {
                 return Ok(Vec::new());
             }
@@ -52,19 +55,19 @@ impl Worker<'_> {
             return Ok(vec![(index, Outcome::Deferred { because })]);
         }
         let handed = self.clear(group, index, host).await?;
-        // Its own start as a follower may have been all that it needed.
+        // Restarting as a replica during the handover may already have applied the change.
         if handed && self.fit(group, index, host).await?.change.is_none() {
             return Ok(vec![(index, Outcome::Changed)]);
         }
         let outcomes = self.start(group, host, &[index]).await;
         self.broke(host, &outcomes);
-        // It did what it could: the rest follows the leader.
+        // If the rest of the change depends on the leader's restart, the step is requeued.
         let again = group.waits_for_leader(host, &self.view());
         Ok(if again { Vec::new() } else { outcomes })
     }
 
-    /// Reads until nothing speaks against disturbing the member; then, what it
-    /// has to do.
+    /// Polls until the member can safely be interrupted or has nothing to change, and returns its
+    /// current assessment.
     async fn fit(&self, group: GroupId, index: usize, host: &str) -> Result<Assessment, String> {
         let member = self.planner.resources[index].item.as_deref();
         let seconds = if self.proving(group) { PROOF_SECONDS } else { FIT_SECONDS };
@@ -98,12 +101,14 @@ impl Worker<'_> {
         }
     }
 
-    /// Whoever leads cannot while this is done.
+    /// Returns whether the change interrupts the member, so that it cannot act as leader in the
+    /// meantime.
     fn takes_lead(&self, index: usize, assessment: &Assessment) -> bool {
         !self.planner.resources[index].guest && assessment.kind.manage().disturbs(&assessment.change)
     }
 
-    /// Sees to it that somebody else leads; whether that had to be changed.
+    /// Hands leadership to another member if the change requires it. Returns whether a handover
+    /// took place.
     async fn clear(&self, group: GroupId, index: usize, host: &str) -> Result<bool, String> {
         let member = self.planner.resources[index].item.as_deref();
         let disturbs = self.assessment(index).is_some_and(|a| self.takes_lead(index, &a));
@@ -140,7 +145,7 @@ impl Worker<'_> {
         Ok(true)
     }
 
-    /// Some resource of the same member knows how its leadership is handed over.
+    /// Returns the handover script from the first resource of the same member that provides one.
     pub(super) fn hand_over_script(
         &self,
         index: usize,

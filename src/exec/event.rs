@@ -1,5 +1,5 @@
-//! Owns what a run says of itself while it happens. Data only: the reporters
-//! decide what people see. Must not hold a secret.
+//! The progress events of a run. Reporters decide how to display them, so events must never contain
+//! a secret.
 
 use crate::group::{Reason, Refusal};
 use serde::Serialize;
@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::deed::Deed;
 use crate::plan::UnreachableKind;
 
-/// How one step ended.
+/// The way in which a step ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "outcome")]
 pub enum Outcome {
@@ -16,16 +16,17 @@ pub enum Outcome {
     Failed {
         why: String,
     },
-    /// Something it depends on failed or could not be done.
+    /// A dependency failed or could not be run.
     Skipped {
         because: String,
     },
-    /// Its host does not answer, or was not selected.
+    /// The step was not selected, or its host is unreachable.
     Deferred {
         because: String,
     },
 }
 
+/// A progress report from connecting to hosts, probing them or applying a plan.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "event")]
 pub enum Event {
@@ -45,12 +46,12 @@ pub enum Event {
         host: String,
         millis: u64,
     },
-    /// A run begins; `total` steps have something to do.
+    /// A run has started. `total` is the number of steps that have a change.
     RunStarted {
         run: String,
         total: usize,
     },
-    /// A run before this one was cut: where.
+    /// The previous run was interrupted at `step`.
     Resumed {
         run: String,
         step: String,
@@ -58,17 +59,17 @@ pub enum Event {
     Locked {
         hosts: Vec<String>,
     },
-    /// A batch of steps begins on a host.
+    /// A batch of steps has started on a host.
     BatchStarted {
         host: String,
         steps: Vec<String>,
     },
-    /// One line a step printed, secrets masked.
+    /// A step printed a line. Secrets are redacted.
     Output {
         host: String,
         line: String,
     },
-    /// How far the step is that a host is at: `patroni, 12 of 125`.
+    /// A host's current step reported its progress, such as `patroni, 12 of 125`.
     Progress {
         host: String,
         what: String,
@@ -77,24 +78,24 @@ pub enum Event {
         host: String,
         id: String,
         outcome: Outcome,
-        /// What it did, where it did something.
+        /// The action that the step performed, if it changed anything.
         deed: Option<Deed>,
         millis: u64,
     },
-    /// A host or group is being waited for: what for, and what is seen.
+    /// The run is waiting for `what`, such as a host or a group, whose current state is `seen`.
     Waiting {
         what: String,
         seen: String,
-        /// Where a group cannot do without a member: the kind of reason.
+        /// The category of the reason, if a group cannot currently spare a member.
         #[serde(skip_serializing_if = "Option::is_none")]
         reason: Option<Reason>,
     },
-    /// A gate or wait passed.
+    /// A gate or health check has passed.
     Healthy {
         what: String,
         millis: u64,
     },
-    /// Somebody else let go of what was waited for.
+    /// Another process has released the lock that a step was waiting for.
     Free {
         what: String,
         millis: u64,
@@ -116,18 +117,18 @@ impl Event {
         Self::Waiting { what: what.into(), seen: seen.into(), reason: None }
     }
 
-    /// A group cannot do without a member of `what` yet.
+    /// Creates the event for a wait in which a group cannot yet spare the member named by `what`.
     pub(super) fn refused(what: String, why: Refusal) -> Self {
         Self::Waiting { what, seen: why.says, reason: Some(why.reason) }
     }
 }
 
-/// Where events go.
+/// A receiver of events.
 pub trait Sink: Send + Sync {
     fn event(&self, event: Event);
 }
 
-/// Swallows everything.
+/// Discards all events.
 impl Sink for () {
     fn event(&self, _event: Event) {}
 }

@@ -1,5 +1,5 @@
-//! Owns the end of a run: all hosts read once more, what still differs named.
-//! Must not change anything else than the ledgers.
+//! The final phase of a run: resolves pending rollbacks, probes the hosts again and writes the
+//! ledgers.
 
 use super::error::ApplyError;
 use super::gather::probe_all;
@@ -11,7 +11,8 @@ use crate::plan::{AFTER, Assessment};
 use crate::resource::Change;
 
 impl Worker<'_> {
-    /// Reads everything again: after a run the whole plan must be empty.
+    /// Finishes the run. A new plan should now be empty, so any unexplained difference is reported
+    /// in the summary.
     pub(super) async fn finish(self, summary: &mut Summary) -> Result<(), ApplyError> {
         self.prove().await;
         self.withdraw().await;
@@ -32,7 +33,7 @@ impl Worker<'_> {
             let among = |list: &[(String, String)]| list.iter().any(|(other, _)| other == id);
             among(&summary.failed) || among(&summary.skipped) || among(&summary.deferred)
         };
-        // What is only known after another one that differs is not at fault.
+        // A pending restart is expected if the change that causes it was not applied.
         let follows =
             |a: &&Assessment| a.debt().and_then(|f| f.to.strip_prefix(AFTER)).is_some_and(untouched);
         let differs = plan.changes().filter(|a| a.change.is_work() && !matches!(a.change, Change::Late(_)));
@@ -50,7 +51,8 @@ impl Worker<'_> {
     }
 }
 
-/// Nobody knows how this is, so it is no fault of its step.
+/// Returns the id and deferral reason for a resource that could not be probed. Its state is
+/// unknown, so its step is not blamed.
 fn unknown(found: &Assessment) -> (String, String) {
     let why = found.change.held().unwrap_or_default();
     (found.id.to_string(), format!("could not be read after the run: {why}"))

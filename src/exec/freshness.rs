@@ -1,5 +1,5 @@
-//! Owns when a host was changed last, and when all members of groups were read last: a reading
-//! counts for whoever waits if it began after the change. Must not know what was read.
+//! Tracks when hosts were last changed and probed, so that a probe that began after the last change
+//! can be reused.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -8,20 +8,23 @@ use std::time::{Duration, Instant};
 use super::mutex::lock;
 use crate::group::GroupId;
 
-/// A reading of healthy members takes a fifth of this.
-/// Tests count readings, and a busy machine must not add one.
+/// The age up to which a probe counts as current, about five times the duration of a probe of
+/// healthy members. It is longer in tests, which count probes and must pass on a busy machine.
 const JUST_NOW: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 1 });
 
+/// The times of a run's most recent change and probes.
 #[derive(Debug)]
 pub(super) struct Freshness {
     changed: Mutex<Instant>,
-    /// The first and the last of the readings in a row that found a group healthy.
+    /// For each group, the start times of the first and the last of the consecutive polls that
+    /// found it healthy.
     healthy: Mutex<BTreeMap<GroupId, (Instant, Instant)>>,
-    /// Whoever reads holds it meanwhile.
+    /// The start time of the last poll of all groups. The mutex is held during a poll, so that
+    /// concurrent callers share the result.
     pub read: tokio::sync::Mutex<Option<Instant>>,
-    /// The same for readings of one group alone.
+    /// Like `last_poll`, for polls of a single group.
     pub glanced: tokio::sync::Mutex<BTreeMap<GroupId, Instant>>,
-    /// When hosts were read whole that nothing was sent to since.
+    /// The start time of the last full probe of each host that has received no batch since.
     whole: Mutex<BTreeMap<String, Instant>>,
 }
 
@@ -38,28 +41,28 @@ impl Default for Freshness {
 }
 
 impl Freshness {
-    /// A host is other than it was.
+    /// Records that a host has changed, which invalidates earlier health polls.
     pub(super) fn change(&self) {
         *lock(&self.changed) = Instant::now();
         lock(&self.healthy).clear();
     }
 
-    /// A reading of all that `host` holds `began` then.
+    /// Records a probe of all resources of `host` that started at `began`.
     pub(super) fn saw_whole(&self, host: &str, began: Instant) {
         lock(&self.whole).insert(host.to_owned(), began);
     }
 
-    /// Something is sent to `host`.
+    /// Invalidates the full probe of `host` before a batch is sent to it.
     pub(super) fn forget(&self, host: &str) {
         lock(&self.whole).remove(host);
     }
 
-    /// All of `host` was read just now, after its last change.
+    /// Returns whether `host` was fully probed within `MAX_AGE` and has not been changed since.
     pub(super) fn is_known(&self, host: &str) -> bool {
         lock(&self.whole).get(host).is_some_and(|began| began.elapsed() < JUST_NOW)
     }
 
-    /// Takes over what a reading of `groups` found that `began` then.
+    /// Records the health of `groups` as found by a poll that started at `began`.
     pub(super) fn saw(&self, began: Instant, groups: &[GroupId], healthy: impl Fn(GroupId) -> bool) {
         for group in groups.iter().copied() {
             if began > self.changed() && healthy(group) {
@@ -70,19 +73,21 @@ impl Freshness {
         }
     }
 
-    /// Readings at least `apart` found it healthy since the last change, the newest just now.
+    /// Returns whether the group has been healthy since the last change in polls that span at least
+    /// `apart`, the latest of them within `MAX_AGE`.
     pub(super) fn steady(&self, group: GroupId, apart: Duration) -> bool {
         let seen = lock(&self.healthy).get(&group).copied();
         seen.is_some_and(|(first, last)| last - first >= apart && last.elapsed() < JUST_NOW)
     }
 
-    /// A reading that began after this is new, and of the hosts as they were left.
+    /// Returns the time after which a poll must have started to be both recent and later than the
+    /// last change.
     pub(super) fn recent(&self) -> Instant {
         let now = Instant::now();
         self.changed().max(now.checked_sub(JUST_NOW).unwrap_or(now))
     }
 
-    /// When that was last.
+    /// Returns the time of the last change to any host.
     pub(super) fn changed(&self) -> Instant {
         *lock(&self.changed)
     }
@@ -94,7 +99,7 @@ mod tests {
 
     const APART: Duration = Duration::from_secs(10);
 
-    /// After readings that are `APART` from each other.
+    /// Returns the state after polls with the given results, `APART` from each other.
     fn after(readings: &[bool]) -> Freshness {
         let freshness = Freshness::default();
         for (number, healthy) in (1..).zip(readings) {

@@ -1,5 +1,4 @@
-//! Owns gates that nobody has to ask, as none of their members could be tried.
-//! Pure. Must not know how a group is asked.
+//! Detects gates that are not worth polling because no member step succeeded.
 
 use petgraph::graph::NodeIndex;
 
@@ -9,8 +8,10 @@ use super::task::State;
 use crate::graph::Node;
 
 impl Schedule<'_> {
-    /// A gate of which no member could even be tried. Members of a group that is
-    /// there need no try: not to be selected is no such reason.
+    /// Returns the outcome of a ready gate if none of its member steps succeeded, and `None` if the
+    /// gate must be polled.
+    ///
+    /// An unselected member of a formed group counts as a success, because it may be running.
     pub(super) fn hopeless(&self, node: NodeIndex) -> Option<Outcome> {
         let Node::Gate(group) = self.graph.dag[node] else { return None };
         let members: Vec<NodeIndex> = self.graph.predecessors(node).map(|(from, _)| from).collect();

@@ -1,5 +1,4 @@
-//! Owns reading hosts: connections in parallel, one probe per host. Must not
-//! write: it holds probers only, beside the connections it hands on.
+//! Connects to hosts and probes their facts in parallel, without changing anything on them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,19 +14,21 @@ use crate::facts::{Facts, Needs, parse, probe_body, probe_program};
 use crate::plan::{Unreachable, UnreachableKind};
 use crate::transport::{Connection, Dialer, ProbeText, Prober, Protection, Target, TransportError};
 
-/// A probe of a healthy host takes a tenth of a second; REST questions to a
-/// frozen service up to 3 s each.
+/// The time limit for a probe. A healthy host needs a tenth of a second, but each REST query to a
+/// frozen service takes up to 3 s.
 const PROBE_LIMIT: Duration = Duration::from_mins(1);
 
-/// Hosts that are read at once. Each answer lies in memory until it is whole: 0.3 MB for 440 steps.
+/// The initial number of concurrent probes. Each response is buffered until it is complete, which
+/// takes 0.3 MB for 440 steps.
 const AT_ONCE: usize = 16;
-/// Silent hosts take time and no memory: each one that failed lets three more in, up to this.
+/// The maximum number of concurrent probes. Unreachable hosts cost time but no memory, so each
+/// failure allows three more probes.
 const AT_MOST: usize = 128;
 
-/// Most characters that are told of the last line a host's shell complained with.
+/// The maximum number of characters reported from the last line of a failed probe's stderr.
 const LAST_WORDS: usize = 300;
 
-/// Hosts that answered, and why the others did not.
+/// The results from the hosts that responded, and the errors of the other hosts.
 #[derive(Debug)]
 pub struct Gathered<T> {
     pub ok: BTreeMap<String, T>,
@@ -53,7 +54,7 @@ impl<T> Gathered<T> {
     }
 }
 
-/// Connects to all targets at once.
+/// Connects to all targets in parallel.
 pub async fn connect(targets: &[Target], sink: &dyn Sink) -> Gathered<Arc<Connection>> {
     let dialer = Dialer::default();
     let mut tasks = JoinSet::new();
@@ -78,7 +79,7 @@ pub async fn connect(targets: &[Target], sink: &dyn Sink) -> Gathered<Arc<Connec
     gathered
 }
 
-/// Probes the hosts of `needs` that have a prober, many of them side by side.
+/// Concurrently probes the hosts in `needs` that have a prober.
 pub async fn probe_all(
     probers: &BTreeMap<String, Prober>,
     needs: &BTreeMap<String, Needs>,
@@ -107,7 +108,7 @@ pub async fn probe_all(
     gathered
 }
 
-/// What an error makes of its host for a run.
+/// Classifies a transport error by the reason why the host is unreachable.
 pub fn away(error: &TransportError) -> Unreachable {
     let kind = match error {
         TransportError::NoRoute { .. } => UnreachableKind::NoRoute,

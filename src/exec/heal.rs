@@ -1,5 +1,5 @@
-//! Owns what comes before a plan is carried out, as members may be down for it: what an
-//! earlier run left unproved, and changes that only cure. Must not know what they are.
+//! Repairs groups before a plan is applied. Members may be down because an earlier run left an
+//! unverified change, or because they need a setting from the plan in order to start.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -20,8 +20,8 @@ use crate::plan::{Assessment, Observed, Plan, Planner};
 use crate::resource::Cure;
 
 impl Worker<'_> {
-    /// Before anything waits for a group: what an earlier run left unproved, and changes
-    /// that members are down for.
+    /// Resolves the unverified changes of earlier runs and applies the changes that unhealthy
+    /// members need. This must happen before any step waits for a group.
     async fn heal(&self) {
         self.conclude(None, true).await;
         let mut cures = self.cures();
@@ -47,7 +47,8 @@ impl Worker<'_> {
         curing(&self.planner, &observed).into_iter().filter(|(a, _)| self.selected(a)).collect()
     }
 
-    /// After a power cut members start for a while, with whatever settings.
+    /// Gives members time to recover without a repair. After a power failure they take a while to
+    /// start, whatever their settings.
     async fn give_time(&self, cures: &[(Assessment, Cure)]) {
         let started = Instant::now();
         let mut look = started;
@@ -67,7 +68,8 @@ impl Worker<'_> {
     }
 }
 
-/// Changes that must come first, as members are down that only they may cure.
+/// Returns the changes that must be applied first, because members that are down may need them in
+/// order to start.
 fn curing(planner: &Planner<'_>, observed: &Observed) -> Vec<(Assessment, Cure)> {
     let resources = planner.resources.iter().enumerate().filter(|(_, r)| r.once.is_some());
     let assessed = resources.filter_map(|(index, r)| {
@@ -82,8 +84,7 @@ fn curing(planner: &Planner<'_>, observed: &Observed) -> Vec<(Assessment, Cure)>
 }
 
 impl<'a> Apply<'a> {
-    /// What stands between a group and its health is done before the plan is carried out,
-    /// and the plan made anew.
+    /// Repairs groups before the main loop if that is necessary, and then computes the plan again.
     pub(super) async fn heal(
         &mut self,
         run: &str,
@@ -106,7 +107,7 @@ impl<'a> Apply<'a> {
         Ok((held, journal))
     }
 
-    /// The same run, which has nothing to carry out yet.
+    /// Returns a copy of this run with an empty plan. The observations are moved into the copy.
     fn twin(&mut self) -> Apply<'a> {
         Apply {
             planner: self.planner,

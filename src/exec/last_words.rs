@@ -1,5 +1,5 @@
-//! Owns why a member that others wait for does not come: its service ends again and again,
-//! and says why. Must not know how that is mended.
+//! Detects members whose service keeps exiting while a run waits for them, and reports the last log
+//! line before the exit.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -11,15 +11,16 @@ use crate::group::GroupId;
 use crate::resource::Kind;
 use crate::shell::quote;
 
-/// Between two questions: most members come before the first.
+/// The interval between log queries. Most members are healthy before the first query.
 const EVERY: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 30 });
-/// A service that ended so often while it was waited for does not come by itself.
+/// The number of exits during one wait after which a service is not expected to recover.
 const HOPELESS: u32 = 8;
-/// For awk: how often it ended, and its last line before that. Once is a restart.
+/// An awk program that prints the number of exits in a service log and the line before the last
+/// exit. A single exit is ignored, because it is a normal restart.
 const ENDS: &str = r"/: Main process exited/ { ends++; said = last } { last = $0 }
 END { if (ends > 1) print ends, substr(said, 1, 300) }";
 
-/// A service that ended more than once.
+/// A service that exited more than once.
 #[derive(Debug, PartialEq, Eq)]
 struct Ended {
     host: String,
@@ -28,7 +29,7 @@ struct Ended {
     said: String,
 }
 
-/// What is known of the services of one group since somebody waits for it.
+/// The repeated exits of a group's services since a wait for the group began.
 #[derive(Debug)]
 pub(super) struct LastWords {
     began: Instant,
@@ -41,7 +42,7 @@ impl LastWords {
         Self { began, asked: began, ended: Vec::new() }
     }
 
-    /// Asks every half minute, and where the wait is `over`.
+    /// Queries the service logs if `QUERY_INTERVAL` has passed or the wait has timed out.
     pub(super) async fn ask(&mut self, worker: &Worker<'_>, group: GroupId, over: bool) {
         if !over && self.asked.elapsed() < EVERY {
             return;
@@ -67,12 +68,12 @@ impl LastWords {
         self.ended = units.iter().filter_map(heard).flatten().collect();
     }
 
-    /// Nothing will come of it.
+    /// Returns whether a service has exited too often for further waiting to help.
     pub(super) fn hopeless(&self) -> bool {
         self.ended.iter().any(|one| one.times >= HOPELESS)
     }
 
-    /// After what was seen of the members.
+    /// Appends a description of each crashing service to the group's `status`.
     pub(super) fn after(&self, seen: String) -> String {
         let tell = |one: &Ended| {
             let Ended { host, unit, times, said } = one;
@@ -103,7 +104,7 @@ mod tests {
     const JOURNAL: &str = "Started k3s.service.\nlevel=fatal msg=\"Error: no token\"
 k3s.service: Main process exited, code=exited, status=1/FAILURE\nk3s.service: Failed with result 'exit-code'.\n";
 
-    /// What awk makes of a journal with so many ends.
+    /// Returns the awk program's output for a log with the given number of exits.
     fn counted(ends: usize) -> String {
         let mut awk =
             Command::new("awk").arg(ENDS).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();

@@ -1,5 +1,5 @@
-//! Owns the writing of ledgers: what a run is about to make, before it does, and
-//! what it reached, at its end. Must not change anything else.
+//! Writes the ledgers on the hosts: ownership before a run's first change, and the applied state
+//! after its last.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,12 +16,12 @@ use crate::plan::{Assessment, Plan};
 use crate::resource::{Change, Kind, PRELUDE};
 use crate::shell::quote;
 
-/// A ledger is a few kilobytes.
+/// The time limit for writing a ledger, which is only a few kilobytes.
 const WRITE_LIMIT: std::time::Duration = std::time::Duration::from_secs(30);
 
 impl Worker<'_> {
-    /// Before the first change: what was not there and is now to be made is
-    /// hacluster's, and of which secrets it is, also where the run is cut.
+    /// Records, before the first change, the resources that the run will create and the generation
+    /// of the secrets it uses. Both are then known even if the run is interrupted.
     pub(super) async fn claim(&self, deferred: &BTreeMap<usize, String>) {
         let assessed: Vec<Assessment> =
             lock(&self.assessed).values().filter(|a| !deferred.contains_key(&a.index)).cloned().collect();
@@ -37,7 +37,8 @@ impl Worker<'_> {
         self.put(texts, |_| String::new()).await;
     }
 
-    /// After the last change: what is as it should be, and what is no more.
+    /// Records the converged resources after the last change, and drops the entries of resources
+    /// that are no longer managed.
     pub(super) async fn write_ledgers(&self, plan: &Plan) {
         let texts = self.texts(|host, ledger| {
             let mut whole = true;
@@ -59,7 +60,8 @@ impl Worker<'_> {
         self.put(texts, |host| remember(host, self.planner.resources)).await;
     }
 
-    /// What runs once is known wherever it may run: another one may lead next time.
+    /// Returns whether the resource is recorded in the ledger of `host`. A run-once resource is
+    /// recorded on every host where it may run, because the leader can change.
     fn concerns(&self, host: &str, assessment: &Assessment) -> bool {
         let resource = &self.planner.resources[assessment.index];
         let may = || resource.once.is_some() && resource.hosts.iter().any(|other| other == host);
@@ -81,7 +83,8 @@ impl Worker<'_> {
         }
     }
 
-    /// Ids of what is asked for, and of what is not any more and still there.
+    /// Returns the ids that stay in the ledger: configured resources, and orphaned resources that
+    /// still exist.
     fn held<'a>(&'a self, host: &str, plan: &'a Plan) -> BTreeSet<&'a str> {
         let asked = self.planner.resources.iter().filter(|r| !matches!(r.kind, Kind::Gone(_)));
         let there = plan
@@ -91,7 +94,8 @@ impl Worker<'_> {
         asked.map(|r| r.id.as_str()).chain(there.map(|a| a.id.as_str())).collect()
     }
 
-    /// The ledgers that `change` makes other than what lies on their hosts.
+    /// Applies `change` to the ledger of each selected host, and returns the ledgers that now
+    /// differ from the stored ones.
     fn texts(&self, change: impl Fn(&str, &mut Ledger)) -> BTreeMap<String, Ledger> {
         let observed = lock(&self.observed);
         let mut texts = BTreeMap::new();
@@ -113,7 +117,7 @@ impl Worker<'_> {
             if ledger == Ledger::new(&ledger.cluster, ledger.salt.clone()) {
                 continue;
             }
-            // They came of those that the host was given before: else nothing would run.
+            // These secrets descend from those the host had, or the run would have been refused.
             let given = self.planner.secrets.and_then(|secrets| secrets.generation());
             ledger.secrets = given.map(str::to_owned).or(ledger.secrets);
             if old.as_ref() != Some(&ledger) {
@@ -123,14 +127,15 @@ impl Worker<'_> {
         texts
     }
 
-    /// `then`: what follows in the same script, by host.
+    /// Writes the ledgers to their hosts. `extra_script` returns the shell code to run afterwards
+    /// on each host.
     async fn put(&self, ledgers: BTreeMap<String, Ledger>, then: impl Fn(&str) -> String) {
         join_all(ledgers.iter().map(|(host, ledger)| self.put_one(host, ledger, then(host)))).await;
     }
 
     async fn put_one(&self, host: &str, ledger: &Ledger, then: String) {
         let Some(connection) = self.links.get(host) else { return };
-        // Only under the lock that this run took there.
+        // A ledger is written only on hosts that this run has locked.
         let Some(fence) = self.lock.fences.get(host) else { return };
         let script = puts(&self.run, *fence, ledger) + &then;
         let why = match connection.run(&script, WRITE_LIMIT, None).await {
@@ -143,8 +148,10 @@ impl Worker<'_> {
     }
 }
 
-/// The key lies in a file of its own; copies of older ledgers hold it still, so none
-/// of them is kept.
+/// Returns the script that writes `ledger` if the fencing token is still current.
+///
+/// The ledger's key is stored in a separate file. Backup copies of ledgers in the older format
+/// contain the key, so all backup copies are deleted.
 pub(super) fn puts(run: &str, fence: u64, ledger: &Ledger) -> String {
     let text = serde_json::to_string(ledger).unwrap_or_default();
     format!(

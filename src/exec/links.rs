@@ -1,5 +1,4 @@
-//! Owns the connections of a run, and making a lost one anew. Must not know
-//! what travels over them.
+//! The connections of a run, and reconnection after one is lost.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -7,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use super::mutex::lock;
 use crate::transport::{Connection, Prober};
 
+/// The current connection to each host of a run.
 #[derive(Debug)]
 pub(super) struct Links {
     open: Mutex<BTreeMap<String, Arc<Connection>>>,
@@ -25,8 +25,10 @@ impl Links {
         lock(&self.open).clone()
     }
 
-    /// Connects to a host again, for everything that follows. The lock there
-    /// went with the old connection: from now on only its counter guards us.
+    /// Reconnects to `host` and uses the new connection for the rest of the run.
+    ///
+    /// The host's lock was released with the old connection, so from now on only the fencing token
+    /// protects against a concurrent run.
     pub(super) async fn reopen(&self, host: &str) -> Option<Arc<Connection>> {
         let fresh = self.get(host)?.reopen().await.ok()?;
         lock(&self.open).insert(host.to_owned(), Arc::clone(&fresh));

@@ -1,5 +1,5 @@
-//! Owns a program on each host that tells lines all the time, also after its host was away. Must
-//! not know what they tell.
+//! Runs a long-lived script on each host and collects its output lines, restarting the script after
+//! an outage.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,20 +10,21 @@ use tokio::time::sleep;
 
 use crate::transport::Connection;
 
-/// Without a line for so long, the connection counts as lost.
+/// The connection counts as lost if no line arrives for this long.
 const SILENCE: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_millis(300);
 const LIMIT: Duration = Duration::from_hours(1);
 
-/// A line of a host.
+/// A line of output from a host, with its arrival time.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Said {
     pub host: String,
-    /// Seconds since the listener began, when it arrived.
+    /// The arrival time, in seconds since the listener was created.
     pub at: f64,
     pub line: String,
 }
 
+/// A collector of timestamped output lines from several hosts.
 #[derive(Debug)]
 pub struct Listener {
     begun: Instant,
@@ -37,18 +38,18 @@ impl Default for Listener {
 }
 
 impl Listener {
-    /// Seconds since it began.
+    /// Returns the seconds since the listener was created.
     pub fn now(&self) -> f64 {
         self.begun.elapsed().as_secs_f64()
     }
 
-    /// All lines so far, the oldest first.
+    /// Returns all lines received so far, oldest first.
     pub fn said(&self) -> Vec<Said> {
         self.said.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Goes on until it is dropped. `script` has to tell a line at least every second, and to
-    /// end once nobody reads them.
+    /// Runs `script` on every host until the future is dropped. The script must print a line at
+    /// least once a second, and must exit when its output is closed.
     pub async fn listen(&self, links: &BTreeMap<String, Arc<Connection>>, script: &str) {
         join_all(links.iter().map(|(host, link)| self.follow(host, link, script))).await;
     }
@@ -95,7 +96,7 @@ mod tests {
         assert!(before < listener.now() && before < 1.0);
     }
 
-    /// A program that ended, as after a restart of its host, is started again.
+    /// A script ends when its host reboots, for example.
     #[tokio::test]
     async fn a_host_that_comes_back_is_heard_again() {
         let links = [("node1".to_owned(), Arc::new(Connection::Local(Local::new("node1"))))].into();

@@ -1,5 +1,5 @@
-//! Owns the lock: held on every host of a run by a process there that lives on
-//! our heartbeat. Must not know what the run does.
+//! The lock that excludes concurrent runs. On each host it is held by a process that exits when the
+//! heartbeats from this machine stop.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,9 +14,10 @@ use crate::facts::{Holder, Running};
 use crate::shell::quote;
 use crate::transport::{Connection, Held, TransportError};
 
-/// A beat every 5 s; the holder ends 30 s after the last (design §6.2): a
-/// client that vanished leaves sshd, and a plain flock, alive for hours.
+/// The interval between heartbeats. A plain `flock` is not enough, because sshd can keep the
+/// session of a vanished client alive for hours.
 const BEAT: Duration = Duration::from_secs(5);
+/// The number of seconds without a heartbeat after which a host releases the lock.
 const SILENCE_SECONDS: u32 = 30;
 const HOLD: &str = include_str!("lock.sh");
 
@@ -25,7 +26,7 @@ pub(super) fn run_id() -> String {
     format!("{stamp}-{:04x}", rand::random::<u16>())
 }
 
-/// Who holds the lock, for whoever meets it.
+/// Returns the description of this process that other runs show when they find a host locked.
 pub(super) fn who(command: &str, run: &str) -> String {
     let name = |path: &str| std::fs::read_to_string(path).unwrap_or_default().trim().to_owned();
     let user = std::env::var("USER").unwrap_or_else(|_| "someone".to_owned());
@@ -33,19 +34,19 @@ pub(super) fn who(command: &str, run: &str) -> String {
     format!("{user} on {machine}, hacluster {command}, run {run}, process {}", std::process::id())
 }
 
-/// The lock on all hosts of a run, until it is dropped.
+/// The lock on all hosts of a run. Dropping it releases the hosts.
 #[derive(Debug, Default)]
 pub struct Lock {
-    /// The counter each host gave: fences the batches of an older holder.
+    /// The fencing token of each locked host. A host rejects batches that carry an older token.
     pub fences: BTreeMap<String, u64>,
-    /// What an earlier run had left running on a host. It has ended since.
+    /// The batches that an earlier run left running, by host. They have ended by now.
     pub(super) adopted: BTreeMap<String, Running>,
-    /// Hosts that answer no more.
+    /// The hosts that had become unreachable when the lock was requested.
     pub(super) lost: BTreeMap<String, TransportError>,
     holders: Vec<Kept>,
 }
 
-/// One host's lock and the pulse that keeps it.
+/// The lock on one host and the heartbeat task that keeps it alive.
 #[derive(Debug)]
 struct Kept {
     held: Held,
@@ -58,7 +59,7 @@ impl Drop for Kept {
     }
 }
 
-/// A host's lock as it was taken.
+/// The result of locking one host.
 struct Taken {
     kept: Kept,
     fence: u64,
@@ -69,7 +70,8 @@ pub(super) fn script(who: &str) -> String {
     format!("hac_who={} hac_silence={SILENCE_SECONDS}\n{HOLD}", quote(who))
 }
 
-/// The lock of one host; or it answers no more.
+/// Locks one host. The inner error means that the host is unreachable, which does not abort the
+/// run.
 async fn take(
     host: &str,
     connection: &Connection,
@@ -110,9 +112,10 @@ fn busy(host: &str, rest: &str, running: Option<Running>) -> Busy {
     Busy { host: host.to_owned(), holder }
 }
 
-/// Tries all hosts in parallel. On conflict everything is let go again and tried
-/// anew with jitter, so that two runs do not block each other. What a run that
-/// vanished left running is waited for.
+/// Locks all hosts in parallel, waiting for any batch that an interrupted run left running.
+///
+/// On a conflict, all locks are released and the attempt is repeated after a random delay, so that
+/// two runs do not block each other.
 pub async fn acquire(
     connections: &BTreeMap<String, Arc<Connection>>,
     who: &str,

@@ -1,5 +1,4 @@
-//! Owns work that is no plan's: one script on one host, under the lock of all hosts. Must
-//! not know what it does.
+//! Runs individual scripts outside a plan while all hosts are locked.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +10,7 @@ use super::lock::{self, Lock, run_id, who};
 use crate::group::GroupId;
 use crate::transport::{Connection, Output};
 
-/// Hosts that no other run works on meanwhile.
+/// A set of hosts that no other run can change until this value is dropped.
 #[derive(Debug)]
 pub struct LockedHosts {
     links: BTreeMap<String, Arc<Connection>>,
@@ -19,19 +18,19 @@ pub struct LockedHosts {
 }
 
 impl LockedHosts {
-    /// `command` is shown to whoever finds them locked.
+    /// Locks all hosts. `command` is shown to other runs that find the hosts locked.
     pub async fn lock(links: &BTreeMap<String, Arc<Connection>>, command: &str) -> Result<Self, ApplyError> {
         let lock = lock::acquire(links, &who(command, &run_id()), &()).await?;
         Ok(Self { links: links.clone(), _lock: lock })
     }
 
-    /// Tells all that `leader` is about to hand over. Returns a sentence for each host that
-    /// did not get ready.
+    /// Prepares all hosts for a handover from `leader`. Returns a warning for each preparation that
+    /// failed.
     pub async fn announce(&self, group: GroupId, leader: &str) -> Vec<String> {
         announce(&self.links, group, leader).await
     }
 
-    /// How `script` ended; an error where that is not known.
+    /// Runs `script` on `host` and returns its output. An error means that the outcome is unknown.
     pub async fn run(&self, host: &str, script: &str, limit: Duration) -> Result<Output, String> {
         let link = self.links.get(host).ok_or_else(|| format!("{host} does not answer"))?;
         link.run(script, limit, None).await.map_err(|error| error.to_string())

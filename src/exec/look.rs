@@ -1,5 +1,4 @@
-//! Owns looks at groups: how long their health is waited for, and that one reading of all members
-//! serves everybody who waits. Must not know what was done to them.
+//! Polls the health of groups. Concurrent waiters share one probe of the members.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -13,19 +12,20 @@ use super::work::Worker;
 use crate::facts::Needs;
 use crate::group::GroupId;
 
-/// Seconds a member may take to be well with what is not proved yet.
+/// The number of seconds that a member has to become healthy with an unverified change.
 pub(super) const PROOF_SECONDS: u64 = if cfg!(test) { 3 } else { 20 };
-/// Between two looks at a group, at least.
+/// The minimum interval between two polls of a group.
 pub(super) const LOOK: Duration = Duration::from_millis(400);
-/// A gate passes after this many healthy looks in a row.
+/// The number of consecutive healthy polls that a gate requires.
 const LOOKS: u32 = 2;
 
-/// Between two looks at slow hosts, they have as long for their own work as a look took.
+/// Sleeps for as long as the last poll took, and at least `POLL_INTERVAL`, so that slow hosts have
+/// time for their own work.
 pub(super) async fn pause(look: Instant) {
     tokio::time::sleep(look.elapsed().max(LOOK)).await;
 }
 
-/// What must be probed on each host to judge a group.
+/// Returns the facts to probe on each host in order to assess the health of the groups.
 pub(super) fn group_needs(resources: &[crate::expand::Resource]) -> BTreeMap<String, Needs> {
     let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
     for (host, all) in crate::expand::needs(resources) {
@@ -38,12 +38,13 @@ pub(super) fn group_needs(resources: &[crate::expand::Resource]) -> BTreeMap<Str
 }
 
 impl Worker<'_> {
-    /// Reads every member of every group again.
+    /// Probes every member of every group.
     pub(super) async fn look(&self) {
         self.look_after(Instant::now()).await;
     }
 
-    /// The same, unless a reading that began after `then` is there. Returns when it began.
+    /// Probes all groups unless a poll that began after `since` is available. Returns the start
+    /// time of the poll that was used.
     pub(super) async fn look_after(&self, then: Instant) -> Instant {
         let mut newest = self.freshness.read.lock().await;
         if let Some(began) = newest.filter(|began| *began > then) {
@@ -52,8 +53,8 @@ impl Worker<'_> {
         *newest.insert(self.read_groups(&GroupId::ALL, &self.group_needs).await)
     }
 
-    /// The same for one group alone. A member that starts needs its host's time more than a
-    /// question to other groups does.
+    /// Like `poll_groups_after`, but probes only `group`, to reduce the load on a host whose member
+    /// is starting.
     async fn glance_after(&self, group: GroupId, then: Instant) -> Instant {
         let mut newest = self.freshness.glanced.lock().await;
         if let Some(began) = newest.get(&group).filter(|began| **began > then) {
@@ -78,6 +79,10 @@ impl Worker<'_> {
         began
     }
 
+    /// Polls until `healthy` holds for `REQUIRED_HEALTHY_POLLS` polls in a row.
+    ///
+    /// Fails on timeout, if a member is in a crash loop, or if the run is stopped. The timeout is
+    /// extended while members make progress in catching up.
     pub(super) async fn look_until(
         &self,
         what: &str,
@@ -90,7 +95,7 @@ impl Worker<'_> {
         let (mut passed, mut took, mut last_words) = (0, Duration::ZERO, LastWords::since(started));
         loop {
             let look = Instant::now();
-            // The look that lets a gate pass is one at all groups.
+            // The poll that lets a gate pass always covers all groups.
             let unwell = passed == 0 && !took.is_zero();
             seen = if unwell { self.glance_after(group, seen).await } else { self.look_after(seen).await };
             if self.may_leave(group) {
@@ -113,9 +118,10 @@ impl Worker<'_> {
                 return Err(format!("{what} was not healthy after {waited} s: {state}"));
             }
             self.sink.event(Event::waiting(what, state));
-            // Slow hosts are slow each time. One slow look met a service that was starting.
+            // Use the shorter of the last two polls: a slow host is slow every time, whereas a
+            // single slow poll only hit a service that was starting.
             let before = std::mem::replace(&mut took, look.elapsed());
-            // Two healthy looks are apart from beginning to beginning.
+            // The interval between two healthy polls is measured from start to start.
             let pause =
                 if passed > 0 { LOOK.saturating_sub(seen.elapsed()) } else { took.min(before).max(LOOK) };
             tokio::time::sleep(pause).await;

@@ -1,13 +1,12 @@
-//! Owns who may touch groups: two runs that see different hosts must not both do.
-//! Pure. Must not know how the lock is held.
+//! The majority rule, which prevents two runs that reach different hosts from both changing groups.
 
 use std::collections::BTreeMap;
 
 use crate::expand::Resource;
 use crate::quorum::majority;
 
-/// Why a run that holds the lock on these hosts must leave groups alone: they have no
-/// majority of the votes; where no group votes, of the hosts in groups.
+/// Returns the reason why a run must not change groups, if the hosts it has locked hold no majority
+/// of the votes. If no group has voting members, each host in a group counts as one vote.
 pub(super) fn outvoted(resources: &[Resource], held: impl Fn(&str) -> bool) -> Option<String> {
     let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
     let mut voting = "groups";
@@ -34,7 +33,7 @@ mod tests {
     #[test]
     fn a_majority_of_votes_decides() {
         let outvoted = |held: &[&str]| outvoted(&World::lab().resources, |host| held.contains(&host));
-        // one vote a node, two on the NAS
+        // Each node has one vote, and the NAS has two.
         assert_eq!(outvoted(&["node1", "node2", "node3"]), None);
         assert_eq!(outvoted(&["node3", "nas"]), None);
         let why = outvoted(&["node1", "node2"]).unwrap();

@@ -1,5 +1,29 @@
-//! Owns what touches hosts: reading them, and carrying out a plan. Must not
-//! print: everything that happens is an event.
+//! The executor: probes hosts and applies a plan to them.
+//!
+//! `connect` and `probe_all` collect the facts that a plan is computed from. `Apply` then carries
+//! out a confirmed plan and returns a `RunSummary`. This module prints nothing: progress is sent as
+//! `Event`s to an `EventSink`.
+//!
+//! A run has three phases:
+//!
+//! 1. Preparation locks every reachable host, waits for batches that an interrupted run left
+//!    behind, checks that the plan is still current and opens the journal.
+//! 2. The main loop takes `Work` from the `Schedule` and passes it to the `Worker`. The schedule
+//!    decides what may start and does no I/O. The worker combines the steps of one host into a
+//!    batch, which is a shell script that runs detached from the SSH connection and reports a
+//!    `StepResult` for each step.
+//! 3. The last phase probes the hosts again, reports resources that still differ and writes the
+//!    ledgers.
+//!
+//! The executor maintains these invariants:
+//!
+//! - A host runs one batch at a time, and each batch is recorded in the journal before it is sent.
+//! - A step counts as changed only if a new probe shows no difference. The first start of a group
+//!   member is verified by the group's health instead.
+//! - Batches and ledger writes check the host's fencing token, so a run that has lost its lock to
+//!   another run cannot start further changes.
+//! - Members of a formed group are restarted one at a time, normally with the leader last, and only
+//!   after a fresh probe shows that the group can tolerate the restart.
 
 mod announce;
 mod arrange;

@@ -1,5 +1,5 @@
-//! Owns the choice of the next work: what can share a script, what a group must
-//! order. Pure. Must not know how work is done.
+//! Selects the next piece of work: which steps can share a batch, and in which order the members of
+//! a group are changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,19 +13,20 @@ use crate::group::GroupId;
 use crate::resource::Kind;
 
 impl Schedule<'_> {
-    /// Ordered and gated by its group.
+    /// Returns the group that orders and gates the resource, or `None` if it is scheduled as an
+    /// ordinary step.
     pub(super) fn rolls(&self, index: usize, view: &View) -> Option<GroupId> {
         let resource = &self.resources[index];
         let group = resource.group.filter(|_| resource.rolling)?;
         if resource.guest {
-            // Its first start disturbs nobody.
+            // A guest only follows the group's order, and its first start interrupts nothing.
             let disturbs = self.tasks.get(&index).is_some_and(|task| task.disturbs);
             return (disturbs && group.formed(view)).then_some(group);
         }
         (matches!(resource.kind, Kind::Unit(_)) || group.formed(view)).then_some(group)
     }
 
-    /// The next work that can start now, marked as running.
+    /// Returns the next work that can start now, and marks it as running.
     pub(super) fn next(&mut self, view: &View) -> Option<Work> {
         let room = self.busy.len() < self.parallelism.hosts;
         let work = self
@@ -82,13 +83,14 @@ impl Schedule<'_> {
         })
     }
 
-    /// The most of `name` that may go on at once; `None` where nothing is said.
+    /// Returns the name and the value of the resource's named limit, if a value is configured.
     fn cap(&self, index: usize) -> Option<(&str, usize)> {
         let name = self.resources[index].limit.as_deref()?;
         Some((name, *self.parallelism.named.get(name)?))
     }
 
-    /// As many hosts as may be are at steps with this one's limit already.
+    /// Returns whether the maximum number of hosts are already running steps with this resource's
+    /// named limit.
     fn full(&self, index: usize) -> bool {
         let Some((name, most)) = self.cap(index) else { return false };
         let at_it = self.resource_nodes().filter(|(node, other)| {
@@ -98,13 +100,13 @@ impl Schedule<'_> {
         hosts.len() >= most
     }
 
-    /// Everything that can go in one script on a host that is free: a step whose
-    /// predecessors are done or stand before it in the same script.
+    /// Returns a batch for an idle host. It contains every step whose dependencies have finished or
+    /// come earlier in the same batch.
     fn batch(&self, view: &View) -> Option<Work> {
         let waiting = self.resource_nodes().filter(|(node, _)| *self.state(*node) == State::Waiting);
         let hosts: BTreeSet<&String> =
             waiting.filter_map(|(_, index)| Some(&self.tasks.get(&index)?.host)).collect();
-        // Who leads last: what goes wrong elsewhere does not come to it.
+        // Leaders go last, so that a change that fails elsewhere does not reach them.
         let leaders = GroupId::serving(view);
         let (last, first): (Vec<&String>, Vec<&String>) =
             hosts.into_iter().partition(|host| leaders.contains(host));
@@ -116,7 +118,7 @@ impl Schedule<'_> {
 
     fn collect(&self, host: &str, view: &View) -> Vec<(usize, Vec<usize>)> {
         let mut steps: Vec<(usize, Vec<usize>)> = Vec::new();
-        // What each node that counts as done within this script stands on.
+        // Maps each node that this batch satisfies to the steps that its dependents must require.
         let mut within: BTreeMap<NodeIndex, BTreeSet<usize>> = BTreeMap::new();
         for node in &self.graph.order {
             if *self.state(*node) != State::Waiting {
@@ -125,7 +127,7 @@ impl Schedule<'_> {
             let mut stands_on = BTreeSet::new();
             let satisfied = self.graph.predecessors(*node).all(|(from, edge)| {
                 if let Some(on) = within.get(&from) {
-                    // A soft edge is order only, and the script has an order.
+                    // A soft edge only sets the order, which the script already preserves.
                     stands_on.extend(on.iter().copied().filter(|_| !edge.soft));
                     return true;
                 }
@@ -140,7 +142,8 @@ impl Schedule<'_> {
                     let first = steps.first().map(|(first, _)| *first);
                     if self.fits(index, host, first, view) {
                         steps.push((index, stands_on.into_iter().collect()));
-                        // What is limited ends its script, so that others may go on soon.
+                        // A limited or serial step is not followed by its dependents, so that other
+                        // hosts get their turn sooner.
                         if self.cap(index).is_none() && !self.ends_turn(index) {
                             within.insert(*node, [index].into());
                         }
@@ -152,9 +155,9 @@ impl Schedule<'_> {
         steps
     }
 
-    /// It can go on `host` now, in one script with `first`.
+    /// Returns whether the resource can run on `host` now, in a batch that starts with `first`.
     fn fits(&self, index: usize, host: &str, first: Option<usize>, view: &View) -> bool {
-        // What must be confirmed is a script of its own: its time is short.
+        // Changes that need confirmation get their own batch, because their revert timer is short.
         let alike = |first: usize| self.resources[first].confirm == self.resources[index].confirm;
         self.tasks.get(&index).is_some_and(|task| task.host == host)
             && first.is_none_or(alike)
@@ -165,11 +168,11 @@ impl Schedule<'_> {
             && !self.too_early(index)
     }
 
-    /// Its facts come from what was just done, or could not be had before:
-    /// nothing is applied that was not judged.
+    /// Returns whether the resource must be probed and assessed again before it is applied, because
+    /// its facts depend on earlier steps or were unavailable.
     fn reads_first(&self, index: usize) -> bool {
         let resource = &self.resources[index];
-        // Where it is done may have changed since: it is read there.
+        // The host of a run-once step may have changed since planning, so it is probed there.
         resource.once.is_some()
             || resource.kind.manage().is_late()
             || self.tasks.get(&index).is_some_and(|task| task.unknown)
@@ -189,13 +192,14 @@ impl Schedule<'_> {
         Some(Work::Late { host, steps })
     }
 
-    /// Its host; what runs once on the leader goes where that is by now.
+    /// Returns the host that the resource runs on, which is the current leader for a step that runs
+    /// once on the leader.
     fn place(&self, index: usize, view: &View) -> &str {
         let leader = self.resources[index].leader(view);
         leader.unwrap_or(&self.tasks[&index].host)
     }
 
-    /// One member of a formed group, the leader's host last.
+    /// Returns the next change to a member of a formed group. The leader's host normally goes last.
     fn roll(&self, view: &View) -> Option<Work> {
         if self.rolling || self.disrupted() {
             return None;
@@ -207,7 +211,7 @@ impl Schedule<'_> {
                     .filter(|(node, _)| !self.state(*node).ended() && !self.needs_no_work(*node))
                     .filter(|(_, index)| self.rolls(*index, view) == Some(group))
                     .collect();
-                // What disturbs members comes when all of them are there.
+                // Steps that create members run before steps that only restart them.
                 let makes = |index: usize| self.resources[index].makes_member();
                 let making = open.iter().any(|(_, index)| makes(*index));
                 let open = || open.iter().filter(|(_, index)| makes(*index) == making);
@@ -217,15 +221,15 @@ impl Schedule<'_> {
                 let free = ready.iter().filter(|index| !self.busy.contains(host(index)));
                 let first =
                     group.order(free.map(|index| host(index).clone()).collect(), view).into_iter().next()?;
-                // Others that are not ready yet still come before the leader.
-                // One that leaves waits for all that stay, and so for the leader.
+                // The leader also waits for members that are not ready yet. Departing members are
+                // excluded, because they wait for all remaining members, including the leader.
                 let leaves = |index: &usize| matches!(self.resources[*index].kind, Kind::Gone(_));
                 let before = |other: &String| *other != first && !group.waits_for_leader(other, view);
                 let others = || open().filter(|(_, index)| before(host(index)) && !leaves(index));
                 let leader = group.leader_host(view);
                 let leads = |host: &String| leader.as_ref() == Some(host);
                 let waits = group.waits_for_leader(&first, view);
-                // So does who is down: it is mended before anybody else is missed.
+                // An unhealthy member is repaired before any healthy member is interrupted.
                 let well = |host: &String| group.member_healthy(host, None, view);
                 let sooner = |other| {
                     group.goes_last(&first, view) || (waits && leads(other)) || (well(&first) && !well(other))

@@ -1,5 +1,5 @@
-//! Owns everything of a run before its first change: the lock, what others left
-//! behind, the last look, the journal. Must not change what the plan is about.
+//! The first phase of a run: locks the hosts, collects the results of batches that an earlier run
+//! left behind, checks that the plan is current and opens the journal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,14 +17,18 @@ use crate::facts::Running;
 use crate::shell::quote;
 use crate::transport::{Connection, Prober};
 
-/// A reading this young counts as one under the lock, where nobody held the lock
-/// in between: whoever else may change a host may do so at any moment anyway.
+/// The maximum age at which facts are reused without a new probe under the lock, provided that no
+/// other run held the lock in between. Changes made outside hacluster can happen at any moment
+/// anyway.
 const YOUNG: Duration = Duration::from_secs(5);
-/// The output of a batch is some kilobytes.
+/// The time limit for reading a batch's output, which is only a few kilobytes.
 const OUTPUT_LIMIT: Duration = Duration::from_secs(30);
 
 impl Apply<'_> {
-    /// Only under the lock is a journal without an end one of a run that was cut.
+    /// Prepares the run and returns its lock and journal.
+    ///
+    /// The lock is acquired first, because without it an unfinished journal could belong to a run
+    /// that is still active.
     pub(super) async fn begin(&mut self, run: &str) -> Result<(Lock, Journal), ApplyError> {
         let lock = self.lock(run).await?;
         if let Some(cut) = journal::last_cut(&self.state_dir, &self.cluster) {
@@ -56,9 +60,9 @@ impl Apply<'_> {
         Ok((lock, journal))
     }
 
-    /// On every host that answered, also those not selected: two runs over
-    /// different members of one group must not go on side by side.
-    /// One that is lost meanwhile is left to a later run.
+    /// Locks every reachable host, including unselected hosts, because two runs must not change
+    /// different members of one group concurrently. A host that has become unreachable is deferred
+    /// to a later run.
     async fn lock(&mut self, run: &str) -> Result<Lock, ApplyError> {
         let answered = |host: &String| self.observed.facts.contains_key(host);
         let hosts = self.connections.iter().filter(|(host, _)| answered(host));
@@ -76,7 +80,8 @@ impl Apply<'_> {
         Ok(lock)
     }
 
-    /// Reads how the steps ended that somebody else had left running.
+    /// Reads the step results of a batch that an earlier run left running, and returns them as a
+    /// journal record.
     async fn adopt(&self, host: &str, running: &Running) -> Record {
         let mut reader = Reader::new(&running.nonce, running.steps.len());
         let script = format!("cat /run/hacluster/{}.out", quote(&running.unit));
@@ -98,7 +103,8 @@ impl Apply<'_> {
         Record::Adopted { host: host.to_owned(), run: running.run.clone(), steps, time: now() }
     }
 
-    /// Nobody is asked, the reading is young, and no other run had the lock since.
+    /// Returns whether the plan can be used without probing again: it is approved automatically,
+    /// its facts are recent, and no other run has held the lock since.
     fn unmoved(&self, lock: &Lock) -> bool {
         let seen = |host: &String| self.observed.facts.get(host).map(|facts| facts.identity.fence);
         let next = |(host, fence): (&String, &u64)| seen(host).is_some_and(|seen| seen + 1 == *fence);
@@ -106,7 +112,8 @@ impl Apply<'_> {
         self.approved && alone && self.read.elapsed() < YOUNG
     }
 
-    /// Reads the hosts once more, now that nobody else may change them.
+    /// Probes the hosts under the lock and replaces the plan. Fails on split brain, outdated
+    /// secrets, unmanaged files, or an unapproved difference from the confirmed plan.
     pub(super) async fn plan_again(&mut self) -> Result<(), ApplyError> {
         let probers = self.connections.iter().map(|(h, c)| (h.clone(), Prober::new(Arc::clone(c)))).collect();
         let gathered = probe_all(&probers, &crate::expand::needs(self.planner.resources), &()).await;

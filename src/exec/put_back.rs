@@ -1,5 +1,7 @@
-//! Owns what follows where a unit was not well with what was changed for it: its
-//! host put that back, and others of its group do too. Must not know how.
+//! Rollback after a change made a unit unhealthy.
+//!
+//! The failing host restores its previous files by itself. This module restores them on the hosts
+//! where the same unit has not been restarted yet, and corrects the run's summary.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +18,7 @@ use crate::resource::{Kind, Script};
 use crate::shell::quote;
 
 impl Worker<'_> {
-    /// Units among what failed on `host`.
+    /// Remembers which of the failed steps on `host` are units.
     pub(super) fn broke(&self, host: &str, outcomes: &[(usize, Outcome)]) {
         for (index, outcome) in outcomes {
             if let (Kind::Unit(unit), Outcome::Failed { .. }) =
@@ -27,7 +29,7 @@ impl Worker<'_> {
         }
     }
 
-    /// Why a resource is not as it was made: a unit was not well with it.
+    /// Returns an explanation if the resource's change was rolled back.
     pub(super) fn put_back(&self, index: usize, host: &str) -> Option<String> {
         if lock(&self.taken_back).contains(&index) {
             return Some("it was taken back: not every member was well with it".to_owned());
@@ -39,8 +41,8 @@ impl Worker<'_> {
         Some(format!("it was put back: {unit} is not well with the change, here or on another host"))
     }
 
-    /// Where one was not well with a change, the others that come one at a time must
-    /// not meet it at their next boot: what waits for their restart goes back.
+    /// Rolls back the changes that await a restart on other hosts, for each rolling or serial unit
+    /// that failed. Otherwise those hosts would load the faulty change at their next boot.
     pub(super) async fn withdraw(&self) {
         let broken = lock(&self.broken).clone();
         let resources = self.planner.resources;
@@ -88,7 +90,7 @@ impl Worker<'_> {
         }
     }
 
-    /// What was changed in this run and put back later did not succeed.
+    /// Counts resources that were changed and later rolled back as failed instead of changed.
     pub(super) fn recount(&self, differs: &[(usize, String)], summary: &mut Summary) {
         for (index, host) in differs {
             let id = &self.planner.resources[*index].id;

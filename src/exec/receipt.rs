@@ -1,33 +1,34 @@
-//! Owns receipts: how each step of a batch ended, read out of the batch's output.
-//! Must not know what a step does.
+//! Parses the output of a batch into one result for each step.
 
 use std::time::Instant;
 
-/// How one step of a batch ended.
+/// The result of one step of a batch.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Receipt {
-    /// Exit status; `None` where it never ran.
+    /// The exit status, or `None` if the step never ran.
     pub status: Option<i32>,
-    /// What it printed.
+    /// The last lines that the step printed.
     pub lines: Vec<String>,
-    /// What went wrong first, where it says so itself.
+    /// The root cause of a failure, if the step reported one.
     pub cause: Option<String>,
-    /// From its first to its last line here.
+    /// The time between the arrival of the step's begin and end markers.
     pub millis: u64,
 }
 
-/// Lines people see of a failed step: a unit's last words, and what became of it.
+/// The number of output lines shown for a failed step, enough for the end of a service log and the
+/// rollback messages.
 const SHOWN: usize = 20;
-/// Characters people see of each: services write their whole state into one.
+/// The number of characters shown per line. Some services log their entire state on one line.
 const SHOWN_WIDTH: usize = 300;
 
-/// The same where the step says itself what went wrong first.
+/// The number of output lines shown if the step reported a root cause.
 const SHOWN_AFTER: usize = 5;
 
-/// The end of what a failed step printed; what went wrong first comes before it.
+/// Returns the error message for a failed step: the root cause, if one was reported, and the end of
+/// the output.
 pub(super) fn tail(receipt: Option<&Receipt>, status: Option<i32>) -> String {
     let lines = receipt.map_or(&[][..], |receipt| &receipt.lines);
-    // Cut only here: half a secret is not known for one, so they were masked whole.
+    // Lines are truncated only after redaction, because a partial secret would not be recognized.
     let short = |line: &String| line.chars().take(SHOWN_WIDTH).collect::<String>();
     let cause = receipt.and_then(|receipt| receipt.cause.as_ref());
     let shown = if cause.is_some() { SHOWN_AFTER } else { SHOWN };
@@ -40,44 +41,46 @@ pub(super) fn tail(receipt: Option<&Receipt>, status: Option<i32>) -> String {
     }
 }
 
-/// Reads receipts out of a batch's output, line by line.
+/// A line-by-line parser for the output of a batch. Lines that start with the nonce are markers
+/// from the batch script, and all others are step output.
 #[derive(Debug)]
 pub(super) struct Reader {
     nonce: String,
     open: Option<(usize, Instant)>,
     pub receipts: Vec<Receipt>,
     pub over: bool,
-    /// Lines outside of any step.
+    /// The lines that were printed outside any step.
     pub stray: Vec<String>,
-    /// What is waited for, and who has it.
+    /// A description of the lock that the current step is waiting for, and of its holder.
     waits: Option<String>,
 }
 
-/// What one line meant.
+/// The meaning of one line of batch output.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Line {
     Began(usize),
     Ended(usize),
     Said(String),
-    /// Something is held by somebody else: what, and by whom.
+    /// The step is waiting for a lock. Holds the lock's name and a description of its holder.
     Waits(String, String),
-    /// It is held no more: what, and after how many milliseconds.
+    /// The lock was released. Holds the lock's name and the wait in milliseconds.
     Free(String, u64),
-    /// How far a step is.
+    /// The step reported its progress.
     Does(String),
     Nothing,
 }
 
-/// The status `timeout` gives.
+/// The exit status that `timeout` returns when the time limit is reached.
 const TIMED_OUT: i32 = 124;
 
-/// Lines kept of one step, and characters of a line: enough to see why it failed.
+/// The number of output lines kept per step, which is enough to diagnose a failure.
 const KEPT: usize = 40;
+/// The number of characters kept per line.
 const WIDTH: usize = 2000;
 
 impl Reader {
-    /// The unit ended in the middle of a step: that one took too long, or
-    /// somebody stopped it.
+    /// Fails the step that was running when the batch ended early, because it timed out or was
+    /// killed.
     pub(super) fn cut(&mut self, seconds: u64) {
         if let Some((position, _)) = self.open.take() {
             let receipt = &mut self.receipts[position];
@@ -95,12 +98,12 @@ impl Reader {
         Self { nonce: nonce.to_owned(), open: None, receipts, over: false, stray: Vec::new(), waits: None }
     }
 
-    /// No step began.
+    /// Returns whether no step has begun.
     pub(super) fn is_untouched(&self) -> bool {
         self.open.is_none() && self.receipts.iter().all(|receipt| receipt.status.is_none())
     }
 
-    /// What a line of the batch itself tells; `None` for what a step printed.
+    /// Returns the text after the nonce of a marker line, or `None` if the line is step output.
     fn told<'l>(&self, line: &'l str) -> Option<&'l str> {
         line.strip_prefix(&self.nonce)?.strip_prefix(' ')
     }
@@ -183,7 +186,7 @@ mod tests {
         assert_eq!(tail(reader.receipts.first(), None), "it never ran");
     }
 
-    /// Its cause stood before hundreds of lines.
+    /// The cause may be buried under hundreds of later output lines.
     #[test]
     fn what_went_wrong_first_is_told_first() {
         let mut reader = Reader::new("N", 1);

@@ -1,6 +1,5 @@
-//! Owns taking a host out of service: under the lock, it hands over what it leads,
-//! its units stop and do not start again. Must not know which units, nor whether it
-//! may be done.
+//! Takes a host out of service: under the cluster lock, hands over its leader roles, and stops and
+//! disables its units. The caller must check that this is safe.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,10 +12,11 @@ use crate::resource::Script;
 use crate::shell::words;
 use crate::transport::Connection;
 
-/// A clean stop of PostgreSQL ends with a checkpoint: its unit allows 120 s.
+/// The time limit for each script. A clean PostgreSQL shutdown ends with a checkpoint, for which
+/// its unit allows 120 s.
 const LIMIT: Duration = Duration::from_mins(5);
 
-/// A host on its way out, and the lock of all hosts.
+/// A host that is being taken out of service, together with the lock on all hosts.
 #[derive(Debug)]
 pub struct Retirement {
     host: String,
@@ -24,8 +24,8 @@ pub struct Retirement {
 }
 
 impl Retirement {
-    /// `None` where the host does not answer: there is nothing to stop. `command` is shown to
-    /// whoever finds them locked.
+    /// Locks all hosts, or returns `None` if `host` is unreachable and nothing can be stopped.
+    /// `command` is shown to other runs that find the hosts locked.
     pub async fn begin(
         links: &BTreeMap<String, Arc<Connection>>,
         host: &str,
@@ -38,17 +38,17 @@ impl Retirement {
         Ok(Some(Self { host: host.to_owned(), hosts }))
     }
 
-    /// As [`LockedHosts::announce`].
+    /// Prepares all hosts for a handover from this host. See [`LockedHosts::announce_handover`].
     pub async fn announce(&self, group: GroupId) -> Vec<String> {
         self.hosts.announce(group, &self.host).await
     }
 
-    /// Gives away what it leads.
+    /// Runs `script` on the host to hand over its leadership.
     pub async fn hand_over(&self, script: &Script) -> Result<(), ApplyError> {
         self.run(&hands_over(script)).await
     }
 
-    /// Stops `units`, in this order. The host's data is left alone.
+    /// Stops and disables `units` in the given order. The host's data is not touched.
     pub async fn stop(&self, units: &[String]) -> Result<(), ApplyError> {
         self.run(&stops(units)).await
     }

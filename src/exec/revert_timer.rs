@@ -1,15 +1,14 @@
-//! Owns the scripts by which a host takes a change back that nobody confirms.
-//! Must not know what changes, nor who confirms it.
+//! The scripts with which a host reverts a change that is not confirmed in time.
 
 use super::batch::OPEN_STEP_LOCK;
 use crate::resource::{PRELUDE, Script};
 use crate::shell::quote;
 
-/// A host waits this long for the confirmation (design §6.8).
+/// The number of seconds that a host waits for the confirmation.
 pub(super) const SECONDS: u64 = if cfg!(test) { 2 } else { 30 };
 
-/// `script`, and before it the timer that would take back what it does. `unit` is
-/// what it makes read it.
+/// Returns `script` preceded by a command that arms the revert timer. `unit` is the unit that the
+/// script restarts or reloads, if any.
 pub(super) fn armed(id: &str, unit: Option<&str>, script: &Script) -> Script {
     let unit = unit.map(quote).unwrap_or_default();
     let (reverts, script) = (reverts(), script.expose());
@@ -18,7 +17,8 @@ pub(super) fn armed(id: &str, unit: Option<&str>, script: &Script) -> Script {
     ))
 }
 
-/// What the timer runs, with the change's id, and a host that starts, without.
+/// Returns the script that reverts an unconfirmed change. The timer runs it with the change's id,
+/// and a booting host runs it without arguments.
 pub(super) fn reverts() -> String {
     format!(
         "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin\nLC_ALL=C\nexport PATH LC_ALL\n\
@@ -27,7 +27,8 @@ pub(super) fn reverts() -> String {
     )
 }
 
-/// Confirms, and says what became of it.
+/// Returns the script that confirms the change `id` and prints `confirmed`, `reverted` or
+/// `nothing`.
 pub(super) fn confirms(id: &str) -> String {
     format!("{PRELUDE}\nhac_confirm {id}\n")
 }

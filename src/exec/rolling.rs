@@ -1,5 +1,5 @@
-//! Owns work that depends on a group: late judgements, first members, gates.
-//! Must not know which member does what, nor how a formed group is disturbed.
+//! Performs the work that depends on the state of a group: late steps, the start of members, and
+//! gates.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -17,18 +17,18 @@ use crate::plan::Assessment;
 use crate::quorum::majority;
 use crate::resource::{Change, Kind};
 
-/// A service that does not answer so long after it was made has something.
+/// The time that a newly started service has to respond before it is considered faulty.
 const ANSWERS: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
 
 impl Worker<'_> {
-    /// Judged only now, because what they look at was made just before.
+    /// Assesses and applies steps whose facts depend on changes made earlier in the run.
     pub(super) async fn late(&self, host: &str, indices: &[usize]) -> Vec<(usize, Outcome)> {
-        // Mostly a gate has just looked at the groups.
+        // A gate has usually just polled the groups, and that poll can be reused.
         if let Err(why) = self.reread_after(host, indices, self.freshness.recent()).await {
             return indices.iter().map(|index| (*index, Outcome::Failed { why: why.clone() })).collect();
         }
         let mut outcomes = Vec::new();
-        // None of them waits for another one: what there is to do is one script a host.
+        // The steps are independent of each other, so each host needs only one batch.
         let mut open: BTreeMap<String, Vec<(usize, Vec<usize>)>> = BTreeMap::new();
         for index in indices {
             match self.late_one(host, *index).await {
@@ -42,7 +42,8 @@ impl Worker<'_> {
         outcomes
     }
 
-    /// The host where it has something to do; else how it ended.
+    /// Returns the host on which a late step must run, or its final outcome if it need not or
+    /// cannot run.
     async fn late_one(&self, host: &str, index: usize) -> Result<String, Outcome> {
         let (chosen, assessment) = self.judged_late(host, index).await?;
         match assessment.change.clone() {
@@ -59,13 +60,14 @@ impl Worker<'_> {
         }
     }
 
-    /// Where it is done, and what. A service that was made a moment ago may not answer yet.
+    /// Returns the host and the assessment of a late step. Retries for up to `RESPONSE_TIMEOUT`,
+    /// because a service that has just started may not respond yet.
     async fn judged_late(&self, host: &str, index: usize) -> Result<(String, Assessment), Outcome> {
         let resource = &self.planner.resources[index];
         let (began, mut read) = (Instant::now(), Some(host.to_owned()));
         loop {
             let look = Instant::now();
-            // What runs once goes where the leader is now.
+            // A run-once step follows the current leader.
             let chosen = resource.once.and_then(|_| self.planner.host_of(resource, &lock(&self.observed)));
             let chosen = chosen.unwrap_or_else(|| host.to_owned());
             if let Some(because) = self.selection.refuses(resource, &chosen) {
@@ -83,12 +85,13 @@ impl Worker<'_> {
         }
     }
 
-    /// It did its work when the run began and does not now: what its members say may lack most.
+    /// Returns whether the group was healthy when the run began and is unhealthy now. Its members'
+    /// responses may then be incomplete.
     fn pauses(&self, group: Option<GroupId>) -> bool {
         group.is_some_and(|group| group.healthy(&self.began) && !group.healthy(&self.view()))
     }
 
-    /// The first members of a group.
+    /// Starts the members of a new or stopped group, in the order that the group requires.
     pub(super) async fn form(&self, group: GroupId, indices: &[usize]) -> Vec<(usize, Outcome)> {
         if let Some(because) = self.too_few(group, indices.len()) {
             return indices
@@ -104,7 +107,7 @@ impl Worker<'_> {
                 None => by_host.push((host, vec![*index])),
             }
         }
-        // In the inventory's order: the first node seeds, the NAS comes last.
+        // In inventory order, the first node bootstraps the group and the NAS comes last.
         by_host.sort_by_key(|(_, indices)| indices.iter().min().copied());
         let mut outcomes: Vec<(usize, Outcome)> = Vec::new();
         let formation = if group.formed(&self.view()) { Formation::Together } else { group.formation() };
@@ -123,8 +126,9 @@ impl Worker<'_> {
         outcomes
     }
 
-    /// Members that start with data but never reach a majority could neither
-    /// work nor be joined later.
+    /// Returns a reason not to form the group if fewer than a majority of its members are ready.
+    /// They would create data without reaching quorum, and could then neither work nor be joined
+    /// later.
     fn too_few(&self, group: GroupId, ready: usize) -> Option<String> {
         let member = |r: &&crate::expand::Resource| {
             r.group == Some(group) && r.rolling && r.makes_member() && matches!(r.kind, Kind::Unit(_))
@@ -139,7 +143,7 @@ impl Worker<'_> {
         })
     }
 
-    /// Starts members on one host and waits until they do their part.
+    /// Applies member steps on one host and waits until the members are healthy.
     pub(super) async fn start(&self, group: GroupId, host: &str, indices: &[usize]) -> Vec<(usize, Outcome)> {
         let steps: Vec<(usize, Vec<usize>)> = indices.iter().map(|index| (*index, Vec::new())).collect();
         let outcomes = self.batch(host, &steps).await.into_iter();
@@ -152,7 +156,7 @@ impl Worker<'_> {
         .await
     }
 
-    /// How a step ends that changed its member.
+    /// Waits for the member that a step has changed, and returns the step's final outcome.
     async fn started(&self, group: GroupId, host: &str, index: usize) -> Outcome {
         let resource = &self.planner.resources[index];
         let left = matches!(resource.kind, Kind::Gone(_));
@@ -167,7 +171,7 @@ impl Worker<'_> {
         }
     }
 
-    /// The group's health: quorum, not every member.
+    /// Waits until the group is healthy, which requires a quorum but not every member.
     pub(super) async fn gate(&self, group: GroupId) -> Vec<(usize, Outcome)> {
         let what = format!("{} (the group)", group.word());
         if self.freshness.steady(group, LOOK) {
@@ -183,7 +187,8 @@ impl Worker<'_> {
         }
     }
 
-    /// Where one `left`, the others must do without it.
+    /// Waits until the member is healthy or, if it was removed, until the group is healthy without
+    /// it.
     async fn await_member(
         &self,
         group: GroupId,
@@ -199,7 +204,8 @@ impl Worker<'_> {
         self.look_until(&what, group, |worker| group.member_healthy(host, member, &worker.view())).await
     }
 
-    /// Somebody stopped the run, and nothing has to be proved before it ends.
+    /// Returns whether the run has been stopped and the group has no unverified change that must be
+    /// resolved first.
     pub(super) fn may_leave(&self, group: GroupId) -> bool {
         self.stopped.load(Relaxed) && !self.proving(group)
     }

@@ -1,5 +1,5 @@
-//! Owns a run: a plan becomes work, work becomes outcomes, until nothing is
-//! left. Must not know how a host is reached, nor print.
+//! The entry point of a run: `Apply` turns a plan into a schedule and a worker, and runs them to
+//! completion.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,31 +27,33 @@ use crate::plan::{Assessment, LeftOut, Observed, Plan, Planner, Selection};
 use crate::resource::{Change, Kind};
 use crate::transport::Connection;
 
-/// Everything a run needs. The plan was shown and confirmed.
+/// A confirmed plan, with the connections and options that are needed to apply it.
 pub struct Apply<'a> {
     pub planner: Planner<'a>,
     pub plan: Plan,
     pub observed: Observed,
-    /// When the hosts were read for it.
+    /// The time at which the hosts were probed for the plan.
     pub read: Instant,
     pub connections: BTreeMap<String, Arc<Connection>>,
     pub cluster: String,
-    /// The inventory's text, for who wants it back some day.
+    /// The text of the inventory, which is stored in the journal so that it can be recovered.
     pub text: String,
-    /// Flat inventory values, for the ledger.
+    /// The flattened inventory values, which are stored in the ledgers.
     pub inventory: BTreeMap<String, String>,
-    /// What one step may take, and what the whole run may.
+    /// The time limit for one step.
     pub step_timeout: Duration,
+    /// The time limit for the whole run.
     pub run_timeout: Duration,
-    /// Where the journal lies.
+    /// The directory that contains the journal.
     pub state_dir: PathBuf,
-    /// Where pinned files lie that hosts need not fetch, by their SHA-256.
+    /// The bundle directory. It holds pinned files, named by their SHA-256, that are uploaded so
+    /// that hosts do not have to download them.
     pub bundle: Option<PathBuf>,
-    /// Go on with the newer plan where the hosts moved before the lock was had.
+    /// Whether to continue with a new plan if the hosts changed before the lock was acquired.
     pub approved: bool,
-    /// The first failure anywhere is the last thing that is begun.
+    /// Whether to start no new work on any host after the first failure.
     pub fail_fast: bool,
-    /// What to apply; the rest of the plan is deferred.
+    /// The resources to apply. The rest of the plan is deferred.
     pub selection: Selection,
     pub parallelism: Parallelism,
     pub sink: Arc<dyn Sink>,
@@ -63,7 +65,7 @@ impl std::fmt::Debug for Apply<'_> {
     }
 }
 
-/// The end of a run; the second Ctrl-C in all ends this too.
+/// Runs the final phase of a run. A second Ctrl-C, counted over the whole run, aborts it.
 async fn last_look(worker: Worker<'_>, summary: &mut Summary, stops: &mut Stops) -> Result<(), ApplyError> {
     let more = if summary.interrupted { 1 } else { 2 };
     let ended = tokio::select! {
@@ -86,8 +88,10 @@ fn ended(summary: &Summary) -> Event {
 }
 
 impl<'a> Apply<'a> {
-    /// Carries the plan out. First Ctrl-C: nothing new starts, what runs is
-    /// waited for. Second: it is left to run on its hosts.
+    /// Applies the plan.
+    ///
+    /// After the first Ctrl-C, no new work starts and running work is awaited. After the second,
+    /// the run returns at once and running batches continue on their hosts.
     pub async fn run(self) -> Result<Summary, ApplyError> {
         self.run_until(interrupts()).await
     }
@@ -96,7 +100,7 @@ impl<'a> Apply<'a> {
         let started = Instant::now();
         let run = run_id();
         let sink = Arc::clone(&self.sink);
-        // Each part of a run is some kilobytes of state; on the heap, not in whoever waits.
+        // Each phase is a future of several kilobytes. Boxing keeps the caller's future small.
         let begun = tokio::select! {
             begun = Box::pin(self.begin(&run)) => Some(begun?),
             () = presses(&mut stops, 1) => None,
@@ -131,8 +135,8 @@ impl<'a> Apply<'a> {
         Ok(summary)
     }
 
-    /// An update loads the disks of servers that are at work, and may be a bad one:
-    /// one host at a time.
+    /// Takes the parallelism limits and lowers the named limit of each package update to one host,
+    /// because an update loads the disks of live servers and may be faulty.
     pub(super) fn paced(&mut self) -> Parallelism {
         let mut parallelism = std::mem::take(&mut self.parallelism);
         let update = |a: &&Assessment| matches!((&a.kind, &a.change), (Kind::Package(_), Change::Update(_)));
@@ -160,7 +164,8 @@ impl<'a> Apply<'a> {
         self.plan.assessments.iter().map(task).collect()
     }
 
-    /// What was left out may move as it likes.
+    /// Returns the id of a selected resource whose change is different in `newer`. Unselected
+    /// resources are ignored.
     pub(super) fn moved(&self, newer: &Plan) -> Option<String> {
         if self.selection.is_whole() {
             return self.plan.moved(newer);
@@ -174,8 +179,8 @@ impl<'a> Apply<'a> {
         self.planner.left_out(&self.selection, plan, &self.observed.view)
     }
 
-    /// Resources on hosts that do not answer, or were not selected; members of
-    /// groups while too few of them are locked.
+    /// Returns the resources that this run defers, each with the reason: those that are unselected
+    /// or on an unreachable host, and all group resources if the locked hosts are not a majority.
     fn deferred(&self, left_out: LeftOut, lock: &lock::Lock) -> BTreeMap<usize, String> {
         let mut deferred = left_out;
         let outvoted = outvoted(self.planner.resources, |host| lock.fences.contains_key(host));
@@ -197,7 +202,7 @@ impl<'a> Apply<'a> {
     ) -> Worker<'a> {
         let group_needs = group_needs(self.planner.resources);
         let began = self.observed.view.clone();
-        // A ledger is written where something was to be done.
+        // In a partial run, only hosts with selected changes have their ledger written.
         let chosen = self.plan.changes().filter(|a| !deferred.contains_key(&a.index));
         let touched = (!self.selection.is_whole()).then(|| chosen.map(|a| a.host.to_string()).collect());
         let deeds = self.plan.assessments.iter().filter_map(|a| Some((a.index, Deed::of(a)?))).collect();

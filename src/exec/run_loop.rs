@@ -1,5 +1,5 @@
-//! Owns the loop of a run: what may start is started, what ends is written
-//! down, until nothing is left or somebody stops it. Must not do work itself.
+//! The main loop of a run: starts work that is ready, records outcomes, and handles stop signals
+//! and the run timeout.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -17,13 +17,14 @@ use super::summary::{STOPPED, Summary};
 use super::task::{State, Work};
 use super::work::Worker;
 
-/// One message for each Ctrl-C.
+/// A channel that receives one message for each stop signal, such as Ctrl-C.
 pub type Stops = UnboundedReceiver<()>;
 
-/// What asks a run to stop: Ctrl-C, `kill`, a terminal that went away.
+/// The signals that stop a run: SIGINT (Ctrl-C), SIGTERM and SIGHUP (the terminal was closed).
 const SIGNALS: [fn() -> SignalKind; 3] = [SignalKind::interrupt, SignalKind::terminate, SignalKind::hangup];
 
-/// Hears every one of them from now on, also while nobody waits for one.
+/// Starts listening for stop signals. Signals that arrive while the receiver is not polled are
+/// queued.
 pub fn interrupts() -> Stops {
     let (heard, stops) = unbounded_channel();
     for mut signals in SIGNALS.iter().filter_map(|kind| signal(kind()).ok()) {
@@ -33,7 +34,7 @@ pub fn interrupts() -> Stops {
     stops
 }
 
-/// Waits for this many Ctrl-C; for ever where nobody can press it.
+/// Waits for `count` stop signals. Never returns if the channel closes before that.
 pub async fn presses(stops: &mut Stops, count: u32) {
     for _ in 0..count {
         if stops.recv().await.is_none() {
@@ -43,10 +44,10 @@ pub async fn presses(stops: &mut Stops, count: u32) {
 }
 
 const STOPPING: &str = "stopping: what runs is waited for; press Ctrl-C again to leave it to the hosts";
-/// Between two words on how long that may take yet.
+/// The interval between the messages that show how long a stopped run may still have to wait.
 const COUNTDOWN: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
 
-/// Work, and how each of its resources ended.
+/// A finished piece of work and the outcome of each of its resources.
 type Done = (Work, Vec<(usize, Outcome)>);
 
 async fn done(worker: &Worker<'_>, work: Work) -> Done {
@@ -54,7 +55,8 @@ async fn done(worker: &Worker<'_>, work: Work) -> Done {
     (work, outcomes)
 }
 
-/// Whether all work that was started was waited for.
+/// Runs the schedule until no work is left or the run is stopped. Returns false if a further stop
+/// signal abandoned work that was still running.
 pub(super) async fn drive(
     worker: &Worker<'_>,
     schedule: &mut Schedule<'_>,
@@ -65,7 +67,7 @@ pub(super) async fn drive(
     let mut tasks: FuturesUnordered<BoxFuture<'_, Done>> = FuturesUnordered::new();
     let mut too_long = std::pin::pin!(tokio::time::sleep(limit));
     let mut stopped = Instant::now();
-    // A gate only looks: whoever stops the run does not wait for it.
+    // Gates only poll and keep no host busy, so a stopped run does not wait for them.
     while !summary.interrupted || !schedule.busy.is_empty() {
         for (index, outcome) in schedule.settle() {
             worker.ended(index, &outcome, summary);
@@ -101,7 +103,7 @@ pub(super) async fn drive(
     true
 }
 
-/// Nothing new starts from now on.
+/// Marks the run as stopped, so that no new work starts, and returns the current time.
 fn stop(worker: &Worker<'_>, summary: &mut Summary, text: String) -> Instant {
     summary.interrupted = true;
     worker.stopped.store(true, Relaxed);
@@ -134,8 +136,8 @@ fn end(
     }
 }
 
-/// What a stopped run still waits for, and how long that may take: each step of a
-/// batch has its own limit.
+/// Returns a message that lists the hosts a stopped run is waiting for and the maximum remaining
+/// time. Each running step adds one step timeout to its host's limit.
 fn countdown(worker: &Worker<'_>, schedule: &Schedule<'_>, waited: Duration) -> String {
     let mut hosts: BTreeMap<String, u32> = BTreeMap::new();
     for (node, index) in schedule.resource_nodes() {
@@ -151,7 +153,7 @@ fn countdown(worker: &Worker<'_>, schedule: &Schedule<'_>, waited: Duration) -> 
     format!("still waiting for {}, at most {left} s more; Ctrl-C leaves it to the hosts", hosts.join(", "))
 }
 
-/// What a stopped run did not come to, and what it does not wait for.
+/// Reports as skipped the changes that the run did not start or no longer waits for.
 fn left(worker: &Worker<'_>, schedule: &Schedule<'_>, summary: &mut Summary) {
     for (node, index) in schedule.resource_nodes() {
         let why = match (schedule.state(node), &schedule.halted) {

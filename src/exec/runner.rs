@@ -1,5 +1,4 @@
-//! Owns sending a batch to its host and bringing its receipts home, also over
-//! a connection that was lost on the way. Must not know resources.
+//! Sends a batch to its host and collects the step results, reconnecting if the connection is lost.
 
 use std::time::Duration;
 
@@ -14,13 +13,13 @@ use crate::secrets::Mask;
 use crate::transport::{Connection, Output, TransportError};
 use crate::veil::{Veil, veil};
 
-/// How much longer than a unit may run we wait to hear of its end.
+/// The extra time to wait for a batch's output after its own time limit.
 const GRACE: Duration = Duration::from_secs(30);
-/// How long a lost connection is tried again for.
+/// The number of attempts to restore a lost connection.
 const RECONNECT_TRIES: u32 = 12;
 const RECONNECT_PAUSE: Duration = if cfg!(test) { Duration::from_millis(20) } else { Duration::from_secs(5) };
 
-/// Everything about one host that a batch needs.
+/// The context that is needed to run batches on one host.
 #[derive(Debug)]
 pub(super) struct Lane<'a> {
     pub host: &'a str,
@@ -28,14 +27,14 @@ pub(super) struct Lane<'a> {
     pub run: &'a str,
     pub fence: Option<u64>,
     pub known: Mask,
-    /// Through which the host downloads.
+    /// The proxy that the host uses for downloads.
     pub proxy: Option<String>,
-    /// What one step may take.
+    /// The time limit per step. A batch's limit is the sum over its steps.
     pub step_timeout: Duration,
 }
 
 impl Lane<'_> {
-    /// Runs the steps as one detached unit; one receipt a step.
+    /// Runs `steps` as one detached unit and returns one result per step.
     pub(super) async fn run(
         &self,
         unit: &str,
@@ -80,13 +79,13 @@ impl Lane<'_> {
         Ok(reader.receipts)
     }
 
-    /// What a host printed, without the secrets, known ones and others.
+    /// Redacts the cluster's known secrets from `text`, and anything else that looks like a secret.
     fn mask(&self, text: &str) -> String {
         veil(&self.known.hide(text))
     }
 
-    /// The next line of a batch's output, likewise. Secrets have more than one line; those
-    /// that the batch itself writes are never part of one.
+    /// Redacts the next line of a batch's output. A secret can span several lines, but never a
+    /// marker line, so a marker resets the redactor.
     fn mask_next(&self, veil: &mut Veil, reader: &Reader, line: &str) -> String {
         if reader.is_own(line) {
             *veil = Veil::default();
@@ -94,7 +93,8 @@ impl Lane<'_> {
         veil.line(&self.known.hide(line))
     }
 
-    /// A connection that was lost while nobody used it is made anew, once.
+    /// Runs `script` and streams its output to `parser` and `sink`. If the connection was lost
+    /// before the script was sent, reconnects and retries once.
     async fn send(
         &self,
         script: &str,
@@ -103,7 +103,7 @@ impl Lane<'_> {
         sink: &dyn Sink,
     ) -> Result<Output, TransportError> {
         let host = self.host;
-        // Masked before it is cut: half a secret is not known for one.
+        // Redact before the parser truncates, because a partial secret would not be recognized.
         let mut veil = Veil::default();
         let mut on_line = |line: &str| match reader.line(&self.mask_next(&mut veil, reader, line)) {
             Line::Said(line) => sink.event(Event::Output { host: host.to_owned(), line }),
@@ -123,8 +123,8 @@ impl Lane<'_> {
         }
     }
 
-    /// Finds the unit again over a new connection. `None` where its outcome
-    /// stays unknown: the host is gone, or it came up without the unit's output.
+    /// Reconnects and reads the output of `unit` from the start. Returns `None` if the outcome
+    /// remains unknown, because the host stays unreachable or has lost the output in a reboot.
     async fn again(&self, unit: &str, nonce: &str, steps: usize, limit: Duration) -> Option<Reader> {
         for _ in 0..RECONNECT_TRIES {
             tokio::time::sleep(RECONNECT_PAUSE).await;
@@ -137,7 +137,8 @@ impl Lane<'_> {
         None
     }
 
-    /// Whether the unit's output was there; `None` where the host did not answer.
+    /// Waits for `unit` and parses its output. Returns whether the output existed, or `None` if the
+    /// host did not respond.
     async fn follow(
         &self,
         connection: &Connection,

@@ -1,5 +1,5 @@
-//! Owns who may go next: states of all nodes of the graph and the work that
-//! follows from them. Pure. Must not know how work is done.
+//! The scheduler: tracks the state of every node of the dependency graph and decides which nodes
+//! may run. It performs no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,6 +12,7 @@ use crate::facts::View;
 use crate::graph::{Edge, Graph, Node};
 use crate::group::GroupId;
 
+/// The scheduling state of a run.
 #[derive(Debug)]
 pub(super) struct Schedule<'a> {
     pub(super) graph: &'a Graph,
@@ -19,24 +20,27 @@ pub(super) struct Schedule<'a> {
     pub(super) tasks: BTreeMap<usize, Task>,
     pub(super) states: Vec<State>,
     pub(super) busy: BTreeSet<String>,
+    /// Whether a group is being formed or one of its members is being changed.
     pub(super) rolling: bool,
     pub(super) parallelism: Parallelism,
-    /// Changes that were not selected.
+    /// The changes that were not selected.
     left_out: BTreeSet<usize>,
-    /// Groups that there were before the run.
+    /// The groups that were already formed before the run.
     pub(super) formed: Vec<GroupId>,
-    /// Gates that stand between nothing: no member changes, nor what comes after.
+    /// The gates that need no polling, because neither a member nor a later resource changes.
     idle: BTreeSet<NodeIndex>,
-    /// What stays as it is because its like failed elsewhere.
+    /// The nodes to skip because the corresponding step failed on another host, each with the id of
+    /// that step.
     pub(super) stopped: BTreeMap<NodeIndex, String>,
-    /// One failure is enough for everything.
+    /// Whether the first failure halts the whole run.
     pub(super) fail_fast: bool,
-    /// What failed, and nothing begins since.
+    /// The id of the failure that halted the run. No new work starts once it is set.
     pub(super) halted: Option<String>,
 }
 
 impl<'a> Schedule<'a> {
-    /// `tasks` by resource; `deferred` are resources that cannot be done now.
+    /// Creates a schedule from `tasks`, which are keyed by resource index. The resources in
+    /// `deferred` end immediately with the given reason.
     pub(super) fn new(
         graph: &'a Graph,
         resources: &'a [Resource],
@@ -68,8 +72,8 @@ impl<'a> Schedule<'a> {
         }
     }
 
-    /// What of the deferred was not selected: it may well be as it should.
-    /// `began` is how the cluster was before the run.
+    /// Marks which of the deferred resources were merely unselected, and may therefore be in
+    /// working order. `initial_view` is the state of the cluster before the run.
     pub(super) fn leaving_out(mut self, left_out: BTreeSet<usize>, began: &View) -> Self {
         let changes = |index: usize| self.tasks.get(&index).is_some_and(|task| task.changes);
         self.idle = self.graph.idle_gates(|index| changes(index) && !left_out.contains(&index));
@@ -92,21 +96,23 @@ impl<'a> Schedule<'a> {
         &self.states[node.index()]
     }
 
-    /// All it waits for has come to an end it can go on from.
+    /// Returns whether `node` is waiting and all of its dependencies are satisfied.
     pub(super) fn ready(&self, node: NodeIndex) -> bool {
         *self.state(node) == State::Waiting
             && self.graph.predecessors(node).all(|(from, edge)| self.passed(from, edge, node))
     }
 
-    /// An end of `from` that `to` can go on from.
+    /// Returns whether the state of `from` lets `to` proceed. A hard dependency must have
+    /// succeeded, whereas a soft dependency only has to have ended.
     pub(super) fn passed(&self, from: NodeIndex, edge: Edge, to: NodeIndex) -> bool {
         let soft = edge.soft || self.only_first(from, to);
         if soft { self.state(from).ended() } else { self.state(from).succeeded() }
     }
 
-    /// It is enough that `from` came to any end. What changes nothing holds back
-    /// no removal on its host. Of what was not selected the plan has found what
-    /// stands on it, and left that out too.
+    /// Returns whether `to` may proceed after any outcome of `from`.
+    ///
+    /// A resource without changes does not block removals on its host. An unselected resource
+    /// blocks nothing, because the planner has already excluded the resources that depend on it.
     fn only_first(&self, from: NodeIndex, to: NodeIndex) -> bool {
         self.was_left_out(from) || (self.graph.is_order_only(to) && self.needs_no_work(from))
     }
@@ -115,7 +121,8 @@ impl<'a> Schedule<'a> {
         matches!(&self.graph.dag[node], Node::Resource(index) if self.left_out.contains(index))
     }
 
-    /// A hard predecessor that will never succeed, with what became of it.
+    /// Returns the outcome of a node that can never run, because it was cancelled or a hard
+    /// dependency did not succeed.
     fn doom(&self, node: NodeIndex) -> Option<Outcome> {
         if let Some(because) = self.stopped.get(&node) {
             return Some(Outcome::Skipped { because: because.clone() });
@@ -132,7 +139,8 @@ impl<'a> Schedule<'a> {
         })
     }
 
-    /// Ends every node that needs no work; returns resources that ended so.
+    /// Ends every node that is blocked or needs no work, and returns the resources among them with
+    /// their outcomes.
     pub(super) fn settle(&mut self) -> Vec<(usize, Outcome)> {
         let mut ended = Vec::new();
         for node in self.graph.order.clone() {
@@ -169,7 +177,7 @@ impl<'a> Schedule<'a> {
         })
     }
 
-    /// Records how a piece of work ended.
+    /// Records the outcomes of a finished piece of work and frees its hosts.
     pub(super) fn end(&mut self, work: &Work, outcomes: &[(usize, Outcome)]) {
         self.halt(work, outcomes);
         match work {
@@ -206,7 +214,7 @@ impl<'a> Schedule<'a> {
         }
     }
 
-    /// It did what it could for now, and has its turn again after others.
+    /// Returns `step` to the waiting state, so that it is scheduled again after other steps.
     fn back_in_line(&mut self, step: usize) {
         let node = self.resource_nodes().find(|(_, index)| *index == step).map(|(node, _)| node);
         if let Some(node) = node {

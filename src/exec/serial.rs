@@ -1,5 +1,5 @@
-//! Owns steps that go one host at a time: which one waits, and what does not follow
-//! one that failed. Pure. Must not know what the steps do.
+//! Scheduling rules for steps that run on one host at a time, and for cancelling work after a
+//! failure.
 
 use petgraph::graph::NodeIndex;
 
@@ -12,28 +12,31 @@ use crate::group::GroupId;
 use crate::plan::Assessment;
 use crate::resource::{Change, Kind};
 
-/// It goes one host at a time; what only starts waits for nobody.
+/// Returns whether the change must run on one host at a time. A `serial` step is exempt if it
+/// changes a unit's state, as a start does.
 pub(super) fn serial(step: &Resource, assessment: &Assessment) -> bool {
     step.confirm || (step.serial && assessment.change.to("state").is_none())
 }
 
-/// It may take down what serves on its host: what goes one host at a time for that,
-/// and an update, which may be a bad one.
+/// Returns whether the change may take down the services of its host. This applies to serial
+/// changes and to package updates, which may be faulty.
 pub(super) fn disrupts(step: &Resource, assessment: &Assessment) -> bool {
     let update = matches!((&assessment.kind, &assessment.change), (Kind::Package(_), Change::Update(_)));
     update || serial(step, assessment)
 }
 
 impl Schedule<'_> {
-    /// Another host is at such a step of the same playbook; or, where a group holds
-    /// data, at anything that may take one of its members down.
+    /// Returns whether the step has to wait for another host.
+    ///
+    /// A serial step waits for running serial steps of the same playbook. If any group is formed, a
+    /// disruptive step also waits for all other work that may take down a member.
     pub(super) fn taken(&self, index: usize, view: &View) -> bool {
         let formed = || GroupId::ALL.into_iter().any(|group| group.formed(view));
         let alike = self.alike(index).any(|node| *self.state(node) == State::Running);
         alike || (self.disrupts(index) && (self.rolling || self.disrupted()) && formed())
     }
 
-    /// Some host may lose its members just now.
+    /// Returns whether a step that may take down the members on its host is running.
     pub(super) fn disrupted(&self) -> bool {
         let mut nodes = self.resource_nodes();
         nodes.any(|(node, index)| *self.state(node) == State::Running && self.disrupts(index))
@@ -43,7 +46,7 @@ impl Schedule<'_> {
         self.tasks.get(&index).is_some_and(|task| task.disrupts && task.changes)
     }
 
-    /// One that failed is enough: the others stay as they are.
+    /// If a serial step failed, cancels the waiting serial steps of its playbook.
     pub(super) fn stop_serial(&mut self, outcomes: &[(usize, Outcome)]) {
         let failed = |(_, outcome): &&(usize, Outcome)| matches!(outcome, Outcome::Failed { .. });
         let Some((index, _)) = outcomes.iter().filter(failed).find(|(index, _)| self.serial(*index)) else {
@@ -56,7 +59,7 @@ impl Schedule<'_> {
         }
     }
 
-    /// One member that failed is enough: the others of its group stay as they are.
+    /// If a member's step failed, cancels the waiting rolling changes of its group.
     pub(super) fn stop_rolling(&mut self, group: GroupId, outcomes: &[(usize, Outcome)]) {
         let failed = outcomes.iter().find(|(_, outcome)| matches!(outcome, Outcome::Failed { .. }));
         let Some((index, _)) = failed else { return };
@@ -78,7 +81,7 @@ impl Schedule<'_> {
         }
     }
 
-    /// One that failed is enough for everything, where that was asked for.
+    /// Halts the run if a step or gate failed and `--fail-fast` is set.
     pub(super) fn halt(&mut self, work: &Work, outcomes: &[(usize, Outcome)]) {
         let failed = outcomes.iter().find(|(_, outcome)| matches!(outcome, Outcome::Failed { .. }));
         let Some((index, _)) = failed.filter(|_| self.fail_fast) else { return };
@@ -93,7 +96,7 @@ impl Schedule<'_> {
         self.tasks.get(&index).is_some_and(|task| task.serial && task.changes)
     }
 
-    /// Steps of the same playbook that go one host at a time.
+    /// Returns the serial steps of the same playbook, or nothing if this step is not serial.
     fn alike(&self, index: usize) -> impl Iterator<Item = NodeIndex> {
         let playbook = &self.resources[index].playbook;
         let alike = move |other: usize| self.serial(other) && self.resources[other].playbook == *playbook;

@@ -1,4 +1,4 @@
-//! Owns how a run ends, for whoever tells people. Must not know how it ran.
+//! The summary of a finished run, which is the input of the final report.
 
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -6,27 +6,27 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use super::deed::Deed;
 use crate::expand::Resource;
 
-/// Why something was not begun, or not waited for.
+/// The reason given for work that was not started or not awaited because the run was stopped.
 pub(super) const STOPPED: &str = "the run was stopped before";
 
-/// How a run ended. Pairs are ids and reasons.
+/// The result of a run. Each pair of strings is a resource id and a reason.
 #[derive(Debug, Default)]
 pub struct Summary {
     pub run: String,
     pub changed: usize,
-    /// What was done, by id.
+    /// The action performed on each changed resource, by id.
     pub deeds: BTreeMap<String, Deed>,
     pub failed: Vec<(String, String)>,
     pub skipped: Vec<(String, String)>,
-    /// How many of them each playbook has.
+    /// The number of skipped steps in each playbook.
     pub skipped_of: BTreeMap<String, usize>,
     pub deferred: Vec<(String, String)>,
-    /// Steps that still differ after they were applied: bugs, by name.
+    /// The ids of resources that still differ after they were applied. Each indicates a bug.
     pub left: Vec<String>,
-    /// Some host that was to be changed does not answer, or not any more.
+    /// Whether a selected host was unreachable, or a resource could not be probed after the run.
     pub unreachable: bool,
     pub interrupted: bool,
-    /// What runs was left to the hosts.
+    /// Whether the run returned without waiting for running work or for its final phase.
     pub aborted: bool,
     pub millis: u64,
 }
@@ -37,7 +37,7 @@ impl Summary {
         self.skipped.push((step.id.to_string(), because.to_owned()));
     }
 
-    /// Added, changed, removed: as the plan counts.
+    /// Returns the numbers of added, changed and removed resources, counted as in the plan.
     pub fn counts(&self) -> [usize; 3] {
         let mut counts = [0; 3];
         self.deeds.values().for_each(|deed| counts[deed.slot()] += 1);
@@ -45,7 +45,7 @@ impl Summary {
     }
 }
 
-/// Seconds since 1970.
+/// Returns the current Unix time in seconds.
 pub fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_secs())
 }

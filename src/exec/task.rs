@@ -1,11 +1,11 @@
-//! Owns the words of the schedule: what a node's state is, and what work there
-//! can be. Must not know what follows from either.
+//! The scheduler's data types: node states, kinds of work, tasks and parallelism limits.
 
 use std::collections::BTreeMap;
 
 use super::event::Outcome;
 use crate::group::GroupId;
 
+/// The progress of one node of the dependency graph during a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum State {
     Waiting,
@@ -23,61 +23,64 @@ impl State {
     }
 }
 
-/// One piece of work that can go on beside others.
+/// A piece of work that can run concurrently with others. Steps are indices into the resources.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Work {
-    /// Ordinary changes of one host; with each, the others it requires.
+    /// Ordinary changes on one host, each with the steps of the same batch that it requires.
     Batch {
         host: String,
         steps: Vec<(usize, Vec<usize>)>,
     },
-    /// Resources whose facts come from what was just done.
+    /// Resources that must be probed and assessed again first, because their facts depend on
+    /// earlier steps.
     Late {
         host: String,
         steps: Vec<usize>,
     },
-    /// The first members of a group, on all hosts.
+    /// The joint start of a group's members on all hosts.
     Form {
         group: GroupId,
         steps: Vec<usize>,
     },
-    /// One member of a formed group.
+    /// A change to one member of a formed group.
     Roll {
         group: GroupId,
         step: usize,
     },
+    /// A wait for a group to be healthy. `node` is the gate's index in the graph.
     Gate {
         group: GroupId,
         node: usize,
     },
 }
 
-/// What the scheduler must know of a resource.
+/// The properties of a resource that the scheduler needs.
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
 pub(super) struct Task {
     pub(super) host: String,
-    /// It has something to do, or may turn out to.
+    /// Whether the resource has a change, or may turn out to have one.
     pub(super) changes: bool,
-    /// What it has to do is not known before it is read again.
+    /// Whether the change is unknown until the resource is probed again.
     pub(super) unknown: bool,
-    /// It waits for the same on other hosts. What only starts waits for nobody.
+    /// Whether the step runs on one host at a time. Merely starting a unit is not serial.
     pub(super) serial: bool,
-    /// It is off, and starts.
+    /// Whether the step starts a unit that is stopped.
     pub(super) starts: bool,
-    /// What serves stops for a moment.
+    /// Whether the step briefly interrupts a running service.
     pub(super) disturbs: bool,
-    /// It may take down what serves on its host: never beside another host's.
+    /// Whether the step may take down the services of its host. Once a group is formed, such steps
+    /// never run on two hosts at once.
     pub(super) disrupts: bool,
 }
 
-/// How much may go on at once over the whole cluster.
+/// The cluster-wide limits on concurrent work.
 #[derive(Debug, Clone)]
 pub struct Parallelism {
-    /// Hosts that are worked on. A group that is formed counts as one: its first
-    /// members need each other.
+    /// The maximum number of busy hosts. The formation of a group may exceed it, because the first
+    /// members need each other to start.
     pub hosts: usize,
-    /// Hosts that are at steps with `limit = "NAME"`, by name.
+    /// For each name, the maximum number of hosts that run steps with `limit = "NAME"` at once.
     pub named: BTreeMap<String, usize>,
 }
 

@@ -1,5 +1,5 @@
-//! Owns when members of a group start at once: the first ones, and those of a group that
-//! rests. Pure. Must not know how a member starts.
+//! Schedules the joint start of a group's members, either for a new group or for a group that is
+//! completely stopped.
 
 use petgraph::graph::NodeIndex;
 
@@ -11,7 +11,8 @@ use crate::group::GroupId;
 use crate::resource::Kind;
 
 impl Schedule<'_> {
-    /// Members start once every one of them is ready or out.
+    /// Returns the work that starts a group's members, once every member is ready or has dropped
+    /// out.
     pub(super) fn form(&self, view: &View) -> Option<Work> {
         GroupId::ALL.into_iter().find_map(|group| {
             if self.rolling || (group.formed(view) && !self.rests(group, view)) {
@@ -32,7 +33,9 @@ impl Schedule<'_> {
         })
     }
 
-    /// It has its data, and all its members are off: one alone would wait for the others.
+    /// Returns whether the group has data but all of its members are stopped, with no other member
+    /// changes pending. The members must then start together, because a single member would wait
+    /// for the others.
     pub(super) fn rests(&self, group: GroupId, view: &View) -> bool {
         if !group.formed(view) || group.healthy(view) {
             return false;

@@ -1,5 +1,4 @@
-//! Owns one file on its way to a host, in pieces over the connection that is there. Must not
-//! know what the file is for.
+//! Uploads one file to a host in chunks over the existing connection.
 
 use std::time::Duration;
 
@@ -9,20 +8,23 @@ use crate::facts::STATE;
 use crate::shell::quote;
 use crate::transport::{Connection, Held, TransportError};
 
-/// Pieces on their way before the first one is answered.
+/// The number of chunks that may be unacknowledged while the next is sent.
 const AHEAD: usize = 2;
-/// How long one piece may take, also over a slow line.
+/// The time limit for one chunk, which allows for slow links.
 const LIMIT: Duration = Duration::from_mins(10);
 
-/// A process on the host that writes down what it is sent.
+/// An upload in progress, with the process on the host that writes the file.
 pub(super) struct Upload {
     taker: Held,
-    /// Pieces that it did not answer yet.
+    /// The number of chunks that the host has not acknowledged yet.
     open: usize,
 }
 
-/// Reads the size of each piece, then the piece, and answers with an empty line. Without the
-/// last word the file gets no name: whoever sent it may be gone.
+/// Returns the receiving script, which reads each chunk's size and data and acknowledges it with an
+/// empty line.
+///
+/// The file gets its final name only after the line `whole`, so an interrupted upload never looks
+/// complete.
 fn script(file: &str) -> String {
     let (folder, name) = (format!("{STATE}/downloads"), quote(file));
     format!(
@@ -37,7 +39,7 @@ exit 1"
 }
 
 impl Upload {
-    /// `file`: its name among the downloads of the host.
+    /// Starts an upload to the name `file` in the host's downloads directory.
     pub(super) async fn start(link: &Connection, file: &str) -> Result<Self, String> {
         let taker = link.hold(&script(file)).await.map_err(|error| error.to_string())?;
         Ok(Self { taker, open: 0 })
@@ -49,7 +51,7 @@ impl Upload {
         self.answered(AHEAD).await
     }
 
-    /// All pieces are there: from now on the file has its name.
+    /// Waits until all chunks are acknowledged, and then gives the file its final name.
     pub(super) async fn finish(mut self) -> Result<(), String> {
         self.answered(0).await?;
         self.say(|taker| taker.beat("whole"))?;
@@ -64,7 +66,7 @@ impl Upload {
         word(&mut self.taker).map_err(|error| error.to_string())
     }
 
-    /// Waits until at most `open` pieces are.
+    /// Waits until at most `max_pending` chunks are unacknowledged.
     async fn answered(&mut self, open: usize) -> Result<(), String> {
         while self.open > open {
             match timeout(LIMIT, self.taker.line()).await {

@@ -1,5 +1,4 @@
-//! Owns the second reading: what was applied is probed again and must agree.
-//! Must not apply anything.
+//! Verifies applied steps by probing and assessing their resources again.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -16,10 +15,11 @@ use crate::resource::{Change, Field, sealed};
 use crate::veil::value;
 
 impl Worker<'_> {
-    /// Reads the resources again and judges them anew.
+    /// Probes the applied resources again and returns `Changed` for each that no longer differs, or
+    /// `Failed` otherwise.
     pub(super) async fn verify(&self, host: &str, indices: &[usize]) -> Vec<(usize, Outcome)> {
         let mut outcomes = Vec::new();
-        // A member's first data comes with the start of its unit; the gate sees it.
+        // A new member has no data until its unit starts, so the gate verifies it instead.
         let (now, later): (Vec<usize>, Vec<usize>) = indices.iter().partition(|index| {
             self.assessment(**index).is_none_or(|a| a.change.to("start") != Some("first"))
         });
@@ -51,8 +51,9 @@ impl Worker<'_> {
         outcomes
     }
 
-    /// All resources of `host`, where one reading of them can be the run's last there too: nothing
-    /// but `done` was left to do, and no other host can change an answer.
+    /// Returns all resources of `host` if probing them now can replace the final probe of the run.
+    /// That requires that no work other than `done` remains on the host, and that no other host can
+    /// affect its facts.
     fn all_after(&self, host: &str, done: &[usize]) -> Option<Vec<usize>> {
         let open = |a: &Assessment| a.host == host && a.change.is_work() && !done.contains(&a.index);
         if lock(&self.assessed).values().any(open) {
@@ -72,13 +73,13 @@ impl Worker<'_> {
         needs
     }
 
-    /// Probes what `indices` need on `host`, and what their groups need anywhere.
-    /// An error where `host` itself does not answer.
+    /// Probes the facts that `indices` need on `host`, and polls the groups if one of the resources
+    /// depends on group state. Fails if `host` is unreachable.
     pub(super) async fn reread(&self, host: &str, indices: &[usize]) -> Result<(), String> {
         self.reread_after(host, indices, Instant::now()).await
     }
 
-    /// The same, where a look at the groups serves that began after `then`.
+    /// Like `reprobe`, but reuses a poll of the groups that began after `since`.
     pub(super) async fn reread_after(
         &self,
         host: &str,
@@ -99,7 +100,7 @@ impl Worker<'_> {
         gathered.failed.remove(host).map_or(Ok(()), |away| Err(away.why))
     }
 
-    /// Judges one resource by what is known now and remembers the judgement.
+    /// Assesses one resource against the current facts and stores the assessment.
     pub(super) fn judge(&self, index: usize, host: &str) -> Result<Assessment, String> {
         let assessment = self
             .planner
@@ -111,7 +112,7 @@ impl Worker<'_> {
     }
 }
 
-/// The fields in which an assessment still differs.
+/// Describes the remaining differences of an assessment, without revealing secret values.
 pub(super) fn differs(assessment: &Assessment) -> String {
     match &assessment.change {
         Change::Late(why) | Change::Unreadable(why) | Change::Refused(why) => why.clone(),

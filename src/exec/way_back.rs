@@ -1,6 +1,8 @@
-//! Owns the way back of what the whole cluster takes over at once: tried before it is
-//! made anywhere, kept or taken back by how its members are. Must not know what such a
-//! change is, nor who left it.
+//! Rollback of cluster-wide settings.
+//!
+//! A change is dry-run on every reachable member before it is applied. After the rolling restart it
+//! is committed if all members are healthy, and rolled back otherwise. Unverified changes that an
+//! earlier run left behind are handled in the same way.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -20,10 +22,10 @@ use crate::group::GroupId;
 use crate::plan::Assessment;
 use crate::resource::{Script, Standing, Unproved};
 
-/// Seconds members may take to be well again after it was taken back.
+/// The number of seconds that members have to become healthy after a rollback.
 const BACK_SECONDS: u64 = if cfg!(test) { 3 } else { 60 };
 
-/// Something for the whole cluster that is done on one host.
+/// An unverified cluster-wide change, with the host on which to commit it or roll it back.
 struct Errand {
     index: usize,
     host: String,
@@ -31,8 +33,8 @@ struct Errand {
 }
 
 impl Worker<'_> {
-    /// Why `assessment`'s change would do harm somewhere; found out on every host of it
-    /// that answers, before it is made anywhere.
+    /// Checks that a change is safe before it is applied anywhere. The dry run must pass on every
+    /// reachable host, and all members must be healthy if the change restarts them.
     pub(super) async fn tried(&self, assessment: &Assessment) -> Result<(), String> {
         let resource = &self.planner.resources[assessment.index];
         let restarts = assessment.kind.trial(&assessment.change).is_some_and(|trial| trial.restarts);
@@ -45,7 +47,8 @@ impl Worker<'_> {
         self.dry_run(assessment).await
     }
 
-    /// Its trial on every host of it that answers, members that are down included.
+    /// Runs the change's dry run on every reachable host of the resource, including hosts whose
+    /// member is down.
     pub(super) async fn dry_run(&self, assessment: &Assessment) -> Result<(), String> {
         let Some(trial) = assessment.kind.trial(&assessment.change) else { return Ok(()) };
         let resource = &self.planner.resources[assessment.index];
@@ -53,7 +56,7 @@ impl Worker<'_> {
             resource.hosts.iter().filter(|host| self.links.get(host).is_some()).collect();
         let said =
             join_all(hosts.iter().map(|host| self.alone(host, "trial", &resource.id, &trial.script))).await;
-        // Members are alike, and so is mostly what they say.
+        // Members usually fail with the same message, so hosts are grouped by message.
         let mut failed: BTreeMap<String, Vec<&str>> = BTreeMap::new();
         for (host, why) in hosts.iter().zip(said).filter_map(|(host, said)| Some((host, said.err()?))) {
             failed.entry(why).or_default().push(host);
@@ -63,7 +66,8 @@ impl Worker<'_> {
         if failed.is_empty() { Ok(()) } else { Err(failed.join("\n")) }
     }
 
-    /// One script that is no step of the plan; what it said where it fails.
+    /// Runs a script that is not a step of the plan, and journals it as
+    /// `{host}/{action}:{resource_id}`. On failure, returns the end of its output.
     pub(super) async fn alone(
         &self,
         host: &str,
@@ -77,7 +81,7 @@ impl Worker<'_> {
         let status = receipts.first().and_then(|receipt| receipt.status);
         let outcome = if status == Some(0) { "changed" } else { "failed" };
         self.record(&Record::StepEnded { id: id.clone(), outcome: outcome.to_owned(), time: now() });
-        // Who asked tells how it went.
+        // The caller reports the result, so this event only marks the end of the step.
         self.sink.event(Event::StepEnded {
             host: host.to_owned(),
             id,
@@ -88,7 +92,7 @@ impl Worker<'_> {
         if status == Some(0) { Ok(()) } else { Err(tail(receipts.first(), status)) }
     }
 
-    /// Members restart for something that is not proved yet.
+    /// Returns whether the group has a cluster-wide change that is not verified yet.
     pub(super) fn proving(&self, group: GroupId) -> bool {
         let view = self.view();
         let mut resources = self.planner.resources.iter().filter(|r| r.group == Some(group));
@@ -109,8 +113,10 @@ impl Worker<'_> {
         resources.filter_map(errand).collect()
     }
 
-    /// Keeps what every member is well with, and takes back what some member is not.
-    /// `patient`: one that starts may still come well. Whether something was taken back.
+    /// Commits the unverified changes that every member runs with, and rolls back those with which
+    /// a member does not start. Returns whether anything was rolled back.
+    ///
+    /// With `wait_for_start`, members that are still starting first get time to become healthy.
     pub(super) async fn conclude(&self, group: Option<GroupId>, patient: bool) -> bool {
         self.look().await;
         if patient {
@@ -127,7 +133,7 @@ impl Worker<'_> {
         back
     }
 
-    /// Waits for members that start with what is not proved.
+    /// Waits for members that are starting with an unverified change.
     async fn settle(&self, group: Option<GroupId>) {
         let starts = |errand: &Errand| errand.unproved.standing == Standing::Starting;
         let first = self.errands(group).into_iter().find(starts);
@@ -163,7 +169,8 @@ impl Worker<'_> {
         true
     }
 
-    /// Members of the group that are not well start anew, and are waited for.
+    /// Restarts the unhealthy members of the group and its leader, and waits for the group to
+    /// recover.
     pub(super) async fn revive<'s>(&'s self, group: Option<GroupId>) {
         let Some(group) = group else { return };
         self.look().await;
@@ -174,7 +181,7 @@ impl Worker<'_> {
             let host = r.host().filter(|host| r.group == Some(group) && self.links.get(host).is_some())?;
             let observed = lock(&self.observed);
             let kind = self.planner.assess(index, host, &observed).ok()?.kind;
-            // Standbys may be unwell with what their leader still runs with.
+            // The leader's running settings may be the reason why its replicas are unhealthy.
             let needed = !group.member_healthy(host, None, &view) || leader.as_deref() == Some(host);
             let script = kind.revive().filter(|_| needed && !all)?;
             Some((host, &r.id, script))
@@ -201,7 +208,8 @@ impl Worker<'_> {
         self.sink.event(Event::Note { text });
     }
 
-    /// A member that failed may not be well with what is unproved: then that goes back.
+    /// After a member's step has failed, rolls back the group's unverified change if a member does
+    /// not start with it, and adds that to the failure message.
     pub(super) async fn failed(&self, group: GroupId, outcomes: &mut [(usize, Outcome)]) {
         let failed = |(_, outcome): &(usize, Outcome)| matches!(outcome, Outcome::Failed { .. });
         if !outcomes.iter().any(failed) || !self.proving(group) || !self.conclude(Some(group), false).await {
@@ -214,7 +222,8 @@ impl Worker<'_> {
         }
     }
 
-    /// The end of a run. What members have still to restart for waits for a later one.
+    /// Commits or rolls back unverified changes at the end of a run. A change that members have yet
+    /// to restart for is left to a later run.
     pub(super) async fn prove(&self) {
         self.conclude(None, true).await;
         if self.errands(None).iter().any(|errand| errand.unproved.standing == Standing::Open) {

@@ -1,5 +1,6 @@
-//! Owns doing one piece of work: scripts out, receipts in, facts read again. A
-//! step is done only if the second reading agrees. Must not decide what is next.
+//! The worker, which performs the work that the scheduler selects. It sends batches, collects step
+//! results and probes the host again, because a step counts as changed only if the new probe
+//! confirms it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -27,13 +28,14 @@ use crate::plan::{Assessment, Observed, Planner, Selection};
 use crate::resource::Change;
 use crate::secrets::Secrets;
 
+/// The state that all concurrent work of a run shares. Resources are identified by their index.
 pub(super) struct Worker<'a> {
     pub planner: Planner<'a>,
     pub assessed: Mutex<BTreeMap<usize, Assessment>>,
-    /// What each of them would do, or did.
+    /// The action that each resource will perform or has performed.
     pub deeds: Mutex<BTreeMap<usize, Deed>>,
     pub observed: Mutex<Observed>,
-    /// How the cluster was before the run's first change.
+    /// The state of the cluster before the run's first change.
     pub began: View,
     pub links: Links,
     pub freshness: Freshness,
@@ -41,7 +43,7 @@ pub(super) struct Worker<'a> {
     pub cluster: String,
     pub inventory: BTreeMap<String, String>,
     pub selection: Selection,
-    /// Hosts where something was selected; all where `None`.
+    /// The hosts that have selected changes, or `None` if the whole plan is selected.
     pub touched: Option<BTreeSet<String>>,
     pub run: String,
     pub bundle: Option<PathBuf>,
@@ -49,15 +51,16 @@ pub(super) struct Worker<'a> {
     pub lock: Lock,
     pub journal: Mutex<Journal>,
     pub batches: AtomicU32,
-    /// Hosts and units there that were not well with what was changed for them.
+    /// The pairs of host and unit that failed with a change, or whose pending change was rolled
+    /// back.
     pub broken: Mutex<BTreeSet<(String, String)>>,
-    /// Changes of the whole cluster that not every member was well with.
+    /// The cluster-wide changes that were rolled back because a member was unhealthy with them.
     pub taken_back: Mutex<BTreeSet<usize>>,
-    /// Steps that came before the leader's, and were to come after it.
+    /// The steps that have been requeued once because they must follow the leader's restart.
     pub sent_back: Mutex<BTreeSet<usize>>,
-    /// Milliseconds each step's script took.
+    /// The duration of each step's script, in milliseconds.
     pub took: Mutex<BTreeMap<usize, u64>>,
-    /// Somebody stopped the run: nothing new begins.
+    /// Whether the run has been stopped, so that no new work may start.
     pub stopped: AtomicBool,
     pub sink: Arc<dyn Sink>,
 }
@@ -71,7 +74,8 @@ impl Worker<'_> {
         lock(&self.assessed).get(&index).cloned()
     }
 
-    /// Writes down and tells how a step ended; `commit` follows.
+    /// Records a step's outcome in the summary and the journal, and emits its event. The caller
+    /// must then call `commit_journal`.
     pub(super) fn ended(&self, index: usize, outcome: &Outcome, summary: &mut Summary) {
         let id = self.planner.resources[index].id.to_string();
         let deed = lock(&self.deeds).get(&index).copied().filter(|_| *outcome == Outcome::Changed);
@@ -99,7 +103,7 @@ impl Worker<'_> {
         self.written(lock(&self.journal).write(record));
     }
 
-    /// What was written down is on the disk afterwards.
+    /// Flushes the journal's buffered records to disk.
     pub(super) fn commit(&self) {
         self.written(lock(&self.journal).commit());
     }
@@ -120,7 +124,7 @@ impl Worker<'_> {
         }
     }
 
-    /// Ordinary steps of one host, as one script.
+    /// Applies ordinary steps of one host as one script.
     pub(super) async fn batch(&self, host: &str, steps: &[(usize, Vec<usize>)]) -> Vec<(usize, Outcome)> {
         let mut outcomes = self.unjudged(steps);
         outcomes.extend(self.over_budget(host, steps).await);
@@ -135,7 +139,8 @@ impl Worker<'_> {
         outcomes
     }
 
-    /// Steps that could not be judged are not done, nor what requires them.
+    /// Returns the outcomes of the steps that cannot run: those without a usable assessment fail,
+    /// and their dependents are skipped.
     fn unjudged(&self, steps: &[(usize, Vec<usize>)]) -> Vec<(usize, Outcome)> {
         let mut out: Vec<(usize, Outcome)> = Vec::new();
         for (index, requires) in steps {
@@ -193,7 +198,7 @@ impl Worker<'_> {
         outcomes
     }
 
-    /// The files that steps need first, then their script.
+    /// Uploads the bundle files that the steps need, and then runs their script.
     async fn deliver(
         &self,
         host: &str,
@@ -204,7 +209,7 @@ impl Worker<'_> {
         self.send(host, script).await
     }
 
-    /// Runs a script as a unit of its own on `host`.
+    /// Records the batch in the journal and runs it as a detached unit on `host`.
     pub(super) async fn send(&self, host: &str, steps: &[Step]) -> Result<Vec<Receipt>, String> {
         let unit = format!("hacluster-{}-{}", self.run, self.batches.fetch_add(1, Relaxed) + 1);
         let ids: Vec<String> = steps.iter().flat_map(|s| s.ids.clone()).collect();
@@ -232,7 +237,8 @@ impl Worker<'_> {
     }
 }
 
-/// A step without a receipt: what it required failed, or the batch was cut.
+/// Returns the outcome of a step without an exit status: skipped if a dependency did not succeed,
+/// and failed if the batch ended early.
 fn never_ran(steps: &[Step], receipts: &[Receipt], position: usize) -> Outcome {
     match steps[position].requires.iter().find(|r| receipts[**r].status != Some(0)) {
         Some(first) => Outcome::Skipped { because: steps[*first].ids.join(", ") },
