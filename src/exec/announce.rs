@@ -36,7 +36,7 @@ async fn tell(host: &str, link: &Connection, script: &str, limit: Duration) -> O
         Ok(output) => output.complaint(),
         Err(error) => error.to_string(),
     };
-    Some(format!("{host}: clients may notice the change of the leader: {why}"))
+    Some(format!("{host}: cannot prepare for the switchover, so clients may see errors: {why}"))
 }
 
 #[cfg(test)]
@@ -54,7 +54,7 @@ mod tests {
             hosts.clone().map(|(name, fake)| (name.to_owned(), Arc::new(Connection::Fake(fake)))).into();
         assert_eq!(announce(&links, GroupId::ETCD, "a").await, [""; 0]);
         let said = announce(&links, GroupId::PATRONI, "a").await;
-        assert_eq!(said, ["b: clients may notice the change of the leader: still at work"]);
+        assert_eq!(said, ["b: cannot prepare for the switchover, so clients may see errors: still at work"]);
         let scripts = GroupId::PATRONI.announcement().unwrap();
         assert_eq!(hosts[0].1.calls(), [scripts.leader, scripts.everyone]);
         assert_eq!(hosts[1].1.calls(), [scripts.everyone]);

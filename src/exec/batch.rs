@@ -143,7 +143,7 @@ pub(super) fn launch(body: &str, unit: &str, seconds: u64) -> String {
          hac_body() {{ cat <<'{end}'\n{body}{end}\n}}\n\
          if ! hac_body >\"$hac.tmp/steps\" || ! printf '%{ROOM}s' '' >\"$hac.out\"; then\n\
          rm -rf \"$hac.tmp\" \"$hac.out\"\n\
-         echo \"nothing was run: the steps do not fit into /run of this host ($(df -P -k /run/hacluster | sed -n '2s/.* \\([0-9]*\\)  *[0-9-]*% .*/\\1/p') KiB are free); make room there\" >&2\n\
+         echo \"nothing was run: not enough space in /run on this node ($(df -P -k /run/hacluster | sed -n '2s/.* \\([0-9]*\\)  *[0-9-]*% .*/\\1/p') KiB available); free some space there\" >&2\n\
          exit 1\nfi\n: >\"$hac.out\"\n\
          if [ -d /run/systemd/system ]; then\n\
          systemd-run --quiet --collect --wait --unit={unit} --property=RuntimeMaxSec={seconds} \

@@ -30,7 +30,7 @@ impl Worker<'_> {
 
     async fn carry(&self, host: &str, file: &Path, packed: &Packed) -> Result<(), String> {
         let unread = |error: std::io::Error| format!("{}: {error}", file.display());
-        let link = self.links.get(host).ok_or_else(|| format!("{host} is not connected any more"))?;
+        let link = self.links.get(host).ok_or_else(|| format!("{host} is no longer connected"))?;
         let mut from = File::open(file).map_err(unread)?;
         let all = from.metadata().map_err(unread)?.len();
         let (mut upload, mut sent) = (Upload::start(&link, &packed.file).await?, 0);
@@ -42,7 +42,7 @@ impl Worker<'_> {
             }
             sent += piece.len();
             upload.send(piece).await?;
-            let what = format!("receives {}, {} of {} MiB", packed.from, sent >> 20, all >> 20);
+            let what = format!("uploading {}, {} of {} MiB", packed.from, sent >> 20, all >> 20);
             self.sink.event(Event::Progress { host: host.to_owned(), what });
         }
     }

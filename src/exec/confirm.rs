@@ -33,16 +33,16 @@ impl Worker<'_> {
     /// Confirms the change `id`, whose revert timer started at `armed_at` or slightly later. Fails
     /// if the host reverted the change or stays unreachable.
     pub(super) async fn confirm(&self, host: &str, id: &str, armed: Instant) -> Result<(), String> {
-        let link = self.links.get(host).ok_or("there is no connection to it")?;
+        let link = self.links.get(host).ok_or("the node is not connected")?;
         let mut why = String::new();
         for pause in PAUSES {
             sleep(TENTH * u32::try_from(pause).unwrap_or(u32::MAX)).await;
             match ask(&link, id).await {
-                Ok(said) => return self.heard(host, &said, "it came too late"),
+                Ok(said) => return self.heard(host, &said, "the confirmation arrived too late"),
                 Err(error) => why = error,
             }
         }
-        let seen = format!("no fresh connection, so it takes the change back by itself: {why}");
+        let seen = format!("cannot open a new connection, so the node will roll back the change: {why}");
         self.sink.event(Event::waiting(host, seen));
         sleep_until((armed + Duration::from_secs(SECONDS + 1)).into()).await;
         for _ in 0..LOOKS {
@@ -52,18 +52,18 @@ impl Worker<'_> {
             sleep(TENTH * 20).await;
         }
         Err(format!(
-            "no fresh connection could be made ({why}), and {host} does not answer yet: its console tells more"
+            "cannot open a new connection ({why}), and {host} is still unreachable: check its console"
         ))
     }
 
     fn heard(&self, host: &str, said: &str, why: &str) -> Result<(), String> {
         match said {
             "reverted" => Err(format!(
-                "no fresh connection could be made within {SECONDS} s ({why}): \
-                 {host} took the change back by itself and answers again"
+                "cannot open a new connection within {SECONDS} s ({why}): \
+                 {host} rolled back the change and is reachable again"
             )),
             "confirmed" => {
-                let text = format!("{host}: a fresh connection works with the change, so it stays");
+                let text = format!("{host}: a new connection succeeded, so the change is confirmed");
                 self.sink.event(Event::Note { text });
                 Ok(())
             }

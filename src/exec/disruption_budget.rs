@@ -85,7 +85,7 @@ impl Worker<'_> {
             down.then(|| r.item.clone().unwrap_or_else(|| host.to_owned()))
         };
         let down: Vec<String> = self.planner.resources.iter().enumerate().filter_map(member).collect();
-        let says = || format!("{} of {} does not do its part", down.join(", "), group.word());
+        let says = || format!("unhealthy {}", name_members(group, &down));
         (!down.is_empty()).then(|| Refusal::new(Reason::Missing, says()))
     }
 
@@ -110,12 +110,14 @@ impl Worker<'_> {
         let names: Vec<String> =
             fell.filter(|(other, _)| other != host && !leaves(other)).map(|(_, member)| member).collect();
         (!names.is_empty()).then(|| {
-            let says = format!(
-                "{} of {} did its part when this run began and does not now",
-                names.join(", "),
-                group.word()
-            );
+            let says = format!("{} became unhealthy during this run", name_members(group, &names));
             Refusal::new(Reason::Missing, says)
         })
     }
+}
+
+/// Formats a list of members, as in `etcd members node1, node2`.
+fn name_members(group: GroupId, names: &[String]) -> String {
+    let noun = if names.len() == 1 { "member" } else { "members" };
+    format!("{} {noun} {}", group.word(), names.join(", "))
 }

@@ -51,7 +51,7 @@ impl Worker<'_> {
             if lock(&self.sent_back).insert(index) {
                 return Ok(Vec::new());
             }
-            let because = "only the leader's restart makes room for it, and that was not done".to_owned();
+            let because = "the primary must restart first, and has not restarted".to_owned();
             return Ok(vec![(index, Outcome::Deferred { because })]);
         }
         let handed = self.clear(group, index, host).await?;
@@ -120,7 +120,7 @@ impl Worker<'_> {
         let script = self.hand_over_script(index, host, &handover)?;
         let Handover { word, from, to, .. } = &handover;
         let id = format!("cluster/{word}:{from} to {to}");
-        self.sink.event(Event::Note { text: format!("{word}: {from} hands over to {to}") });
+        self.sink.event(Event::Note { text: format!("{word}: transferring leadership from {from} to {to}") });
         let step = Step::new(id.clone(), script);
         for text in announce(&self.links.all(), group, host).await {
             self.sink.event(Event::Note { text });
@@ -135,7 +135,7 @@ impl Worker<'_> {
         if let Outcome::Failed { why } = outcome {
             return Err(format!("the {word} from {from} to {to} failed: {why}"));
         }
-        let what = format!("{to}, which leads {} now,", group.word());
+        let what = format!("new {} leader {to}", group.word());
         let leads = |view: &crate::facts::View| group.leader(view).as_ref() == Some(to);
         self.look_until(&what, group, |worker| {
             let view = worker.view();
@@ -162,6 +162,6 @@ impl Worker<'_> {
         };
         let mut others = self.planner.resources.iter().enumerate().filter(|(_, r)| same(r));
         let script = others.find_map(|(other, _)| of(other));
-        script.ok_or_else(|| format!("no step of {host} knows how to do the {}", handover.word))
+        script.ok_or_else(|| format!("no step on {host} can perform the {}", handover.word))
     }
 }

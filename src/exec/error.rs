@@ -7,7 +7,7 @@ use crate::problem::Problems;
 /// The error for a host whose lock is held by another run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{host}: another hacluster run holds the lock ({holder}); it is free when that run ends, or 30 s after its machine vanished; `hacluster lock status` looks again"
+    "{host}: another hacluster run holds the lock ({holder}); it is released when that run ends, or 30 s after its machine becomes unreachable; check with `hacluster lock status`"
 )]
 pub struct Busy {
     pub host: String,
@@ -20,20 +20,20 @@ pub enum ApplyError {
     #[error(transparent)]
     Locked(Box<Busy>),
     /// The lock could not be acquired, for example because the host has become unreachable.
-    #[error("{host}: the lock could not be taken: {why}")]
+    #[error("{host}: cannot acquire the lock: {why}")]
     NoLock { host: String, why: String },
-    #[error("{host}: its units could not be stopped: {why}")]
+    #[error("{host}: cannot stop the units: {why}")]
     NotRetired { host: String, why: String },
-    #[error("the journal cannot be written: {0}")]
+    #[error("cannot write the journal: {0}")]
     Journal(#[from] std::io::Error),
     /// The hosts changed between planning and locking. Holds the id of an affected resource.
-    #[error("the hosts moved since the plan was shown ({0}); nothing was done, run `hacluster apply` again")]
+    #[error("the nodes have changed since the plan was shown ({0}); nothing was changed, run `hacluster apply` again")]
     Moved(String),
     /// The hosts report more than one cluster.
-    #[error("the hosts are not one cluster: {0}; nothing was done")]
+    #[error("split brain: {0}; nothing was changed")]
     Divided(String),
     /// Files that hacluster does not manage occupy paths that the plan would write.
-    #[error("these are not hacluster's and are in the way: {0}; nothing was done")]
+    #[error("the plan would overwrite files that hacluster does not manage: {0}; nothing was changed")]
     Foreign(String),
     /// Another run rotated and applied the secrets between planning and locking.
     #[error(transparent)]

@@ -130,7 +130,7 @@ async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
     let mut facts = parse(&answer.output.stdout_text(), needs, &nonce).map_err(|error| {
         let stderr = answer.output.complaint();
         let last: String = stderr.lines().next_back().unwrap_or_default().chars().take(LAST_WORDS).collect();
-        let last = if last.is_empty() { "nothing on standard error" } else { &last };
+        let last = if last.is_empty() { "no output on stderr" } else { &last };
         Unreachable { kind: UnreachableKind::Unreadable, why: format!("{error} ({last})") }
     })?;
     facts.protected = answer.protection == Protection::ReadOnly;

@@ -35,7 +35,7 @@ impl Worker<'_> {
             } else if let Err(why) = self.alone(&assessment.host, "cure", &assessment.id, &script).await {
                 self.sink.event(Event::Note { text: format!("{}: {why}", assessment.id) });
             } else {
-                let text = format!("{}: made first, as members are down that need it", assessment.id);
+                let text = format!("{}: applied first, because members that are down need it to start", assessment.id);
                 self.sink.event(Event::Note { text });
                 self.revive(self.planner.resources[assessment.index].group).await;
             }

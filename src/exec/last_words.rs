@@ -77,7 +77,7 @@ impl LastWords {
     pub(super) fn after(&self, seen: String) -> String {
         let tell = |one: &Ended| {
             let Ended { host, unit, times, said } = one;
-            format!("; {unit} on {host} ended {times} times, and said last: {said}")
+            format!("; {unit} on {host} exited {times} times, last log line: {said}")
         };
         self.ended.iter().map(tell).fold(seen, |all, one| all + &one)
     }
@@ -134,7 +134,7 @@ k3s.service: Main process exited, code=exited, status=1/FAILURE\nk3s.service: Fa
         assert_eq!(seen(1), "0 of 3", "a restart is no news");
         assert_eq!(
             seen(2),
-            "0 of 3; k3s.service on node1 ended 2 times, and said last: level=fatal msg=\"Error: no token\""
+            "0 of 3; k3s.service on node1 exited 2 times, last log line: level=fatal msg=\"Error: no token\""
         );
         assert!(!heard(7).hopeless() && heard(8).hopeless());
     }

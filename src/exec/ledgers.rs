@@ -143,7 +143,7 @@ impl Worker<'_> {
             Ok(output) => output.complaint(),
             Err(error) => error.to_string(),
         };
-        let text = format!("{host}: what was applied could not be written down there: {why}");
+        let text = format!("{host}: cannot write the ledger: {why}");
         self.sink.event(Event::Note { text });
     }
 }

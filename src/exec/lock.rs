@@ -91,7 +91,7 @@ async fn take(
         match line.split_once(' ') {
             Some(("waits", what)) => {
                 let running = Running::parse(what).unwrap_or_default();
-                let text = format!("{host} finishes what a run before left there: {running}");
+                let text = format!("waiting for {host} to finish the steps of an earlier run: {running}");
                 sink.event(Event::Note { text });
                 adopted = Some(running);
             }
@@ -101,13 +101,13 @@ async fn take(
             }
             Some(("at", running)) => at = Running::parse(running),
             Some(("busy", rest)) => return Err(ApplyError::Locked(Box::new(busy(host, rest, at)))),
-            _ => return Err(not("see whether its /run is full or read-only".to_owned())),
+            _ => return Err(not("check whether /run is full or read-only on the node".to_owned())),
         }
     }
 }
 
 fn busy(host: &str, rest: &str, running: Option<Running>) -> Busy {
-    let (seconds, by) = rest.split_once(' ').unwrap_or((rest, "somebody"));
+    let (seconds, by) = rest.split_once(' ').unwrap_or((rest, "unknown"));
     let holder = Holder { by: by.to_owned(), seconds: seconds.parse().unwrap_or(0), running };
     Busy { host: host.to_owned(), holder }
 }

@@ -32,7 +32,7 @@ impl LockedHosts {
 
     /// Runs `script` on `host` and returns its output. An error means that the outcome is unknown.
     pub async fn run(&self, host: &str, script: &str, limit: Duration) -> Result<Output, String> {
-        let link = self.links.get(host).ok_or_else(|| format!("{host} does not answer"))?;
+        let link = self.links.get(host).ok_or_else(|| format!("{host} is unreachable"))?;
         link.run(script, limit, None).await.map_err(|error| error.to_string())
     }
 }

@@ -21,7 +21,7 @@ pub(super) fn outvoted(resources: &[Resource], held: impl Fn(&str) -> bool) -> O
     let all: usize = votes.values().sum();
     let ours: usize = votes.iter().filter(|(host, _)| held(host)).map(|(_, votes)| votes).sum();
     (all > 0 && ours < majority(all)).then(|| {
-        format!("only {ours} of {all} votes are locked: without a majority {voting} and what leans on it are left alone")
+        format!("no quorum: the locked nodes hold only {ours} of {all} votes, so {voting} and dependent services are not changed")
     })
 }
 
@@ -37,7 +37,7 @@ mod tests {
         assert_eq!(outvoted(&["node1", "node2", "node3"]), None);
         assert_eq!(outvoted(&["node3", "nas"]), None);
         let why = outvoted(&["node1", "node2"]).unwrap();
-        assert!(why.starts_with("only 2 of 5 votes are locked"), "{why}");
+        assert!(why.starts_with("no quorum: the locked nodes hold only 2 of 5 votes"), "{why}");
         let tiny = World::tiny("[[step]]\nname = \"a\"\nfile = { path = \"/a\", content = \"b\" }\n", None);
         assert_eq!(super::outvoted(&tiny.resources, |_| false), None);
     }

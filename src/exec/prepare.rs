@@ -95,7 +95,7 @@ impl Apply<'_> {
         let steps: BTreeMap<String, Option<i32>> = steps.collect();
         let well = steps.values().filter(|status| **status == Some(0)).count();
         let text = format!(
-            "{host}: what run {} left there has ended, {well} of {} steps well",
+            "{host}: the remaining steps of run {} have finished, {well} of {} succeeded",
             running.run,
             steps.len()
         );
@@ -133,7 +133,7 @@ impl Apply<'_> {
         }
         if let Some(id) = moved {
             let text =
-                format!("the hosts moved since the plan was shown ({id}): going on with what they show now");
+                format!("the nodes have changed since the plan was shown ({id}): continuing with a new plan");
             self.sink.event(Event::Note { text });
         }
         let left_out = self.left_out(&plan);

@@ -32,13 +32,13 @@ impl Worker<'_> {
     /// Returns an explanation if the resource's change was rolled back.
     pub(super) fn put_back(&self, index: usize, host: &str) -> Option<String> {
         if lock(&self.taken_back).contains(&index) {
-            return Some("it was taken back: not every member was well with it".to_owned());
+            return Some("rolled back: not all members were healthy with the change".to_owned());
         }
         let broken = lock(&self.broken);
         let notified = &self.planner.resources[index].notifies;
         let (unit, _) =
             notified.iter().find(|(unit, _)| broken.contains(&(host.to_owned(), unit.clone())))?;
-        Some(format!("it was put back: {unit} is not well with the change, here or on another host"))
+        Some(format!("rolled back: {unit} is unhealthy with the change on this or another node"))
     }
 
     /// Rolls back the changes that await a restart on other hosts, for each rolling or serial unit
@@ -79,13 +79,13 @@ impl Worker<'_> {
         let receipts = match receipts {
             Ok(receipts) => receipts,
             Err(why) => {
-                let text = format!("{host}: what waits for a restart there could not be put back: {why}");
+                let text = format!("{host}: cannot roll back the changes that are pending a restart: {why}");
                 return self.sink.event(Event::Note { text });
             }
         };
         for (unit, receipt) in units.iter().zip(receipts).filter(|(_, receipt)| !receipt.lines.is_empty()) {
             lock(&self.broken).insert((host.to_owned(), unit.clone()));
-            let text = format!("{host}, before {unit} met it: {}", receipt.lines.join("; "));
+            let text = format!("{host}: rollback before {unit} loaded the change: {}", receipt.lines.join("; "));
             self.sink.event(Event::Note { text });
         }
     }

@@ -36,8 +36,8 @@ pub(super) fn tail(receipt: Option<&Receipt>, status: Option<i32>) -> String {
     let lines = cause.into_iter().chain(last).map(short).collect::<Vec<_>>().join("\n");
     match status {
         _ if !lines.is_empty() => lines,
-        Some(status) => format!("it ended with {status} and said nothing"),
-        None => "it never ran".to_owned(),
+        Some(status) => format!("exited with status {status} and no output"),
+        None => "the step did not run".to_owned(),
     }
 }
 
@@ -86,9 +86,9 @@ impl Reader {
             let receipt = &mut self.receipts[position];
             receipt.status = Some(TIMED_OUT);
             receipt.lines.extend(self.waits.take());
-            receipt.lines.push(format!("it was stopped: no end within {seconds} s, or the host went down"));
+            receipt.lines.push(format!("the step timed out after {seconds} s, or the node went down"));
             for receipt in self.receipts.iter_mut().filter(|receipt| receipt.status.is_none()) {
-                receipt.lines.push("a step before it was cut".to_owned());
+                receipt.lines.push("an earlier step was interrupted".to_owned());
             }
         }
     }
@@ -182,8 +182,8 @@ mod tests {
         assert!(reader.is_own("N begin 0") && !reader.is_own("begin 0") && !reader.is_own("M begin 0"));
         assert_eq!(["N begin 1", "N end 1 0"].map(|line| reader.line(line)), [Line::Nothing, Line::Nothing]);
         assert_eq!(reader.line("N begin 0"), Line::Began(0));
-        assert_eq!(tail(reader.receipts.first(), Some(3)), "it ended with 3 and said nothing");
-        assert_eq!(tail(reader.receipts.first(), None), "it never ran");
+        assert_eq!(tail(reader.receipts.first(), Some(3)), "exited with status 3 and no output");
+        assert_eq!(tail(reader.receipts.first(), None), "the step did not run");
     }
 
     /// The cause may be buried under hundreds of later output lines.
@@ -221,6 +221,6 @@ mod tests {
         assert_eq!(reader.receipts[0].status, Some(0));
         assert_eq!(reader.receipts[1].status, Some(124));
         assert_eq!(reader.receipts[1].lines[1], "waiting for apt: held by apt (pid 7) for 5 s");
-        assert_eq!(reader.receipts[1].lines[2], "it was stopped: no end within 600 s, or the host went down");
+        assert_eq!(reader.receipts[1].lines[2], "the step timed out after 600 s, or the node went down");
     }
 }

@@ -50,7 +50,7 @@ impl Worker<'_> {
             Change::None => Err(Outcome::Unchanged),
             Change::Refused(why) => Err(Outcome::Failed { why }),
             Change::Late(why) | Change::Unreadable(why) => {
-                let why = format!("it still cannot be known after its predecessors are done: {why}");
+                let why = format!("the state is still unknown after its dependencies were applied: {why}");
                 Err(Outcome::Failed { why })
             }
             _ => match self.tried(&assessment).await {
@@ -137,7 +137,7 @@ impl Worker<'_> {
         let few = group.formation() == Formation::Together && ready < majority(planned);
         few.then(|| {
             format!(
-                "{ready} of {planned} members of {} are ready to start, and a first start needs a majority",
+                "only {ready} of {planned} {} members are ready to start, but bootstrapping requires a quorum",
                 group.word()
             )
         })
@@ -163,7 +163,7 @@ impl Worker<'_> {
         match self.await_member(group, host, resource.item.as_deref(), left).await {
             Ok(()) => Outcome::Changed,
             Err(why) if why == STOPPED => {
-                let text = format!("{} is done; whether its member is well was not waited for", resource.id);
+                let text = format!("{} was applied, but the run stopped before the health check", resource.id);
                 self.sink.event(Event::Note { text });
                 Outcome::Changed
             }
@@ -173,7 +173,7 @@ impl Worker<'_> {
 
     /// Waits until the group is healthy, which requires a quorum but not every member.
     pub(super) async fn gate(&self, group: GroupId) -> Vec<(usize, Outcome)> {
-        let what = format!("{} (the group)", group.word());
+        let what = format!("{} cluster", group.word());
         if self.freshness.steady(group, LOOK) {
             self.sink.event(Event::Healthy { what, millis: 0 });
             return vec![(0, Outcome::Unchanged)];

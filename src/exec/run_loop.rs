@@ -43,7 +43,7 @@ pub async fn presses(stops: &mut Stops, count: u32) {
     }
 }
 
-const STOPPING: &str = "stopping: what runs is waited for; press Ctrl-C again to leave it to the hosts";
+const STOPPING: &str = "stopping: waiting for running steps; press Ctrl-C again to exit and leave them running on the nodes";
 /// The interval between the messages that show how long a stopped run may still have to wait.
 const COUNTDOWN: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 10 });
 
@@ -94,7 +94,7 @@ pub(super) async fn drive(
                 worker.sink.event(Event::Note { text });
             }
             () = &mut too_long, if !summary.interrupted => {
-                let text = format!("the run took longer than {} s: what runs is waited for", limit.as_secs());
+                let text = format!("the run timed out after {} s: waiting for running steps", limit.as_secs());
                 stopped = stop(worker, summary, text);
             }
         }
@@ -131,7 +131,7 @@ fn end(
     let before = schedule.halted.is_some();
     schedule.end(work, outcomes);
     if let Some(first) = schedule.halted.as_ref().filter(|_| !before) {
-        let text = format!("{first} failed: nothing more begins (--fail-fast), what runs is waited for");
+        let text = format!("{first} failed: starting no new steps (--fail-fast), waiting for running steps");
         worker.sink.event(Event::Note { text });
     }
 }
@@ -150,16 +150,16 @@ fn countdown(worker: &Worker<'_>, schedule: &Schedule<'_>, waited: Duration) -> 
     let most = worker.step_timeout * hosts.values().copied().max().unwrap_or_default();
     let left = most.saturating_sub(waited).as_secs();
     let hosts: Vec<String> = hosts.into_keys().collect();
-    format!("still waiting for {}, at most {left} s more; Ctrl-C leaves it to the hosts", hosts.join(", "))
+    format!("still waiting for {}, at most {left} s more; press Ctrl-C to stop waiting", hosts.join(", "))
 }
 
 /// Reports as skipped the changes that the run did not start or no longer waits for.
 fn left(worker: &Worker<'_>, schedule: &Schedule<'_>, summary: &mut Summary) {
     for (node, index) in schedule.resource_nodes() {
         let why = match (schedule.state(node), &schedule.halted) {
-            (State::Waiting, Some(first)) => format!("not begun after {first} failed (--fail-fast)"),
+            (State::Waiting, Some(first)) => format!("not started because {first} failed (--fail-fast)"),
             (State::Waiting, None) => STOPPED.to_owned(),
-            (State::Running, _) => "it was left to run on its host: how it ended is not known".to_owned(),
+            (State::Running, _) => "left running on its node: the outcome is unknown".to_owned(),
             (State::Ended(_), _) => continue,
         };
         if worker.assessment(index).is_some_and(|a| !a.change.is_none()) {

@@ -7,7 +7,7 @@ use super::deed::Deed;
 use crate::expand::Resource;
 
 /// The reason given for work that was not started or not awaited because the run was stopped.
-pub(super) const STOPPED: &str = "the run was stopped before";
+pub(super) const STOPPED: &str = "the run was interrupted";
 
 /// The result of a run. Each pair of strings is a resource id and a reason.
 #[derive(Debug, Default)]

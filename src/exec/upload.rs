@@ -72,10 +72,10 @@ impl Upload {
             match timeout(LIMIT, self.taker.line()).await {
                 Ok(Some(_)) => self.open -= 1,
                 Ok(None) => {
-                    return Err("the host takes no more of it: its disk is full, or the connection was lost"
+                    return Err("upload failed: the node's disk is full, or the connection was lost"
                         .to_owned());
                 }
-                Err(_) => return Err(format!("no answer for {} s", LIMIT.as_secs())),
+                Err(_) => return Err(format!("upload timed out after {} s", LIMIT.as_secs())),
             }
         }
         Ok(())

@@ -29,7 +29,7 @@ impl Worker<'_> {
         }
         let (began, whole) = (Instant::now(), self.all_after(host, &now));
         if let Err(why) = self.reread(host, whole.as_ref().unwrap_or(&now)).await {
-            let why = format!("applied, but it could not be read again: {why}");
+            let why = format!("applied, but the result could not be verified: {why}");
             outcomes.extend(now.into_iter().map(|index| (index, Outcome::Failed { why: why.clone() })));
             return outcomes;
         }
@@ -41,7 +41,7 @@ impl Worker<'_> {
                 Ok(assessment) if assessment.change.is_none() => Outcome::Changed,
                 Ok(assessment) => Outcome::Failed {
                     why: self.put_back(index, host).unwrap_or_else(|| {
-                        format!("applied, but a second reading disagrees: {}", differs(&assessment))
+                        format!("applied, but the resource still differs: {}", differs(&assessment))
                     }),
                 },
                 Err(why) => Outcome::Failed { why },
@@ -116,7 +116,7 @@ impl Worker<'_> {
 pub(super) fn differs(assessment: &Assessment) -> String {
     match &assessment.change {
         Change::Late(why) | Change::Unreadable(why) | Change::Refused(why) => why.clone(),
-        Change::Remove => "it is still there".to_owned(),
+        Change::Remove => "it still exists".to_owned(),
         change => {
             let row = |field: &Field| {
                 let Field { name, from, to } = field;

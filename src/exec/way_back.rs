@@ -41,7 +41,7 @@ impl Worker<'_> {
         if let Some(group) = resource.group.filter(|_| restarts) {
             self.look().await;
             self.absent(group, None, &self.view()).map_or(Ok(()), |why| {
-                Err(format!("{why}: a change that every member restarts for has to wait for it"))
+                Err(format!("{why}; this change restarts every member, so all must be healthy"))
             })?;
         }
         self.dry_run(assessment).await
@@ -149,7 +149,8 @@ impl Worker<'_> {
         let (id, host) = (&self.planner.resources[errand.index].id, &errand.host);
         let done = self.alone(host, what, id, script).await;
         if let Err(why) = &done {
-            self.sink.event(Event::Note { text: format!("{id}: {what} failed on {host}: {why}") });
+            let action = if what == "keep" { "commit" } else { "rollback" };
+            self.sink.event(Event::Note { text: format!("{id}: {action} failed on {host}: {why}") });
         }
         done.is_ok()
     }
@@ -160,7 +161,7 @@ impl Worker<'_> {
         }
         let resource = &self.planner.resources[errand.index];
         let text = format!(
-            "{} was taken back, as not every member was well with it. Before: {}",
+            "{} was rolled back because not all members were healthy with it; restored: {}",
             resource.id, errand.unproved.what
         );
         self.sink.event(Event::Note { text });
@@ -198,13 +199,13 @@ impl Worker<'_> {
             self.look().await;
             let view = self.view();
             if group.healthy(&view) && self.fell(group, "", &view).is_none() {
-                let text = format!("{}: its members are well with what they had before", group.word());
+                let text = format!("{}: the members are healthy again", group.word());
                 return self.sink.event(Event::Note { text });
             }
-            self.sink.event(Event::waiting(format!("{} again", group.word()), group.seen(&self.view())));
+            self.sink.event(Event::waiting(format!("{} to recover", group.word()), group.seen(&self.view())));
             pause(look).await;
         }
-        let text = format!("{} is not well yet: {}", group.word(), group.seen(&self.view()));
+        let text = format!("{} is not healthy yet: {}", group.word(), group.seen(&self.view()));
         self.sink.event(Event::Note { text });
     }
 
@@ -217,7 +218,7 @@ impl Worker<'_> {
         }
         for (_, outcome) in outcomes {
             if let Outcome::Failed { why } = outcome {
-                why.push_str("\nthe change it restarted for was taken back");
+                why.push_str("\nthe change that required the restart was rolled back");
             }
         }
     }
@@ -227,8 +228,8 @@ impl Worker<'_> {
     pub(super) async fn prove(&self) {
         self.conclude(None, true).await;
         if self.errands(None).iter().any(|errand| errand.unproved.standing == Standing::Open) {
-            let text = "settings were changed, and not every member was restarted for them yet: the next \
-                        `hacluster apply` goes on with it";
+            let text = "settings were changed, but some members still have a pending restart: the next \
+                        `hacluster apply` continues the rolling restart";
             self.sink.event(Event::Note { text: text.to_owned() });
         }
     }

@@ -110,7 +110,7 @@ impl Worker<'_> {
 
     fn written(&self, result: std::io::Result<()>) {
         if let Err(error) = result {
-            self.sink.event(Event::Note { text: format!("the journal cannot be written: {error}") });
+            self.sink.event(Event::Note { text: format!("cannot write the journal: {error}") });
         }
     }
 
@@ -152,7 +152,7 @@ impl Worker<'_> {
                 (Some(Change::Late(why) | Change::Unreadable(why) | Change::Refused(why)), _) => {
                     Outcome::Failed { why }
                 }
-                (None, _) => Outcome::Failed { why: "it was not judged before".to_owned() },
+                (None, _) => Outcome::Failed { why: "the step was not assessed before it was scheduled".to_owned() },
                 _ => continue,
             };
             out.push((*index, outcome));
@@ -219,7 +219,7 @@ impl Worker<'_> {
             steps: ids.clone(),
             time: now(),
         };
-        lock(&self.journal).write(&record).map_err(|e| format!("the journal cannot be written: {e}"))?;
+        lock(&self.journal).write(&record).map_err(|e| format!("cannot write the journal: {e}"))?;
         self.sink.event(Event::BatchStarted { host: host.to_owned(), steps: ids });
         let lane = Lane {
             host,
@@ -242,6 +242,6 @@ impl Worker<'_> {
 fn never_ran(steps: &[Step], receipts: &[Receipt], position: usize) -> Outcome {
     match steps[position].requires.iter().find(|r| receipts[**r].status != Some(0)) {
         Some(first) => Outcome::Skipped { because: steps[*first].ids.join(", ") },
-        None => Outcome::Failed { why: format!("it never ran: {}", receipts[position].lines.join("; ")) },
+        None => Outcome::Failed { why: format!("the step did not run: {}", receipts[position].lines.join("; ")) },
     }
 }

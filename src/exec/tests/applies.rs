@@ -49,7 +49,7 @@ async fn a_run_does_everything_once() {
     let Summary { changed, failed, skipped, deferred, left, interrupted, aborted, run, .. } = &summary;
     assert_eq!((*changed, *interrupted, *aborted), (8, false, false), "{summary:?}");
     assert_eq!(summary.counts().iter().sum::<usize>(), 8);
-    assert!(!run.is_empty() && lab.journal().contains(run) && !lab.told("could not be written down"));
+    assert!(!run.is_empty() && lab.journal().contains(run) && !lab.told("cannot write the ledger"));
     assert!(failed.is_empty() && skipped.is_empty() && deferred.is_empty() && left.is_empty(), "{summary:?}");
     assert_eq!(lab.read("n2", "root/one").unwrap(), "one on n2\n");
     assert_eq!(ledger(&lab, "n1").len(), 4);
@@ -119,10 +119,10 @@ async fn with_fail_fast_nothing_begins_after_a_failure() {
         assert_eq!((n2, summary.interrupted), (if fail_fast { 4 } else { 0 }, false), "{summary:?}");
         assert_eq!(lab.read("n2", "root/one").is_some(), !fail_fast);
         assert!(lab.read("n1", "root/one").is_some(), "what was begun is ended");
-        let why = "not begun after n1/file:/hac-test-root/two failed (--fail-fast)";
+        let why = "not started because n1/file:/hac-test-root/two failed (--fail-fast)";
         let told = summary.skipped.iter().filter(|(_, because)| because == why).count();
         assert_eq!(told, if fail_fast { 4 } else { 0 }, "{summary:?}");
-        assert_eq!(lab.told("nothing more begins (--fail-fast)"), fail_fast);
+        assert_eq!(lab.told("starting no new steps (--fail-fast)"), fail_fast);
     }
 }
 
@@ -132,7 +132,7 @@ async fn a_second_reading_that_disagrees_names_the_field() {
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:command", "n2/command:command"]);
     assert!(
-        summary.failed[0].1.ends_with("second reading disagrees: done is \"\", not \"yes\""),
+        summary.failed[0].1.ends_with("the resource still differs: done is \"\", not \"yes\""),
         "{summary:?}"
     );
 }
@@ -164,7 +164,7 @@ async fn what_cannot_be_read_is_not_done() {
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:command", "n2/command:command"]);
     let why = &summary.failed[0].1;
-    assert!(why.contains("it still cannot be known") && why.contains("ran out of time"), "{summary:?}");
+    assert!(why.contains("the state is still unknown") && why.contains("ran out of time"), "{summary:?}");
     assert_eq!(lab.read("n1", "root/done"), None);
 }
 

@@ -21,7 +21,7 @@ async fn one_that_did_not_start_says_why_without_secrets() {
     lab.host("n1", |_| host::on(Fake::new("n1").on("RuntimeMaxSec", full), dir));
     let summary = lab.run().await.unwrap();
     let failed: Vec<&str> = summary.failed.iter().map(|(_, why)| why.as_str()).collect();
-    assert_eq!(failed, ["it never ran: no room for (patroni.rest)"; 3], "{summary:?}");
+    assert_eq!(failed, ["the step did not run: no room for (patroni.rest)"; 3], "{summary:?}");
 }
 
 /// The steps of a batch share the sum of their timeouts.
@@ -40,8 +40,8 @@ async fn one_that_takes_too_long_is_cut_and_says_how_far_it_came() {
     let (_heard, stops) = unbounded_channel();
     let summary = apply.run_until(stops).await.unwrap();
     let failed: Vec<&str> = summary.failed.iter().map(|(_, why)| why.as_str()).collect();
-    let stopped = "half way\nit was stopped: no end within 2 s, or the host went down";
-    assert_eq!(failed, [stopped, "it never ran: a step before it was cut"], "{summary:?}");
+    let stopped = "half way\nthe step timed out after 2 s, or the node went down";
+    assert_eq!(failed, [stopped, "the step did not run: an earlier step was interrupted"], "{summary:?}");
 }
 
 /// Another run has taken the lock in the meantime.
@@ -52,7 +52,7 @@ async fn one_that_was_overtaken_says_so() {
     let mut worker = lab.worker().await;
     worker.lock.fences = [("n1".to_owned(), 8)].into();
     let one = lab.world.find("n1/file:/hac-test-root/one");
-    let why = "it never ran: another hacluster run took over".to_owned();
+    let why = "the step did not run: another hacluster run took over".to_owned();
     assert_eq!(worker.batch("n1", &[(one, vec![])]).await, [(one, Outcome::Failed { why })]);
 }
 

@@ -128,7 +128,7 @@ async fn a_change_that_a_fresh_connection_confirms_stays() {
     let summary = lab.run().await.unwrap();
     assert_eq!((summary.changed, summary.failed.len()), (6, 0), "{summary:?}");
     let heard = lab.heard.0.lock().unwrap();
-    let confirmed = |event: &&Event| matches!(event, Event::Note { text } if text.contains("so it stays"));
+    let confirmed = |event: &&Event| matches!(event, Event::Note { text } if text.contains("so the change is confirmed"));
     assert_eq!(heard.iter().filter(confirmed).count(), 2);
     assert_eq!(lab.read("n1", "root/two").as_deref(), Some("two\n"));
 }
@@ -144,7 +144,7 @@ async fn a_host_that_lets_nobody_in_takes_it_back_and_others_are_left_alone() {
     let other = if first == "n1" { "n2" } else { "n1" };
     let both = |host: &str| ["one", "two"].map(|name| format!("{host}/file:/hac-test-root/{name}"));
     assert_eq!(ids(&summary.failed), both(first), "{summary:?}");
-    insta::assert_snapshot!(summary.failed[0].1.replace(first, "n1"), @"no fresh connection could be made within 2 s (Connection refused): n1 took the change back by itself and answers again");
+    insta::assert_snapshot!(summary.failed[0].1.replace(first, "n1"), @"cannot open a new connection within 2 s (Connection refused): n1 rolled back the change and is reachable again");
     assert_eq!(ids(&summary.skipped), both(other));
     assert!(summary.left.is_empty(), "{summary:?}");
     for host in ["n1", "n2"] {

@@ -73,7 +73,7 @@ async fn a_second_reading_that_is_lost_is_no_success() {
     assert_eq!(summary.failed.len(), 3, "{summary:?}");
     for (id, why) in &summary.failed {
         assert!(
-            id.starts_with("n1/file:") && why.starts_with("applied, but it could not be read again"),
+            id.starts_with("n1/file:") && why.starts_with("applied, but the result could not be verified"),
             "{why}"
         );
     }
@@ -178,7 +178,7 @@ async fn the_second_ctrl_c_leaves_it_to_the_hosts() {
     let summary = lab.run_pressed(2).await.unwrap();
     assert!(summary.interrupted && summary.aborted);
     assert_eq!(summary.changed, 0);
-    let unknown = summary.skipped.iter().filter(|(_, why)| why.contains("not known")).count();
+    let unknown = summary.skipped.iter().filter(|(_, why)| why.contains("is unknown")).count();
     assert_eq!((unknown, summary.skipped.len()), (6, 8), "{summary:?}");
     assert!(!lab.journal().contains("run_ended"), "the next run must say that this one was cut");
     assert_eq!(ledger(&lab, "n1").len(), 0, "nothing was seen to be done");

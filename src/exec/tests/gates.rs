@@ -10,7 +10,7 @@ async fn whoever_stops_a_run_waits_for_no_gate() {
     let step =
         "[[step]]\nname = \"one\"\nrolling = true\nfile = { path = \"ROOT/one\", content = \"1\", OWN }\n";
     let lab = Lab::new(&format!("group = \"etcd\"\n{step}"));
-    let run = tokio::time::timeout(Duration::from_secs(20), lab.run_pressed_at("(the group)"));
+    let run = tokio::time::timeout(Duration::from_secs(20), lab.run_pressed_at(" cluster"));
     let summary = run.await.expect("it still waits").unwrap();
     assert!(summary.interrupted && summary.changed == 2, "{summary:?}");
 }
@@ -44,5 +44,5 @@ async fn a_gate_ends_where_a_service_does_not_come_and_says_why() {
     let summary = tokio::time::timeout(Duration::from_secs(20), lab.run()).await.expect("it waits").unwrap();
     let [(gate, why)] = &summary.failed[..] else { panic!("{summary:?}") };
     assert_eq!(gate, "cluster/gate:etcd");
-    assert!(why.ends_with("member.service on n2 ended 8 times, and said last: no data"), "{why}");
+    assert!(why.ends_with("member.service on n2 exited 8 times, last log line: no data"), "{why}");
 }

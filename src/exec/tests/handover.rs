@@ -66,7 +66,7 @@ async fn services_are_asked_for_their_last_words_now_and_then() {
     let journal = lab.path("n1", "journal");
     std::fs::write(&journal, ends(2)).unwrap();
     let worker = lab.worker().await;
-    let said = |times: u32| format!("0 of 2; patroni.service on n1 ended {times} times, and said last: no");
+    let said = |times: u32| format!("0 of 2; patroni.service on n1 exited {times} times, last log line: no");
     let mut fresh = LastWords::since(Instant::now());
     fresh.ask(&worker, GroupId::PATRONI, false).await;
     assert_eq!(fresh.after("0 of 2".to_owned()), "0 of 2", "most come soon");

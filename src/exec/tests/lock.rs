@@ -178,8 +178,8 @@ async fn how_it_ended_is_told_and_written_down() {
     assert_eq!((summary.changed, ids(&summary.failed).len()), (8, 0), "{summary:?}");
     let events = lab.heard.0.lock().unwrap();
     let told = |words: &str| events.iter().any(|event| format!("{event:?}").contains(words));
-    assert!(told("finishes what a run before left there: n1/a and 2 more"), "{events:?}");
-    assert!(told("n1: what run old left there has ended, 2 of 3 steps well"), "{events:?}");
+    assert!(told("to finish the steps of an earlier run: n1/a and 2 more"), "{events:?}");
+    assert!(told("n1: the remaining steps of run old have finished, 2 of 3 succeeded"), "{events:?}");
     assert!(lab.journal().contains(r#""steps":{"n1/a":0,"n1/b":0,"n1/c":3}"#), "{}", lab.journal());
 }
 

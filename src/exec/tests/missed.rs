@@ -27,7 +27,7 @@ async fn a_leader_that_nobody_could_follow_is_not_missed() {
     let members = Members::start();
     assert!(failed(&run(&members, "", "serial = true").await).is_empty());
     members.state().apart[1] = true;
-    let why = "no replica streams, so nobody could take over from this leader";
+    let why = "no replica is streaming, so none can take over from the primary";
     assert_eq!(failed(&run(&members, "", "serial = true").await), [("n1/file:/hac-test-root/risky", why)]);
     // Changes with a revert timer may still proceed, and so may steps that are not disruptive.
     assert!(failed(&run(&members, "", "confirm = true").await).is_empty());
@@ -69,6 +69,6 @@ async fn nobody_is_missed_beside_one_who_fell_since_the_run_began() {
     );
     let members = Members::start();
     let summary = run(&members, &falls, "after = [\"falls\"]\nconfirm = true").await;
-    let why = "n2 of patroni did its part when this run began and does not now";
+    let why = "patroni member n2 became unhealthy during this run";
     assert_eq!(failed(&summary), [("n1/file:/hac-test-root/risky", why)]);
 }

@@ -61,7 +61,7 @@ async fn a_journal_that_is_not_on_the_disk_is_told() {
     fs::create_dir_all(&runs).unwrap();
     symlink("/dev/null", runs.join("run.jsonl")).unwrap();
     lab.worker().await.commit();
-    assert!(lab.told("the journal cannot be written: "));
+    assert!(lab.told("cannot write the journal: "));
 }
 
 #[tokio::test]

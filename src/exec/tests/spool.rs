@@ -46,7 +46,7 @@ fn a_batch_that_does_not_fit_into_run_does_not_begin() {
         let said = out(&output);
         assert_eq!(proof.exists(), fits, "{size}: {said}");
         assert_eq!(output.status.success(), fits, "{size}: {said}");
-        let refused = said.contains("nothing was run: the steps do not fit into /run of this host (");
+        let refused = said.contains("nothing was run: not enough space in /run on this node (");
         assert_eq!(refused, !fits, "{size}: {said}");
         assert!(!said.contains("left: hacluster-r-1.tmp"), "{said}");
         assert_eq!(said.contains("N over"), fits, "{said}");

@@ -73,13 +73,13 @@ async fn a_member_that_does_not_start_gets_its_old_settings_back() {
     let failed: Vec<&str> = summary.failed.iter().map(|(id, _)| id.as_str()).collect();
     assert_eq!(failed, ["n2/patroni_restart:restart", "cluster/patroni_config:settings"], "{summary:?}");
     let why = &summary.failed[0].1;
-    assert!(why.ends_with("the change it restarted for was taken back"), "{why}");
+    assert!(why.ends_with("the change that required the restart was rolled back"), "{why}");
     assert!(why.contains("no room for them\npatroni.service: Main process exited"), "{why}");
     let state = members.state();
     assert_eq!((state.leader, state.runs), (0, [Some(100); 2]), "{:?}", state.asked);
     assert_eq!((connections(&state.config), &state.config["hacluster"]), (&json!("100"), &Value::Null));
     drop(state);
-    assert!(lab.told("cluster/patroni_config:settings was taken back, as not every member was well with it"));
+    assert!(lab.told("cluster/patroni_config:settings was rolled back because not all members were healthy with it"));
 }
 
 /// A killed run left the change, and the next run wants a different value.
@@ -96,8 +96,8 @@ async fn what_an_earlier_run_left_unproved_goes_back_first() {
     let (lab, summary) = run(&members, 100).await;
     assert_eq!(summary.failed.len(), 0, "{summary:?}");
     assert_eq!(members.state().runs, [Some(100); 2]);
-    assert!(lab.told("was taken back"));
-    assert!(lab.told("patroni: its members are well with what they had before"));
+    assert!(lab.told("was rolled back"));
+    assert!(lab.told("patroni: the members are healthy again"));
 }
 
 /// A member is still starting with the new settings, as after a power failure.
@@ -112,7 +112,7 @@ async fn members_that_come_well_with_what_was_left_unproved_keep_it() {
     }
     let (lab, summary) = run(&members, 200).await;
     assert_eq!(summary.failed.len(), 0, "{summary:?}");
-    assert!(!lab.told("was taken back"));
+    assert!(!lab.told("was rolled back"));
     assert_eq!(members.state().config["hacluster"], Value::Null);
 }
 
@@ -125,7 +125,7 @@ async fn members_that_are_down_get_first_what_may_cure_them() {
     let (lab, summary) = run(&members, 100).await;
     assert_eq!(summary.failed.len(), 0, "{summary:?}");
     assert_eq!(members.state().runs, [Some(100); 2]);
-    assert!(lab.told("cluster/patroni_config:settings: made first, as members are down that need it"));
+    assert!(lab.told("cluster/patroni_config:settings: applied first, because members that are down need it to start"));
 }
 
 /// A repair respects the selection like any other change.
@@ -139,7 +139,7 @@ async fn what_may_cure_members_is_left_out_where_it_was_not_selected() {
     apply.selection = lab.world.select(["", "patroni_config:* patroni_restart:*", ""]);
     let (_heard, stops) = unbounded_channel();
     apply.run_until(stops).await.unwrap();
-    assert!(!lab.told("made first"));
+    assert!(!lab.told("applied first"));
     assert_eq!(members.state().runs, [Some(100), None]);
 }
 
@@ -152,7 +152,7 @@ async fn settings_that_members_did_not_restart_for_are_named() {
     apply.selection = lab.world.select(["", "patroni_restart:*", ""]);
     let (_heard, stops) = unbounded_channel();
     assert_eq!(apply.run_until(stops).await.unwrap().changed, 1);
-    assert!(lab.told("not every member was restarted for them yet"));
+    assert!(lab.told("some members still have a pending restart"));
     assert!(lab.run().await.unwrap().failed.is_empty());
     let state = members.state();
     assert_eq!((state.runs, &state.config["hacluster"]), ([Some(200); 2], &Value::Null));
@@ -206,7 +206,7 @@ async fn settings_wait_for_members_that_are_away() {
         members.state().starts[1] = starts;
         let worker = lab.worker().await;
         let said = worker.tried(&worker.assessment(settings).unwrap()).await;
-        assert_eq!(said.is_err_and(|why| why.contains("has to wait for it")), waits);
+        assert_eq!(said.is_err_and(|why| why.contains("so all must be healthy")), waits);
     }
 }
 
@@ -217,7 +217,7 @@ async fn members_that_only_start_get_time() {
     members.state().starts[1] = 4;
     let (lab, summary) = run(&members, 200).await;
     assert_eq!((summary.changed, summary.failed.len()), (3, 0), "{summary:?}");
-    assert!(!lab.told("made first"));
+    assert!(!lab.told("applied first"));
 }
 
 /// A replica cannot run with a lower value than its primary.
@@ -237,7 +237,7 @@ async fn whoever_stops_a_run_waits_for_no_member_that_is_not_fit() {
     members.state().config["pause"] = json!(true);
     members.state().config["postgresql"]["parameters"]["max_connections"] = json!(200);
     let summary = lab(&members, 200).run_pressed_at("n2 patroni").await.unwrap();
-    let why = |id: &str| (id.to_owned(), "the run was stopped before".to_owned());
+    let why = |id: &str| (id.to_owned(), "the run was interrupted".to_owned());
     assert!(summary.skipped.contains(&why("n2/patroni_restart:restart")), "{summary:?}");
     assert!(summary.interrupted && summary.failed.is_empty(), "{summary:?}");
 }

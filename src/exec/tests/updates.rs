@@ -118,14 +118,14 @@ fn a_pinned_patroni_restarts_with_postgresql_the_leader_after_a_switchover() {
         [("unit:patroni.service".to_owned(), 4), timescaledb()].into(),
         "PostgreSQL restarts with it"
     );
-    insta::assert_snapshot!(says(&plan, "Patroni restarts"), @"Patroni restarts for an update of patroni, and PostgreSQL with it, one member at a time behind Patroni's health: nas, then node3, then node2, then a switchover from node1 to node2, then node1");
+    insta::assert_snapshot!(says(&plan, "Patroni restarts"), @"Patroni restarts for an update of patroni, and PostgreSQL with it, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, then node1");
     insta::assert_snapshot!(says(&plan, "packages"), @"packages are updated while their servers run on, and none restarts by itself: patroni 1.0 -> 2.0 on 4 hosts, postgresql-17 1.0 -> 17.6 on 4 hosts");
     assert!(
         plan.effects.iter().any(|said| said.starts_with("192.168.15.200 moves from node1 to ")),
         "{:#?}",
         plan.effects
     );
-    assert!(plan.effects.iter().any(|said| said == "standbys that stream: 3 before, 2 during"));
+    assert!(plan.effects.iter().any(|said| said == "streaming replicas: 3 before, 2 during the restarts"));
 }
 
 #[test]
@@ -136,7 +136,7 @@ fn a_pinned_postgresql_restarts_through_patroni() {
         restarts(&plan),
         [("patroni_restart:restart for settings".to_owned(), 4), timescaledb()].into()
     );
-    insta::assert_snapshot!(says(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time behind Patroni's health: nas, then node3, then node2, then a switchover from node1 to node2, with which node1 restarts");
+    insta::assert_snapshot!(says(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, which restarts node1");
 }
 
 /// The extension's target version is known only after its package is installed.
@@ -197,5 +197,5 @@ fn an_update_by_hand_is_owed_by_what_ran_before_it() {
         "owes a restart: etcd-server was updated to 9 after it started"
     );
     assert_eq!(restarts(&plan).values().sum::<usize>(), 3);
-    insta::assert_snapshot!(says(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time behind Patroni's health: node2");
+    insta::assert_snapshot!(says(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: node2");
 }

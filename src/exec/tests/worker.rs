@@ -61,7 +61,7 @@ fn judge(worker: &Worker<'_>, plan: &Plan, indices: &[usize]) {
 fn a_member_that_does_no_part_is_named_unless_this_run_starts_it() {
     let worker = worker(World::lab(), formed(&["nas-a"]));
     let absent = |but| worker.absent(GroupId::ETCD, but, &worker.view()).map(|why| why.says);
-    let named = Some("nas-a of etcd does not do its part".to_owned());
+    let named = Some("unhealthy etcd member nas-a".to_owned());
     assert_eq!(absent(None), named);
     assert_eq!(absent(Some(("nas", Some("nas-b")))), named);
     assert_eq!(absent(Some(("nas", Some("nas-a")))), None);
@@ -85,7 +85,7 @@ fn one_that_leaves_its_group_may_be_away() {
     world.graph = Graph::build(&world.resources, &world.playbooks).unwrap();
     let worker = worker(&world, formed(&[]));
     let fell = |host| worker.fell(GroupId::ETCD, host, &formed(&["node3", "nas-a"])).map(|why| why.says);
-    let named = "node3 of etcd did its part when this run began and does not now";
+    let named = "etcd member node3 became unhealthy during this run";
     assert_eq!(fell("node1").as_deref(), Some(named));
     assert_eq!(fell("node3"), None);
 }
@@ -96,7 +96,7 @@ fn one_that_leaves_its_group_may_be_away() {
 async fn a_first_start_of_voters_needs_a_majority() {
     let worker = worker(World::lab(), View::default());
     let (etcd, patroni) = (members(GroupId::ETCD), members(GroupId::PATRONI));
-    let because = "2 of 5 members of etcd are ready to start, and a first start needs a majority";
+    let because = "only 2 of 5 etcd members are ready to start, but bootstrapping requires a quorum";
     let skipped = |index: &usize| (*index, Outcome::Skipped { because: because.to_owned() });
     let refused: Vec<_> = etcd[..2].iter().map(skipped).collect();
     assert_eq!(worker.form(GroupId::ETCD, &etcd[..2]).await, refused);
@@ -134,7 +134,7 @@ async fn what_was_not_judged_is_not_done_nor_what_requires_it() {
     assert!(matches!(outcomes[3], (last, Outcome::Failed { .. }) if last == good), "nobody is connected");
     assert_eq!(
         outcomes[..3],
-        [(file, failed("no")), (unit, skipped), (other, failed("it was not judged before"))]
+        [(file, failed("no")), (unit, skipped), (other, failed("the step was not assessed before it was scheduled"))]
     );
 }
 
