@@ -1,7 +1,7 @@
-# Holds the lock of this host until no beat came for hac_silence seconds or the
-# input ended. Prints perhaps `at RUNNING`, then `busy SECONDS WHO`; or perhaps
-# `waits RUNNING`, then `held COUNTER`. Nothing is decided by a clock that can be set.
-# Set before: hac_who, hac_silence.
+# Holds this host's lock until stdin is closed or no heartbeat arrives for hac_silence seconds. If
+# the lock is taken, prints an optional `at RUNNING` and then `busy SECONDS WHO`. Otherwise prints
+# an optional `waits RUNNING` and then `held TOKEN`, the fencing token. No decision depends on the
+# wall clock. The caller sets hac_who and hac_silence.
 # shellcheck shell=sh disable=SC2154
 umask 077
 (umask 022; mkdir -p /run/hacluster /var/lib/hacluster)
@@ -16,8 +16,8 @@ if ! flock -n 8; then
 fi
 printf '%s %s\n' $$ "$hac_who" >holder
 
-# What a run that was cut did not confirm goes back now, not under the next one.
-# What was read before counts no more, which a counter that is two higher tells.
+# Reverts an interrupted run's unconfirmed change now, so that it is not reverted during the next
+# run. The token then increases by two, which shows that earlier probes are stale.
 hac_unconfirmed() {
   hac_guard=/var/lib/hacluster/undo/.guard
   [ -e "$hac_guard/armed" ] || return 1
@@ -26,9 +26,9 @@ hac_unconfirmed() {
   flock 7
 }
 
-# The counter goes up: what an older holder still sends does nothing any more.
-# The output of the batch that was waited for stays until the next run; what else a
-# run left that was killed may hold secrets, also as versions of before named it.
+# Increments the fencing token, so that batches from an earlier holder are rejected. The output of
+# the awaited batch is kept until the next run. Other files left by a killed run may contain secrets
+# and are removed, including those with the names that older versions used.
 hac_take() {
   rm -rf running hacluster-*.sh hacluster-*.tmp ../hacluster.?????? ../hacluster.??????.answer
   for hac_out in hacluster-*.out; do
@@ -47,7 +47,7 @@ hac_take() {
 if flock -n 7; then
   hac_take ''
 else
-  # Somebody vanished and left a batch behind, which ends what it began.
+  # An interrupted run left a batch running. Wait for it to finish.
   hac_unit='' hac_what=''
   { read -r hac_unit && read -r hac_what; } 2>/dev/null <running || :
   printf 'waits %s\n' "$hac_what"
