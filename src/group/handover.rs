@@ -1,24 +1,27 @@
-//! Owns what is known of a planned change of the leader. Must not know how it is done.
+//! Describes a planned transfer of leadership within a group.
 
-/// Leadership that goes from one member to another.
+/// A transfer of leadership from one member to another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Handover {
-    /// What the group's manual calls it.
+    /// The product's own term for the operation, such as `switchover` or `move-leader`.
     pub word: &'static str,
-    /// Names of members.
+    /// The member name of the current leader.
     pub from: String,
+    /// The member name of the new leader.
     pub to: String,
-    /// What `to` is called where the leader is asked for it.
+    /// The identifier of the new leader in the handover request.
     pub to_id: String,
-    /// What it costs those who use the group; empty where nothing.
+    /// A description of the effect on clients, or an empty string if there is none.
     pub cost: &'static str,
 }
 
-/// Scripts that make a handover gentler for clients. It works without them too.
+/// Optional scripts that reduce the effect of a handover on clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Announcement {
-    /// Runs first, on the leader's host, while clients go on. It may take minutes.
+    /// The script that runs first, on the leader's host, while clients keep working. It may take
+    /// minutes.
     pub leader: &'static str,
-    /// Runs on every host right before the handover. Its effects must end by themselves.
+    /// The script that runs on every host just before the handover. Its effects must expire on
+    /// their own.
     pub everyone: &'static str,
 }

@@ -1,4 +1,4 @@
-//! Owns which groups there are, and how one is named. Must not know what a group does.
+//! The list of all groups, and the identifier by which playbooks and ledgers refer to one.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -12,7 +12,7 @@ use crate::component::k3s::group::K3S;
 use crate::component::patroni::group::Patroni;
 use crate::facts::View;
 
-/// One group of the cluster: it can do all that its kind can.
+/// Identifies one group of the cluster, and dereferences to its [`Group`] implementation.
 #[derive(Clone, Copy)]
 pub struct GroupId(&'static dyn Group);
 
@@ -20,10 +20,10 @@ impl GroupId {
     pub const ETCD: Self = Self(&PATRONIS);
     pub const PATRONI: Self = Self(&Patroni);
     pub const K3S: Self = Self(&K3S);
-    /// Each after those that it leans on.
+    /// All groups, each listed after the groups that it depends on.
     pub const ALL: [Self; 3] = [Self::ETCD, Self::PATRONI, Self::K3S];
 
-    /// Hosts whose loss somebody would notice at once: they lead a group that clients use.
+    /// Returns the hosts that lead a client-facing group. Clients notice their loss immediately.
     pub fn serving(view: &View) -> Vec<String> {
         let serving = Self::ALL.into_iter().filter(|group| group.serves());
         serving.filter_map(|group| group.leader_host(view)).collect()

@@ -1,5 +1,16 @@
-//! Owns the quorum groups: what every kind of group can say of itself, and the list of
-//! them. Pure functions over the view. Must not know how a gate is run.
+//! Replicated groups (etcd, Patroni and K3s) and the rules for disrupting their members safely.
+//!
+//! The [`Group`] trait is the engine's only view of a clustered service. It reports whether the
+//! group and its members are healthy, which member leads, and in which order hosts are restarted.
+//! Each product implements the trait in its own directory under `component`, and [`GroupId`] lists
+//! the implementations.
+//!
+//! Before the executor disrupts a member, it checks with the group. A [`Refusal`] explains why the
+//! disruption is unsafe now, and a [`Handover`] names the member that must take over as leader
+//! first.
+//!
+//! Every method is a pure function of the cluster [`View`]. The planner can therefore simulate a
+//! rolling restart with the same rules that the executor follows.
 
 mod handover;
 mod id;
@@ -16,19 +27,19 @@ use std::collections::BTreeSet;
 
 use crate::facts::{Tally, View};
 
-/// How members start while none holds data.
+/// The order in which members start when none of them has data yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Formation {
-    /// All at once: a lone one never becomes healthy.
+    /// All members start together, because a single member cannot become healthy.
     Together,
-    /// The preferred one first, then the others at once.
+    /// The preferred member starts first, and then all the others start together.
     Seeded,
-    /// One after the other, the preferred one first.
+    /// Members start one at a time, beginning with the preferred member.
     InTurn,
 }
 
 impl Formation {
-    /// Who starts at once, in the order of starts.
+    /// Splits the members into batches that start together, in start order.
     pub(crate) fn turns<T>(self, mut members: Vec<T>) -> Vec<Vec<T>> {
         match self {
             Self::Seeded if members.len() > 1 => {
@@ -41,100 +52,108 @@ impl Formation {
     }
 }
 
-/// Who leaves a group for good.
+/// The members and hosts that are being permanently removed from a group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Left {
-    /// Names or ids of members.
+    /// The names or ids of the departing members.
     pub members: BTreeSet<String>,
-    /// Hosts on which a member stops.
+    /// The hosts on which a member stops.
     pub hosts: BTreeSet<String>,
 }
 
-/// One kind of group.
+/// The health, leadership and disruption rules of a replicated service.
 pub trait Group: Sync {
-    /// As playbooks and ledgers call it.
+    /// Returns the name that playbooks and ledgers use for the group.
     fn word(&self) -> &'static str;
 
-    /// Clients notice at once when its leader is gone.
+    /// Returns whether clients immediately notice the loss of the group's leader.
     fn serves(&self) -> bool {
         false
     }
 
-    /// What holds things that all its members share, as `shared_in` of their kinds says it.
+    /// Returns the store that holds the resources shared by all members, under the name that their
+    /// kinds return from `shared_in`.
     fn keeps(&self) -> Option<&'static str>;
 
-    /// Some member holds data: from now on one at a time.
+    /// Returns whether any member has data. From then on, members are changed one at a time.
     fn formed(&self, view: &View) -> bool;
 
     fn formation(&self) -> Formation;
 
-    /// The group as a whole does its work: quorum, not every member.
+    /// Returns whether the group as a whole works. This requires a quorum, not every member.
     fn healthy(&self, view: &View) -> bool;
 
-    /// The member on `host` does its part. A host may carry several: `member` names one.
+    /// Returns whether the member on `host` is healthy. If the host runs several members, `member`
+    /// selects one.
     fn member_healthy(&self, host: &str, member: Option<&str>, view: &View) -> bool;
 
-    /// Votes by everybody's word, for people; `None` where no votes count.
+    /// Counts the votes for display, including members that only a peer could reach. Returns `None`
+    /// if the group does not vote.
     fn tally(&self, _view: &View) -> Option<Tally> {
         None
     }
 
-    /// What was seen of its members, those that are waited for first.
+    /// Summarizes the state of the members, starting with those that are not healthy yet.
     fn seen(&self, view: &View) -> String;
 
-    /// Name of the member that leads.
+    /// Returns the member name of the leader.
     fn leader(&self, view: &View) -> Option<String>;
 
-    /// The host of the member that leads.
+    /// Returns the host of the leader.
     fn leader_host(&self, view: &View) -> Option<String>;
 
-    /// Disturbing the member on `host` is of no use before the leader was.
+    /// Returns whether restarting the member on `host` is useless until the leader has restarted.
     fn waits_for_leader(&self, _host: &str, _view: &View) -> bool {
         false
     }
 
-    /// Who leads instead before the member on `host` is disturbed; `None` where
-    /// that is not needed, an error where nobody can.
+    /// Returns the handover that must happen before the member on `host` is disrupted, or `None` if
+    /// no handover is needed. Fails if no member can take over.
     fn hands_over(&self, host: &str, member: Option<&str>, view: &View) -> Result<Option<Handover>, Refusal>;
 
-    /// How hosts get ready for a handover; `None` where clients notice none.
+    /// Returns the scripts that prepare hosts for a handover, or `None` if clients do not notice
+    /// handovers.
     fn announcement(&self) -> Option<Announcement> {
         None
     }
 
-    /// Why disturbing the members on `host` now would do harm; `None` where it would not.
+    /// Returns the reason why disrupting the members on `host` is unsafe now, or `None` if it is
+    /// safe.
     fn refuses(&self, host: &str, member: Option<&str>, view: &View) -> Option<Refusal>;
 
-    /// Why the group cannot do without all of `host` now; `None` where it can.
+    /// Returns the reason why the group cannot lose all members on `host` at once, or `None` if it
+    /// can.
     fn misses(&self, host: &str, view: &View) -> Option<Refusal> {
         self.refuses(host, None, view)
     }
 
-    /// Hosts and names of members that did their part `before` and do not now. One
-    /// that is no member any more is none of them.
+    /// Returns the host and name of each member that was healthy in `before` and is unhealthy in
+    /// `now`. Members that were removed from the group do not count.
     fn fell(&self, before: &View, now: &View) -> Vec<(String, String)>;
 
-    /// What is left of the group without them; `None` where nobody leaves.
+    /// Describes the group that remains after a removal. Returns `None` if no member departs.
     fn without(&self, left: &Left, view: &View) -> Option<String>;
 
-    /// How far members have come that are not well yet, in bytes of their log: while it
-    /// grows, they come by themselves.
+    /// Returns the log position, in bytes, of the members that are not healthy yet. While it grows,
+    /// they are catching up without help.
     fn caught_up(&self, _view: &View) -> u64 {
         0
     }
 
-    /// Seconds a member may take to become healthy after a start.
+    /// Returns the number of seconds that a member may take to become healthy after it starts.
     fn patience(&self) -> u64;
 
-    /// Its turn is the last one, as it leads. One that leads and is down itself, in a group
-    /// that does its work, is mended like others.
+    /// Returns whether `host` is disrupted last because it runs the leader. An unhealthy leader of
+    /// a healthy group is repaired like any other member.
     fn goes_last(&self, host: &str, view: &View) -> bool {
         let down = || self.healthy(view) && !self.member_healthy(host, None, view);
         self.leader_host(view).as_deref() == Some(host) && !down()
     }
 
-    /// Hosts in the order they are disturbed: the leader last, but for those who
-    /// can only follow it. Before the others, who is down: it may be mended.
+    /// Sorts hosts into the order in which they are disrupted.
+    ///
+    /// Unhealthy members come first, because the change may repair them. The leader comes last,
+    /// followed only by the members that must wait for it.
     fn order(&self, mut hosts: Vec<String>, view: &View) -> Vec<String> {
         hosts.sort_by_key(|host| {
             let well = self.member_healthy(host, None, view);
@@ -188,7 +207,7 @@ mod tests {
         assert_eq!(turns(Formation::InTurn, &[1, 2]), [[1], [2]]);
     }
 
-    /// Where a kind of group says nothing of its own.
+    /// Covers the default methods of the trait.
     #[test]
     fn a_group_has_nothing_special() {
         let (etcd, mut view) = (GroupId::ETCD, view(&["a", "b"], &["a"]));
@@ -217,7 +236,7 @@ mod tests {
         assert_eq!(GroupId::serving(&view), ["b"]);
     }
 
-    /// What Patroni's etcd lost is no loss of K3s, and the other way round.
+    /// Patroni's etcd and the etcd embedded in K3s are separate clusters.
     #[test]
     fn two_etcds_fall_each_for_itself() {
         let own = |healthy: &[&str]| {

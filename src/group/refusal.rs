@@ -1,32 +1,32 @@
-//! Owns why a group cannot do without a member now: a word for programs, a sentence for
-//! people. Must not know any kind of group.
+//! The reasons why a group does not allow a member to be disrupted.
 
 use std::fmt;
 
 use serde::Serialize;
 
-/// Kinds of reasons; every group has the same.
+/// The machine-readable category of a refusal. All groups use the same categories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Reason {
-    /// Several clusters answer where there must be one.
+    /// Several disjoint clusters respond (split brain).
     Split,
-    /// Nobody tells who the members are.
+    /// No member returned the member list, so the votes cannot be counted.
     Uncounted,
-    /// Too few votes would be left.
+    /// The group would lose its quorum.
     Majority,
-    /// A person works on the group by hand.
+    /// The group is paused for manual maintenance.
     Paused,
-    /// Nobody could lead instead.
+    /// No other member can take over as leader.
     NoSuccessor,
-    /// Nobody leads.
+    /// The group has no leader.
     NoLeader,
-    /// The member does not follow its leader yet.
+    /// The member does not replicate from its leader yet.
     Behind,
-    /// Another member does not do its part.
+    /// Another member is unhealthy.
     Missing,
 }
 
+/// A refusal to disrupt a member, with a category for programs and a message for the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
     pub reason: Reason,

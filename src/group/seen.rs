@@ -1,12 +1,12 @@
-//! Owns how the members of a group are told that are waited for.
-//! Must not know of which group they are.
+//! Formats the progress summary that is shown while waiting for a group's members.
 
 use crate::facts::Health;
 
-/// A member, how it is, and its own word for that, which may be empty.
+/// A member's name, its health, and the state that it reports, which may be empty.
 pub(crate) type Seen = (String, Health, String);
 
-/// `node3, nas (starting, not known): 2 of 4`: a narrow terminal cuts the end.
+/// Summarizes the members, as in `node3, nas (starting, not known): 2 of 4`. The names come first
+/// because a narrow terminal truncates the line.
 pub(crate) fn tell(members: &[Seen]) -> String {
     let lacking: Vec<&Seen> = members.iter().filter(|(_, health, _)| *health != Health::Well).collect();
     let names: Vec<&str> = lacking.iter().map(|(name, ..)| name.as_str()).collect();
