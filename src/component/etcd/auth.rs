@@ -1,5 +1,4 @@
-//! Owns the kind `etcd_auth`: etcd's users and roles, and authentication on.
-//! Must not know who logs in with them.
+//! The `etcd_auth` resource kind, which creates etcd's users and roles and enables authentication.
 
 use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
@@ -17,7 +16,7 @@ use crate::shell::quote;
 pub struct EtcdAuth {
     #[serde(default)]
     pub name: String,
-    /// The user that may read and write below `prefix`, and nothing else.
+    /// The user whose access is limited to reading and writing the keys under `prefix`.
     pub user: String,
     pub prefix: String,
     pub endpoints: String,
@@ -27,12 +26,12 @@ pub struct EtcdAuth {
     pub root_password: Option<Secret>,
     #[serde(skip)]
     pub user_password: Option<Secret>,
-    /// Marks of both, by user.
+    /// The password fingerprints of root and of `user`, each paired with its user name.
     #[serde(skip)]
     pub marks: Vec<(String, String)>,
 }
 
-/// The first key after every key that begins with `prefix` (etcd's range end).
+/// Returns etcd's range end for `prefix`: the first key after all keys with that prefix.
 fn range_end(prefix: &str) -> Vec<u8> {
     let mut end = prefix.as_bytes().to_vec();
     while let Some(last) = end.pop() {
@@ -57,7 +56,7 @@ impl Manage for EtcdAuth {
         vec![&self.ca, &self.identity]
     }
 
-    /// Marks say whether the secrets at hand are the newest.
+    /// Requests the password fingerprints, which show whether the local secrets are up to date.
     fn needs(&self, needs: &mut Needs) {
         needs.hashes.extend(["root", self.user.as_str()].map(etcd_mark_path));
     }

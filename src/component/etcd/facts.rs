@@ -1,5 +1,5 @@
-//! Owns what a member of etcd is asked on its host, and what it answers: by curl, never
-//! by a program of its own. Must not know other groups.
+//! The probe of an etcd member, and the facts that it yields. The probe uses only curl, so it does
+//! not require etcdctl.
 
 mod answer;
 mod view;
@@ -11,39 +11,41 @@ pub(crate) use answer::read;
 use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS};
 use crate::shell::quote;
 
-/// How to reach one local etcd member.
+/// The URLs, data directory and credentials needed to probe an etcd member.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EtcdEndpoint {
-    /// `https://192.168.15.101:2479`
+    /// The client URL, such as `https://192.168.15.101:2479`.
     pub client_url: String,
-    /// `http://127.0.0.1:2481`
+    /// The metrics URL, such as `http://127.0.0.1:2481`.
     pub metrics_url: String,
     pub data: String,
-    /// Path stem of a client certificate: `STEM.crt`, `STEM.key`.
+    /// The path of the client certificate and key, without the `.crt` or `.key` extension.
     pub identity: String,
     pub ca: String,
 }
 
-/// One etcd member as its own host sees it.
+/// The state of an etcd member, as probed from its own host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EtcdFact {
-    /// The data directory holds a member's log. A start that failed leaves only `member/snap`.
+    /// Whether the data directory contains a WAL. A failed start leaves only `member/snap`.
     pub data: bool,
-    /// `/health` on the metrics port says true.
+    /// Whether `/health` on the metrics port returns true.
     pub healthy: bool,
     pub member_id: Option<String>,
     pub leader_id: Option<String>,
     pub cluster_id: Option<String>,
-    /// How many entries of the log it has applied.
+    /// The index of the last Raft log entry that the member applied.
     pub applied: u64,
-    /// What the member knows of the cluster; empty when it does not answer.
+    /// The member list according to this member, or empty if it does not respond.
     pub members: Vec<EtcdRow>,
-    /// Authentication is on; `None` when the member does not answer.
+    /// Whether authentication is enabled, or `None` if the member does not respond.
     pub auth: Option<bool>,
-    /// What stops etcd's writes, in its own words; every member knows all of them.
+    /// The names of the alarms that block writes. Every member reports the alarms of the whole
+    /// cluster.
     pub alarms: Vec<String>,
 }
 
+/// One entry in etcd's member list.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EtcdRow {
     pub id: String,
@@ -52,8 +54,8 @@ pub struct EtcdRow {
     pub learner: bool,
 }
 
-/// One connection, three questions, each answer on a line of its own. The
-/// unauthenticated read tells whether authentication is on without a password.
+/// Returns the script that probes a local member and prints one response per line. An
+/// unauthenticated read shows whether authentication is enabled, without needing a password.
 pub(crate) fn question(endpoint: &EtcdEndpoint) -> String {
     let EtcdEndpoint { client_url, metrics_url, data, .. } = endpoint;
     let tls = tls(endpoint);
@@ -70,7 +72,8 @@ pub(crate) fn question(endpoint: &EtcdEndpoint) -> String {
     )
 }
 
-/// How curl comes to a member: limits, certificates, an answer a line.
+/// Returns the curl options for a member: the timeout, the certificates, and a newline after each
+/// response.
 pub(crate) fn tls(endpoint: &EtcdEndpoint) -> String {
     let EtcdEndpoint { identity, ca, .. } = endpoint;
     format!(
@@ -81,8 +84,8 @@ pub(crate) fn tls(endpoint: &EtcdEndpoint) -> String {
     )
 }
 
-/// A member of another host: whether it is healthy. Whoever does not take the
-/// connection at once is not asked on.
+/// Returns the script that checks the health of a member on another host. It gives up quickly if
+/// the connection is not accepted.
 pub(crate) fn from_outside(endpoint: &EtcdEndpoint) -> String {
     let health = quote(&format!("{}/health", endpoint.client_url));
     format!("curl -q --connect-timeout {CONNECT_SECONDS} {} {health}", tls(endpoint))
@@ -92,7 +95,8 @@ pub(crate) fn from_outside(endpoint: &EtcdEndpoint) -> String {
 mod tests {
     use super::*;
 
-    /// It passed for a learner with data, whose promotion was then waited for in vain.
+    /// Otherwise the member would be mistaken for a learner with data, and the run would wait for a
+    /// promotion that cannot happen.
     #[test]
     fn what_a_failed_start_leaves_is_no_data() {
         let folder = tempfile::tempdir().unwrap();

@@ -1,5 +1,5 @@
-//! Owns what the members of an etcd mean to each other, whoever uses it. Must not know how
-//! they are asked.
+//! The quorum and leadership rules of an etcd cluster. They apply both to Patroni's etcd and to the
+//! etcd embedded in K3s.
 
 use crate::component::etcd::facts::{EtcdRow, EtcdView};
 use crate::facts::{Health, Tally, View};
@@ -7,31 +7,32 @@ use crate::group::seen::{Seen, tell};
 use crate::group::{Formation, Group, Handover, Left, Reason, Refusal};
 use crate::quorum::margin;
 
-/// Names of the members on `host`; only `member` where it is named.
+/// Returns the names of the members on `host`, restricted to `member` if it is given.
 fn names<'a>(host: &'a str, member: Option<&'a str>, etcd: &'a EtcdView) -> impl Iterator<Item = &'a String> {
     let named = move |name: &str| member.is_none_or(|member| member == name);
     let here = etcd.hosts.iter().filter(move |(name, h)| h.as_str() == host && named(name));
     here.map(|(name, _)| name)
 }
 
-/// The members of one etcd, each with a vote.
+/// An etcd cluster as a group, in which each member has one vote.
 #[derive(Debug)]
 pub(crate) struct Etcd {
-    /// As playbooks and ledgers call it.
+    /// The name used in playbooks and ledgers.
     pub(crate) word: &'static str,
-    /// As people call it.
+    /// The name used in messages.
     pub(crate) title: &'static str,
+    /// Selects this cluster's state from the view.
     pub(crate) of: fn(&View) -> &EtcdView,
     pub(crate) formation: Formation,
-    /// Its leader hands over before it is disturbed.
+    /// Whether leadership is transferred before the leader is disrupted.
     pub(crate) hands_over: bool,
-    /// Seconds a member may take to become healthy after a start.
+    /// The number of seconds that a member may take to become healthy after it starts.
     pub(crate) patience: u64,
     pub(crate) keeps: Option<&'static str>,
 }
 
-/// The one that keeps Patroni's lock. An election takes 2 s, a snapshot from the leader a
-/// few more.
+/// The etcd cluster that holds Patroni's leader lock. The timeout covers an election (2 s) and a
+/// snapshot from the leader (a few seconds more).
 pub(crate) const PATRONIS: Etcd = Etcd {
     word: "etcd",
     title: "etcd",
@@ -47,7 +48,8 @@ impl Etcd {
         (self.of)(view)
     }
 
-    /// Why the cluster cannot lose these members, `most` of them at once.
+    /// Returns the reason why the cluster cannot lose the selected members, if at most `max_down`
+    /// of them are down at once.
     fn short(&self, host: &str, member: Option<&str>, view: &View, most: isize) -> Option<Refusal> {
         let etcd = self.etcd(view);
         if etcd.split() {
@@ -55,7 +57,7 @@ impl Etcd {
             return Some(Refusal::new(Reason::Split, says));
         }
         if !names(host, member, etcd).any(|name| etcd.healthy.contains(name)) {
-            // What is down already costs no vote: it may be mended without a majority.
+            // A member that is already down costs no vote, so it may be repaired without a quorum.
             return None;
         }
         if etcd.members.is_empty() {
@@ -64,7 +66,8 @@ impl Etcd {
         }
         let all = etcd.members.len().max(etcd.hosts.len());
         if etcd.margin() == 0 && margin(all, all) == 0 {
-            // One or two never have a vote to spare, and could never be changed.
+            // A cluster of one or two members never has a spare vote, so refusing would block every
+            // change.
             return None;
         }
         let has_vote = |name: &String| etcd.members.iter().any(|m| &m.name == name && !m.learner);
@@ -113,12 +116,12 @@ impl Group for Etcd {
         self.patience
     }
 
-    /// A majority of the voters is healthy and a leader is known.
+    /// Returns whether a majority of the voters is healthy and the leader is known.
     fn healthy(&self, view: &View) -> bool {
         self.etcd(view).leader.is_some() && self.etcd(view).margin() >= 0
     }
 
-    /// Every such member is healthy and votes.
+    /// Returns whether every selected member is a healthy voter.
     fn member_healthy(&self, host: &str, member: Option<&str>, view: &View) -> bool {
         let votes = |name: &String| self.etcd(view).members.iter().any(|m| &m.name == name && !m.learner);
         let mut found = names(host, member, self.etcd(view)).peekable();
@@ -129,18 +132,17 @@ impl Group for Etcd {
         self.etcd(view).leader.as_ref().and_then(|name| self.etcd(view).hosts.get(name)).cloned()
     }
 
-    /// One healthy voter less must still leave a majority: members of one host are
-    /// disturbed one after the other.
+    /// Requires a quorum without one healthy voter. The members of a host are disrupted one at a
+    /// time.
     fn refuses(&self, host: &str, member: Option<&str>, view: &View) -> Option<Refusal> {
         self.short(host, member, view, 1)
     }
 
-    /// All voters of the host less must still leave a majority.
+    /// Requires a quorum without all the voters on the host.
     fn misses(&self, host: &str, view: &View) -> Option<Refusal> {
         self.short(host, None, view, isize::MAX)
     }
 
-    /// Members by host that were healthy `before`, are members still, and are not now.
     fn fell(&self, before: &View, now: &View) -> Vec<(String, String)> {
         let stays = |name: &&String| self.etcd(now).members.iter().any(|m| m.name == **name);
         let well = self
@@ -152,7 +154,8 @@ impl Group for Etcd {
         well.filter_map(|name| Some((self.etcd(before).hosts.get(name)?.clone(), name.clone()))).collect()
     }
 
-    /// Members that are not healthy or not known, how many are, and who leads.
+    /// Lists the members that are unhealthy or unknown, the number of healthy members, and the
+    /// leader.
     fn seen(&self, view: &View) -> String {
         let etcd = self.etcd(view);
         let known = |row: &EtcdRow| {
@@ -164,8 +167,8 @@ impl Group for Etcd {
         format!("{} members healthy, leader {leader}", tell(&members))
     }
 
-    /// Leadership goes to another host's voter, best to one whose host does not lead
-    /// PostgreSQL: a host that dies as the leader of both costs an election more.
+    /// Chooses a healthy voter on another host. Hosts that do not run the PostgreSQL primary are
+    /// preferred, because losing both leaders at once adds an election to the failover.
     fn hands_over(&self, host: &str, member: Option<&str>, view: &View) -> Result<Option<Handover>, Refusal> {
         let etcd = self.etcd(view);
         let leads = |name: &&String| etcd.leader.as_ref() == Some(*name);
@@ -188,7 +191,7 @@ impl Group for Etcd {
         Ok(Some(Handover { word: "move-leader", from: from.clone(), to, to_id, cost: "" }))
     }
 
-    /// Members whose data goes, and those that others take out.
+    /// Covers both the members whose data is deleted and those that the remaining members remove.
     fn without(&self, left: &Left, view: &View) -> Option<String> {
         let leaves = |row: &&EtcdRow| left.members.contains(&row.name) || left.members.contains(&row.id);
         let (left, stay): (Vec<&EtcdRow>, Vec<&EtcdRow>) = self.etcd(view).members.iter().partition(leaves);

@@ -1,5 +1,4 @@
-//! Owns the end of an etcd member: its vote, its unit, its data. Must not know how
-//! it came in.
+//! Removal of an etcd member: it leaves the cluster, its unit stops, and its data is deleted.
 
 use crate::facts::{Facts, View};
 use crate::resource::change::{Have, fields};
@@ -7,7 +6,7 @@ use crate::resource::{EtcdMember, Manage, Removal, Retire, Script, Turn};
 use crate::shell::quote;
 
 impl EtcdMember {
-    /// Its data, or the vote the others still count.
+    /// Returns what remains of the member: its data, or its entry in the member list.
     fn remains(&self, host: &Facts, cluster: &View) -> Have {
         match self.have(host, cluster) {
             Have::Absent if self.row(&cluster.services.etcd).is_some() => {
@@ -17,8 +16,9 @@ impl EtcdMember {
         }
     }
 
-    /// Leaves: the others are told first, as far as there are any. Its unit may have
-    /// stopped and gone before, while its data stayed.
+    /// Returns the script that removes the member. It leaves the cluster first, unless the whole
+    /// cluster is being removed. Its unit may already be stopped and deleted while its data
+    /// remains.
     pub(crate) fn farewell(&self) -> Script {
         let tell = || format!("{}etcd_leave {}\n", self.login(), quote(&self.name));
         let tell = if self.last { String::new() } else { tell() };

@@ -1,5 +1,5 @@
-//! Owns the kind `etcd_member`: one member of the etcd cluster, first start,
-//! join or rejoin, decided from the view. Must not know systemd's unit files.
+//! The `etcd_member` resource kind. It decides from the cluster's state whether a member
+//! bootstraps, joins or rejoins the cluster.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,29 +13,29 @@ use crate::resource::paths::parents;
 use crate::resource::{Manage, Prerequisite, ResolveError, Resolver, Script};
 use crate::shell::quote;
 
-/// What a member is whose join was cut off: it has the data and no vote.
+/// The state of a member whose join was interrupted: it has data but no vote.
 const LEARNER: &str = "only learns";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct EtcdMember {
     pub name: String,
-    /// `https://192.168.15.101:2480`
+    /// The peer URL, such as `https://192.168.15.101:2480`.
     pub peer: String,
     pub client: String,
-    /// `http://127.0.0.1:2481`
+    /// The metrics URL, such as `http://127.0.0.1:2481`.
     pub metrics: String,
     pub data: String,
-    /// systemd unit that runs it.
+    /// The systemd unit that runs the member.
     pub unit: String,
-    /// Every first member: `name=peer,...`
+    /// The initial cluster, as `name=peer,...`.
     pub cluster: String,
-    /// Client URLs of all planned members, with spaces between.
+    /// The client URLs of all planned members, separated by spaces.
     pub endpoints: String,
     pub ca: String,
-    /// Path stem of a client certificate.
+    /// The path of the client certificate and key, without the extension.
     pub identity: String,
-    /// The whole cluster goes: there is nobody to tell.
+    /// Whether the whole cluster is being removed, so that the member need not deregister.
     #[serde(skip)]
     pub last: bool,
     #[serde(skip)]
@@ -45,19 +45,21 @@ pub struct EtcdMember {
 }
 
 impl EtcdMember {
-    /// Planned members whose data nobody could look at.
+    /// Returns the planned members that could not be probed.
     fn unknown<'a>(&'a self, etcd: &EtcdView) -> Vec<&'a str> {
         etcd.unseen(members(&self.cluster).map(|(name, _)| name))
     }
 
-    /// This member's row: one that was never started has no name yet.
+    /// Finds this member in the member list. The peer URL also matches, because a member has no
+    /// name until it first starts.
     pub(crate) fn row<'a>(&self, etcd: &'a EtcdView) -> Option<&'a EtcdRow> {
         etcd.members.iter().find(|m| m.name == self.name || m.peer_urls.contains(&self.peer))
     }
 
-    /// The member that a join replaces: same name, or same peer address. With it
-    /// go the others of this host that lost their data too: etcd takes
-    /// no new member while a voter is away.
+    /// Returns the ids of the members to remove before joining.
+    ///
+    /// These are the entry with this member's name or peer URL, and the other members on this host
+    /// that lost their data. etcd rejects a new member while a voter is unreachable.
     fn stale<'a>(&self, etcd: &'a EtcdView, host: &Facts) -> Vec<&'a str> {
         let own = self.row(etcd).map(|m| m.id.as_str());
         let known = &host.services.etcd;
@@ -82,7 +84,7 @@ impl EtcdMember {
         Change::Create(rows)
     }
 
-    /// The other members' client URLs, quoted.
+    /// Returns the client URLs of the other members, quoted for the shell.
     fn others(&self) -> String {
         crate::shell::words(self.endpoints.split_whitespace().filter(|e| *e != self.client))
     }
@@ -92,7 +94,8 @@ impl EtcdMember {
         self.root.script(&self.ca, &self.identity, &others.join(" "), &self.endpoints)
     }
 
-    /// The initial values live in /run: etcd reads them once, without data.
+    /// Returns the script that writes the bootstrap settings. They are kept in `/run` because etcd
+    /// reads them only when it starts without data.
     fn initial(&self, state: &str, cluster: &str) -> String {
         let token = self.token.as_deref().unwrap_or_default();
         let lines = format!(
@@ -169,7 +172,7 @@ impl Manage for EtcdMember {
         let row = self.row(&cluster.services.etcd);
         let moved = row.filter(|m| !m.peer_urls.contains(&self.peer)).and_then(|m| m.peer_urls.first());
         let peer = moved.unwrap_or(&self.peer);
-        // Data of a member that the others removed is worth nothing.
+        // The data of a member that was removed from the cluster is useless.
         let gone = row.is_none() && !cluster.services.etcd.members.is_empty();
         let member = match row {
             _ if gone => "was removed",
@@ -219,7 +222,8 @@ impl Manage for EtcdMember {
         }
     }
 
-    /// `to` is a member's id. Only the leader itself hands over, so it is asked.
+    /// Sends the request to this member, because only the leader can transfer leadership. `to` is a
+    /// member id.
     fn hand_over(&self, _from: &str, to: &str) -> Option<Script> {
         let login = self.root.script(&self.ca, &self.identity, &self.client, &self.endpoints);
         let body = quote(&format!("{{\"targetID\":\"{to}\"}}"));
@@ -230,13 +234,14 @@ impl Manage for EtcdMember {
 
     fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
         let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
-        // No secret: etcd logs it. The authority names this cluster and no other.
+        // The token is not a secret, because etcd logs it. The CA certificate makes it unique to
+        // this cluster.
         self.token = Some(sha256(&secrets.authority.cert_pem)[..16].to_owned());
         self.root = RootLogin::resolve(with)?;
         Ok(())
     }
 
-    /// It leaves before its data goes, where both go.
+    /// Depends on the data directory, so that the member leaves before the directory is removed.
     fn after(&self) -> Vec<Prerequisite> {
         let data = (format!("directory:{}", self.data), "its directory comes first");
         parents(&self.data).into_iter().chain([data]).collect()

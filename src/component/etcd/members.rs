@@ -1,6 +1,6 @@
-//! Owns the kind `etcd_members`: etcd has the members of the file and no others.
-//! A machine that left the file is taken out through those that stay. Must not
-//! know how a member of the file comes in.
+//! The `etcd_members` resource kind, which removes the etcd members that are no longer in the
+//! inventory. The removal is sent to the remaining members, so the removed host need not be
+//! reachable.
 
 use serde::{Deserialize, Serialize};
 
@@ -17,18 +17,18 @@ use crate::shell::words;
 pub struct EtcdMembers {
     #[serde(default)]
     pub name: String,
-    /// Every member of the file: `name=peer,...`
+    /// All members in the inventory, as `name=peer,...`.
     pub cluster: String,
-    /// Their client URLs, with spaces between.
+    /// The client URLs of those members, separated by spaces.
     pub endpoints: String,
     pub ca: String,
-    /// Path stem of a client certificate.
+    /// The path of the client certificate and key, without the extension.
     pub identity: String,
     #[serde(skip)]
     pub root: RootLogin,
 }
 
-/// What a member is called; one that was never started has no name yet.
+/// Returns a member's name, or its peer URL or id if it has never started and so has no name.
 fn called(row: &EtcdRow) -> &str {
     if row.name.is_empty() { row.peer_urls.first().map_or(&row.id, |url| url) } else { &row.name }
 }
@@ -37,7 +37,7 @@ fn list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     names.into_iter().collect::<Vec<_>>().join(", ")
 }
 
-/// Votes as they stand, for people.
+/// Returns the number of healthy voters and the number of all voters in `rows`.
 fn votes(rows: &[&EtcdRow], etcd: &EtcdView) -> (usize, usize) {
     let voters = rows.iter().filter(|row| !row.learner);
     let healthy = voters.clone().filter(|row| etcd.healthy.contains(&row.name)).count();
@@ -48,7 +48,7 @@ fn spare((healthy, voters): (usize, usize)) -> isize {
     margin(healthy, voters)
 }
 
-/// Why nobody may be taken out now.
+/// Returns the reason why the departing members cannot be removed now, if there is one.
 fn refuses(etcd: &EtcdView, left: &[&EtcdRow], stay: &[&EtcdRow]) -> Option<String> {
     let names = list(left.iter().map(|row| called(row)));
     if etcd.split() {
@@ -71,7 +71,7 @@ fn refuses(etcd: &EtcdView, left: &[&EtcdRow], stay: &[&EtcdRow]) -> Option<Stri
     })
 }
 
-/// Names and addresses of `name=address,...`
+/// Parses `name=address,...` into pairs of name and address.
 pub(crate) fn members(cluster: &str) -> impl Iterator<Item = (&str, &str)> {
     cluster.split(',').filter_map(|pair| pair.split_once('='))
 }
@@ -81,8 +81,8 @@ impl EtcdMembers {
         members(&self.cluster)
     }
 
-    /// Its name or its address is one of the file's. What comes back under a known
-    /// address is replaced when it joins.
+    /// Returns whether the member's name or peer URL is in the inventory. An entry that matches
+    /// only by URL is replaced when the new member joins.
     fn stays(&self, row: &EtcdRow) -> bool {
         self.planned().any(|(name, peer)| row.name == name || row.peer_urls.iter().any(|url| url == peer))
     }
@@ -101,7 +101,7 @@ impl Manage for EtcdMembers {
         vec![&self.ca, &self.identity]
     }
 
-    /// Their own resources ask the members.
+    /// Requests nothing, because the `etcd_member` resources already probe the members.
     fn needs(&self, _needs: &mut Needs) {}
 
     fn want(&self) -> Option<Fields> {

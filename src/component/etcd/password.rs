@@ -1,6 +1,7 @@
-//! Owns the kind `etcd_password`: what one of etcd's users logs in with. etcd tells
-//! nobody, so a keyed mark on the host says what was set last. Must not know who
-//! logs in with it.
+//! The `etcd_password` resource kind, which sets the password of an etcd user.
+//!
+//! etcd does not reveal passwords, so a keyed fingerprint on the host records which one was set
+//! last.
 
 use serde::{Deserialize, Serialize};
 
@@ -19,8 +20,8 @@ use crate::shell::quote;
 #[serde(deny_unknown_fields)]
 pub struct EtcdPassword {
     pub user: String,
-    /// Seconds until everybody who logs in as it knows the new one; until then their
-    /// old login goes on. Nothing where nobody else does.
+    /// The seconds to wait before the change, so that clients can load the new password while their
+    /// old login still works. Empty if the user has no other clients.
     #[serde(default)]
     pub settle: String,
     pub endpoints: String,
@@ -30,28 +31,28 @@ pub struct EtcdPassword {
     pub root: RootLogin,
     #[serde(skip)]
     pub password: Option<Secret>,
-    /// What the host's mark shall be.
+    /// The fingerprint that the host should have.
     #[serde(skip)]
     pub mark: Option<String>,
 }
 
-/// Where the mark of a user lies.
+/// Returns the path of the file that holds a user's password fingerprint.
 pub(crate) fn etcd_mark_path(user: &str) -> String {
     format!("{STATE}/etcd-password-{user}")
 }
 
-/// Says that a password is a user's, and only to those who have the authority.
+/// Returns the fingerprint of a user's password. It can be verified only with the CA's private key.
 pub(crate) fn mark(authority: &Authority, user: &str, password: &Secret) -> String {
     let message = format!("hacluster etcd password\0{user}\0{}", password.expose());
     keyed(&authority.key_pem, &message)
 }
 
-/// What a probe tells of a mark.
+/// Returns the hash that a probe reports for a file containing the fingerprint.
 fn hash(mark: &str) -> String {
     sha256(&format!("{mark}\n"))
 }
 
-/// The command that writes a mark down.
+/// Returns the command that writes a user's fingerprint file.
 pub(crate) fn put_mark(user: &str, mark: &str) -> String {
     format!("printf '%s\\n' {} | hac_put {} 0600 root root\n", quote(mark), quote(&etcd_mark_path(user)))
 }
@@ -89,7 +90,7 @@ impl Manage for EtcdPassword {
         }
         let known = cluster.marks.get(&self.path());
         let set = |hash: &&String| known.is_some_and(|known| known.contains(*hash));
-        // Whoever set it last may be the one that is away.
+        // The host that set the password last may be the unreachable one.
         let nobody_knows = known.is_none() && !cluster.unreachable.is_empty();
         let wanted = self.hash();
         let here = host.hashes.get(&*self.path()).and_then(Fact::present).cloned();
@@ -97,7 +98,8 @@ impl Manage for EtcdPassword {
         Have::Fields(found.map(|hash| fields([("password", &hash)])).unwrap_or_default())
     }
 
-    /// A Patroni that was not told would be locked out as soon as it is back.
+    /// Defers the change while a host is unreachable, because its Patroni would return with the old
+    /// password and be locked out.
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         let change = change::compare(self.want(), self.have(host, cluster));
         let away = cluster.unreachable.join(", ");
@@ -159,7 +161,8 @@ mod tests {
         }
     }
 
-    /// A view in which one host has a mark, and others are away.
+    /// Returns a view in which one host has the given fingerprint and the given hosts are
+    /// unreachable.
     fn view(mark: Option<&str>, away: &[&str]) -> View {
         let mut view =
             View { unreachable: away.iter().map(|h| (*h).to_owned()).collect(), ..View::default() };
@@ -178,10 +181,10 @@ mod tests {
     fn any_host_may_know_that_it_was_set() {
         let diff = |here, known, away: &[&str]| password("10").diff(&host(here), &view(known, away));
         assert_eq!(diff(Some("new"), Some("new"), &[]), Change::None);
-        // Another host set it.
+        // Another host set the password.
         assert_eq!(diff(None, Some("new"), &[]), Change::None);
         assert_eq!(diff(Some("old"), Some("new"), &["nas"]), Change::None);
-        // Whoever set it is away.
+        // The host that set the password is unreachable.
         assert_eq!(diff(None, None, &["nas"]), Change::None);
         assert!(matches!(diff(None, None, &[]), Change::Update(_)));
         assert!(matches!(diff(Some("old"), Some("old"), &[]), Change::Update(_)));
@@ -192,7 +195,7 @@ mod tests {
         let diff = |settle| password(settle).diff(&host(Some("old")), &view(Some("old"), &["nas"]));
         let Change::Unreadable(why) = diff("10") else { panic!("{:?}", diff("10")) };
         assert!(why.ends_with("once all hosts answer: nas would be locked out"), "{why}");
-        // Nobody else logs in with it.
+        // The user has no other clients.
         assert!(matches!(diff(""), Change::Update(_)));
     }
 }

@@ -1,4 +1,4 @@
-//! Owns what `status` tells of etcd: its members, its votes, who leads, what is wrong.
+//! The etcd section of `status`: members, votes, leader and problems.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -10,15 +10,17 @@ use crate::inventory::Host;
 use crate::quorum::majority;
 use crate::report::section::{Cluster, Condition, Section, Tone};
 
+/// The vote count of an etcd cluster, as `status` reports it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Votes {
     pub(crate) alive: usize,
     pub(crate) total: usize,
-    /// Those of which nobody knows whether they are alive.
+    /// The number of voters whose health is unknown.
     pub(crate) unknown: usize,
-    /// There is a cluster whose votes count.
+    /// Whether the cluster has been formed.
     pub(crate) formed: bool,
-    /// Votes that can be lost at least before writes stop; negative when they have.
+    /// The minimum number of votes that can be lost before writes stop. Negative if they have
+    /// stopped.
     pub(crate) margin: isize,
     /// Members that count as alive although they fail their health check, because the cluster as a
     /// whole cannot commit writes.
@@ -27,7 +29,7 @@ pub(crate) struct Votes {
 }
 
 impl Votes {
-    /// As they are; as planned while there is no cluster to ask.
+    /// Counts the cluster's votes. If no member list is available, `planned` is used as the total.
     pub(crate) fn new(planned: usize, etcd: &EtcdView) -> Self {
         if etcd.members.is_empty() {
             return Self { total: planned, formed: etcd.formed, margin: -1, ..Self::default() };
@@ -85,7 +87,8 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     section
 }
 
-/// Of more than one member with their names, or how many where all are alike.
+/// Returns a host's table cell. Several members are listed by name, or counted if they are all in
+/// the same state.
 fn cell(host: &Host, etcd: &EtcdView) -> Value {
     let members = host.etcd_members.iter().filter(|_| host.has("etcd"));
     let members: Vec<_> = members.map(|known| (&known.name, word(etcd, &known.name))).collect();
@@ -117,7 +120,8 @@ pub(crate) fn word(etcd: &EtcdView, name: &str) -> &'static str {
     }
 }
 
-/// What is wrong with an etcd as a whole. `planned`: names and peer addresses of the file.
+/// Returns the problems of an etcd cluster as a whole. `planned` holds the member names and peer
+/// URLs from the inventory.
 pub(crate) fn whole(cluster: &Cluster<'_>, group: &Etcd, planned: &[(&str, String)]) -> Condition {
     let (etcd, title) = ((group.of)(cluster.view), group.title);
     let mut found = Condition::default();

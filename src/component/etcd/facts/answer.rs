@@ -1,16 +1,16 @@
-//! Owns the reading of what etcd's JSON gateway answers: one JSON text a line.
-//! Must not know how it was asked.
+//! Parses the responses of etcd's JSON gateway, one JSON document per line.
 
 use serde_json::Value;
 
 use super::{EtcdFact, EtcdRow};
 use crate::component::rest::answers;
 
-/// What etcd says to a question without a token, or with a certificate whose
-/// common name it takes for a user, once authentication is on.
+/// The errors that show that authentication is enabled. etcd returns them for a request without a
+/// token, and for a certificate whose common name it treats as a user.
 const AUTH_ON: [&str; 2] = ["user name is empty", "permission denied"];
 
-/// Reads health, status, member list and an anonymous read, in any order.
+/// Parses the responses to the health, status, member list and anonymous read requests, in any
+/// order.
 pub(crate) fn read(body: &str) -> EtcdFact {
     let mut fact = EtcdFact { data: body.lines().any(|l| l == "data"), ..EtcdFact::default() };
     for json in answers(body) {
@@ -26,7 +26,7 @@ pub(crate) fn read(body: &str) -> EtcdFact {
             fact.member_id = json.get("header").and_then(|h| id(h, "member_id"));
             fact.cluster_id = json.get("header").and_then(|h| id(h, "cluster_id"));
         } else if let Some(says) = text(&json, "error").or_else(|| text(&json, "message")) {
-            // Upstream's gateway says `error` and `message`, Debian 13's only `message`.
+            // The upstream gateway sets `error` and `message`, but Debian 13's sets only `message`.
             if AUTH_ON.iter().any(|on| says.contains(on)) {
                 fact.auth = Some(true);
             }
@@ -41,12 +41,14 @@ fn text(json: &Value, key: &str) -> Option<String> {
     json.get(key).and_then(Value::as_str).map(str::to_owned)
 }
 
-/// A number as etcd writes it. Another host's scripts may name it, so it is nothing else.
+/// Returns a number that etcd encodes as a string. Only digits are accepted, because the value may
+/// be used in scripts on other hosts.
 fn id(json: &Value, key: &str) -> Option<String> {
     text(json, key).filter(|id| !id.is_empty() && id.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
-/// `errors` of a status says other things, too: that nobody leads.
+/// Extracts the alarm names from a status response, whose `errors` also lists other problems such
+/// as a missing leader.
 fn alarms(json: &Value) -> Vec<String> {
     let said = json.get("errors").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
     let words = said.filter_map(|said| said.split_once("alarm:")).map(|(_, word)| word.trim());

@@ -1,5 +1,4 @@
-//! Owns what all members of etcd say together: who they are, who is healthy, how
-//! many more can be lost. Must not know other groups.
+//! The state of an etcd cluster, combined from the facts of its members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,40 +6,41 @@ use super::{EtcdFact, EtcdRow};
 use crate::quorum::margin;
 use crate::reading::{Fact, Health, Known, Tally};
 
+/// The membership, health and remaining fault tolerance of an etcd cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EtcdView {
-    /// Some member holds data.
+    /// Whether any member has data.
     pub formed: bool,
-    /// Who the members are, by the word of the one that knows most of the log: one that was
-    /// taken out still tells an older list.
+    /// The member list from the member with the highest applied index. A removed member still
+    /// returns an outdated list.
     pub members: Vec<EtcdRow>,
-    /// How much of the log it knows.
+    /// The applied index of the member that supplied `members`.
     applied: u64,
-    /// Names of members that say they are healthy.
+    /// The names of the members that report themselves healthy.
     pub healthy: Vec<String>,
-    /// Names of members that respond but fail their health check, and whether each has a leader.
+    /// The members that respond but fail their health check, and whether each has a leader.
     failing: BTreeMap<String, bool>,
-    /// Name of the raft leader.
+    /// The name of the Raft leader.
     pub leader: Option<String>,
     pub auth: Option<bool>,
-    /// What stops its writes: `NOSPACE`, `CORRUPT`.
+    /// The alarms that block writes: `NOSPACE` or `CORRUPT`.
     pub alarms: BTreeSet<String>,
-    /// Hosts by the id of the etcd cluster they have a member of.
+    /// The hosts that run a member of each cluster, by cluster id.
     pub clusters: BTreeMap<String, Vec<String>>,
-    /// Names of members whose host has no data of them.
+    /// The names of the members that have no data on their host.
     pub empty: Vec<String>,
-    /// Names of members that were asked but could not be read.
+    /// The names of the members whose probe failed.
     pub unread: Vec<String>,
-    /// What another host heard of a member that could not be asked itself: which
-    /// host, and whether it is healthy.
+    /// The results of peer probes, for members that could not be probed directly: the probing host,
+    /// and whether the member is healthy.
     pub heard: BTreeMap<String, (String, bool)>,
-    /// Host of each member that was asked.
+    /// The host of each probed member.
     pub hosts: BTreeMap<String, String>,
 }
 
 impl EtcdView {
-    /// What a member said on its host. `silent`: it does not answer any more, and what it
-    /// said before is no word about now.
+    /// Adds the result of probing a member on its own host. If the host has become unreachable, the
+    /// result is stale and the member counts as unreadable.
     pub(crate) fn asked(&mut self, name: &str, host: &str, fact: &Fact<EtcdFact>, silent: bool) {
         self.hosts.insert(name.to_owned(), host.to_owned());
         match fact {
@@ -79,8 +79,8 @@ impl EtcdView {
         self.alarms.extend(fact.alarms.iter().cloned());
     }
 
-    /// Its alarms with the way out: until then nobody can take over from a leader. `title`:
-    /// as people call this etcd.
+    /// Describes the active alarms and their remedy, using `title` as the cluster's display name.
+    /// Failover is impossible until the alarms are cleared.
     pub fn alarm(&self, title: &str) -> Option<String> {
         let alarms: Vec<&str> = self.alarms.iter().map(String::as_str).collect();
         (!alarms.is_empty()).then(|| {
@@ -93,25 +93,26 @@ impl EtcdView {
         })
     }
 
-    /// Voters of the cluster as it stands, or as planned while it is not formed.
+    /// Returns the number of voting members in the member list.
     pub fn voters(&self) -> usize {
         self.votes(&self.members).0
     }
 
-    /// Votes that can be lost before writes stop; negative when they have.
+    /// Returns how many votes can be lost before writes stop. The result is negative if quorum is
+    /// already lost.
     pub fn margin(&self) -> isize {
         self.votes(&self.members).1
     }
 
-    /// The same two of a cluster with these members.
+    /// Returns the number of voters and the margin of a cluster with the given members.
     pub fn votes<'a>(&self, members: impl IntoIterator<Item = &'a EtcdRow>) -> (usize, isize) {
         let voters: Vec<&EtcdRow> = members.into_iter().filter(|m| !m.learner).collect();
         let alive = voters.iter().filter(|m| self.healthy.contains(&m.name)).count();
         (voters.len(), margin(alive, voters.len()))
     }
 
-    /// `host` has a member of the cluster with this id, which etcd's own tools
-    /// show as hexadecimal.
+    /// Records that `host` runs a member of the cluster `id`. The id is stored in hexadecimal, as
+    /// etcd's tools print it.
     fn belongs(&mut self, id: &str, host: &str) {
         let id = id.parse::<u64>().map_or_else(|_| id.to_owned(), |id| format!("{id:x}"));
         let hosts = self.clusters.entry(id).or_default();
@@ -120,15 +121,17 @@ impl EtcdView {
         }
     }
 
-    /// Of these members the ones that nobody could look at. While there are any, an empty one
-    /// must not start as a first one: it would forget the votes it gave, or make a second
-    /// cluster.
+    /// Returns those of `members` that could not be probed.
+    ///
+    /// While there are any, a member without data must not bootstrap a cluster. It would forget the
+    /// votes that it has cast, or create a second cluster.
     pub fn unseen<'a>(&self, members: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
         let unread = |name: &str| self.unread.iter().any(|unread| unread == name);
         members.filter(|name| !self.hosts.contains_key(*name) || unread(name)).collect()
     }
 
-    /// For a running member of a cluster in which no member is healthy: whether it has a leader.
+    /// Returns whether a running member has a leader, if no member of the cluster is healthy.
+    /// Returns `None` otherwise.
     ///
     /// Without a quorum, or with an alarm, all members fail their health check. They are not down.
     pub fn stalled(&self, name: &str) -> Option<bool> {
@@ -136,12 +139,12 @@ impl EtcdView {
         self.failing.get(name).copied().filter(|_| !has_healthy)
     }
 
-    /// Disjoint clusters answer.
+    /// Returns whether members of more than one cluster respond.
     pub fn split(&self) -> bool {
         self.clusters.len() > 1
     }
 
-    /// One host that heard a member outweighs those that did not.
+    /// Adds the result of a peer probe. One successful probe outweighs any number of failed ones.
     pub(crate) fn hear(&mut self, by: &str, name: &str, healthy: bool) {
         let heard = self.heard.entry(name.to_owned()).or_insert_with(|| (by.to_owned(), false));
         if healthy && !heard.1 {
@@ -149,13 +152,14 @@ impl EtcdView {
         }
     }
 
+    /// Returns a member's health, from its own probe or else from a peer probe.
     pub fn known(&self, name: &str) -> Known<'_> {
         let asked = self.hosts.contains_key(name) && !self.unread.iter().any(|unread| unread == name);
         let own = asked.then(|| self.healthy.iter().any(|healthy| healthy == name));
         Known::new(own, self.heard.get(name).map(|(by, well)| (by, *well)))
     }
 
-    /// The votes of a cluster with these members, by everybody's word.
+    /// Counts the votes of a cluster with the given members, using both direct and peer probes.
     pub fn tally<'a>(&self, members: impl IntoIterator<Item = &'a EtcdRow>) -> Tally {
         let mut tally = Tally::default();
         for row in members.into_iter().filter(|row| !row.learner) {
