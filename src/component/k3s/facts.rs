@@ -1,5 +1,4 @@
-//! Owns what a server of K3s is asked on its host, and what it answers: how the etcd within
-//! it is, and whether its API is ready. Must not know other groups.
+//! The probe of a K3s server, which checks its embedded etcd member and the readiness of its API.
 
 pub(crate) mod kubernetes;
 
@@ -7,22 +6,22 @@ use crate::component::etcd::facts::{self as etcd, EtcdEndpoint, EtcdFact};
 use crate::component::rest::REST_SECONDS;
 use crate::shell::quote;
 
-/// As people call the etcd within it.
+/// The display name of the etcd cluster embedded in K3s.
 pub(crate) const K3S_ETCD: &str = "K3s's etcd";
 
-/// How to reach the local server.
+/// The settings needed to probe the local K3s server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct K3sEndpoint {
-    /// `/var/lib/rancher/k3s`
+    /// The data directory, such as `/var/lib/rancher/k3s`.
     pub data: String,
-    /// Of the Kubernetes API.
+    /// The port of the Kubernetes API.
     pub port: String,
-    /// What people want to know beyond that: paths below the API's URL.
+    /// Additional API paths to query for reports.
     pub more: Vec<&'static str>,
 }
 
 impl K3sEndpoint {
-    /// The etcd within it: no option moves its ports (knowledge/k3s.md 1.3).
+    /// Returns the endpoint of the embedded etcd member. K3s has no option to change its ports.
     fn etcd(&self) -> EtcdEndpoint {
         let server = format!("{}/server", self.data);
         EtcdEndpoint {
@@ -35,12 +34,12 @@ impl K3sEndpoint {
     }
 }
 
-/// What etcd is asked, and then whether the API is ready, which says `ok`.
+/// Returns the script that probes etcd and then the API's `/readyz`, which responds with `ok`.
 pub(crate) fn question(endpoint: &K3sEndpoint) -> String {
     let K3sEndpoint { data, port, more } = endpoint;
     let tls = |name: &str| quote(&format!("{data}/server/tls/{name}"));
     let url = |path: &str| quote(&format!("https://127.0.0.1:{port}{path}"));
-    // For whom it takes for a person the API writes an answer on many lines.
+    // The API pretty-prints over many lines for user agents such as curl, so set a different one.
     let tables = format!(" --fail-early -A hacluster -H {}", quote(kubernetes::AS_TABLE));
     let urls: Vec<String> = std::iter::once(&"/readyz").chain(more).map(|path| url(path)).collect();
     format!(
@@ -54,7 +53,8 @@ pub(crate) fn question(endpoint: &K3sEndpoint) -> String {
     )
 }
 
-/// A member is called as its node, which K3s adds eight digits to.
+/// Parses the probe's output. K3s appends eight characters to a node's name to form its member
+/// name, and this suffix is removed.
 pub(crate) fn read(body: &str) -> EtcdFact {
     let mut fact = etcd::read(body);
     fact.healthy &= body.lines().any(|line| line == "ok");

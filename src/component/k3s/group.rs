@@ -1,11 +1,10 @@
-//! Owns what the servers of K3s mean to each other: they are the members of the etcd within
-//! them.
+//! The group of K3s servers, which follows the quorum rules of their embedded etcd.
 
 use crate::component::etcd::group::Etcd;
 use crate::component::k3s::facts::K3S_ETCD;
 use crate::group::Formation;
 
-/// One joins at a time: etcd has one learner at most.
+/// The K3s group. Servers join one at a time, because etcd allows only one learner.
 pub(crate) const K3S: Etcd = Etcd {
     word: "k3s",
     title: K3S_ETCD,

@@ -1,5 +1,5 @@
-//! Owns the kind `images`: what containers start from stays on a node, so that pods can move
-//! there while the Internet is gone. Must not know how the bundle comes by it.
+//! The `images` resource kind, which keeps container images on a node so that pods can move there
+//! during an Internet outage.
 
 use std::collections::BTreeSet;
 
@@ -14,37 +14,37 @@ use crate::secret::Secret;
 use crate::shell::{quote, words};
 
 const FUNCTIONS: &str = include_str!("images.sh");
-/// K3s takes in what lies there, and the kubelet never clears it away.
+/// The directory from which K3s imports images. The kubelet never garbage-collects these images.
 const FOLDER: &str = "/var/lib/rancher/k3s/agent/images";
-/// A field: images that come with the bundle.
+/// The name of the field that lists the images supplied by the bundle.
 const BROUGHT: &str = "brought";
-/// Architectures as `uname -m` prints them, and as images name them.
+/// The supported architectures, each as its `uname -m` name and its name in image manifests.
 pub const ARCHITECTURES: [(&str, &str); 2] = [("x86_64", "amd64"), ("aarch64", "arm64")];
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Images {
-    /// What they are for.
+    /// The name of this set of images, which describes their purpose.
     pub name: String,
-    /// With registry and tag: `docker.io/library/traefik:3.7`.
+    /// The image references, including registry and tag: `docker.io/library/traefik:3.7`.
     pub list: Vec<String>,
-    /// Names of their files in the bundle, where it has them.
+    /// The file names of the image archives that the bundle contains.
     #[serde(skip)]
     pub bundled: BTreeSet<String>,
 }
 
-/// File of an image in the bundle. `arch`: as `uname -m` prints it.
+/// Returns the file name of an image's archive in the bundle. `arch` is a name from `uname -m`.
 pub fn archive(image: &str, arch: &str) -> String {
     format!("{}.{arch}.tar", image.replace('/', "+").replace(':', "="))
 }
 
 impl Images {
-    /// K3s fetches what this file names.
+    /// Returns the path of the file that lists the images for K3s to pull.
     pub fn path(&self) -> String {
         format!("{FOLDER}/{}.txt", self.name)
     }
 
-    /// `there`: names of files in the bundle.
+    /// Records which of the image archives are among the bundle's files.
     pub fn know(&mut self, there: &BTreeSet<String>) {
         let files = |image: &String| ARCHITECTURES.map(|(arch, _)| archive(image, arch));
         self.bundled = self.list.iter().flat_map(files).filter(|file| there.contains(file)).collect();
@@ -55,12 +55,12 @@ impl Images {
         File { text: Some(Secret::new(lines)), ..File::literal(&self.path(), "") }
     }
 
-    /// Where a file of the bundle lies on the host.
+    /// Returns the path on the host of an archive from the bundle.
     fn place(&self, archive: &str) -> String {
         format!("{FOLDER}/{}.images.{archive}", self.name)
     }
 
-    /// Images that the bundle has, with their files; of them the ones that `keep` tells.
+    /// Returns each bundled image with its archive name, if `keep` accepts that name.
     fn brought(&self, keep: impl Fn(&str) -> bool) -> Vec<(&String, &String)> {
         let file = |image: &String| {
             ARCHITECTURES.iter().find_map(|(arch, _)| self.bundled.get(&archive(image, arch)))
@@ -171,7 +171,8 @@ mod tests {
         host.paths.insert(path.to_owned(), Fact::Present(fact));
     }
 
-    /// Who has no bundle finds nothing to change, and who has one brings what is not there yet.
+    /// Without a bundle there is nothing to change. With one, only the missing archives are
+    /// uploaded.
     #[test]
     fn an_image_of_the_bundle_is_brought_once() {
         let mut images =

@@ -1,9 +1,10 @@
-//! Owns what kubectl needs on another machine. Must not know who asks for it.
+//! Converts a K3s server's kubeconfig for use on another machine.
 
-/// Where each server keeps it, for itself.
+/// The path of each server's local kubeconfig.
 pub(crate) const PATH: &str = "/etc/rancher/k3s/k3s.yaml";
 
-/// The same for others: the API at `url`, and the cluster's name where K3s writes "default".
+/// Rewrites a server's kubeconfig to use the API at `url`, and the cluster's name in place of
+/// "default".
 pub(crate) fn for_others(own: &str, cluster: &str, url: &str) -> String {
     let line = |line: &str| match line.rsplit_once(": ") {
         Some((key, "default")) => format!("{key}: {cluster}\n"),
@@ -17,7 +18,7 @@ pub(crate) fn for_others(own: &str, cluster: &str, url: &str) -> String {
 mod tests {
     use super::*;
 
-    /// As K3s 1.35.5 writes it, keys cut short.
+    /// The kubeconfig that K3s 1.35.5 writes, with the keys truncated.
     const OWN: &str = "apiVersion: v1
 clusters:
 - cluster:

@@ -1,13 +1,13 @@
-//! Owns what losses of hosts do to Kubernetes.
+//! The effect of lost hosts on Kubernetes, for `explain faults`.
 
 use serde_json::json;
 
 use crate::inventory::{Inventory, Votes};
 use crate::report::faults::Losses;
 
-/// Seconds until a silent node counts as lost: Kubernetes' `node-monitor-grace-period`.
+/// The seconds until an unresponsive node counts as lost (Kubernetes' `node-monitor-grace-period`).
 const NOTICED: u32 = 50;
-/// Seconds until its pods are made anew elsewhere: the default `tolerationSeconds`.
+/// The seconds until a lost node's pods are recreated elsewhere (the default `tolerationSeconds`).
 const TOLERATED: u32 = 300;
 
 pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
@@ -19,7 +19,7 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
             "pods that are left run on; nothing starts or changes until hosts return"
         }
     };
-    // VRRP: a host is missed after three of these and a part of one.
+    // VRRP declares a host down after three advertisement intervals plus a fraction of one.
     let moves = (inventory.postgres.preset.timing().vrrp_advert * 4).div_ceil(100);
     let address = inventory.vip.kubernetes.filter(|_| votes.total() > 1).map_or_else(String::new, |vip| {
         format!("\nThe API keeps its address {vip}: another server takes it within {moves} s.")

@@ -1,5 +1,4 @@
-//! Owns the kind `manifest`: objects of Kubernetes as a manifest has them, made where the
-//! group's leader is. Must not know what the objects are.
+//! The `manifest` resource kind, which applies a Kubernetes manifest on the host of the K3s leader.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,30 +10,31 @@ use crate::secret::Secret;
 use crate::shell::quote;
 
 const FUNCTIONS: &str = include_str!("manifest.sh");
-/// What the API has of each object when nobody changed it.
+/// The value of the `objects` field if no object was modified since it was applied.
 const APPLIED: &str = "as applied";
-/// Signs of a name that is good for all kinds of objects.
+/// The maximum length of a name that is valid for every kind of object.
 const LONGEST: usize = 63;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Manifest {
-    /// What it is called in the cluster: lower-case letters, digits and dashes.
+    /// The manifest's name in the cluster, made of lower-case letters, digits and dashes.
     pub name: String,
     #[serde(default)]
     pub template: Option<String>,
     #[serde(default)]
     pub content: Option<String>,
-    /// A file on the host, such as one that was downloaded.
+    /// The path of a manifest on the host, such as a downloaded file.
     #[serde(default)]
     pub path: Option<String>,
-    /// Seconds that its pods may take to become ready: images may come by a slow line.
+    /// The seconds that pods may take to become ready. Pulling images can be slow.
     #[serde(default = "patience")]
     pub patience: u32,
-    /// Whether it counts as applied only once its pods are ready. `status` tells of them anyway.
+    /// Whether the manifest counts as applied only once its pods are ready. `status` reports the
+    /// pods in either case.
     #[serde(default = "waits")]
     pub waits: bool,
-    /// As it is handed over; none where a file on the host has it.
+    /// The rendered manifest, or `None` if it is read from `path`.
     #[serde(skip)]
     pub text: Option<Secret>,
     #[serde(skip)]
@@ -49,19 +49,20 @@ fn waits() -> bool {
     true
 }
 
-/// What the API said of a manifest.
+/// The state of a manifest according to the Kubernetes API.
 #[derive(Default)]
 struct Seen<'s> {
-    /// Empty where it was never applied.
+    /// The digest of the applied manifest, or empty if it was never applied.
     digest: &'s str,
-    /// Objects that somebody changed.
+    /// The objects that were modified outside hacluster.
     changed: Vec<&'s str>,
-    /// `Deployment shop app: 1 of 2`
+    /// The workloads with unready pods, such as `Deployment shop app: 1 of 2`.
     unready: Vec<&'s str>,
 }
 
 impl<'s> Seen<'s> {
-    /// Nothing where the API did not answer, or another host had to be asked.
+    /// Extracts one manifest's state from the probe's output. Returns `None` if the API did not
+    /// respond or this host is not the leader.
     fn read(said: &'s str, name: &str) -> Option<Self> {
         let all = said.trim().strip_prefix("known")?;
         let head = format!("\n= hacluster-{name} ");
@@ -76,7 +77,8 @@ impl<'s> Seen<'s> {
 }
 
 impl Manifest {
-    /// How its pods are, and a sentence's end: `runs`.
+    /// Returns the health of the manifest's pods, with a phrase such as `runs` that completes a
+    /// sentence about the manifest.
     pub fn health(&self, host: &Facts) -> (Health, String) {
         match self.seen(host) {
             None => (Health::Unknown, "could not be looked at".to_owned()),
@@ -88,7 +90,7 @@ impl Manifest {
         }
     }
 
-    /// What is wrong with it as written, and what to write.
+    /// Returns an error message and a hint if the declaration is invalid.
     pub fn fault(&self) -> Option<(String, &'static str)> {
         let name = &self.name;
         let sources = [&self.template, &self.content, &self.path].into_iter().flatten().count();
@@ -105,7 +107,7 @@ impl Manifest {
         })
     }
 
-    /// One question for all of them: the API takes its time.
+    /// Returns the probe script. All manifests share one probe, because the API is slow.
     fn question() -> String {
         format!("{FUNCTIONS}\nhac_manifests_seen")
     }

@@ -1,5 +1,5 @@
-//! Owns the kind `k3s_member`: one server of K3s, first start or join, decided from what all
-//! servers say and never from the order of a list. Must not know systemd's unit file.
+//! The `k3s_member` resource kind. It decides from the state of all servers whether a K3s server
+//! bootstraps or joins the cluster.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,25 +12,26 @@ use crate::resource::paths::parents;
 use crate::resource::{Manage, Prerequisite, Removal, Retire, Script, Turn};
 use crate::shell::quote;
 
-/// Where a server that has no data yet reads how it meets the others.
+/// The file that configures a server without data to bootstrap or join.
 const INITIAL: &str = "/run/hacluster/k3s.initial";
-/// One that ended so often does not get in by itself: its token is wrong, for example.
+/// The number of restarts after which a join has failed for good, for example because the token is
+/// wrong.
 const HOPELESS: u32 = 8;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct K3sMember {
-    /// Of its node.
+    /// The node name.
     pub name: String,
-    /// `/var/lib/rancher/k3s`
+    /// The data directory, such as `/var/lib/rancher/k3s`.
     pub data: String,
-    /// Of the Kubernetes API.
+    /// The port of the Kubernetes API.
     pub port: String,
-    /// systemd unit that runs it.
+    /// The systemd unit that runs the server.
     pub unit: String,
-    /// Every server of the file: `node1=192.168.15.101,...`
+    /// All servers in the inventory, as `node1=192.168.15.101,...`.
     pub cluster: String,
-    /// What servers join with, as the inventory names it: `secret://k3s-token`.
+    /// The inventory's reference to the join token, such as `secret://k3s-token`.
     pub token: String,
 }
 
@@ -39,7 +40,8 @@ impl K3sMember {
         format!("https://{address}:{}", self.port)
     }
 
-    /// It is in the list of members, where one has no name until it has started.
+    /// Returns whether this server is in etcd's member list. The address also matches, because a
+    /// member has no name until it starts.
     fn counted(&self, k3s: &EtcdView) -> bool {
         let own = members(&self.cluster).find(|(name, _)| *name == self.name);
         let own = own.map(|(_, address)| format!("https://{address}:"));
@@ -49,7 +51,8 @@ impl K3sMember {
         })
     }
 
-    /// The first server of the file founds the cluster, and the others join it.
+    /// Plans the start of a new cluster. The first server in the inventory bootstraps it, and the
+    /// others join that server.
     fn first_start(&self) -> Change {
         match members(&self.cluster).next() {
             Some((name, address)) if name != self.name => {
@@ -59,7 +62,7 @@ impl K3sMember {
         }
     }
 
-    /// It joins through a server that is well.
+    /// Plans a join through a healthy server.
     fn join(&self, k3s: &EtcdView) -> Change {
         if self.counted(k3s) {
             return Change::Late(format!("the others still count {} as a member", self.name));
@@ -76,7 +79,8 @@ impl K3sMember {
         }
     }
 
-    /// What it reads once, without data.
+    /// Returns the script that writes the bootstrap setting, which K3s reads only when it has no
+    /// data.
     fn initial(change: &Change) -> String {
         let line = change
             .to("server")
@@ -118,7 +122,7 @@ impl Manage for K3sMember {
             _ => return Have::Unreadable(format!("{} was not asked for", self.name)),
         };
         let k3s = &cluster.services.k3s;
-        // Data of a server that the others removed is worth nothing.
+        // The data of a server that was removed from the cluster is useless.
         let gone = !k3s.members.is_empty() && !self.counted(k3s);
         if !fact.data {
             return Have::Absent;

@@ -1,5 +1,5 @@
-//! Owns the kind `k3s_members`: K3s has the servers of the file and no others. One that left
-//! the file, or lost its disk, is taken out by the server that leads.
+//! The `k3s_members` resource kind, which runs on the leader and removes the K3s servers that left
+//! the inventory or lost their data.
 
 use serde::{Deserialize, Serialize};
 
@@ -17,15 +17,14 @@ use crate::shell::{quote, words};
 pub struct K3sMembers {
     #[serde(default)]
     pub name: String,
-    /// Every server of the file: `node1=192.168.15.101,...`
+    /// All servers in the inventory, as `node1=192.168.15.101,...`.
     pub cluster: String,
-    /// `/var/lib/rancher/k3s`
+    /// The data directory, such as `/var/lib/rancher/k3s`.
     pub data: String,
 }
 
 impl K3sMembers {
-    /// Members that others count and that are none: their host has no data, or no place in
-    /// the file.
+    /// Returns the entries in the member list whose host has no data or is not in the inventory.
     fn lost<'a>(&self, view: &'a View) -> Vec<&'a EtcdRow> {
         let k3s = &view.services.k3s;
         let empty = |name: &str| k3s.empty.iter().any(|host| host == name);
@@ -48,7 +47,7 @@ impl Manage for K3sMembers {
         vec![&self.data]
     }
 
-    /// Their own resources ask the members.
+    /// Requests nothing, because the `k3s_member` resources already probe the servers.
     fn needs(&self, _needs: &mut Needs) {}
 
     fn want(&self) -> Option<Fields> {
@@ -85,7 +84,8 @@ impl Manage for K3sMembers {
         Change::Update(vec![gone, Field::new("nodes", names.replace(',', "")), Field::new("removes", ids)])
     }
 
-    /// Its node goes with its password, or a new one of that name would be refused.
+    /// Also deletes each node and its password, because K3s would otherwise reject a new node of
+    /// the same name.
     fn apply(&self, change: &Change) -> Script {
         let list = |name: &str| change.to(name).unwrap_or_default().split_whitespace();
         let passwords: Vec<String> = list("nodes").map(|name| format!("{name}.node-password.k3s")).collect();

@@ -1,5 +1,4 @@
-//! Owns how objects of Kubernetes would change, as the API says in a dry run. Must not know
-//! how it is asked, nor who reads it.
+//! Computes the changes to Kubernetes objects from the output of a server-side dry run.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +8,8 @@ use crate::resource::change::{Change, Field, Fields, Have, Part, compare_all};
 use crate::veil::veil;
 
 const OWN: &str = "hacluster";
-/// What the API keeps for itself, and what an earlier `kubectl apply` wrote: all of a Secret.
+/// The fields to omit from a diff: those that the API server maintains, and the annotation of
+/// `kubectl apply`, which contains a Secret's entire data.
 const NOISE: [&str; 7] = [
     "status",
     "metadata.managedFields",
@@ -20,17 +20,19 @@ const NOISE: [&str; 7] = [
     "metadata.annotations.kubectl.kubernetes.io/last-applied-configuration",
 ];
 
-/// By what people call it, and its group: one of a newer version is the same.
+/// Kubernetes objects by display name and API group. The API version is not part of the key,
+/// because it does not affect an object's identity.
 type Objects = BTreeMap<(String, String), Value>;
 
-/// What `hac_manifest_ahead` said, an object a part. Before a manifest was ever applied, only
-/// those that somebody else keeps.
+/// Parses the output of `hac_manifest_ahead` into one diff per object. If the manifest was never
+/// applied, only conflicts with other field managers are reported.
 pub(super) fn parts(said: &str) -> Vec<Part> {
     let said: Vec<&str> = said.splitn(3, "\n=\n").collect();
     let [was, live, ahead] = said[..] else { return Vec::new() };
     let (first, live) = (was.trim().is_empty(), objects(live).unwrap_or_default());
     let Some(ahead) = objects(ahead) else {
-        // Without any of them there is nothing to lose, nor a namespace to ask in.
+        // If none of the objects exists yet, nothing can be lost, and the dry run may just lack its
+        // namespace.
         let silent = first && live.is_empty();
         return if silent { Vec::new() } else { vec![unforeseen(ahead)] };
     };
@@ -57,7 +59,7 @@ fn key(version: &str, words: [&str; 3]) -> (String, String) {
     (words.join(" "), version.rsplit_once('/').map_or("", |(group, _)| group).to_owned())
 }
 
-/// One object or a list of them, after what kubectl warned of.
+/// Parses one object or a list of objects, skipping any kubectl warnings before it.
 fn objects(said: &str) -> Option<Objects> {
     let start = if said.starts_with('{') { 0 } else { said.find("\n{")? };
     let mut all: Value = serde_json::from_str(&said[start..]).ok()?;
@@ -88,7 +90,7 @@ fn part((name, _): &(String, String), live: Option<&Value>, ahead: &Value, first
     (!fields.is_empty()).then_some(Part { title, fields })
 }
 
-/// Managers that would lose a field: it gets another value.
+/// Returns the other field managers that would lose a field because its value changes.
 fn losers<'a>(live: &'a Value, ahead: &Value) -> Vec<&'a str> {
     let all = |object: &'a Value| object["metadata"]["managedFields"].as_array().into_iter().flatten();
     let same = |one: &Value, other: &Value| {
@@ -106,7 +108,7 @@ fn losers<'a>(live: &'a Value, ahead: &Value) -> Vec<&'a str> {
     losers
 }
 
-/// Of a Secret only that its data change.
+/// Returns the fields that differ. For a Secret, reports that the data changes without showing it.
 fn differences(live: &Value, ahead: &Value) -> Vec<Field> {
     let [live, new] = [live, ahead].map(|object| {
         let mut fields = Fields::new();
@@ -123,7 +125,8 @@ fn differences(live: &Value, ahead: &Value) -> Vec<Field> {
     fields
 }
 
-/// Each value by its path. One of a list goes by its name, where it has one.
+/// Collects each leaf value under its dotted path. List items are keyed by their name if they have
+/// one, and otherwise by index.
 fn flatten(at: &str, value: &Value, into: &mut Fields) {
     let below = |name: &str| if at.is_empty() { name.to_owned() } else { format!("{at}.{name}") };
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);

@@ -1,4 +1,4 @@
-//! Owns what `status` tells of K3s: its servers, their votes, what is wrong.
+//! The K3s section of `status`: servers, votes and problems.
 
 mod nodes;
 mod snapshots;
@@ -12,7 +12,7 @@ use crate::facts::{Health, Known, Needs};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{Cluster, Condition, Section, Tone};
 
-/// What nodes are told from, beside what steps ask.
+/// Adds the node and snapshot queries, which the steps do not request.
 pub(crate) fn ask(inventory: &Inventory, needs: &mut Needs) {
     if let Some(k3s) = &mut needs.services.k3s {
         k3s.more.push(NODES);
@@ -65,7 +65,7 @@ fn condition(cluster: &Cluster<'_>) -> Condition {
             _ if !k3s.members.is_empty() && !k3s.members.iter().any(|row| row.name == *name) => {
                 (Health::Broken, format!("K3s on {name} has not joined"))
             }
-            // That is told of its node.
+            // The node report already covers this server.
             Health::Unknown if nodes::lost(cluster, host) => (Health::Well, String::new()),
             Health::Unknown => (health, format!("how K3s on {name} is, nobody could say")),
             _ => (health, format!("K3s on {name} is not ready")),

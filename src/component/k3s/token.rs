@@ -1,5 +1,7 @@
-//! Owns the kind `k3s_token`: the word that servers of K3s know each other by. One that starts
-//! with another is turned away, so the cluster learns a new one before any of them restarts.
+//! The `k3s_token` resource kind, which rotates the token that K3s servers authenticate with.
+//!
+//! A server that starts with a different token is rejected, so the cluster must accept the new
+//! token before any server restarts.
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -17,18 +19,19 @@ use crate::shell::quote;
 pub struct K3sToken {
     #[serde(default)]
     pub name: String,
-    /// Its name in the inventory: `secret://k3s-token`.
+    /// The inventory's reference to the token, such as `secret://k3s-token`.
     pub token: String,
-    /// `/var/lib/rancher/k3s`
+    /// The data directory, such as `/var/lib/rancher/k3s`.
     pub data: String,
-    /// Of the Kubernetes API.
+    /// The port of the Kubernetes API.
     pub port: String,
     #[serde(skip)]
     pub secret: Option<Secret>,
 }
 
 impl K3sToken {
-    /// The file has it behind the sum of the cluster's authority: `K10...::server:TOKEN`.
+    /// Returns the command that prints the current token. In the file it follows the hash of the
+    /// cluster's CA: `K10...::server:TOKEN`.
     fn present(&self) -> String {
         format!("sed 's/.*:://; s/^[a-z]*://' {}", quote(&format!("{}/server/token", self.data)))
     }
@@ -60,7 +63,8 @@ impl Manage for K3sToken {
         Some(token.map(|token| fields([("token", &token)])).unwrap_or_default())
     }
 
-    /// Before there is a cluster, its first server brings the token.
+    /// Reports no difference before the cluster has formed, because the first server sets the
+    /// token.
     fn have(&self, host: &Facts, cluster: &View) -> Have {
         if !cluster.services.k3s.formed {
             return Have::Fields(self.want().unwrap_or_default());
@@ -82,7 +86,7 @@ impl Manage for K3sToken {
         change
     }
 
-    /// As `k3s token rotate` does it, without a token in the list of processes.
+    /// Does the same as `k3s token rotate`, but keeps both tokens out of the process list.
     fn apply(&self, _change: &Change) -> Script {
         let body = json!({ "newToken": self.secret.as_ref().map(Secret::expose) }).to_string();
         Script::new(format!(

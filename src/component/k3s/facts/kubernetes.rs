@@ -1,5 +1,5 @@
-//! Owns what the API of Kubernetes is asked for people to know: which nodes are ready, who
-//! answers for the address of the ingress, and how long that one's certificate is good.
+//! The Kubernetes API queries for reports: node readiness, the announcers of the ingress VIP, the
+//! ingress certificate, and etcd snapshots.
 
 use std::collections::BTreeMap;
 
@@ -8,50 +8,53 @@ use serde_json::Value;
 use crate::component::rest::answers;
 use crate::reading::Health;
 
-/// Tables as kubectl shows them: a node as an object has all its images.
+/// The header that requests tables like those of kubectl. A full node object is large because it
+/// lists all its images.
 pub(super) const AS_TABLE: &str = "Accept: application/json;as=Table;v=v1;g=meta.k8s.io,application/json";
 
-/// Where each thing is, below the API's URL.
+/// The API path that lists the nodes.
 pub(crate) const NODES: &str = "/api/v1/nodes?includeObject=None";
-/// `MetalLB` keeps an object for each service that some node answers for.
+/// The API path of MetalLB's status objects, one for each service that a node announces.
 pub(crate) const ANNOUNCERS: &str =
     "/apis/metallb.io/v1beta1/namespaces/metallb-system/servicel2statuses?includeObject=None";
 pub(crate) const CERTIFICATE: &str =
     "/apis/cert-manager.io/v1/namespaces/ingress/certificates/ingress?includeObject=Object";
 
-/// K3s has an object for each place where a snapshot lies.
+/// The API path of K3s's snapshot objects, one for each stored copy of a snapshot.
 pub(crate) const SNAPSHOTS: &str = "/apis/k3s.cattle.io/v1/etcdsnapshotfiles?includeObject=None";
 
-/// When snapshots were taken, in seconds since 1970.
+/// The creation times of K3s's etcd snapshots, in Unix seconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Snapshots {
-    /// The newest one in the bucket.
+    /// The time of the newest snapshot in the S3 bucket.
     pub sent: Option<u64>,
-    /// The oldest one on a disk that is newer than all in the bucket.
+    /// The time of the oldest local snapshot that is newer than all snapshots in the bucket.
     pub waiting: Option<u64>,
 }
 
-/// A certificate as cert-manager keeps it. Seconds since 1970; none before it was issued.
+/// The expiry and renewal times of a cert-manager certificate, in Unix seconds. Both are `None`
+/// until it is issued.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Issued {
     pub ends: Option<u64>,
     pub renewal: Option<u64>,
 }
 
-/// What the API did not say is not known.
+/// The cluster state from the Kubernetes API. A field is `None` if the API did not return it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct KubernetesFact {
-    /// Whether each node is ready; not known of one that joined a moment ago.
+    /// The readiness of each node. It is unknown for a node that has just joined and is not ready
+    /// yet.
     pub nodes: Option<BTreeMap<String, Health>>,
-    /// Nodes that answer for the address of the ingress.
+    /// The nodes that announce the ingress VIP.
     pub announcers: Option<Vec<String>>,
-    /// Of the ingress, where cert-manager renews it.
+    /// The ingress certificate, if cert-manager manages it.
     pub certificate: Option<Issued>,
     pub snapshots: Option<Snapshots>,
 }
 
 impl KubernetesFact {
-    /// All servers tell the same: what one did not say, another one may.
+    /// Fills in missing fields from another server's response. All servers report the same state.
     pub(crate) fn add(&mut self, other: &Self) {
         self.nodes = self.nodes.take().or_else(|| other.nodes.clone());
         self.announcers = self.announcers.take().or_else(|| other.announcers.clone());
@@ -60,7 +63,7 @@ impl KubernetesFact {
     }
 }
 
-/// Reads the answers, in any order, among others.
+/// Parses the API responses in any order, and ignores unrelated lines.
 pub(crate) fn read(body: &str) -> KubernetesFact {
     let mut fact = KubernetesFact::default();
     for json in answers(body) {
@@ -83,7 +86,8 @@ pub(crate) fn read(body: &str) -> KubernetesFact {
     fact
 }
 
-/// A name ends with when it was taken: `etcd-snapshot-node1-1797857942`.
+/// Derives the times from the snapshot names, which end in a timestamp:
+/// `etcd-snapshot-node1-1797857942`.
 fn snapshots(all: &[[&str; 2]]) -> Snapshots {
     let times = |bucket: bool| {
         let there = all.iter().filter(move |[_, place]| place.starts_with("s3:") == bucket);
@@ -93,7 +97,7 @@ fn snapshots(all: &[[&str; 2]]) -> Snapshots {
     Snapshots { sent, waiting: times(false).filter(|time| Some(*time) > sent).min() }
 }
 
-/// Cells of these columns, a row each; none where the table has other ones.
+/// Returns the given columns of each row, or `None` if the table lacks any of them.
 fn cells<'t, const N: usize>(table: &'t Value, columns: [&str; N]) -> Option<Vec<[&'t str; N]>> {
     let heads = table["columnDefinitions"].as_array()?;
     let place = |name: &str| heads.iter().position(|head| head["name"] == name);
@@ -103,11 +107,12 @@ fn cells<'t, const N: usize>(table: &'t Value, columns: [&str; N]) -> Option<Vec
     }
     let row =
         |row: &'t Value| places.map(|at| at.and_then(|at| row["cells"][at].as_str()).unwrap_or_default());
-    // No rows at all are `null`.
+    // An empty table has `null` rows.
     Some(table["rows"].as_array().into_iter().flatten().map(row).collect())
 }
 
-/// `Ready,SchedulingDisabled` and `NotReady`. An age below two minutes is in seconds: `41s`.
+/// Converts a node's status, such as `Ready,SchedulingDisabled` or `NotReady`, to its health. A
+/// node counts as new if its age is in seconds (`41s`), which is the case below two minutes.
 fn ready(status: &str, age: &str) -> Health {
     let young = age.strip_suffix('s').is_some_and(|seconds| seconds.parse::<u32>().is_ok());
     match status.split(',').next() {
@@ -126,7 +131,7 @@ fn time(value: &Value) -> Option<u64> {
 mod tests {
     use super::*;
 
-    /// As K3s 1.36 answers, shortened.
+    /// The input is a shortened response of K3s 1.36.
     #[test]
     fn snapshots_on_disks_and_in_the_bucket_are_told_apart() {
         let row = |name: &str, place: &str| {

@@ -1,5 +1,4 @@
-//! Owns what `status` tells of the nodes of Kubernetes: who is ready to run pods. Must not know
-//! votes.
+//! Reports in `status` which Kubernetes nodes are ready to run pods.
 
 use std::collections::BTreeMap;
 
@@ -7,8 +6,8 @@ use crate::facts::Health;
 use crate::inventory::Host;
 use crate::report::section::{Cluster, Condition, Section, Tone};
 
-/// Kubernetes believes in a node for most of a minute after it was heard last: of one that does
-/// not answer us that is no word.
+/// Returns the health of each node. Kubernetes reports a dead node as ready for most of a minute,
+/// so an unreachable node is at best unknown.
 fn nodes(cluster: &Cluster<'_>) -> Option<BTreeMap<String, Health>> {
     let mut nodes = cluster.view.services.kubernetes.nodes.clone()?;
     for host in &cluster.view.unreachable {
@@ -17,18 +16,18 @@ fn nodes(cluster: &Cluster<'_>) -> Option<BTreeMap<String, Health>> {
     Some(nodes)
 }
 
-/// Kubernetes does not hear from it.
+/// Returns whether Kubernetes reports the host's node as not ready.
 pub(super) fn lost(cluster: &Cluster<'_>, host: &Host) -> bool {
     cluster.view.services.kubernetes.nodes.as_ref().and_then(|nodes| nodes.get(&host.name))
         == Some(&Health::Broken)
 }
 
-/// How the node on a host is; one that others do not know is none.
+/// Returns the health of the host's node. A node that Kubernetes does not list is unhealthy.
 pub(super) fn health(cluster: &Cluster<'_>, host: &Host) -> Health {
     nodes(cluster).map_or(Health::Unknown, |nodes| nodes.get(&host.name).copied().unwrap_or(Health::Broken))
 }
 
-/// What stands in the table for a host that only runs pods.
+/// Returns the table cell for a host that runs only an agent.
 pub(super) fn word(health: Health) -> &'static str {
     match health {
         Health::Well => "agent",
@@ -37,7 +36,8 @@ pub(super) fn word(health: Health) -> &'static str {
     }
 }
 
-/// Adds how many are ready, and who is not. Of a server that is down nothing else is told.
+/// Adds the number of ready nodes, and a problem for each node that is not ready. Servers that are
+/// down are already reported and are skipped.
 pub(super) fn tell(cluster: &Cluster<'_>, section: &mut Section) {
     let k3s = &cluster.view.services.k3s;
     let servers = cluster.with("k3s").filter(|host| k3s.known(&host.name).health != Health::Broken);

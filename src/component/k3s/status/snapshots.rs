@@ -1,13 +1,13 @@
-//! Owns what `status` tells of K3s's snapshots in a bucket. K3s itself only logs that one could
-//! not be sent.
+//! Reports in `status` whether K3s's snapshots reach the S3 bucket. K3s itself only logs a failed
+//! upload.
 
 use crate::component::k3s::facts::kubernetes::Snapshots;
 use crate::report::section::{Cluster, Section, Tone};
 
-/// Seconds that one may take into the bucket.
+/// The seconds after which a snapshot that has not been uploaded counts as a problem.
 const SOON: u64 = 3600;
 
-/// Adds how old the newest one there is.
+/// Adds the age of the newest uploaded snapshot, and a problem if an upload is overdue.
 pub(super) fn tell(cluster: &Cluster<'_>, section: &mut Section) {
     if !cluster.inventory.s3.enabled.on() {
         return;
