@@ -1,5 +1,4 @@
-//! Owns what hosts do while their Patroni is replaced by another one, and PostgreSQL goes on. Must
-//! not know in which order.
+//! The scripts that replace an existing Patroni with hacluster's while PostgreSQL keeps running.
 
 use data_encoding::BASE64;
 use serde::Deserialize;
@@ -12,7 +11,7 @@ use crate::resource::Script;
 
 const ADOPT: &str = include_str!("adopt.py");
 
-/// Who runs PostgreSQL on a host.
+/// Whether the Patroni on a host was set up by hacluster or by someone else.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Whose {
@@ -20,18 +19,20 @@ pub(crate) enum Whose {
     Theirs,
 }
 
+/// The state of a host during adoption.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct Seen {
     pub patroni: Option<Whose>,
-    /// None where PostgreSQL does not answer.
+    /// Whether PostgreSQL is the primary, or `None` if it does not respond.
     pub leads: Option<bool>,
-    /// Where its data is.
+    /// The PostgreSQL data directory.
     pub data: String,
-    /// PostgreSQL stays where Patroni's unit is stopped.
+    /// Whether PostgreSQL keeps running when Patroni's unit is stopped.
     pub stays: bool,
 }
 
-/// One step of it, by the name of its function. `told` may have secrets: they are in no argument.
+/// Returns a script that calls the named function of `adopt.py`. `params` may contain secrets, so
+/// it is passed on standard input instead of the command line.
 fn step(name: &str, told: &Value) -> String {
     let told = BASE64.encode(told.to_string().as_bytes());
     format!(
@@ -39,24 +40,31 @@ fn step(name: &str, told: &Value) -> String {
     )
 }
 
+/// Returns a script that prints the host's `AdoptionState` as JSON.
 pub(crate) fn look(port: u16) -> String {
     step("look", &json!({ "port": port }))
 }
 
-/// Prints the superuser's password, where the former Patroni has one of `postgres`.
+/// Returns a script that prints the existing Patroni's superuser password, if that user is
+/// `postgres`.
 pub(crate) fn password() -> String {
     step("password", &Value::Null)
 }
 
-/// `etcd` is how Patroni reaches it, and `config` what it keeps there.
+/// Returns a script that initializes the new etcd with the data's system identifier and a paused
+/// configuration. `dcs` holds Patroni's connection settings, and `config` is the dynamic
+/// configuration.
 pub(crate) fn seed(port: u16, dcs: &Value, config: &Value) -> String {
     step("seed", &json!({ "port": port, "dcs": dcs, "config": config }))
 }
 
+/// Returns a script that pauses the existing Patroni cluster.
 pub(crate) fn pause() -> String {
     step("pause", &Value::Null)
 }
 
+/// Returns a script that stops the existing Patroni and switches the running PostgreSQL to
+/// hacluster's certificates.
 pub(crate) fn leave(port: u16) -> String {
     let tls = json!({
         "ssl": "on", "ssl_ca_file": "/etc/patroni/tls/ca.crt",
@@ -65,7 +73,8 @@ pub(crate) fn leave(port: u16) -> String {
     step("leave", &json!({ "port": port, "tls": tls }))
 }
 
-/// The roles that Patroni makes where it makes the data, too. Each with its SCRAM verifier.
+/// Returns a script that creates the roles that Patroni would create at bootstrap. `roles` pairs
+/// each name with its SCRAM verifier.
 pub(crate) fn roles(server: &PostgresServer, roles: &[(&str, String)]) -> Script {
     let role = |(name, verifier): &(&str, String)| {
         let may = if *name == "replicator" { " REPLICATION" } else { "" };
@@ -74,7 +83,7 @@ pub(crate) fn roles(server: &PostgresServer, roles: &[(&str, String)]) -> Script
              ALTER ROLE {name} WITH LOGIN{may} PASSWORD '{verifier}';\n"
         )
     };
-    // What pg_rewind reads with.
+    // pg_rewind needs these functions to read from the source server.
     let functions = [
         "pg_ls_dir(text, boolean, boolean)",
         "pg_stat_file(text, boolean)",

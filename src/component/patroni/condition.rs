@@ -1,4 +1,4 @@
-//! Owns what is wrong with Patroni's cluster and what of it is not known, a sentence each.
+//! Finds the problems and unknowns of the Patroni cluster for `status`.
 
 use super::promotion_hook;
 use super::synchronous::SynchronousSettings;
@@ -6,7 +6,7 @@ use crate::facts::{Health, Known};
 use crate::inventory::Host;
 use crate::report::section::{Cluster, Condition};
 
-/// ` (node2 says so)`
+/// Returns a suffix such as ` (node2 says so)` if the health comes from a peer probe.
 fn source(known: &Known<'_>) -> String {
     known.by.map(|by| format!(" ({by} says so)")).unwrap_or_default()
 }

@@ -1,6 +1,8 @@
-//! Owns the kind `patroni_config`: Patroni's dynamic configuration, which lives
-//! in etcd once the cluster is formed. Reconciled through the REST API, and
-//! `postgresql.parameters` as a whole. Must not know the local `config.yml`.
+//! The `patroni_config` resource kind, which manages Patroni's dynamic configuration through the
+//! REST API.
+//!
+//! The configuration is stored in etcd once the cluster has formed. `postgresql.parameters` is
+//! managed as a whole, so undeclared parameters are removed.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -22,15 +24,16 @@ use crate::span::Source;
 pub struct PatroniConfig {
     #[serde(default)]
     pub name: String,
-    /// A template that gives JSON.
+    /// The template that renders the configuration as JSON.
     pub template: String,
-    /// `https://127.0.0.1:8008`
+    /// The URL of the local REST API, such as `https://127.0.0.1:8008`.
     pub url: String,
     pub ca: String,
-    /// Path stem of a client certificate.
+    /// The path of the client certificate and key, without the extension.
     pub identity: String,
     pub data: String,
-    /// Folder of the server that a new configuration is tried with; none where empty.
+    /// The directory of the PostgreSQL binaries that dry-run a new configuration. If empty, there
+    /// is no dry run.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub bin: String,
     #[serde(skip)]
@@ -39,10 +42,11 @@ pub struct PatroniConfig {
     pub passwords: Vec<Secret>,
 }
 
-/// A key of ours in it, which Patroni keeps and does not read.
+/// The key under which hacluster stores its own data in the configuration. Patroni preserves and
+/// ignores it.
 pub(crate) const OURS: &str = "hacluster";
-/// What decides how safe a write is and when a member is given up (Patroni's "Dynamic
-/// Configuration Settings"): where nobody asked for one, somebody set it by hand.
+/// Settings that affect durability or when a member is given up (see Patroni's "Dynamic
+/// Configuration Settings"). If one is present but not declared, it was set by hand and is removed.
 const BY_HAND: [&str; 6] = [
     "maximum_lag_on_syncnode",
     "member_slots_ttl",
@@ -51,24 +55,24 @@ const BY_HAND: [&str; 6] = [
     "synchronous_mode_strict",
     "synchronous_node_count",
 ];
-/// Seconds a request may take: one write to etcd.
+/// The timeout in seconds for a request, which makes one write to etcd.
 const PATCH_SECONDS: u32 = 10;
 
 impl PatroniConfig {
-    /// Field of the rules of who may connect.
+    /// The name of the field that holds the `pg_hba.conf` rules.
     pub const RULES: &str = "postgresql.pg_hba";
 
-    /// A field: what was taken away by a change that nobody has proved.
+    /// The name of the field that shows the values replaced by an unverified change.
     pub(crate) const UNPROVED: &str = "unproved, instead of";
 
-    /// Parameters of PostgreSQL that `change` changes: name, from, to.
+    /// Returns the name, old value and new value of each PostgreSQL parameter in `change`.
     pub fn parameters(change: &Change) -> impl Iterator<Item = (&str, &str, &str)> {
         let parameter = |f: &Field| f.name.starts_with(PARAMETERS);
         let fields = change.fields().iter().filter(move |f| parameter(f));
         fields.map(|f| (&f.name[PARAMETERS.len()..], f.from.as_str(), f.to.as_str()))
     }
 
-    /// The configuration, and null for each setting that is to go.
+    /// Returns the desired configuration, with null for each setting to remove.
     pub(crate) fn wanted(&self, change: &Change) -> Value {
         let mut body = self.config.clone();
         let ours = pairs(&self.config, &Value::Null).0;
@@ -79,7 +83,8 @@ impl PatroniConfig {
         body
     }
 
-    /// The same, and where members may have to restart for it, how it was.
+    /// Returns the body of the PATCH request. If members may have to restart, it also records the
+    /// previous values for a rollback.
     fn body(&self, change: &Change) -> Value {
         let mut body = self.wanted(change);
         if self.patience(change).is_some() {
@@ -92,8 +97,8 @@ impl PatroniConfig {
         Rest { url: &self.url, ca: &self.ca, identity: &self.identity, passwords: &self.passwords }
     }
 
-    /// The command that sends a part of it and waits until the members that run took it
-    /// over; where they answer is in `$members`.
+    /// Returns a script that patches the configuration and waits until the running members have
+    /// applied it. The script leaves the members' API URLs in `$members`.
     pub(crate) fn taken(&self, body: &Value, seconds: u64) -> String {
         let (ca, url, send) = (quote(&self.ca), quote(&self.url), self.sends(body));
         format!(
@@ -103,24 +108,26 @@ impl PatroniConfig {
         )
     }
 
-    /// Two of Patroni's loops, and a reload.
+    /// Returns the seconds needed for two Patroni loops and a reload.
     pub(crate) fn loops(&self) -> u64 {
         2 * self.config["loop_wait"].as_u64().unwrap_or(10) + 10
     }
 
-    /// The command that sends a part of the configuration.
+    /// Returns the command that patches the configuration with `body`.
     pub(crate) fn sends(&self, body: &Value) -> String {
         format!("{} >/dev/null", self.rest().send("PATCH", "/config", &body.to_string(), PATCH_SECONDS))
     }
 
-    /// Seconds until members show what they owe; `None` where they owe nothing.
+    /// Returns how many seconds to wait for members to report a pending restart, or `None` if the
+    /// change cannot require one.
     pub(crate) fn patience(&self, change: &Change) -> Option<u64> {
         let told: Vec<Option<bool>> =
             Self::parameters(change).map(|(name, _, _)| needs_restart(name)).collect();
         let loop_wait = self.config["loop_wait"].as_u64().unwrap_or(10);
         match (told.contains(&Some(true)), told.contains(&None)) {
             (true, _) => Some(self.loops()),
-            // They may never show anything.
+            // These parameters may not need a restart, in which case the wait always runs to its
+            // end.
             (false, true) => Some(loop_wait + 3),
             (false, false) => None,
         }
@@ -168,8 +175,8 @@ impl Manage for PatroniConfig {
         change::compare_all(self.want().unwrap_or_default(), self.have(host, cluster))
     }
 
-    /// Goes on once every member took it over: only then is known what they owe. Where
-    /// nobody owes anything, it is proved.
+    /// Waits until every member has applied the change, because only then are pending restarts
+    /// known. If there are none, the change is marked as verified.
     fn apply(&self, change: &Change) -> Script {
         let Some(seconds) = self.patience(change) else {
             return Script::new(self.sends(&self.body(change)));
@@ -199,7 +206,8 @@ impl Retire for PatroniConfig {
     }
 }
 
-/// Points into what was rendered; no secret stands in it, as it is kept in etcd.
+/// Returns a problem that points at the JSON error in the rendered template. The text is safe to
+/// show: it is stored in etcd and so contains no secrets.
 pub(crate) fn not_json(template: &str, text: String, error: &serde_json::Error) -> Problems {
     let line = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum::<usize>();
     let at = (line + error.column().saturating_sub(1)).min(text.len());

@@ -1,14 +1,14 @@
-//! Owns the leaves of Patroni's configuration by their dotted names. Must not know what
-//! any of them means.
+//! Access to the leaves of Patroni's JSON configuration by dotted name.
 
 use serde_json::Value;
 
 use crate::resource::Fields;
 
-/// The table that is ours whole: what stands there and not here goes.
+/// The prefix of the PostgreSQL parameters. hacluster manages this table as a whole and removes
+/// undeclared entries.
 pub(crate) const PARAMETERS: &str = "postgresql.parameters.";
 
-/// Sets the leaf `name`.
+/// Sets the leaf `name`, creating its parent objects as needed.
 pub(crate) fn set(body: &mut Value, name: &str, value: Value) {
     let path = match name.strip_prefix(PARAMETERS) {
         Some(parameter) => vec!["postgresql", "parameters", parameter],
@@ -24,15 +24,16 @@ pub(crate) fn set(body: &mut Value, name: &str, value: Value) {
     *place = value;
 }
 
-/// Every leaf of `want` by its dotted name, and what `have` holds in its place.
+/// Flattens `want` into fields by dotted name, and returns them with the values that `have` holds
+/// under the same names.
 pub(crate) fn pairs(want: &Value, have: &Value) -> (Fields, Fields) {
     let mut both = (Fields::new(), Fields::new());
     walk("", want, Some(have), &mut both);
     both
 }
 
-/// Lists count as one value: Patroni replaces them whole. Null means that the
-/// name must not be there, as in Patroni's own merge.
+/// Collects the leaves under `prefix`. A list is a single leaf, because Patroni replaces lists as a
+/// whole. Null means that the key must be absent, as in Patroni's own merge.
 fn walk(prefix: &str, want: &Value, have: Option<&Value>, both: &mut (Fields, Fields)) {
     if let Value::Object(map) = want {
         for (key, value) in map {

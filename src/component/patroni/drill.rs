@@ -1,5 +1,5 @@
-//! Owns the faults of `hacluster drill`, and who watches them on the hosts. Each fault ends by
-//! itself. Must not know whom it hits.
+//! The scripts with which `hacluster drill` injects faults and observes their effect. Every fault
+//! ends without intervention.
 
 use super::mount_guard;
 use crate::inventory::Cidr;
@@ -7,18 +7,19 @@ use crate::shell::quote;
 
 const WITNESS: &str = include_str!("witness.py");
 
-/// The table that witnesses write to, in the database `postgres`.
+/// The SQL that creates the table that witnesses write to, in the `postgres` database.
 pub(crate) const BEGIN: &str =
     "drop table if exists hacluster_drill; create table hacluster_drill (number bigint)";
-/// What it has in the end, a row a line.
+/// The SQL that prints the table's rows, one per line, and drops the table.
 pub(crate) const END: &str = "select number from hacluster_drill; drop table hacluster_drill";
 
-/// `target` is a connection string without a password.
+/// Returns the script that runs a witness, a client that keeps writing to `target`. `target` is a
+/// connection string without a password.
 pub(crate) fn witness(target: &str) -> String {
     format!("exec python3 - {} <<'WITNESS'\n{WITNESS}\nWITNESS\n", quote(target))
 }
 
-/// A statement of the superuser on his own host.
+/// Returns a command that runs a statement as the superuser on the local server.
 pub(crate) fn sql(statement: &str, port: u16) -> String {
     format!(
         "cd / && runuser -u postgres -- psql -XAtq -v ON_ERROR_STOP=1 -p {port} -d postgres -c {}",
@@ -26,11 +27,13 @@ pub(crate) fn sql(statement: &str, port: u16) -> String {
     )
 }
 
-/// As if its power failed for a moment: nothing is stopped or written before.
+/// The command that simulates a brief power cut by rebooting without stopping services or syncing
+/// disks.
 pub(crate) const RESTART: &str =
     "(sleep 1; exec reboot --force --force --no-sync) </dev/null >/dev/null 2>&1 &";
 
-/// Nothing gets in or out but SSH, for some seconds, and what comes from or goes to these networks.
+/// Returns a script that blocks all traffic for `seconds`, except SSH and traffic with the given
+/// networks.
 pub(crate) fn cut_off(ssh: u16, seconds: u32, networks: &[Cidr]) -> String {
     let all: Vec<String> = networks.iter().map(Cidr::to_string).collect();
     let near = |way: &str| match all.join(", ") {
@@ -52,13 +55,15 @@ E",
     )
 }
 
-/// All programs of these units stand still for some seconds, as on a machine that ran out of time.
+/// Returns a script that suspends all processes of `units` for `seconds`, as on a machine starved
+/// of CPU time.
 pub(crate) fn freeze(units: &str, seconds: u32) -> String {
     let thaw = later(seconds, &format!("systemctl kill --signal=CONT '{units}'"));
     format!("{thaw}\nsystemctl kill --signal=STOP '{units}'")
 }
 
-/// Patroni finds an empty place, and copies the data anew. The place itself may be a disk.
+/// Returns a script that empties the data directory, so that Patroni clones the data again. The
+/// directory itself is kept because it may be a mount point.
 pub(crate) fn wipe(data: &str) -> String {
     let steps =
         format!("systemctl stop patroni; find {} -mindepth 1 -delete; systemctl start patroni", quote(data));
@@ -66,8 +71,8 @@ pub(crate) fn wipe(data: &str) -> String {
     format!("{guard} && systemd-run -q --collect --unit=hacluster-drill-wipe sh -c {}", quote(&steps))
 }
 
-/// A file takes all the room that is left for PostgreSQL, which then wants new files for its
-/// changes. Whoever copies its data leaves out files of that name.
+/// Returns a script that fills PostgreSQL's disk for `seconds` and forces new WAL segments. Base
+/// backups skip the filler file because of its `pgsql_tmp` prefix.
 pub(crate) fn fill(data: &str, port: u16, seconds: u32) -> String {
     let filler = quote(&format!("{data}/pgsql_tmp_drill"));
     format!(
@@ -80,7 +85,8 @@ for _ in 1 2 3 4 5 6; do {} || break; done >/dev/null 2>&1",
     )
 }
 
-/// The host does it by itself, whatever became of us.
+/// Schedules `command` with a systemd timer, so that it runs even if hacluster exits or loses the
+/// connection.
 fn later(seconds: u32, command: &str) -> String {
     format!(
         "set -e\nsystemd-run -q --collect --unit=hacluster-drill --on-active={seconds} --timer-property=AccuracySec=1s {command}"

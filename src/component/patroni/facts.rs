@@ -1,4 +1,4 @@
-//! Owns what Patroni is asked on its host, and what it answers. Must not know other groups.
+//! The probe of a Patroni member, and the facts that it yields.
 
 mod pending;
 mod view;
@@ -11,19 +11,20 @@ use serde_json::Value;
 use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS, answers};
 use crate::shell::quote;
 
-/// How to reach the local Patroni.
+/// The settings needed to probe a Patroni member.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PatroniEndpoint {
-    /// `https://127.0.0.1:8008`
+    /// The URL of the REST API, such as `https://127.0.0.1:8008`.
     pub url: String,
     pub ca: String,
     pub data: String,
 }
 
-/// Patroni as its own host sees it: the JSON of three REST endpoints.
+/// The state of a Patroni member as probed from its own host: the responses of three REST
+/// endpoints.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PatroniFact {
-    /// The data directory holds a cluster.
+    /// Whether the data directory contains a database cluster.
     pub data: bool,
     pub member: Option<Value>,
     pub cluster: Option<Value>,
@@ -31,15 +32,17 @@ pub struct PatroniFact {
 }
 
 impl PatroniFact {
-    /// Major version of the data that is served: `150020` is 15.20.
+    /// Returns the major version of the running server. A `server_version` of `150020` is 15.20.
     pub(crate) fn serves(&self) -> Option<u32> {
         let version = self.member.as_ref()?.get("server_version")?.as_u64()?;
         u32::try_from(version / 10_000).ok()
     }
 }
 
-/// Three questions over one connection. Where PostgreSQL does not answer, `/patroni` tries again
-/// after a second or two. `/health` says the same `at_once` (Patroni's `api.py`).
+/// Returns the script that queries the three endpoints over one connection.
+///
+/// If PostgreSQL does not respond, `/patroni` retries after a second or two. With `no_wait`, the
+/// script uses `/health`, which returns the same document immediately (see Patroni's `api.py`).
 pub(crate) fn question(endpoint: &PatroniEndpoint, at_once: bool) -> String {
     let PatroniEndpoint { url, ca, data } = endpoint;
     let ask = |path: &str| {
@@ -54,14 +57,14 @@ pub(crate) fn question(endpoint: &PatroniEndpoint, at_once: bool) -> String {
     )
 }
 
-/// Patroni of another host: what it says of itself.
+/// Returns the script that queries the member status of a Patroni on another host.
 pub(crate) fn from_outside(endpoint: &PatroniEndpoint) -> String {
     let PatroniEndpoint { url, ca, .. } = endpoint;
     let (ca, page) = (quote(ca), quote(&format!("{url}/patroni")));
     format!("curl -q --connect-timeout {CONNECT_SECONDS} -s -m {REST_SECONDS} --cacert {ca} -w '\\n' {page}")
 }
 
-/// Reads `/patroni`, `/cluster` and `/config`, in any order.
+/// Parses the responses of `/patroni`, `/cluster` and `/config`, in any order.
 pub(crate) fn read(body: &str) -> PatroniFact {
     let mut fact = PatroniFact { data: body.lines().any(|l| l == "data"), ..PatroniFact::default() };
     for json in answers(body) {

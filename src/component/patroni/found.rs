@@ -1,17 +1,17 @@
-//! Owns the question for a Patroni that somebody else set up. Must not know what becomes of it.
+//! The probe that discovers a Patroni installation that hacluster did not set up.
 
 use crate::inventory::Found;
 
-/// What runs on a host, for programs in Python.
+/// Python helpers that find the Patroni running on a host.
 pub(super) const RUNNING: &str = include_str!("running.py");
 const LOOK: &str = include_str!("found.py");
 
-/// A script that changes nothing.
+/// Returns the read-only discovery script.
 pub(crate) fn question() -> String {
     format!("command -v python3 >/dev/null || exit 0\npython3 - <<'LOOK'\n{RUNNING}{LOOK}\nLOOK")
 }
 
-/// What it said, if there is one.
+/// Parses the script's output. Returns `None` if it found no Patroni.
 pub(crate) fn read(said: &str) -> Result<Option<Found>, String> {
     said.lines().last().map(|line| serde_json::from_str(line).map_err(|why| why.to_string())).transpose()
 }

@@ -1,5 +1,5 @@
-//! Owns what Patroni's members mean to each other: health, who may take over,
-//! and whose restart must come first.
+//! The rules of the Patroni group: when it is healthy, which member may take over, and which member
+//! must restart first.
 
 use serde_json::Value;
 
@@ -10,35 +10,36 @@ use crate::facts::{Health, View};
 use crate::group::seen::{Seen, tell};
 use crate::group::{Announcement, Formation, Group, Handover, Left, Reason, Refusal};
 
-/// What a switchover costs; measured.
+/// The measured effect of a switchover on clients.
 const COST: &str = "nobody can write for about 1 s";
-/// Bytes a member may lag and still take over at once: more would be waited for
-/// while nobody writes.
+/// The largest lag, in bytes, at which a member may take over. With more, writes would be blocked
+/// while it catches up.
 const LAG: u64 = 1 << 20;
 
-/// Whoever paused Patroni is at work there himself.
+/// Returns a refusal if Patroni is paused, because an operator is then working on the cluster.
 fn paused(patroni: &PatroniView) -> Option<Refusal> {
     let paused = patroni.config.as_ref().is_some_and(|config| config["pause"] == true);
     let says = "Patroni is paused: end that first with `hacluster maintenance off`";
     paused.then(|| Refusal::new(Reason::Paused, says))
 }
 
-/// Whether its primary's restart reached a standby, which then has less too.
+/// Returns whether a member waits for a lowered setting but is not streaming. Such a standby cannot
+/// learn that the primary has restarted with the lower value.
 fn deaf(host: &str, view: &View) -> bool {
     !view.services.patroni.well(host) && waiting(host, &view.services.patroni).iter().any(Waiting::lowers)
 }
 
-/// `from` and `to` are names of members.
+/// Returns a switchover between the members named `from` and `to`.
 pub(crate) fn switchover_of(from: String, to: String) -> Handover {
     Handover { word: "switchover", from, to_id: to.clone(), to, cost: COST }
 }
 
-/// Why a standby may not take over now.
+/// Returns the reason why the standby on `host` may not take over now, if there is one.
 pub(crate) fn unfit(host: &str, view: &View) -> Option<String> {
     fitness(host, view).err()
 }
 
-/// Priority and lag of a standby that may take over now, or why it may not.
+/// Returns the priority and lag of a standby that may take over now, or the reason why it may not.
 fn fitness(host: &str, view: &View) -> Result<(u64, u64), String> {
     let patroni = &view.services.patroni;
     let tags = patroni.own.get(host).map(|own| &own["tags"]);
@@ -62,7 +63,7 @@ fn fitness(host: &str, view: &View) -> Result<(u64, u64), String> {
     }
 }
 
-/// Patroni's members: one leads, the others stream from it.
+/// The Patroni cluster as a group: one leader, and replicas that stream from it.
 #[derive(Debug)]
 pub(crate) struct Patroni;
 
@@ -99,12 +100,13 @@ impl Group for Patroni {
         view.services.patroni.leader_host().map(str::to_owned)
     }
 
-    /// A base backup comes first; measured 10 s for an empty database.
+    /// Allows for a base backup, which takes about 10 s even for an empty database.
     fn patience(&self) -> u64 {
         600
     }
 
-    /// A leader runs, and where there are others at least one streams from it.
+    /// Returns whether the leader is running and, if there are other members, at least one of them
+    /// is streaming.
     fn healthy(&self, view: &View) -> bool {
         let Some(leader) = view.services.patroni.leader_host() else { return false };
         let streaming =
@@ -116,7 +118,8 @@ impl Group for Patroni {
         view.services.patroni.well(leader) && (streaming > 1 || may_be_alone)
     }
 
-    /// Members that do not stream or are not known, how many do, and who leads.
+    /// Lists the members that are unhealthy or unknown, the number of healthy members, and the
+    /// leader.
     fn seen(&self, view: &View) -> String {
         let patroni = &view.services.patroni;
         let member = |row: &PatroniRow| {
@@ -130,7 +133,6 @@ impl Group for Patroni {
         format!("{} members run or stream, leader {leader}", tell(&members))
     }
 
-    /// Hosts and members that were well `before` and are not now.
     fn fell(&self, before: &View, now: &View) -> Vec<(String, String)> {
         let hosts = before.services.patroni.own.keys();
         let fell =
@@ -138,13 +140,14 @@ impl Group for Patroni {
         fell.map(|host| (host.clone(), before.services.patroni.name(host).to_owned())).collect()
     }
 
-    /// What members have replayed that do not stream yet.
+    /// Sums the WAL replay positions of the members that are not streaming yet.
     fn caught_up(&self, view: &View) -> u64 {
         let behind = view.services.patroni.own.iter().filter(|(host, _)| !view.services.patroni.well(host));
         behind.filter_map(|(_, own)| own["xlog"]["replayed_location"].as_u64()).sum()
     }
 
-    /// The leader is disturbed only when somebody can take over.
+    /// Refuses while Patroni is paused, and refuses to disrupt the leader if no replica could take
+    /// over.
     fn refuses(&self, host: &str, _member: Option<&str>, view: &View) -> Option<Refusal> {
         if let Some(why) = paused(&view.services.patroni) {
             return Some(why);
@@ -165,8 +168,11 @@ impl Group for Patroni {
         })
     }
 
-    /// A restart would be in vain: a standby keeps what its primary runs with, as Patroni
-    /// reads it from `pg_control`. Whatever else it waits for is tried before a primary has it.
+    /// Returns whether the standby's only pending changes are settings that the primary must lower
+    /// first.
+    ///
+    /// Restarting would be useless, because Patroni keeps the primary's values from `pg_control`.
+    /// Any other pending change is tried on the standby before the primary gets it.
     fn waits_for_leader(&self, host: &str, view: &View) -> bool {
         let patroni = &view.services.patroni;
         let Some(leader) = patroni.leader_host().filter(|leader| *leader != host) else { return false };
@@ -175,8 +181,8 @@ impl Group for Patroni {
         !own.is_empty() && own.iter().all(kept)
     }
 
-    /// Leadership goes to the best standby before the leader is disturbed, except
-    /// where only a primary's own restart lowers a setting.
+    /// Plans a switchover to the best standby before the leader is disrupted. The exception is a
+    /// lowered setting that only an in-place restart of the primary can apply.
     fn hands_over(
         &self,
         host: &str,
@@ -200,7 +206,7 @@ impl Group for Patroni {
         }
         let mut fit: Vec<(u64, u64, &str)> = Vec::new();
         let mut unfit = Vec::new();
-        // A NAS leads only where no node could: one that lags now is waited for.
+        // A NAS may lead only if no node is healthy. A node that is merely lagging is waited for.
         let last = |other: &String| patroni.own[other]["tags"]["noloadbalance"] == true;
         let others = || patroni.own.keys().filter(|other| *other != host);
         let nodes = others().any(|other| !last(other) && patroni.well(other));
@@ -222,7 +228,7 @@ impl Group for Patroni {
         Ok(Some(switchover_of(patroni.name(host).to_owned(), patroni.name(to).to_owned())))
     }
 
-    /// Playbooks bring these programs: a host may have neither.
+    /// Guards each script with a test, because playbooks install them and a host may have neither.
     fn announcement(&self) -> Option<Announcement> {
         Some(Announcement {
             leader: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover checkpoint",
@@ -239,7 +245,7 @@ impl Group for Patroni {
         let before = all().filter(streams).count();
         let after = all().filter(streams).filter(|host| !hosts.contains(*host)).count();
         let leads = leader.filter(|leader| hosts.contains(*leader));
-        // One of those that stay leads then.
+        // If the leader departs, one of the remaining standbys is promoted.
         let after = after.saturating_sub(usize::from(leads.is_some()));
         let says = |leader| format!("; {leader} leads: another takes over, some seconds without writes");
         let leads = leads.map(says).unwrap_or_default();

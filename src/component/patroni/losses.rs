@@ -1,22 +1,23 @@
-//! Owns what losses of hosts do to `PostgreSQL`: who may lead then, and how long nobody does.
+//! The effect of lost hosts on PostgreSQL, for `explain faults`: whether a primary can be elected,
+//! and how long writes are down.
 
 use serde_json::json;
 
 use crate::inventory::{Host, Inventory, Loss};
 use crate::report::faults::{Losses, Outcome};
 
-/// How long promotion and the VIP take after the key expired: measured 3.6 to
-/// 4.5 s (`knowledge/postgres.md` 4.5).
+/// The seconds that promotion and the VIP move take after the leader key expires. Measurements
+/// range from 3.6 to 4.5 s.
 const AFTERWARDS: u32 = 5;
-/// How much longer it takes when etcd's leader died too: an election, and the
-/// key gets its whole life again. Measured 30.0 s with a ttl of 20, 40.7 with 30.
+/// The seconds beyond the TTL if etcd's leader is lost too: etcd holds an election and then
+/// restarts the key's TTL. Downtime was measured at 30.0 s with a TTL of 20, and 40.7 s with 30.
 const ELECTION: u32 = 11;
 
 fn ttl(inventory: &Inventory) -> u32 {
     inventory.postgres.ttl.unwrap_or(inventory.postgres.preset.timing().ttl)
 }
 
-/// Seconds without a write at most where others can lead.
+/// Returns the longest write downtime in seconds, provided that another member can be promoted.
 pub(crate) fn worst(inventory: &Inventory) -> u32 {
     ttl(inventory) + ELECTION
 }
@@ -47,7 +48,7 @@ fn synchronous_restriction(
     }
 }
 
-/// The same for exactly these hosts.
+/// Returns the restriction from synchronous replication after exactly the `lost` hosts fail.
 pub(crate) fn synchronous_restriction_without(inventory: &Inventory, lost: &[&str]) -> Option<&'static str> {
     let hosts = inventory.hosts();
     let is_lost = |host: &Host| lost.contains(&host.name.as_str());
@@ -82,7 +83,7 @@ pub(crate) fn has_primary_without(inventory: &Inventory, lost: &[&str]) -> bool 
     inventory.votes().survives(lost) && inventory.hosts().iter().any(is_candidate)
 }
 
-/// The state of PostgreSQL and of its proxies without exactly these hosts.
+/// Returns the state of PostgreSQL and its proxies after exactly the `lost` hosts fail.
 pub(crate) fn without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
     let hosts = inventory.hosts();
     let (gone, left): (Vec<&Host>, Vec<&Host>) =

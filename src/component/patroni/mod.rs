@@ -1,4 +1,20 @@
-//! Owns Patroni: its configuration, its restarts, and who may take over. Must not know how a run goes.
+//! Support for Patroni: probes, leadership rules, dynamic configuration and PostgreSQL restarts.
+//!
+//! `facts` probes each member's REST API and combines the results into a `PatroniView`. `group`
+//! uses that view to decide when a member may be disrupted and which standby takes over.
+//!
+//! The `patroni_config` resource kind changes the dynamic configuration. Parameter changes are
+//! dry-run on the members first. If a change may require a restart, the previous values are stored
+//! with it in etcd until every member is healthy, so that it can be rolled back. The
+//! `patroni_restart` kind then restarts PostgreSQL through Patroni, one member at a time, and
+//! `restart_sequence` simulates that process for the plan.
+//!
+//! Standbys normally restart first, and the leader hands over before its own restart. The exception
+//! is a setting such as `max_connections`, which may not be lower on a standby than on the primary.
+//! To lower it, the primary restarts in place before the standbys.
+//!
+//! The remaining modules adopt an existing Patroni cluster, inject faults for drills, and
+//! contribute to `status` and `explain faults`.
 
 pub mod facts;
 pub(crate) mod adopt;

@@ -1,32 +1,33 @@
-//! Owns how Patroni's REST API is asked to change something: a client
-//! certificate and the password, the password on stdin. Must not know what for.
+//! Builds authenticated requests to Patroni's REST API. They use a client certificate and a
+//! password, which curl reads from standard input.
 
 use crate::component::rest::curl_quoted;
 use crate::secret::Secret;
 use crate::shell::quote;
 
-/// Shell functions that read from members.
+/// The shell functions that query the state of members.
 pub(crate) const PATRONI_API: &str = include_str!("api.sh");
 
-/// A script that ends well once `PostgreSQL` on its host leads or streams.
+/// Returns a script that succeeds once the local PostgreSQL is the primary or is streaming.
 pub(crate) fn runs(seconds: u32, port: u16) -> String {
     format!("{PATRONI_API}\npatroni_runs {seconds} /etc/patroni/tls/ca.crt https://127.0.0.1:{port}")
 }
 
-/// One local Patroni, and who asks it.
+/// The URL and credentials for requests to the local Patroni.
 pub(crate) struct Rest<'a> {
-    /// `https://127.0.0.1:8008`
+    /// The URL of the REST API, such as `https://127.0.0.1:8008`.
     pub url: &'a str,
     pub ca: &'a str,
-    /// Path stem of a client certificate.
+    /// The path of the client certificate and key, without the extension.
     pub identity: &'a str,
-    /// The newest first: a Patroni reads its settings once a loop.
+    /// The passwords to try, newest first. Patroni may still have an old one, because it reloads
+    /// its settings only once per loop.
     pub passwords: &'a [Secret],
 }
 
 impl Rest<'_> {
-    /// A command that sends `body` and prints the answer; it fails where that is
-    /// an error.
+    /// Returns a command that sends `body` and prints the response. The command fails on an HTTP
+    /// error.
     pub(crate) fn send(&self, verb: &str, path: &str, body: &str, seconds: u32) -> String {
         let request = format!(
             "curl -qsS --fail-with-body -m {seconds} -K - -X {verb} --data-binary @\"$body\" --cacert {ca} --cert {cert} --key {key} {url}",

@@ -1,6 +1,5 @@
-//! Owns the kind `patroni_restart`: PostgreSQL on one host runs with the settings
-//! it has. Restarted through Patroni, never by its unit. Must not know in which
-//! order members are restarted, nor who takes over.
+//! The `patroni_restart` resource kind, which restarts PostgreSQL on one host if it has a pending
+//! restart. The restart always goes through Patroni's API instead of systemd.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -15,15 +14,17 @@ use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script, U
 use crate::secret::Secret;
 use crate::shell::quote;
 
-/// Before it stops, PostgreSQL writes all that is dirty: minutes on slow disks.
+/// The timeout for a restart. The shutdown checkpoint can take minutes on slow disks.
 const RESTART_SECONDS: u32 = 500;
-/// What comes after that, until Patroni sees it run.
+/// The timeout for Patroni to see PostgreSQL running after the shutdown.
 const START_SECONDS: u32 = 20;
-/// A standby replays all since its last restartpoint, up to `max_wal_size`.
+/// The timeout for WAL replay. A standby replays everything since its last restartpoint, up to
+/// `max_wal_size`.
 const REPLAY_SECONDS: u32 = 300;
-/// Before somebody helps: Patroni starts what does not run once in each of its loops.
+/// The time to wait before restarting a stopped server, because Patroni itself tries to start it in
+/// every loop.
 const REVIVE_SECONDS: u32 = 10;
-/// Patroni itself gives up after 20 s.
+/// The timeout for a switchover request. Patroni itself gives up after 20 s.
 const SWITCHOVER_SECONDS: u32 = 60;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -31,16 +32,16 @@ const SWITCHOVER_SECONDS: u32 = 60;
 pub struct PatroniRestart {
     #[serde(default)]
     pub name: String,
-    /// `https://127.0.0.1:8008`
+    /// The URL of the local REST API, such as `https://127.0.0.1:8008`.
     pub url: String,
     pub ca: String,
-    /// Path stem of a client certificate.
+    /// The path of the client certificate and key, without the extension.
     pub identity: String,
     pub data: String,
-    /// Packages that PostgreSQL runs: when one of them is updated, it owes a restart.
+    /// The packages whose update requires a restart of PostgreSQL.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
-    /// Where to ask how it was started.
+    /// The server to query for the options with which it was started.
     #[serde(default)]
     pub server: Option<PostgresServer>,
     #[serde(skip)]
@@ -52,7 +53,8 @@ impl PatroniRestart {
         Rest { url: &self.url, ca: &self.ca, identity: &self.identity, passwords: &self.passwords }
     }
 
-    /// The command; where it fails, PostgreSQL's own last words follow Patroni's.
+    /// Returns the restart command. On failure it prints Patroni's response and the end of
+    /// PostgreSQL's log.
     fn restarts(&self, body: &Value) -> String {
         let send = self.rest().send("POST", "/restart", &body.to_string(), RESTART_SECONDS);
         let (ca, url, data) = (quote(&self.ca), quote(&self.url), quote(&self.data));
@@ -66,7 +68,7 @@ impl PatroniRestart {
         )
     }
 
-    /// Brings the member on this host back with the settings there are.
+    /// Returns a script that gets the local member running with the current configuration.
     pub(crate) fn revive(&self) -> Script {
         let (ca, url) = (quote(&self.ca), quote(&self.url));
         let restart = self.restarts(&json!({ "timeout": START_SECONDS }));
@@ -77,10 +79,10 @@ impl PatroniRestart {
     }
 }
 
-/// Field of what it was started with.
+/// The name of the field that describes the server's command line.
 const STARTED: &str = "command line";
 const BY_PATRONI: &str = "as Patroni starts it";
-/// What Patroni always says on the command line (its `CMDLINE_OPTIONS`).
+/// The settings that Patroni always passes on the command line (its `CMDLINE_OPTIONS`).
 const OPTIONS: [&str; 14] = [
     "cluster_name",
     "hot_standby",
@@ -98,7 +100,7 @@ const OPTIONS: [&str; 14] = [
     "wal_log_hints",
 ];
 
-/// Options that Patroni never gives: only a start by hand does.
+/// Returns the command-line settings that Patroni never passes, which indicate a manual start.
 fn by_hand(server: Option<&PostgresServer>, host: &Facts) -> Option<String> {
     let live = host.services.server(server?)?.in_force.as_ref()?.present()?;
     let given = live
@@ -109,7 +111,8 @@ fn by_hand(server: Option<&PostgresServer>, host: &Facts) -> Option<String> {
     (!given.is_empty()).then(|| given.join(", "))
 }
 
-/// Start of the postmaster: `2026-11-21 15:58:46.083219+00:00`.
+/// Returns the postmaster's start time in Unix seconds, parsed from a value such as `2026-11-21
+/// 15:58:46.083219+00:00`.
 fn started(member: &Value) -> Option<u64> {
     let time: jiff::Timestamp = member["postmaster_start_time"].as_str()?.parse().ok()?;
     u64::try_from(time.as_second()).ok()
@@ -149,7 +152,7 @@ impl Manage for PatroniRestart {
             Some(Fact::Absent) => None,
             Some(Fact::Present(fact)) => fact.member.as_ref(),
         };
-        // One that does not run takes its settings along when it starts.
+        // A stopped server needs no restart, because it loads its settings when it starts.
         let waits = member.is_some_and(|member| member["pending_restart"] == true);
         let overdue = overdue(&self.packages, member.and_then(started), host);
         let by_hand = by_hand(self.server.as_ref(), host);
@@ -161,15 +164,17 @@ impl Manage for PatroniRestart {
         ]))
     }
 
-    /// For its settings only where it still waits: somebody may have been quicker.
-    /// Of an update Patroni knows nothing.
+    /// Restarts for changed settings only if the restart is still pending, because someone else may
+    /// have done it. Other restarts are unconditional, because Patroni is unaware of package
+    /// updates.
     fn apply(&self, change: &Change) -> Script {
         let updated = change.fields().iter().any(|field| owed_for(&field.from).is_some());
         let mut body = json!({ "timeout": START_SECONDS });
         if !updated {
             body["restart_pending"] = json!(true);
         }
-        // A standby that had not heard yet of what its leader lowered keeps it for one more start.
+        // A standby that has not yet received a setting lowered on the primary needs another
+        // restart.
         let (ca, url) = (quote(&self.ca), quote(&self.url));
         let again = format!(
             "for _ in 1 2 3; do\npatroni_owes {ca} {url} || break\nsleep 2\n{}\ndone",

@@ -1,6 +1,5 @@
-//! Owns what will happen to Patroni's members, move by move, while they restart
-//! for their settings: the order the executor asks for, played on a copy of the
-//! view. Must not know how a restart is done.
+//! Simulates a rolling restart of the Patroni members for the plan. It applies the executor's
+//! ordering rules to a copy of the view.
 
 use serde_json::{Value, json};
 
@@ -9,21 +8,21 @@ use crate::facts::View;
 use crate::group::{GroupId, Handover};
 use crate::resource::binding_default;
 
-/// One thing that happens.
+/// One step of a rolling restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RestartStep {
-    /// A standby restarts.
+    /// The standby on this host restarts.
     Restart(String),
-    /// A standby takes over; PostgreSQL on the old leader starts again as a standby.
+    /// A standby takes over, and PostgreSQL on the old leader restarts as a standby.
     Handover(Handover),
-    /// The leader restarts and leads on.
+    /// The leader on this host restarts and remains the leader.
     InPlace(String),
-    /// Nothing more would happen, and why.
+    /// The rolling restart cannot continue, for the given reason.
     Stop(String),
 }
 
-/// What members will wait to restart for once `settings` are in the
-/// configuration. A name without a value has PostgreSQL's own.
+/// Updates the view with the pending restarts that members will have once `settings` are
+/// configured. An empty value stands for the default.
 pub fn assume(view: &mut View, settings: &[Waiting]) {
     let in_force = |host: &String, setting: &str| {
         binding_default(setting)?;
@@ -32,14 +31,14 @@ pub fn assume(view: &mut View, settings: &[Waiting]) {
     let of_host = |host| settings.iter().map(|waiting| in_force(host, &waiting.setting)).collect();
     let live: Vec<Vec<Option<String>>> = view.services.patroni.own.keys().map(of_host).collect();
     for (own, live) in view.services.patroni.own.values_mut().zip(live) {
-        // Before Patroni 3.3 it says that it waits, and not for what.
+        // Before 3.3, Patroni reports a pending restart without its reason.
         let unexplained = own["pending_restart"] == true && !own["pending_restart_reason"].is_object();
         for (Waiting { setting, from, to }, in_force) in settings.iter().zip(live) {
             let value = |text: &str| {
                 if text.is_empty() { binding_default(setting).unwrap_or_default() } else { text }.to_owned()
             };
             let reasons = &mut own["pending_restart_reason"];
-            // It runs with what it had before an earlier change, or since it was started by hand.
+            // The running value may predate an earlier change, or come from a manual start.
             let waits = || reasons[setting]["old_value"].as_str().map(str::to_owned);
             let runs = in_force.or_else(waits).unwrap_or_else(|| value(from));
             if !reasons.is_object() {
@@ -57,8 +56,8 @@ pub fn assume(view: &mut View, settings: &[Waiting]) {
     }
 }
 
-/// Every move until the members on `hosts` were restarted. Where it is Patroni
-/// itself that restarts, a switchover alone is not enough.
+/// Returns the steps that restart the members on `hosts`. If `restarts_patroni` is set, the old
+/// leader also needs a restart after the switchover, which restarts only PostgreSQL.
 pub fn simulate(mut hosts: Vec<String>, view: &View, patroni: bool) -> Vec<RestartStep> {
     let (group, mut view, mut moves) = (GroupId::PATRONI, view.clone(), Vec::new());
     while let Some(host) = group.order(hosts.clone(), &view).into_iter().next() {
@@ -89,8 +88,8 @@ pub fn simulate(mut hosts: Vec<String>, view: &View, patroni: bool) -> Vec<Resta
     moves
 }
 
-/// Takes over what a restart of the member on `host` brings: all of it, or all
-/// but what the leader has to lower first.
+/// Applies a restart of the member on `host` to the view, and returns whether nothing remains
+/// pending. Settings that the leader must lower first stay pending.
 fn restarted(view: &mut View, host: &str) -> bool {
     let leader = view.services.patroni.leader_host().unwrap_or_default().to_owned();
     let first: Vec<Waiting> =
@@ -109,7 +108,8 @@ fn restarted(view: &mut View, host: &str) -> bool {
     done
 }
 
-/// The member named `to` leads, and the one on `host` streams from it.
+/// Updates the view so that the member named `to` is the leader and the member on `host` streams
+/// from it.
 fn lead(view: &mut View, host: &str, to: &str) {
     let patroni = &mut view.services.patroni;
     let to_host = patroni.own.keys().find(|other| patroni.name(other) == to).cloned().unwrap_or_default();
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
     use crate::component::postgres::facts::InForce;
 
-    /// What etcd held may never have been in force.
+    /// The previous value in etcd may never have taken effect.
     #[test]
     fn a_change_is_judged_by_what_the_member_runs_with() {
         let mut view = View::default();

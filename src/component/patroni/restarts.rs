@@ -1,6 +1,5 @@
-//! Owns what settings of PostgreSQL make its servers owe, known before the
-//! configuration is written, and the sentences about it. Must not know in which
-//! order members restart: their group says it.
+//! Predicts the PostgreSQL restarts that a plan will cause, and describes them in the plan's
+//! output.
 
 use crate::component::patroni::facts::PatroniRow;
 use crate::expand::Resource;
@@ -13,7 +12,7 @@ fn configuration(plan: &Plan) -> Option<&Assessment> {
     plan.changes().find(|a| matches!(a.kind, Kind::PatroniConfig(_)))
 }
 
-/// Settings that this plan changes and that take effect at a start only.
+/// Returns the settings that the plan changes and that take effect only at server start.
 fn settings(plan: &Plan) -> Vec<Waiting> {
     let change = configuration(plan).map(|a| &a.change);
     let parameters = change.into_iter().flat_map(PatroniConfig::parameters);
@@ -26,13 +25,14 @@ fn settings(plan: &Plan) -> Vec<Waiting> {
     at_start.map(waiting).collect()
 }
 
+/// Returns the view as it will be once the plan's configuration is written.
 fn expected(plan: &Plan, view: &View) -> View {
     let mut view = view.clone();
     assume(&mut view, &settings(plan));
     view
 }
 
-/// Judges a server by what this plan changes before it.
+/// Adjusts a server's assessment for the configuration change that precedes it in the plan.
 pub(crate) fn foresee(assessment: &mut Assessment, plan: &Plan, view: &View) {
     match assessment.kind {
         Kind::PatroniRestart(_) => owe(assessment, plan, view),
@@ -41,7 +41,9 @@ pub(crate) fn foresee(assessment: &mut Assessment, plan: &Plan, view: &View) {
     }
 }
 
-/// PostgreSQL owes no restart of its own for an update: Patroni's brings it, or nothing runs.
+/// Returns whether a package update needs no separate PostgreSQL restart, because Patroni itself
+/// restarts or PostgreSQL is not running. In the first case, also clears a restart that was planned
+/// for an update.
 pub(crate) fn needless(
     assessment: &mut Assessment,
     plan: &Plan,
@@ -60,19 +62,19 @@ pub(crate) fn needless(
     with_patroni || !runs
 }
 
-/// Patroni itself restarts, and PostgreSQL with it.
+/// Returns whether the assessment restarts Patroni's unit, and with it PostgreSQL.
 fn patroni_itself(assessment: &Assessment, resources: &[Resource]) -> bool {
     let resource = &resources[assessment.index];
     let member = resource.group == Some(GroupId::PATRONI) && resource.makes_member();
     member && matches!(resource.kind, Kind::Unit(_)) && assessment.restarts()
 }
 
-/// What the server on the assessment's host will owe once the plan's
-/// configuration is written.
+/// Updates the assessment with the restart that will be pending once the plan's configuration is
+/// written.
 fn owe(assessment: &mut Assessment, plan: &Plan, view: &View) {
     let Some(configuration) = configuration(plan) else { return };
     if updates::update(assessment).is_some() {
-        // It restarts anyway.
+        // The server restarts for the update in any case.
         return;
     }
     let owes = expected(plan, view)
@@ -92,8 +94,8 @@ fn owe(assessment: &mut Assessment, plan: &Plan, view: &View) {
     }
 }
 
-/// What the plan's configuration will change is read when it did; what stands
-/// otherwise for another reason is told now.
+/// Defers the check of the effective settings until the plan's configuration is applied. If there
+/// are unrelated differences, the assessment is kept so that they are reported now.
 fn read_back(assessment: &mut Assessment, plan: &Plan) {
     let Some(configuration) = configuration(plan) else { return };
     let changed: Vec<&str> =
@@ -111,7 +113,8 @@ fn read_back(assessment: &mut Assessment, plan: &Plan) {
     }
 }
 
-/// Restarts, switchovers, where the address goes, and who is left meanwhile.
+/// Describes the planned PostgreSQL restarts: their order, the switchovers, the VIP moves, and how
+/// many standbys keep streaming.
 pub(crate) fn sentences(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
     let restart =
         |a: &&Assessment| matches!(a.kind, Kind::PatroniRestart(_)) && !matches!(a.change, Change::Late(_));
@@ -130,7 +133,7 @@ pub(crate) fn sentences(plan: &Plan, resources: &[Resource], view: &View) -> Vec
     tell(&format!("PostgreSQL restarts{why}"), &simulate(hosts, &view, false), resources, &view)
 }
 
-/// Patroni's own restarts.
+/// Describes the planned restarts of Patroni itself.
 pub(crate) fn members(restarting: &[&Assessment], resources: &[Resource], view: &View) -> Vec<String> {
     let why = updates::cause(restarting.iter().copied());
     let what = format!("Patroni restarts{why}, and PostgreSQL with it");
@@ -185,7 +188,8 @@ fn step(one: &RestartStep, next: Option<&RestartStep>, view: &View) -> String {
     }
 }
 
-/// Figures: the drill `restart-parameter`, on the lab's hosts.
+/// Describes the write downtime of a step, if it has any. The durations come from the
+/// `restart-parameter` drill in the test lab.
 fn gap(one: &RestartStep, address: Option<&str>) -> Option<String> {
     match one {
         RestartStep::Handover(Handover { word, from, to, .. }) => {

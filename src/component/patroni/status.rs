@@ -1,5 +1,5 @@
-//! Owns what `status` tells of Patroni: part, state, timeline and lag of each member, who
-//! leads, who waits for a restart.
+//! The Patroni section of `status`: each member's role, state, timeline and lag, the leader, and
+//! pending restarts.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -11,14 +11,14 @@ use crate::facts::Health;
 use crate::report::section::{Cluster, Section, Tone};
 use crate::report::size::bytes;
 
-/// Who has Patroni's lock.
+/// The member that holds Patroni's leader lock.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 struct Leader {
     name: String,
     health: Health,
-    /// The host that heard it, where it could not be asked itself.
+    /// The peer that probed the leader, if the leader could not be probed directly.
     by: Option<String>,
-    /// When it was the leader last, where it does not answer any more.
+    /// How long ago the leader renewed its lock, if it no longer responds.
     ago: Option<String>,
 }
 
@@ -76,7 +76,7 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     section
 }
 
-/// Role, state, timeline and lag; nothing where the host has no member.
+/// Returns the role, state, timeline and lag cells, which are empty if the host has no member.
 fn cells(host: &str, patroni: &PatroniView) -> [String; 4] {
     let Some(row) = patroni.members.iter().find(|row| patroni.host(&row.name) == host) else {
         return Default::default();
@@ -96,7 +96,7 @@ fn cells(host: &str, patroni: &PatroniView) -> [String; 4] {
     [role, state, timeline, lag]
 }
 
-/// Role and state of Patroni on a host: what it says, or that it says nothing.
+/// Returns the role and state of the member on `host`, or a note that it does not respond.
 fn spoken(host: &str, row: &PatroniRow, patroni: &PatroniView) -> (String, String) {
     let known = patroni.known(host);
     let (role, state) = (row.role.clone(), row.state.clone());
@@ -107,7 +107,7 @@ fn spoken(host: &str, row: &PatroniRow, patroni: &PatroniView) -> (String, Strin
             let role = if leads { format!("{role} {}", patroni.ago()) } else { role };
             (role, if state == "stopped" { state } else { "no answer".to_owned() })
         }
-        // What it wrote into etcd last is older than what it says itself.
+        // The member's own status is more recent than its entry in etcd.
         (health, Some(own)) if known.by.is_some() || health == Health::Broken => {
             let said = |key: &str| own[key].as_str().map(str::to_owned);
             (role, said("replication_state").or_else(|| said("state")).unwrap_or(state))
@@ -116,7 +116,7 @@ fn spoken(host: &str, row: &PatroniRow, patroni: &PatroniView) -> (String, Strin
     }
 }
 
-/// Servers whose PostgreSQL waits for a restart.
+/// Returns the members whose PostgreSQL has a pending restart.
 fn waits(patroni: &PatroniView) -> Vec<String> {
     let own = patroni.own.iter().filter(|(_, own)| own["pending_restart"] == true).map(|(host, _)| host);
     let told = patroni.members.iter().filter(|row| row.pending_restart).map(|row| &row.name);

@@ -1,5 +1,4 @@
-//! Owns how a configuration of the whole cluster is tried: a dry start of each member's
-//! server. Must not know how it is taken back.
+//! Dry-runs a new cluster configuration by test-starting PostgreSQL with it on each member.
 
 use serde_json::Value;
 
@@ -12,7 +11,8 @@ use crate::shell::quote;
 const PATRONI_TRIAL: &str = include_str!("trial.sh");
 
 impl PatroniConfig {
-    /// A dry start with every parameter of the wanted configuration.
+    /// Returns a dry run with all the desired parameters, or `None` if no parameter changes or
+    /// `bin` is empty.
     pub(crate) fn trial(&self, change: &Change) -> Option<Trial> {
         let first = Self::parameters(change).next();
         first.filter(|_| !self.bin.is_empty())?;
@@ -37,13 +37,14 @@ impl PatroniConfig {
         Some(Trial { script: Script::new(script), restarts: self.patience(change).is_some() })
     }
 
-    /// Every library that a server or a connection loads, as a start loads them.
+    /// Returns a `shared_preload_libraries` setting that also lists the per-session libraries, so
+    /// that the dry run loads them too.
     fn loaded(&self) -> Vec<String> {
         let parameters = &self.config["postgresql"]["parameters"];
         let named = |name: &str| parameters[name].as_str().filter(|names| !names.trim().is_empty());
         let session = named("session_preload_libraries").map(str::to_owned);
         let local = named("local_preload_libraries").map(|names| {
-            // PostgreSQL looks for those in a folder of their own.
+            // PostgreSQL looks for local preload libraries in the `plugins` directory.
             let place = |name: &str| format!("$libdir/plugins/{}", name.trim());
             names.split(',').map(place).collect::<Vec<_>>().join(",")
         });

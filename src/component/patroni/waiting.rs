@@ -1,11 +1,11 @@
-//! Owns what a member of Patroni waits to restart for. Must not know who restarts first.
+//! The settings for which a Patroni member has a pending restart.
 
 use serde_json::Value;
 
 use crate::component::patroni::facts::PatroniView;
 use crate::resource::binding_default;
 
-/// A setting that a member waits to restart for.
+/// A changed setting that takes effect when the member restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Waiting {
     pub setting: String,
@@ -14,7 +14,8 @@ pub struct Waiting {
 }
 
 impl Waiting {
-    /// A setting that binds standbys: only a primary may lower it, and standbys follow.
+    /// Returns whether the change lowers a setting that may not be lower on a standby than on the
+    /// primary. The primary must then restart first.
     pub(crate) fn lowers(&self) -> bool {
         let number = |text: &str| text.parse::<i64>().ok();
         let lower = || Some(number(&self.to)? < number(&self.from)?);
@@ -22,8 +23,8 @@ impl Waiting {
     }
 }
 
-/// What the member on `host` waits to restart for, as far as Patroni says
-/// (from 3.3 on).
+/// Returns the settings for which the member on `host` has a pending restart. Patroni reports them
+/// from version 3.3.
 pub fn waiting(host: &str, patroni: &PatroniView) -> Vec<Waiting> {
     let reasons = patroni.own.get(host).and_then(|own| own["pending_restart_reason"].as_object());
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);

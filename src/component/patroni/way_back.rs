@@ -1,5 +1,7 @@
-//! Owns the way back of the cluster's configuration: beside it in etcd stands how
-//! it was, until every member was seen to be well with it. Must not know when it goes back.
+//! Rollback of Patroni's dynamic configuration.
+//!
+//! The previous values are stored in etcd alongside a change until every member is healthy with the
+//! new ones.
 
 use serde_json::{Map, Value, json};
 
@@ -11,8 +13,8 @@ use crate::resource::Script;
 use crate::resource::change::{Change, Field};
 use crate::resource::way_back::{Cure, Standing, Unproved};
 
-/// What a change takes away, as Patroni is asked to put it back: a text, as a null in a
-/// request is what goes.
+/// Returns the PATCH body that reverts `change`. It is serialized to a string for storage, because
+/// Patroni would treat its nulls as deletions.
 fn before(change: &Change) -> String {
     let mut body = json!({});
     for Field { name, from, .. } in change.fields() {
@@ -27,14 +29,14 @@ fn before(change: &Change) -> String {
     body.to_string()
 }
 
-/// How the configuration was before what is not proved yet.
+/// Returns the stored previous values, if there is an unverified change.
 fn kept(view: &View) -> Option<Map<String, Value>> {
     let text = view.services.patroni.config.as_ref()?[OURS]["before"].as_str()?;
     serde_json::from_str(text).ok()
 }
 
-/// Patroni gave up on a start, or found PostgreSQL dead. After a restart by hand it says
-/// `restart failed (restarting)`.
+/// Returns whether Patroni failed to start PostgreSQL or found it crashed. After a manual restart
+/// the state is `restart failed (restarting)`.
 fn broken(member: &Value) -> bool {
     member["state"].as_str().is_some_and(|state| state.contains("failed") || state == "crashed")
 }
@@ -44,7 +46,8 @@ fn standing(view: &View) -> Standing {
     if own.values().any(broken) {
         return Standing::Broken;
     }
-    // The leader still has what was before: who runs and gets no rows has another trouble.
+    // While the leader still has the old settings, a running replica that does not stream has an
+    // unrelated problem.
     let before = own.values().any(|member| leads(member) && member["pending_restart"] == true);
     let apart = |member: &Value| before && member["state"] == "running";
     if own.iter().any(|(host, member)| !view.services.patroni.well(host) && !apart(member)) {
@@ -55,7 +58,7 @@ fn standing(view: &View) -> Standing {
     if all && !owing { Standing::Proved } else { Standing::Open }
 }
 
-/// `max_connections = 100`, of each setting of a body.
+/// Appends a description such as `max_connections = 100` for each setting in `body`.
 fn settings(prefix: &str, body: &Map<String, Value>, into: &mut Vec<String>) {
     for (key, value) in body {
         match value {
@@ -68,7 +71,7 @@ fn settings(prefix: &str, body: &Map<String, Value>, into: &mut Vec<String>) {
     }
 }
 
-/// What goes back: names and values of before.
+/// Lists the names and values that a rollback restores.
 fn words(body: &Map<String, Value>) -> String {
     let mut all = Vec::new();
     settings("", body, &mut all);
@@ -76,19 +79,21 @@ fn words(body: &Map<String, Value>) -> String {
 }
 
 impl PatroniConfig {
-    /// The body with what it takes away beside it, where nothing unproved stands there.
+    /// Adds the previous values to `body`, unless those of an earlier unverified change are still
+    /// stored.
     pub(crate) fn marked(body: &mut Value, change: &Change) {
         if change.fields().iter().all(|field| field.name != Self::UNPROVED) {
             body[OURS] = json!({ "before": before(change) });
         }
     }
 
-    /// The request by which a change counts as proved.
+    /// Returns the PATCH body that marks a change as verified by deleting the previous values.
     pub(crate) fn proved() -> Value {
         json!({ OURS: null })
     }
 
-    /// Shown where a run left it behind: not while members still have to restart for it.
+    /// Describes an unverified change that an earlier run left behind. Returns `None` while members
+    /// still have to restart for it.
     pub(crate) fn unproved_words(view: &View) -> Option<String> {
         kept(view).filter(|_| standing(view) != Standing::Open).map(|body| words(&body))
     }
@@ -105,8 +110,11 @@ impl PatroniConfig {
         })
     }
 
-    /// PostgreSQL does not start on some member where Patroni does, and the configuration
-    /// is another than it should be. Not marked: what was there before is what it dies of.
+    /// Returns a repair if the parameters differ from the desired ones and PostgreSQL has not come
+    /// up on some member.
+    ///
+    /// The previous values are not stored for a rollback, because they are the cause of the
+    /// failure.
     pub(crate) fn cure(&self, change: &Change, view: &View) -> Option<Cure> {
         Self::parameters(change).next()?;
         let mut members = view.services.patroni.own.values();
@@ -210,7 +218,7 @@ pub(super) mod tests {
             let back = found.take_back.expose();
             assert!(back.contains(r#""huge_pages":null,"work_mem":"4MB""#), "{back}");
         }
-        // A plan shows it, but not while a run is about to prove it.
+        // A plan shows the unverified change, except while a run is about to verify it.
         let shown = |members: &[Value]| PatroniConfig::unproved_words(&view(true, members)).is_some();
         assert!(!shown(&[well.clone(), waits.clone()]) && shown(&[well.clone(), dead]) && shown(&[well]));
     }

@@ -1,10 +1,9 @@
-//! Owns which of Patroni's reasons for a restart are none.
-//! Must not know what is restarted.
+//! Filters out the pending restarts that Patroni reports by mistake.
 
 use serde_json::Value;
 
-/// Patroni takes `0777` and `511` for two values of one setting, which they are not: a
-/// member that waits to restart for such ones only does not wait.
+/// Removes the restart reasons whose old and new values are the same number, and clears the pending
+/// restart if no reason remains. Patroni treats `0777` and `511` as different values.
 pub(super) fn without_equals(mut own: Value) -> Value {
     let number = |value: &Value| {
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);

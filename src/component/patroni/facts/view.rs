@@ -1,5 +1,4 @@
-//! Owns what all Patronis say together: their members, who leads, who runs well.
-//! Must not know other groups.
+//! The state of the Patroni cluster, combined from the facts of its members.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,35 +8,36 @@ use super::PatroniFact;
 use super::pending::without_equals;
 use crate::reading::{Known, Sides};
 
+/// The membership, leadership and health of the Patroni cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PatroniView {
-    /// Some member holds a database, or some Patroni knows of a cluster.
+    /// Whether any member has data or any Patroni reports cluster members.
     pub formed: bool,
     pub members: Vec<PatroniRow>,
     pub config: Option<Value>,
-    /// What each host's own Patroni says of itself.
+    /// The status that each Patroni reports about itself, by host.
     pub own: BTreeMap<String, Value>,
-    /// Hosts whose Patroni was asked.
+    /// The hosts whose Patroni was probed directly.
     pub asked: BTreeSet<String>,
-    /// What another host heard a Patroni say that could not be asked itself: which
-    /// host, and nothing where there was no answer.
+    /// The results of peer probes, for members that could not be probed directly: the probing host,
+    /// and the member's status if it responded.
     pub heard: BTreeMap<String, (String, Option<Value>)>,
-    /// Seconds since each lock was renewed, the oldest first; of a Patroni that is
-    /// well a few.
+    /// The seconds since each Patroni lease was renewed, oldest first. A healthy member renews its
+    /// lease every few seconds.
     pub locks: Vec<u64>,
 }
 
-/// One row of `GET /cluster`.
+/// One member in the response to `GET /cluster`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PatroniRow {
     pub name: String,
     pub role: String,
     pub state: String,
     pub timeline: Option<u64>,
-    /// Bytes behind the leader; `None` where Patroni says `unknown`.
+    /// The replication lag in bytes, or `None` if Patroni reports `unknown`.
     pub lag: Option<u64>,
     pub host: String,
-    /// Of its `PostgreSQL`.
+    /// The member's PostgreSQL port.
     pub port: Option<u64>,
     pub pending_restart: bool,
 }
@@ -58,35 +58,36 @@ impl PatroniView {
         }
     }
 
-    /// Name of the leader that runs.
+    /// Returns the name of the leader, if it is running.
     pub fn leader(&self) -> Option<&str> {
         let leads = |m: &&PatroniRow| matches!(m.role.as_str(), "leader" | "master") && m.state == "running";
         self.members.iter().find(leads).map(|m| m.name.as_str())
     }
 
-    /// What Patroni on `host` calls its member.
+    /// Returns the member name of the Patroni on `host`.
     pub fn name<'a>(&'a self, host: &'a str) -> &'a str {
         self.own.get(host).and_then(|own| own.get("patroni")?.get("name")?.as_str()).unwrap_or(host)
     }
 
-    /// How much the member on `host` should lead: Patroni's `failover_priority`.
+    /// Returns the `failover_priority` tag of the member on `host`.
     pub fn priority(&self, host: &str) -> u64 {
         self.own.get(host).and_then(|own| own["tags"]["failover_priority"].as_u64()).unwrap_or(1)
     }
 
-    /// The member on `host` runs: it leads, or it streams, with a known timeline.
+    /// Returns whether the member on `host` is running with a known timeline, either as the primary
+    /// or as a streaming replica.
     pub fn well(&self, host: &str) -> bool {
         self.own.get(host).is_some_and(|own| self.does(host, own))
     }
 
-    /// A member that says this of itself runs.
+    /// Returns whether `status` describes a healthy member.
     fn does(&self, host: &str, own: &Value) -> bool {
         let timeline = own.get("timeline").is_some_and(Value::is_number);
         text(own, "state") == "running" && timeline && (leads(own) || self.streams(host, own))
     }
 
-    /// Patroni before 3.0.4 does not say so of itself, nor its name, which is the
-    /// host's: then its leader tells.
+    /// Returns whether the member is streaming. Before 3.0.4, Patroni reports neither this nor its
+    /// name, so the host name is looked up in the primary's replication list.
     fn streams(&self, host: &str, own: &Value) -> bool {
         if let Some(state) = own.get("replication_state") {
             return state == "streaming";
@@ -98,6 +99,7 @@ impl PatroniView {
         rows.any(|row| text(row, "application_name") == name && text(row, "state") == "streaming")
     }
 
+    /// Groups the hosts by the system identifier of their database.
     pub(crate) fn identifiers(&self) -> Sides {
         let mut sides = Sides::new();
         for (host, own) in &self.own {
@@ -111,7 +113,7 @@ impl PatroniView {
         sides
     }
 
-    /// Hosts whose own Patroni says that PostgreSQL runs there as the leader.
+    /// Returns the hosts whose Patroni reports a running primary.
     pub(crate) fn leaders(&self) -> Vec<&str> {
         let says = |own: &Value, key: &str, words: &[&str]| {
             own.get(key).and_then(Value::as_str).is_some_and(|word| words.contains(&word))
@@ -121,7 +123,7 @@ impl PatroniView {
         self.own.iter().filter(|(_, own)| leads(own)).map(|(host, _)| host.as_str()).collect()
     }
 
-    /// One host that heard a Patroni outweighs those that did not.
+    /// Adds the result of a peer probe. One successful probe outweighs any number of failed ones.
     pub(crate) fn hear(&mut self, by: &str, host: &str, said: Option<&Value>) {
         let heard = self.heard.entry(host.to_owned()).or_insert_with(|| (by.to_owned(), None));
         if said.is_some() && heard.1.is_none() {
@@ -129,30 +131,32 @@ impl PatroniView {
         }
     }
 
+    /// Returns the health of the member on `host`, from its own probe or else from a peer probe.
     pub fn known(&self, host: &str) -> Known<'_> {
         let own = self.asked.contains(host).then(|| self.well(host));
         let says = |own: &Option<Value>| own.as_ref().is_some_and(|own| self.does(host, own));
         Known::new(own, self.heard.get(host).map(|(by, own)| (by, says(own))))
     }
 
-    /// Who has the lock. A leader that died has it until it expires.
+    /// Returns the member that holds the leader lock. A dead leader holds the lock until it
+    /// expires.
     pub fn locked(&self) -> Option<&PatroniRow> {
         self.members.iter().find(|row| matches!(row.role.as_str(), "leader" | "master" | "standby_leader"))
     }
 
-    /// Host of the leader that runs: its own Patroni says its name, which need
-    /// not be the host's.
+    /// Returns the host of the leader, if it is running.
     pub fn leader_host(&self) -> Option<&str> {
         self.leader().map(|leader| self.host(leader))
     }
 
-    /// The host of a member: its own Patroni says its name, which need not be the host's.
+    /// Returns the host of the named member. The two names can differ, so the name that each
+    /// Patroni reports is used.
     pub fn host<'a>(&'a self, name: &'a str) -> &'a str {
         self.own.keys().find(|host| self.name(host) == name).map_or(name, String::as_str)
     }
 
-    /// How long ago a leader that does not answer renewed its lock: the oldest one is
-    /// its own where all others answer.
+    /// Describes how long ago an unresponsive leader renewed its lock. The oldest lease can be
+    /// attributed to the leader only if all other members respond.
     pub fn ago(&self) -> String {
         let dead = |row: &&PatroniRow| self.word(self.host(&row.name)).is_none();
         match (self.locks.first(), self.members.iter().filter(dead).count()) {
@@ -161,7 +165,7 @@ impl PatroniView {
         }
     }
 
-    /// What the member on `host` says of itself, or another one hears it say.
+    /// Returns the status of the member on `host`, from its own probe or else from a peer probe.
     pub fn word(&self, host: &str) -> Option<&Value> {
         self.own.get(host).or_else(|| self.heard.get(host)?.1.as_ref())
     }
@@ -171,7 +175,8 @@ fn text<'a>(json: &'a Value, key: &str) -> &'a str {
     json.get(key).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Before 4.0 the role of a leader is `master`.
+/// Returns whether a member's status has the primary role, which is called `master` before Patroni
+/// 4.0.
 pub(crate) fn leads(own: &Value) -> bool {
     matches!(text(own, "role"), "primary" | "master")
 }
