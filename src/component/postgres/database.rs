@@ -1,5 +1,5 @@
-//! Owns the kind `postgres_database`: a database and whose it is. Must not know
-//! what is in it.
+//! The `postgres_database` resource kind, which manages a database, its owner and its connection
+//! limit.
 
 use serde::{Deserialize, Serialize};
 
@@ -51,12 +51,13 @@ impl Manage for PostgresDatabase {
         }
     }
 
-    /// Outside of a transaction: `CREATE DATABASE` cannot be in one.
+    /// Uses no transaction, because `CREATE DATABASE` cannot run inside one.
     fn apply(&self, change: &Change) -> Script {
         let (name, owner) = (identifier(&self.name), identifier(&self.owner));
         let mut text = String::new();
         if matches!(change, Change::Remove) {
-            // Who is connected is told, and keeps it.
+            // Open connections prevent the drop, and the default verbosity includes them in the
+            // error.
             text.push_str(&format!("\\set VERBOSITY default\nDROP DATABASE {name};\n"));
         } else if matches!(change, Change::Create(_)) {
             let limit = &self.connection_limit;

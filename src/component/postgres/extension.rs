@@ -1,5 +1,5 @@
-//! Owns the kind `postgres_extension`: that a database has an extension, in the version of
-//! its package. Must not know which version that is.
+//! The `postgres_extension` resource kind, which installs an extension in a database and keeps it
+//! at the version of its package.
 
 use serde::{Deserialize, Serialize};
 
@@ -52,13 +52,13 @@ impl Manage for PostgresExtension {
         found.map_or_else(|have| have, |found| Have::Fields(fields([("installed", &*installed(found))])))
     }
 
-    /// With those it needs itself, and the hint where its package is missing.
-    /// What needs it keeps it.
+    /// Creates the extension with its dependencies, but does not drop it while other objects depend
+    /// on it. The default verbosity shows PostgreSQL's hint if the package is missing.
     fn apply(&self, change: &Change) -> Script {
         let name = identifier(&self.name);
         let statement = match change {
             Change::Remove => format!("DROP EXTENSION {name}"),
-            // TimescaleDB wants it to be the first statement of its session.
+            // TimescaleDB requires this to be the first statement of the session.
             Change::Update(_) => format!("ALTER EXTENSION {name} UPDATE"),
             _ => format!("CREATE EXTENSION {name} CASCADE"),
         };

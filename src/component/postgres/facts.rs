@@ -1,5 +1,4 @@
-//! Owns what is true inside `PostgreSQL`: what is asked, and what was answered.
-//! Must not know the statements that ask, how an answer is read, nor why.
+//! The types that describe what to query in a PostgreSQL server and what the server returned.
 
 mod answer;
 mod in_force;
@@ -15,23 +14,24 @@ pub(crate) use self::{answer::read, query::ask as question};
 use crate::reading::Fact;
 use crate::secret::Secret;
 
-/// How to reach the local server.
+/// The settings needed to connect to a local PostgreSQL server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PostgresServer {
-    /// `/usr/lib/postgresql/17/bin/psql`: the program itself, not Debian's wrapper.
+    /// The path of the psql binary itself instead of Debian's wrapper, such as
+    /// `/usr/lib/postgresql/17/bin/psql`.
     pub psql: String,
     pub port: String,
 }
 
-/// What privileges are granted on.
+/// The kind of object on which privileges are granted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GrantOn {
     Database,
     Schema,
-    /// All tables and views of a schema, those made later too.
+    /// All tables and views in a schema, including future ones.
     Tables,
-    /// The same of sequences.
+    /// All sequences in a schema, including future ones.
     Sequences,
 }
 
@@ -47,33 +47,33 @@ impl GrantOn {
     }
 }
 
-/// One grant that is asked about.
+/// Identifies a grant to query.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GrantKey {
     pub user: String,
     pub database: String,
-    /// Empty for the database itself.
+    /// The schema, or empty for a grant on the database itself.
     pub schema: String,
     pub on: GrantOn,
-    /// Whose later tables count.
+    /// The role whose future objects the default privileges apply to.
     pub owner: String,
 }
 
-/// What to ask of one server.
+/// The queries to run on one server.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostgresNeeds {
     pub server: PostgresServer,
     pub roles: BTreeSet<String>,
     pub databases: BTreeSet<String>,
-    /// Database and extension.
+    /// The extensions to query, as pairs of database and extension name.
     pub extensions: BTreeSet<(String, String)>,
     pub grants: BTreeSet<GrantKey>,
-    /// Roles of which is asked what they own.
+    /// The roles whose owned objects are queried.
     pub holdings: BTreeSet<String>,
-    /// What it runs with is asked; these settings also where they are at their
-    /// default, or [`EVERY`] one. Standbys answer too.
+    /// Requests the effective configuration, which standbys report too. The named settings are
+    /// included even if they are at their default, and [`ALL_SETTINGS`] includes every setting.
     pub in_force: Option<BTreeSet<String>>,
-    /// Which roles have more power than their grants give is asked.
+    /// Whether to query the roles that have elevated privileges.
     pub powers: bool,
 }
 
@@ -92,27 +92,27 @@ impl PostgresNeeds {
     }
 }
 
-/// Which part a server has; only the one that leads is asked further.
+/// The replication role of a server. Only the primary is queried for roles, databases and grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
     Leads,
     Follows,
 }
 
-/// What one server told. A key that was not asked is missing from its map.
+/// The results of querying one server. The maps contain only the keys that were queried.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostgresFacts {
-    /// Absent: no server runs on the host.
+    /// The server's replication role, which is absent if no server is running.
     pub standing: Fact<Standing>,
     pub roles: BTreeMap<String, Fact<RoleFact>>,
     pub databases: BTreeMap<String, Fact<DatabaseFact>>,
-    /// By database and extension.
+    /// The extensions, by database and extension name.
     pub extensions: BTreeMap<(String, String), Fact<ExtensionFact>>,
     pub grants: BTreeMap<GrantKey, Fact<GrantFact>>,
     pub holdings: BTreeMap<String, Fact<HoldingFact>>,
-    /// Absent: no server runs on the host.
+    /// The effective configuration, which is absent if no server is running.
     pub in_force: Option<Fact<InForce>>,
-    /// What makes a role powerful, by role: `SUPERUSER`, `member of pg_...`.
+    /// The elevated privileges of each role, such as `SUPERUSER` or `member of pg_...`.
     pub powers: Option<Fact<BTreeMap<String, BTreeSet<String>>>>,
 }
 
@@ -124,10 +124,10 @@ pub struct RoleFact {
     pub createdb: bool,
     pub createrole: bool,
     pub replication: bool,
-    /// -1 where there is none.
+    /// The connection limit, or -1 for no limit.
     pub connection_limit: i64,
     pub member_of: BTreeSet<String>,
-    /// What the server keeps in place of the password; never shown.
+    /// The password verifier that the server stores. It is never displayed.
     #[serde(deserialize_with = "hidden")]
     pub verifier: Option<Secret>,
 }
@@ -145,26 +145,26 @@ pub struct DatabaseFact {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct ExtensionFact {
     pub version: String,
-    /// The version that its package brings; it may be gone.
+    /// The version that the package provides, or `None` if the package was removed.
     pub package: Option<String>,
 }
 
-/// What a user was granted. Its own things are not counted: it owns them.
+/// The privileges granted to a user. Objects that the user owns are not counted.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct GrantFact {
-    /// How many things there are to have privileges on.
+    /// The number of objects that the grant covers.
     pub total: u64,
-    /// On how many of them it has each privilege.
+    /// For each privilege, the number of those objects on which the user has it.
     pub held: BTreeMap<String, u64>,
-    /// What it will have on things made later.
+    /// The user's default privileges on future objects.
     pub future: BTreeSet<String>,
 }
 
-/// What a role owns.
+/// The databases and objects that a role owns.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct HoldingFact {
     pub databases: BTreeSet<String>,
-    /// How many things inside of each database.
+    /// The number of objects that the role owns in each database.
     pub inside: BTreeMap<String, u64>,
 }
 

@@ -1,6 +1,7 @@
-//! Owns the kind `postgres_grant`: exactly which privileges a user was granted on
-//! a database, a schema, or all tables or sequences of one, those made later too.
-//! Must not know what the user may by other ways: as owner, member or PUBLIC.
+//! The `postgres_grant` resource kind, which sets a user's exact privileges on a database, a
+//! schema, or all current and future tables or sequences in a schema.
+//!
+//! Privileges that the user has through ownership, role membership or `PUBLIC` are not considered.
 
 use std::collections::BTreeSet;
 
@@ -18,21 +19,21 @@ use crate::sql::{identifier, literal};
 pub struct PostgresGrant {
     pub user: String,
     pub database: String,
-    /// Empty for the database itself.
+    /// The schema, or empty for a grant on the database itself.
     #[serde(default)]
     pub schema: String,
-    /// `database`, `schema`, `tables` or `sequences`.
+    /// The kind of object: `database`, `schema`, `tables` or `sequences`.
     pub on: String,
-    /// With spaces between.
+    /// The privileges, separated by spaces.
     pub privileges: String,
-    /// Whose later tables count: the database's owner.
+    /// The database's owner, to whose future objects the default privileges apply.
     pub owner: String,
     pub server: PostgresServer,
     #[serde(default)]
     pub absent: bool,
 }
 
-/// Field of what is granted on things made later.
+/// The name of the field that holds the default privileges on future objects.
 const LATER: &str = "privileges later on";
 
 fn listed<'a>(privileges: impl IntoIterator<Item = &'a str>) -> String {
@@ -41,7 +42,7 @@ fn listed<'a>(privileges: impl IntoIterator<Item = &'a str>) -> String {
 }
 
 impl PostgresGrant {
-    /// What it is about, in its id.
+    /// Returns the description of the grant that is used in its resource id.
     pub(crate) fn label(&self) -> String {
         let Self { user, database, schema, on, .. } = self;
         match on.as_str() {
@@ -61,18 +62,21 @@ impl PostgresGrant {
         })
     }
 
-    /// Privileges are words of SQL, which no quoting covers.
+    /// Returns the desired privileges. Only upper-case words are accepted, because privileges are
+    /// SQL keywords and cannot be quoted.
     fn wanted(&self) -> String {
         let word = |word: &&str| word.chars().all(|c| c.is_ascii_uppercase());
         listed(self.privileges.split_whitespace().filter(word))
     }
 
-    /// Tables and sequences have a later; databases and schemas are one thing.
+    /// Returns whether the grant also covers future objects, which is the case for tables and
+    /// sequences.
     fn has_later(&self) -> bool {
         matches!(self.on.as_str(), "tables" | "sequences")
     }
 
-    /// Where there is nothing to have privileges on, all is as wanted.
+    /// Describes the privileges that the user has. If there are no objects, they count as the
+    /// desired ones.
     fn held(&self, grant: &GrantFact) -> String {
         if grant.total == 0 {
             return self.wanted();
@@ -95,7 +99,8 @@ impl PostgresGrant {
         Have::Fields(have)
     }
 
-    /// Takes everything and gives what is wanted, within one transaction.
+    /// Returns the statements that revoke all privileges and then grant the desired ones. The
+    /// caller runs them in one transaction.
     fn statements(&self, removes: bool) -> String {
         let (user, schema) = (identifier(&self.user), identifier(&self.schema));
         let wanted = if removes { String::new() } else { self.wanted() };
@@ -112,7 +117,8 @@ impl PostgresGrant {
         }
     }
 
-    /// Every table or sequence but the user's own, then the owner's later ones.
+    /// Returns the statements for every table or sequence that the user does not own, and for the
+    /// default privileges.
     fn all(&self, wanted: &str, kind: &str, relations: &str) -> String {
         let each = |verb: &str, word: &str| {
             format!(

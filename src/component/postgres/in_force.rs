@@ -1,6 +1,8 @@
-//! Owns the kind `postgres_in_force`: one server runs with the settings and the
-//! access rules that were asked for, and with no other. What takes effect at a
-//! start only is judged by its files. Must not know how restarts go.
+//! The `postgres_in_force` resource kind, which ensures that a server runs with exactly the
+//! declared settings and access rules.
+//!
+//! Settings that take effect only at server start are checked against the configuration files,
+//! because restarts are a separate step.
 
 mod mend;
 mod unasked;
@@ -25,19 +27,19 @@ use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
 #[serde(deny_unknown_fields)]
 pub struct PostgresInForce {
     pub name: String,
-    /// A template that gives JSON: `cluster` is Patroni's configuration, `member`
-    /// the settings that each member has by itself.
+    /// The template that renders JSON with two keys: `cluster` is Patroni's dynamic configuration,
+    /// and `member` holds the per-member settings.
     pub template: String,
-    /// Where Patroni writes `postgresql.conf`.
+    /// The directory in which Patroni writes `postgresql.conf`.
     pub data: String,
-    /// The unit that writes it, at a reload.
+    /// The unit that rewrites `postgresql.conf` when it is reloaded.
     pub unit: String,
     pub server: PostgresServer,
     #[serde(skip)]
     pub config: Value,
 }
 
-/// Value of a rule that is in force.
+/// The field value of an access rule that is in effect.
 const IN_FORCE: &str = "in force";
 
 fn rule_field(rule: &str) -> String {
@@ -45,8 +47,8 @@ fn rule_field(rule: &str) -> String {
 }
 
 impl PostgresInForce {
-    /// Field of the order of rules, and of whether they were read; those of each
-    /// rule begin with it.
+    /// The name of the field that shows whether the access rules are loaded and in order. It is
+    /// also the prefix of each rule's own field.
     pub const RULES: &str = "pg_hba.conf";
 
     pub(crate) fn settings(&self) -> Fields {
@@ -68,7 +70,8 @@ impl PostgresInForce {
         format!("{}/postgresql.conf", self.data)
     }
 
-    /// A line that nobody asked for.
+    /// Returns whether a configuration line is neither declared nor expected from Patroni or
+    /// `initdb`.
     fn foreign(&self, line: &SettingLine, told: &InForce, wanted: &Fields) -> bool {
         let Some(name) = line.name.as_deref() else { return true };
         if line.file == self.conf() {
@@ -82,7 +85,8 @@ impl PostgresInForce {
         !(initdb && line.file == format!("{}/postgresql.base.conf", self.data))
     }
 
-    /// What is in force in place of a wanted value; the wanted text where it is.
+    /// Returns `wanted` if that value is in effect, and otherwise describes the actual value and
+    /// its source.
     fn setting(&self, name: &str, wanted: &str, told: &InForce) -> String {
         let line = told.lines.iter().rfind(|line| line.name.as_deref() == Some(name) && counts(line));
         let own = line.filter(|line| line.file == self.conf());
@@ -94,7 +98,8 @@ impl PostgresInForce {
             let value = line.value.clone().unwrap_or_default();
             same(wanted, &SettingFact { value, ..found.clone() })
         };
-        // The question has settings of its own; and a restart is another step's.
+        // Check only the file if the probe's session hides the value, or if it needs a restart,
+        // which is another step.
         let by_file = found.context == "postmaster" || !stands(found);
         let computed = wanted == "-1" && found.kind == "integer";
         let right = by_file || computed || same(wanted, found);
@@ -107,7 +112,7 @@ impl PostgresInForce {
         }
     }
 
-    /// Everything by name, what is not wanted too.
+    /// Returns the actual state of all settings and access rules, including undeclared ones.
     fn all(&self, told: &InForce) -> Fields {
         let wanted = self.settings();
         let mut have: Fields =
@@ -119,7 +124,7 @@ impl PostgresInForce {
                 have.entry(name).or_insert_with(|| written(line));
             }
         }
-        // Loaded, and in no file any more.
+        // Also report settings that are still loaded but no longer in any file.
         let initdb = |name: &str| OF_INITDB.iter().any(|(other, _)| *other == name);
         let left = |(name, setting): &(&String, &SettingFact)| {
             setting.file.is_some() && setting.context != "postmaster" && !listed(name) && !initdb(name)
@@ -158,7 +163,8 @@ impl PostgresInForce {
 
 const LOADED: &str = "loaded as it stands";
 
-/// Nothing stands behind it; what waits for a restart has an error.
+/// Returns whether a line is not overridden by a later one. A line with a pending restart is not
+/// applied, but has an error.
 fn counts(line: &SettingLine) -> bool {
     line.applied || line.error.is_some()
 }
@@ -189,7 +195,7 @@ impl Manage for PostgresInForce {
     }
 
     fn needs(&self, needs: &mut Needs) {
-        // Which are wanted is known only when the template was rendered.
+        // The desired settings are unknown until the template is rendered, so query all of them.
         needs.services.postgres(&self.server).in_force.get_or_insert_default().insert(EVERY.to_owned());
     }
 
@@ -200,13 +206,14 @@ impl Manage for PostgresInForce {
         Some(want)
     }
 
-    /// One that does not run has nothing in force: it takes all along when it starts.
+    /// Reports no difference for a stopped server, because it loads its whole configuration when it
+    /// starts.
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         let none = || Have::Fields(self.want().unwrap_or_default());
         match host.services.server(&self.server).and_then(|facts| facts.in_force.as_ref()) {
             None => Have::Unreadable("what PostgreSQL runs with was not asked".to_owned()),
             Some(Fact::Absent) => none(),
-            // It starts, stops, or recovers.
+            // The server is starting, stopping or recovering.
             Some(Fact::Unreadable(why)) if why.contains("the database system is ") => none(),
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
             Some(Fact::Present(told)) => Have::Fields(self.all(told)),

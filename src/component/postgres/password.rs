@@ -1,5 +1,5 @@
-//! Owns the kind `postgres_password`: the password of a role that Patroni made, as
-//! a SCRAM verifier. Must not know what the role may.
+//! The `postgres_password` resource kind, which sets the password of a role that Patroni created,
+//! as a SCRAM verifier.
 
 use serde::{Deserialize, Serialize};
 
@@ -17,7 +17,7 @@ use crate::sql::{identifier, literal};
 #[serde(deny_unknown_fields)]
 pub struct PostgresPassword {
     pub name: String,
-    /// Name of the secret.
+    /// The name of the secret that holds the password.
     pub password: String,
     pub server: PostgresServer,
     #[serde(skip)]

@@ -1,6 +1,6 @@
-//! Owns the kind `postgres_powers`: no role may do more than it was declared to. One
-//! that can is named, and loses its power only where somebody asks for that by name.
-//! Must not know what declared users were granted.
+//! The `postgres_powers` resource kind, which reports roles with elevated privileges that the
+//! inventory does not declare. The privileges are revoked only if the user names the role with
+//! `--adopt`.
 
 use std::collections::BTreeSet;
 
@@ -18,18 +18,18 @@ use crate::sql::identifier;
 #[serde(deny_unknown_fields)]
 pub struct PostgresPowers {
     pub name: String,
-    /// Declared roles, with spaces between: `postgres_user` keeps what they may.
+    /// The declared roles, separated by spaces. `postgres_user` manages their privileges.
     pub declared: String,
     pub server: PostgresServer,
-    /// Roles that may lose what nobody declared.
+    /// The roles whose undeclared privileges may be revoked.
     #[serde(skip)]
     pub adopt: Vec<String>,
 }
 
-/// What roles may that Patroni makes.
+/// The expected privileges of the roles that Patroni creates.
 const OF_PATRONI: [(&str, &[&str]); 2] =
     [("postgres", &["SUPERUSER", "REPLICATION", BYPASSRLS]), ("replicator", &["REPLICATION"])];
-/// What no user can be declared to have.
+/// The one attribute that the inventory cannot declare for a user.
 const BYPASSRLS: &str = "BYPASSRLS";
 
 const FIELD: &str = "roles with power that nobody declared";
@@ -37,7 +37,7 @@ const NONE: &str = "none";
 const SEPARATOR: &str = ", ";
 
 impl PostgresPowers {
-    /// What `role` has and was not declared to have.
+    /// Returns the privileges that `role` has but was not declared to have.
     fn undeclared<'a>(&self, role: &str, powers: &'a BTreeSet<String>) -> Vec<&'a str> {
         let declared = self.declared.split_whitespace().any(|name| name == role);
         let known = OF_PATRONI.iter().find(|(name, _)| *name == role).map_or(&[][..], |(_, known)| known);
@@ -63,7 +63,7 @@ fn say(found: &[(&str, Vec<&str>)]) -> String {
     found.iter().map(say).collect::<Vec<_>>().join(SEPARATOR)
 }
 
-/// The statement that takes `powers` from `role`.
+/// Returns the statements that revoke `privileges` from `role`.
 fn take(role: &str, powers: &[&str]) -> String {
     let role = identifier(role);
     let (groups, attributes): (Vec<&str>, Vec<&str>) =

@@ -1,5 +1,4 @@
-//! Owns what the kinds inside `PostgreSQL` share: the session their statements
-//! run in, and when a server can be judged. Must not know any one of them.
+//! Helpers shared by the resource kinds that manage objects inside PostgreSQL.
 
 use crate::component::postgres::facts::{PostgresFacts, PostgresServer, Standing};
 use crate::facts::{Fact, Facts};
@@ -7,17 +6,17 @@ use crate::resource::Script;
 use crate::resource::change::Have;
 use crate::shell::quote;
 
-/// What holds roles, databases and all in them.
+/// The name of the shared store that holds roles, databases and their contents.
 pub(crate) const PRODUCT: &str = "PostgreSQL";
 
-/// Statements on psql's standard input: neither an argument nor the server's log
-/// shows them, and an error shows its message only.
+/// Returns a script that passes statements to psql on standard input. They appear in neither the
+/// process list nor the server log, and errors show only their message.
 pub(crate) fn script(server: &PostgresServer, database: &str, statements: &str) -> Script {
     let text = format!("\\set VERBOSITY terse\n{statements}");
     Script::new(format!("printf %s {} | {} >/dev/null", quote(&text), server.session(database, false)))
 }
 
-/// The facts of a server that leads; else why nothing can be said.
+/// Returns the server's facts if it is the primary, and otherwise the state to report instead.
 pub(crate) fn leading<'f>(host: &'f Facts, server: &PostgresServer) -> Result<&'f PostgresFacts, Have> {
     let Some(facts) = host.services.server(server) else {
         return Err(Have::Unreadable("PostgreSQL was not asked".to_owned()));
@@ -30,7 +29,7 @@ pub(crate) fn leading<'f>(host: &'f Facts, server: &PostgresServer) -> Result<&'
     }
 }
 
-/// What one fact says, or why it says nothing.
+/// Returns a fact's value if it is present, and otherwise the state to report instead.
 pub(crate) fn reading<'a, T>(fact: Option<&'a Fact<T>>, name: &str) -> Result<&'a T, Have> {
     match fact {
         None => Err(Have::Unreadable(format!("{name} was not asked for"))),
@@ -40,7 +39,7 @@ pub(crate) fn reading<'a, T>(fact: Option<&'a Fact<T>>, name: &str) -> Result<&'
     }
 }
 
-/// `-1` is how `PostgreSQL` says that there is none.
+/// Formats a connection limit, where `-1` means none.
 pub(crate) fn limit(number: &str) -> String {
     if number == "-1" { "none".to_owned() } else { number.to_owned() }
 }

@@ -1,14 +1,14 @@
-//! Owns which settings of PostgreSQL take effect only at a start, and which of
-//! those no standby may have lower than its primary. Must not know Patroni.
+//! Identifies the PostgreSQL settings that require a restart, and those that may not be lower on a
+//! standby than on its primary.
 
 use crate::postgres_settings::rows;
 
-/// Settings of extensions that count only at a start.
+/// The extension settings that take effect only at server start.
 const OF_EXTENSIONS: [&str; 2] = ["pg_stat_statements.max", "timescaledb.max_background_workers"];
 
-/// A standby with less of these than its primary had does not go on replaying
-/// (PostgreSQL's manual, "Administrator's Overview" of hot standby). With what
-/// Patroni sets where nobody else does.
+/// The settings that stop WAL replay on a standby if they are lower than on the primary, each with
+/// Patroni's default. See "Administrator's Overview" in the hot standby chapter of the PostgreSQL
+/// manual.
 const BINDING: [(&str, &str); 5] = [
     ("max_connections", "100"),
     ("max_locks_per_transaction", "64"),
@@ -17,16 +17,17 @@ const BINDING: [(&str, &str); 5] = [
     ("max_worker_processes", "8"),
 ];
 
-/// The setting takes effect only at a start, of some version at least; `None` where
-/// only the extension that owns it knows.
+/// Returns whether the setting requires a restart in any PostgreSQL version, or `None` for an
+/// unknown extension setting.
 pub fn needs_restart(name: &str) -> Option<bool> {
     let listed = rows(name).any(|setting| setting.context == "postmaster")
         || OF_EXTENSIONS.iter().any(|known| known.eq_ignore_ascii_case(name));
     (listed || !name.contains('.')).then_some(listed)
 }
 
-/// The default of a setting that binds standbys: a primary lowers it first, and
-/// standbys raise it first. `None` of all others.
+/// Returns the default of a setting that may not be lower on a standby than on the primary, or
+/// `None` for any other setting. Such a setting is lowered on the primary first, and raised on the
+/// standbys first.
 pub fn binding_default(name: &str) -> Option<&'static str> {
     let name = name.to_lowercase();
     BINDING.iter().find(|(binding, _)| *binding == name).map(|(_, default)| *default)

@@ -1,11 +1,12 @@
-//! Owns what `status` tells of replication slots: whose reader fell behind, and which one
-//! Patroni would drop. Must not know who reads.
+//! Reports replication slots in `status`: those whose consumer is lagging, and the logical slots
+//! that Patroni would drop.
 
 use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{Cluster, Section, Tone};
 
-/// Megabytes each one keeps of those it may keep. A standby has copies and says nothing.
+/// The query for the WAL that each slot retains and its limit, in megabytes. It returns nothing on
+/// a standby, whose slots are copies.
 const QUERY: &str = "select slot_name, slot_type, wal_status,
     pg_wal_lsn_diff(pg_current_wal_lsn(), restart_lsn)::bigint >> 20,
     (select setting from pg_settings where name = 'max_slot_wal_keep_size')
@@ -31,7 +32,7 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
         let Some(Fact::Present(said)) = said else { continue };
         for slot in said.lines().filter_map(Slot::read) {
             section.condition.wrong.extend(slot.behind());
-            // A subscription has some of its own while it begins.
+            // A subscription creates its own `pg_` slots during the initial synchronization.
             if slot.logical && !declared(slot.name) && !slot.name.starts_with("pg_") {
                 loose.push(slot.name);
             }
@@ -50,9 +51,9 @@ struct Slot<'a> {
     name: &'a str,
     logical: bool,
     lost: bool,
-    /// Megabytes.
+    /// The retained WAL in megabytes.
     keeps: u64,
-    /// Megabytes; none without a limit.
+    /// The limit on retained WAL in megabytes, or `None` if there is no limit.
     most: Option<u64>,
 }
 
@@ -63,7 +64,8 @@ impl<'a> Slot<'a> {
         Some(Self { name, logical: kind == "logical", lost: state == "lost", keeps, most })
     }
 
-    /// From half of the limit on there is still time to do something.
+    /// Returns a warning if the slot is lost or has reached half of its limit, which leaves time to
+    /// react.
     fn behind(self) -> Option<String> {
         let Self { name, keeps, most, .. } = self;
         let most = most?;

@@ -1,5 +1,5 @@
-//! Owns what the hosts' operating systems do not give this inventory: what is
-//! refused for it, and what is worth a word. Pure. Must not know how a package is installed.
+//! Checks whether the hosts' operating systems provide what the inventory requires, and returns
+//! errors and warnings. It performs no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use crate::inventory::{Host, Inventory, Packages, SynchronousMode};
 use crate::problem::Problem;
 use crate::release::{Feature, Release, lacking, patroni};
 
-/// Hosts that answered, with what they are.
+/// The inventory together with the facts of the reachable hosts.
 #[derive(Debug, Clone, Copy)]
 pub struct Systems<'a> {
     pub inventory: &'a Inventory,
@@ -17,13 +17,14 @@ pub struct Systems<'a> {
 }
 
 impl<'a> Systems<'a> {
-    /// What would fail half way: said before anything is changed.
+    /// Returns the problems that would make a run fail halfway, so that they are reported before
+    /// any change.
     pub fn refused(&self) -> Vec<Problem> {
         let packages = if self.packages() == Packages::Pgdg { self.nameless() } else { self.unpackaged() };
         packages.into_iter().chain(self.unsupported_quorum_mode()).collect()
     }
 
-    /// Patroni before 4.0 reads `synchronous_mode: quorum` as off.
+    /// Rejects quorum mode with Patroni before 4.0, which treats `synchronous_mode: quorum` as off.
     fn unsupported_quorum_mode(&self) -> Option<Problem> {
         let is_old = |facts: &Facts| patroni(facts, self.packages()).is_some_and(|version| version < (4, 0));
         let old = self.with("patroni").filter(|(_, facts)| is_old(facts));
@@ -55,7 +56,7 @@ impl<'a> Systems<'a> {
         Problem::error(self.inventory.source(), "HAC-E056", span, message)
     }
 
-    /// Versions and extensions that the systems' own archives do not have.
+    /// Reports the PostgreSQL versions and extensions that the distributions do not package.
     fn unpackaged(&self) -> Vec<Problem> {
         let wanted = *self.inventory.postgres.version;
         let there = |facts: &Facts| installed(facts, &format!("postgresql-{wanted}"));
@@ -90,7 +91,7 @@ impl<'a> Systems<'a> {
         other.into_iter().map(version).chain(without.into_iter().map(extension)).collect()
     }
 
-    /// The repository has a folder for each release, by its name.
+    /// Reports the hosts without a release codename, which is needed to select the PGDG repository.
     fn nameless(&self) -> Vec<Problem> {
         let lost = |(host, facts): (&Host, &Facts)| {
             let nameless = facts.identity.codename.is_empty();
@@ -106,12 +107,13 @@ impl<'a> Systems<'a> {
         self.with("postgres").filter_map(lost).collect()
     }
 
-    /// What a reader of the plan must know, a sentence each.
+    /// Returns the warnings to show with the plan.
     pub fn remarks(&self) -> Vec<String> {
         self.lacks().into_iter().chain(self.collation()).chain(self.unknown()).collect()
     }
 
-    /// What the Patroni of some hosts lacks that this inventory would have.
+    /// Describes the features that the inventory would use but that the Patroni on some hosts
+    /// lacks.
     fn lacks(&self) -> Vec<String> {
         let mut without: BTreeMap<&str, (&Feature, BTreeSet<String>, Vec<&str>)> = BTreeMap::new();
         for (host, facts) in self.with("patroni") {
@@ -137,8 +139,8 @@ impl<'a> Systems<'a> {
         without.into_values().map(say).collect()
     }
 
-    /// Before 17 the order of texts comes from the C library: an index that one
-    /// system wrote may be wrong on another.
+    /// Warns about mixed operating systems before PostgreSQL 17. Collation then comes from the C
+    /// library, so an index written on one system may be invalid on another.
     fn collation(&self) -> Option<String> {
         let postgres = &self.inventory.postgres;
         let systems: BTreeSet<String> =

@@ -1,5 +1,4 @@
-//! Owns the script that takes a server's data over to another major version. Must not know who
-//! stops the servers.
+//! The script that upgrades a server's data to another major version with `pg_upgrade`.
 
 use crate::shell::words;
 
@@ -7,12 +6,13 @@ const UPGRADE: &str = include_str!("upgrade.sh");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Act {
-    /// Nothing changes; the old server may run.
+    /// Only checks whether the upgrade is possible. The old server may be running.
     Check,
     Go,
 }
 
-/// For the host with the newest data: what it has becomes `data`, for the programs of `version`.
+/// Returns the script for the host with the newest data. It writes a copy for PostgreSQL `version`
+/// to the directory `data`.
 pub(crate) fn upgrade(act: Act, data: &str, version: u32) -> String {
     let act = if act == Act::Go { "go" } else { "check" };
     let programs = format!("/usr/lib/postgresql/{version}/bin");

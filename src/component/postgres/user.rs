@@ -1,5 +1,5 @@
-//! Owns the kind `postgres_user`: a role, what it may do, what it is a member of,
-//! and its password as a SCRAM verifier. Must not know what was granted to it.
+//! The `postgres_user` resource kind, which manages a role's attributes, its memberships, and its
+//! password as a SCRAM verifier.
 
 use std::collections::BTreeSet;
 
@@ -16,10 +16,10 @@ use crate::scram;
 use crate::secret::Secret;
 use crate::sql::{identifier, literal, literals};
 
-/// An attribute and whether a role has it.
+/// The name of a role attribute, and a function that tests whether a role has it.
 type Attribute = (&'static str, fn(&RoleFact) -> bool);
 
-/// What a role may, in the order of `CREATE ROLE`.
+/// The managed role attributes, in the order in which they are written in `CREATE ROLE`.
 const ATTRIBUTES: [Attribute; 5] = [
     ("login", |role| role.login),
     ("superuser", |role| role.superuser),
@@ -32,15 +32,15 @@ const ATTRIBUTES: [Attribute; 5] = [
 #[serde(deny_unknown_fields)]
 pub struct PostgresUser {
     pub name: String,
-    /// Name of the secret that is its password; empty where it has none.
+    /// The name of the secret that holds the password, or empty if the role has none.
     #[serde(default)]
     pub password: String,
-    /// What it may, with spaces between: `login createdb`.
+    /// The role's attributes, separated by spaces, such as `login createdb`.
     #[serde(default)]
     pub attributes: String,
     #[serde(default = "unlimited")]
     pub connection_limit: String,
-    /// Roles it is a member of, with spaces between.
+    /// The roles that this role is a member of, separated by spaces.
     #[serde(default)]
     pub member_of: String,
     pub server: PostgresServer,
@@ -68,7 +68,7 @@ impl PostgresUser {
         self.attributes.split_whitespace().any(|word| word == attribute)
     }
 
-    /// Everything of a new role, else what changes.
+    /// Returns the role options to set: all of them for a new role, and otherwise the changed ones.
     fn options(&self, change: &Change) -> Vec<String> {
         let mut options: Vec<String> = Vec::new();
         for (name, _) in ATTRIBUTES.iter().filter(|(name, _)| change.to(name).is_some()) {
@@ -84,7 +84,7 @@ impl PostgresUser {
         options
     }
 
-    /// Leaves every other role, where it is in one, then joins those it shall be in.
+    /// Returns the statements that revoke undeclared memberships and then grant the declared ones.
     fn memberships(&self, new: bool) -> String {
         let user = identifier(&self.name);
         let wanted: Vec<&str> = self.member_of.split_whitespace().collect();
@@ -142,13 +142,13 @@ impl Manage for PostgresUser {
             ("member of", &listed(role.member_of.iter().map(String::as_str))),
         ]);
         have.extend(ATTRIBUTES.map(|(name, has)| (name.to_owned(), yes(has(role)).to_owned())));
-        // One that may log in keeps a password that nobody names.
+        // A login role keeps its existing password if the inventory declares none.
         let told = role.verifier.as_ref().filter(|_| !self.password.is_empty() || !self.may("login"));
         have.extend(told.map(|verifier| ("password".to_owned(), sha256(verifier.expose()))));
         Have::Fields(have)
     }
 
-    /// One transaction: a role is never there without its limits.
+    /// Uses one transaction, so that a role never exists without its limits.
     fn apply(&self, change: &Change) -> Script {
         let user = identifier(&self.name);
         let run =
@@ -208,7 +208,8 @@ impl Retire for PostgresUser {
         needs.services.postgres(&self.server).holdings.insert(self.name.clone());
     }
 
-    /// What it owns and what does not go with it.
+    /// Returns the reason why the role cannot be dropped, if it owns anything outside the databases
+    /// that are dropped with it.
     fn kept_by(&self, with: &BTreeSet<String>, host: &Facts) -> Result<Option<String>, String> {
         let facts = host.services.server(&self.server).and_then(|facts| facts.holdings.get(&self.name));
         let held = match facts {
@@ -227,8 +228,8 @@ impl Retire for PostgresUser {
     }
 }
 
-/// What the server keeps of the secret `password` of role `name`: with the salt found
-/// there, so that the same password gives the same text.
+/// Computes the SCRAM verifier of the secret `password` for role `name`. It reuses the salt stored
+/// on the server, so that an unchanged password yields the same verifier.
 pub(crate) fn verifier(
     server: &PostgresServer,
     name: &str,

@@ -1,5 +1,5 @@
-//! Owns reading what one `PostgreSQL` server told: one JSON text a line, and
-//! complaints between them. Must not know the statements that asked.
+//! Parses the output of the PostgreSQL probe: one JSON document per line, mixed with error
+//! messages.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +9,8 @@ use serde_json::Value;
 use super::{PostgresFacts, PostgresNeeds, Standing};
 use crate::reading::{Fact, TIMED_OUT};
 
-/// Reads one JSON text a line; what is none is a complaint. `None` where the
-/// probe's answer does not hold the section at all.
+/// Parses the probe's output and exit status. Lines that are not JSON are error text. `result` is
+/// `None` if the probe's output lacks this section.
 pub(crate) fn read(asked: &PostgresNeeds, answer: Option<(&str, i32)>) -> PostgresFacts {
     let (body, status) = answer.unwrap_or_default();
     let rows: Vec<Value> = body.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
@@ -51,7 +51,7 @@ pub(crate) fn read(asked: &PostgresNeeds, answer: Option<(&str, i32)>) -> Postgr
     }
 }
 
-/// What is asked of the server as a whole.
+/// Parses a result that describes the whole server. It is absent if no server is running.
 fn of_server<T: DeserializeOwned>(rows: &[Value], kind: &str, why: &str) -> Fact<T> {
     let none = rows.iter().any(|row| row.get("server").is_some_and(|server| server == "absent"));
     match rows.iter().find_map(|row| row.get(kind)) {
@@ -70,12 +70,12 @@ fn fact<T>(found: Option<T>, unread: Option<String>) -> Fact<T> {
 
 fn typed<T: DeserializeOwned>(row: Option<&Value>, unread: Option<String>) -> Fact<T> {
     let Some(row) = row else { return fact(None, unread) };
-    // The parser's own words may quote what it read.
+    // The parser's error is discarded because it may quote the input, which can contain secrets.
     let odd = || Fact::Unreadable("PostgreSQL answered in an unknown form".to_owned());
     T::deserialize(row).map_or_else(|_| odd(), Fact::Present)
 }
 
-/// Why there is no answer, in the client's own words where it has some.
+/// Returns the reason for a missing result, preferring psql's own error message.
 fn trouble(body: &str, status: i32, answered: bool) -> String {
     if !answered {
         return "the probe ended before this was answered".to_owned();

@@ -1,6 +1,5 @@
-//! Owns what one `PostgreSQL` server runs with: settings and where each comes
-//! from, lines of its files, rules of access, and the question that reads all of
-//! it. Must not know which values are wanted.
+//! The effective configuration of a PostgreSQL server, and the query that reads it: settings with
+//! their sources, configuration file lines, and access rules.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,44 +8,44 @@ use serde::{Deserialize, Deserializer};
 
 use crate::sql::literals;
 
-/// What one server runs with, as it says itself.
+/// The effective configuration that a server reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct InForce {
-    /// By name in lower case: all that were asked for and known there, all that
-    /// are not at their default, all that wait for a restart.
+    /// The settings by lower-case name: those that were requested and exist, those that are not at
+    /// their default, and those with a pending restart.
     pub settings: BTreeMap<String, SettingFact>,
-    /// Every line of its files that sets something, as the files are now.
+    /// Every line that sets a parameter, according to the current contents of the configuration
+    /// files.
     #[serde(deserialize_with = "with_a_file")]
     pub lines: Vec<SettingLine>,
-    /// Who may connect, in order, as the file is now.
+    /// The rules in the current `pg_hba.conf`, in order.
     pub access: Vec<AccessRule>,
-    /// The file of rules was written, or came in another's place, after the server last
-    /// read it: a file that was put back has its old time of writing.
+    /// Whether `pg_hba.conf` was modified or replaced after the server last loaded it. The inode
+    /// change time counts too, because a restored file keeps its old modification time.
     pub access_unread: bool,
 }
 
-/// One setting.
+/// One row of `pg_settings`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct SettingFact {
-    /// In `unit` where there is one: `524288`.
+    /// The value, such as `524288`, measured in `unit` if there is one.
     pub value: String,
-    /// `8kB`, `MB`, `ms`.
+    /// The unit, such as `8kB`, `MB` or `ms`.
     #[serde(default)]
     pub unit: Option<String>,
-    /// Its type: `bool`, `integer`, `real`, `enum`, `string`.
+    /// The type: `bool`, `integer`, `real`, `enum` or `string`.
     pub kind: String,
-    /// When it may change: `postmaster` is at a start only.
+    /// When the setting can change. `postmaster` means only at server start.
     pub context: String,
-    /// `default`, `configuration file`, `command line`; `client` where the
-    /// question itself sets it.
+    /// The source of the value, such as `default`, `configuration file` or `command line`. It is
+    /// `client` if the probe's own session sets it.
     #[serde(default = "at_default")]
     pub source: String,
     #[serde(default)]
     pub file: Option<String>,
     #[serde(default)]
     pub line: Option<u64>,
-    /// Value of a server whose files are empty, in `unit`; `None` where it is at
-    /// its default.
+    /// The built-in default, measured in `unit`, or `None` if the setting is at its default.
     #[serde(default)]
     pub boot: Option<String>,
     #[serde(default)]
@@ -57,31 +56,32 @@ fn at_default() -> String {
     "default".to_owned()
 }
 
-/// One line of a file of settings.
+/// One line of a configuration file, from `pg_file_settings`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct SettingLine {
     pub file: String,
     pub line: u64,
-    /// In lower case; `None` where the line does not read.
+    /// The setting's name in lower case, or `None` if the line cannot be parsed.
     pub name: Option<String>,
     pub value: Option<String>,
-    /// No later line of the same name stands, and it could be read.
+    /// Whether the line is valid and no later line overrides it.
     pub applied: bool,
     pub error: Option<String>,
 }
 
-/// One rule of `pg_hba.conf`.
+/// One rule in `pg_hba.conf`.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct AccessRule {
     pub file: String,
     pub line: u64,
-    /// As it is written, with one space between words.
+    /// The text of the rule, with whitespace collapsed to single spaces.
     #[serde(deserialize_with = "one_space")]
     pub rule: String,
     pub error: Option<String>,
 }
 
-/// A setting that was taken out and waits for a restart is a row without a file: no line.
+/// Deserializes only the rows that have a file. A removed setting with a pending restart appears as
+/// a row without one.
 fn with_a_file<'de, D: Deserializer<'de>>(rows: D) -> Result<Vec<SettingLine>, D::Error> {
     let rows = Vec::<serde_json::Value>::deserialize(rows)?.into_iter();
     let lines = rows.filter(|row| !row["file"].is_null()).map(SettingLine::deserialize);
@@ -93,14 +93,14 @@ fn one_space<'de, D: Deserializer<'de>>(value: D) -> Result<String, D::Error> {
     Ok(text.split_whitespace().collect::<Vec<_>>().join(" "))
 }
 
-/// Settings whose values may hold a password: that they are set is told, no more.
+/// The settings whose values may contain a password. The query reports only that they are set.
 const HIDDEN: [&str; 2] = ["primary_conninfo", "ssl_passphrase_command"];
 
-/// The name that stands for all of them.
+/// The wildcard that requests every setting.
 pub const EVERY: &str = "*";
 
-/// Roles that may do more than they were granted: as superuser, by replication,
-/// past row security, or through the server's own account.
+/// The query for roles that can exceed their grants: as a superuser, through replication, by
+/// bypassing row security, or through the server's operating system account.
 pub(super) const POWERS: &str = "SELECT jsonb_build_object('powers', \
     coalesce(jsonb_object_agg(p.name, p.powers), '{}')) FROM (SELECT r.rolname::text AS name, array_remove(ARRAY[\
     CASE WHEN r.rolsuper THEN 'SUPERUSER' END, CASE WHEN r.rolreplication THEN 'REPLICATION' END, \
@@ -110,9 +110,11 @@ pub(super) const POWERS: &str = "SELECT jsonb_build_object('powers', \
     FROM pg_roles g WHERE g.rolsuper AND NOT r.rolsuper AND pg_has_role(r.oid, g.oid, 'MEMBER')) AS powers \
     FROM pg_roles r WHERE r.rolname !~ '^pg_') p WHERE cardinality(p.powers) > 0;\n";
 
-/// One statement, so that it is answered whole or not at all, and where it fails
-/// the others are asked all the same. Any member answers it. `to_jsonb`: before
-/// 16 the view has no column `file_name`.
+/// Returns the query for the effective configuration, which works on standbys too.
+///
+/// It is a single statement, so its result is either complete or missing, and its failure does not
+/// stop the other queries. It uses `to_jsonb` because `pg_hba_file_rules` has no `file_name` column
+/// before PostgreSQL 16.
 pub(super) fn statement(names: &BTreeSet<String>) -> String {
     let asked = if names.contains(EVERY) {
         " OR true".to_owned()

@@ -1,5 +1,5 @@
-//! Owns the text that asks `PostgreSQL`: one psql over the local socket, in
-//! transactions that cannot write. Must not know how the answers are read.
+//! Builds the PostgreSQL probe: a single psql process that runs read-only transactions over the
+//! local socket.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +9,8 @@ use super::{GrantKey, GrantOn, PostgresNeeds};
 use crate::shell::quote;
 use crate::sql::{argument, conninfo, literal, literals};
 
-/// The section's body. A host without a server says so; one that follows says
-/// only that, and what it runs with.
+/// Returns the probe script. A host without a running server reports only that. A standby reports
+/// only its role and its effective configuration.
 pub(crate) fn ask(needs: &PostgresNeeds, seconds: u32) -> String {
     let server = &needs.server;
     format!(
@@ -60,7 +60,7 @@ fn statements(needs: &PostgresNeeds) -> String {
     text
 }
 
-/// Statements inside of a database that may not be there yet.
+/// Wraps statements so that they run in `database`, and are skipped if it does not exist yet.
 fn within(database: &str, body: &str) -> String {
     format!(
         "SELECT EXISTS (SELECT FROM pg_database WHERE datname = {}) AS hac_there \\gset\n\\if :hac_there\n\
@@ -82,7 +82,8 @@ fn roles(names: &BTreeSet<String>) -> String {
     )
 }
 
-/// Databases, and things inside of any; what it grants in advance is none.
+/// Returns the query for the databases and objects that the roles own. Default privileges do not
+/// count as objects.
 fn holdings(names: &BTreeSet<String>) -> String {
     format!(
         "SELECT jsonb_build_object('holder', r.rolname, 'databases', (SELECT coalesce(jsonb_agg(d.datname), \
@@ -115,8 +116,8 @@ fn extensions(names: Vec<&str>) -> String {
     )
 }
 
-/// What there is to have privileges on, without the user's own; a row even
-/// where there is nothing, but none where the database or schema is missing.
+/// Returns the query for one grant, excluding objects that the user owns. It yields a row even if
+/// there are no objects, but no row if the database or schema is missing.
 fn grant(index: usize, key: &GrantKey) -> String {
     let who = oid("pg_roles WHERE rolname", &key.user);
     let database = format!("pg_database WHERE datname = {}", literal(&key.database));
@@ -151,7 +152,8 @@ fn oid(of: &str, name: &str) -> String {
     format!("(SELECT oid FROM {of} = {})", literal(name))
 }
 
-/// Privileges on what the database's owner makes there later.
+/// Returns the subquery for default privileges on objects that the database's owner creates in the
+/// future.
 fn later(key: &GrantKey, space: &str, who: &str) -> Option<String> {
     let kind = match key.on {
         GrantOn::Tables => 'r',

@@ -1,25 +1,27 @@
-//! Owns the session in which `PostgreSQL` is asked and changed: who it is, and what of it is
-//! seen. Must not know any statement.
+//! The psql session that probes and changes use: its user, and the options that keep its statements
+//! out of logs.
 
 use super::PostgresServer;
 use crate::shell::quote;
 use crate::sql::conninfo;
 
-/// Where Debian's servers listen locally.
+/// The directory of PostgreSQL's Unix sockets on Debian.
 pub(super) const SOCKETS: &str = "/var/run/postgresql";
-/// Nothing of a session lands in the server's log or in `pg_stat_activity`.
+/// The options that keep a session's statements out of the server log and `pg_stat_activity`.
 const QUIET: &str = "-c log_statement=none -c log_duration=off -c log_min_duration_statement=-1 \
                      -c log_min_duration_sample=-1 -c log_transaction_sample_rate=0 \
                      -c log_min_error_statement=panic -c track_activities=off \
                      -c pg_stat_statements.track_utility=off -c client_min_messages=warning";
-/// For probes. The time is below that of a probe's section. `TimescaleDB` answers nobody
-/// until its database has the version of its package.
+/// The additional options for probes. The statement timeout is shorter than that of a probe
+/// section. TimescaleDB is not loaded, because it rejects all queries until the extension's version
+/// matches its package.
 const READING: &str =
     "-c default_transaction_read_only=on -c statement_timeout=8s -c timescaledb.disable_load=on";
 
 impl PostgresServer {
-    /// psql as the superuser, by the operating system's word (peer), statements
-    /// on its standard input. setpriv opens no PAM session and writes nothing.
+    /// Returns the command that runs psql as the superuser with peer authentication, reading
+    /// statements from standard input. It uses setpriv, which opens no PAM session and logs
+    /// nothing.
     pub fn session(&self, database: &str, reading: bool) -> String {
         let options = if reading { format!("{QUIET} {READING}") } else { QUIET.to_owned() };
         format!(

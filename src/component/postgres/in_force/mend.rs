@@ -1,6 +1,5 @@
-//! Owns the script that lets a server run with what was asked for: what was set
-//! past Patroni goes, Patroni writes its files anew, and the script waits until
-//! they were read. Must not know how differences are found.
+//! Builds the script that restores a server's declared configuration. It removes settings made
+//! outside Patroni, has Patroni rewrite its files, and waits until the server has loaded them.
 
 use super::unasked::{OF_INITDB, OF_PATRONI};
 use crate::component::postgres::facts::PostgresServer;
@@ -14,13 +13,15 @@ pub(super) struct Mend<'a> {
     pub unit: &'a str,
     pub settings: Fields,
     pub rules: Vec<String>,
-    /// Until Patroni took over what was changed in etcd.
+    /// The seconds to wait for Patroni to apply the configuration from etcd.
     pub seconds: u64,
 }
 
-/// `ALTER SYSTEM` changes a file, so it works on a standby too. RESET ALL does
-/// not read the file, so one that does not read is mended too; of `pg_file_settings`
-/// it would not show behind a mistake in another file.
+/// The SQL that clears `postgresql.auto.conf` if the file contains any setting.
+///
+/// `ALTER SYSTEM` only changes a file, so it works on a standby. `RESET ALL` does not parse the
+/// file, so it also repairs a malformed one. The file is checked directly because an error in
+/// another file would hide it from `pg_file_settings`.
 const RESET: &str = "SELECT 'ALTER SYSTEM RESET ALL' WHERE pg_read_file('postgresql.auto.conf', 0, 1000000, true) \
                      ~ '(^|\\n)[[:space:]]*[^#[:space:]]' \\gexec\n";
 
@@ -47,13 +48,13 @@ impl Mend<'_> {
         )
     }
 
-    /// Comments out one line that Patroni never writes anew, if it still sets that
-    /// name; a line of `initdb` has its value back. As the server's own user: the
-    /// folder is that user's.
+    /// Returns a command that comments out a line in a file that Patroni does not rewrite, provided
+    /// that the line still sets the same name. A setting from `initdb` is reset to its default
+    /// instead. The command runs as `postgres`, which owns the directory.
     fn take_out(&self, field: &Field) -> Option<String> {
         let (file, line) = place(&field.from)?;
         let below = file.strip_prefix(self.data)?.strip_prefix('/')?;
-        // Those are written anew.
+        // These files are rewritten anyway.
         if ["postgresql.conf", "postgresql.auto.conf", "pg_hba.conf"].contains(&below) {
             return None;
         }
@@ -63,7 +64,7 @@ impl Mend<'_> {
         } else {
             format!("{line}{{")
         };
-        // Without that line a server would owe a restart, for the value it runs with.
+        // Removing the line would cause a pending restart, even though the value does not change.
         let (first, edit) = if OF_INITDB.iter().any(|(known, _)| *known == name) {
             let ask = format!("SELECT boot_val FROM pg_settings WHERE name = {};\n", literal(&name));
             let ask = format!("printf %s {} | {}", quote(&ask), self.server.session("postgres", false));
@@ -78,7 +79,8 @@ impl Mend<'_> {
         ))
     }
 
-    /// Patroni's files hold what they shall, and the server read them.
+    /// Returns the query that checks that Patroni's files have the desired contents and that the
+    /// server has loaded them.
     fn taken(&self) -> String {
         let row = |(name, value): (&String, &String)| format!("({}, {})", literal(name), literal(value));
         let rows: Vec<String> = self.settings.iter().map(row).collect();
@@ -101,7 +103,7 @@ impl Mend<'_> {
     }
 }
 
-/// `off (/data/postgresql.base.conf:851)` stands in that file, in that line.
+/// Extracts the file and line number from a value such as `off (/data/postgresql.base.conf:851)`.
 fn place(from: &str) -> Option<(&str, u64)> {
     let inside = from.rsplit_once('(')?.1.strip_suffix(')')?;
     let place = inside.split_once(", ").map_or(inside, |(place, _)| place);

@@ -1,7 +1,6 @@
-//! Owns which settings Patroni and `initdb` write without being asked. Must not
-//! know what is asked for, nor how it is compared.
+//! The settings that Patroni and `initdb` write without being declared.
 
-/// What Patroni sets where nobody else does (its `CMDLINE_OPTIONS`).
+/// The defaults that Patroni sets unless they are overridden (its `CMDLINE_OPTIONS`).
 pub(super) const BY_PATRONI: [(&str, &str); 5] = [
     ("hot_standby", "on"),
     ("max_locks_per_transaction", "64"),
@@ -9,7 +8,7 @@ pub(super) const BY_PATRONI: [(&str, &str); 5] = [
     ("max_worker_processes", "8"),
     ("track_commit_timestamp", "off"),
 ];
-/// What it writes with values that only it knows, as they differ by member and time.
+/// The settings whose values Patroni computes, and which vary by member and over time.
 pub(super) const OF_PATRONI: [&str; 11] = [
     "hot_standby_feedback",
     "primary_conninfo",
@@ -23,8 +22,8 @@ pub(super) const OF_PATRONI: [&str; 11] = [
     "recovery_target_xid",
     "synchronous_standby_names",
 ];
-/// What `initdb` writes into what becomes `postgresql.base.conf`. Of those that
-/// `true` stands with it takes the value from where it runs.
+/// The settings that `initdb` writes to the file that becomes `postgresql.base.conf`. The flag is
+/// true if `initdb` takes the value from its environment.
 pub(super) const OF_INITDB: [(&str, bool); 13] = [
     ("datestyle", true),
     ("default_text_search_config", true),

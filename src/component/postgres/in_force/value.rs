@@ -1,9 +1,9 @@
-//! Owns whether two texts are one value of a PostgreSQL setting: `4GB` and 524288
-//! pages of 8 kB. Must not know which settings there are.
+//! Compares the values of PostgreSQL settings across notations, such as `4GB` and 524288 pages of 8
+//! kB.
 
 use crate::component::postgres::facts::SettingFact;
 
-/// Bytes or microseconds in one of each unit; PostgreSQL tells upper from lower case.
+/// The size of each unit in bytes or microseconds. Units are case-sensitive in PostgreSQL.
 const UNITS: [(&str, f64); 11] = [
     ("B", 1.0),
     ("kB", 1024.0),
@@ -18,11 +18,11 @@ const UNITS: [(&str, f64); 11] = [
     ("d", 8.64e10),
 ];
 
-/// Words of a truth value; `o` alone could be either.
+/// The spellings of booleans. Any prefix is accepted except `o`, which is ambiguous.
 const TRUTHS: [(&str, bool); 6] =
     [("true", true), ("yes", true), ("on", true), ("false", false), ("no", false), ("off", false)];
 
-/// The text gives the value that the server tells.
+/// Returns whether `text` denotes the value that the server reports.
 pub(super) fn same(text: &str, setting: &SettingFact) -> bool {
     let numbers = || number(text, setting).zip(number(&setting.value, setting));
     match setting.kind.as_str() {
@@ -38,12 +38,14 @@ pub(super) fn same(text: &str, setting: &SettingFact) -> bool {
     }
 }
 
-/// Lists are kept as they were written, dates and zones in PostgreSQL's own case.
+/// Removes whitespace and case. PostgreSQL keeps lists as written, but changes the case of date
+/// styles and time zones.
 fn plain(text: &str) -> String {
     text.chars().filter(|c| !c.is_whitespace()).flat_map(char::to_lowercase).collect()
 }
 
-/// A whole number is rounded to its own unit.
+/// Returns whether two numbers are equal, allowing for the rounding of an integer setting to its
+/// unit.
 fn alike((one, other): (f64, f64)) -> bool {
     (one - other).abs() < 0.5 || (one - other).abs() <= other.abs() * 1e-9
 }
@@ -59,7 +61,7 @@ fn truth(text: &str) -> Option<bool> {
     TRUTHS.iter().find(|(word, _)| word.starts_with(&text)).map(|(_, truth)| *truth)
 }
 
-/// In the setting's own unit.
+/// Parses a number and converts it to the setting's unit.
 fn number(text: &str, setting: &SettingFact) -> Option<f64> {
     let (value, unit) = split(text)?;
     let Some(own) = setting.unit.as_deref().filter(|own| !own.is_empty()) else {
@@ -75,7 +77,7 @@ fn number(text: &str, setting: &SettingFact) -> Option<f64> {
     Some(value * size(unit)? / (many * size(own)?))
 }
 
-/// `-4.5 MB` is a number and a unit.
+/// Splits a value such as `-4.5 MB` into its number and unit.
 fn split(text: &str) -> Option<(f64, &str)> {
     let text = text.trim();
     let digits = |base, digits| u32::from_str_radix(digits, base).ok().map(|number| (f64::from(number), ""));
@@ -89,7 +91,7 @@ fn split(text: &str) -> Option<(f64, &str)> {
     Some((text[..at].trim().parse().ok()?, &text[at..]))
 }
 
-/// The value with its unit, as people write it: `131072kB`.
+/// Formats the setting's value with its unit, as in `131072kB`.
 pub(super) fn shown(setting: &SettingFact) -> String {
     let unit = setting.unit.as_deref().unwrap_or_default();
     match (setting.value.parse::<f64>(), split(unit)) {
@@ -100,8 +102,10 @@ pub(super) fn shown(setting: &SettingFact) -> String {
     }
 }
 
-/// Not set by the session that asks, nor for its role or database, nor by how the server
-/// was started; nor hidden, as `archive_command` is until `archive_mode` is on.
+/// Returns whether the reported value reflects the configuration files.
+///
+/// It does not if it comes from the probe's session, role or database, or from the command line. It
+/// also does not if it is hidden, as `archive_command` is until `archive_mode` is on.
 pub(super) fn stands(setting: &SettingFact) -> bool {
     let elsewhere = ["client", "session", "user", "database", "database user", "command line"];
     !elsewhere.contains(&setting.source.as_str()) && setting.value != "(disabled)"
