@@ -1,10 +1,10 @@
-//! Owns an earlier time of a database beside its data: the scripts that bring it there. `[backup]`
-//! put a program on the hosts for it. Must not know who wants it.
+//! The scripts that restore a point-in-time clone next to the live data, using a program that
+//! `[backup]` installs on the hosts.
 
 use crate::shell::words;
 
-/// Waits until all that PostgreSQL wrote until now is in the archive. Where it cannot hand that
-/// over, earlier moments are there all the same.
+/// Returns a script that switches the WAL segment and waits until it is archived. If archiving does
+/// not work, earlier points in time can still be restored.
 pub(crate) fn hand_over(port: u16) -> String {
     format!(
         r#"cd /
@@ -17,7 +17,8 @@ done"#
     )
 }
 
-/// `of` is "cluster" or a component, `port` that of the copy, and `target` as pgBackRest takes it.
+/// Returns the command that starts a clone on `port`. `component` is "cluster" or a component's
+/// name, and `target` holds pgBackRest's target options.
 pub(super) fn start(of: &str, port: u16, target: &[String]) -> String {
     let port = port.to_string();
     let arguments = [of, &port].into_iter().chain(target.iter().map(String::as_str));

@@ -1,9 +1,9 @@
-//! Owns what a host says that looks after the backups: of one database each. Must not know who asks.
+//! The scripts that create, verify and expire backups, and the parser for their results.
 
 use crate::shell::quote;
 
-/// A script that reads them back (`verify`), or removes some (`expire`). Of the files of
-/// `[dumps]` the old ones go by themselves.
+/// Returns a script that runs `action`, which is `verify` or `expire`. Only `verify` also covers
+/// `[dumps]`, because old dumps expire automatically.
 pub(crate) fn cares(word: &str) -> String {
     let backups = format!(
         "test ! -e /etc/pgbackrest/backup || {{ cd / && runuser -u postgres -- /etc/pgbackrest/backup {word}; }}"
@@ -12,30 +12,33 @@ pub(crate) fn cares(word: &str) -> String {
     if word == "verify" { format!("{dumps}\n{backups}") } else { backups }
 }
 
-/// Where a host does not make backups.
+/// A script prefix that exits successfully on a host that does not make backups.
 const NONE: &str = "test -e /etc/systemd/system/pgbackrest-backup@.service || exit 0\n";
 
-/// A script that begins a backup, `full` or `diff`, and does not wait for it.
+/// Returns a script that starts a `full` or `diff` backup without waiting for it.
 pub(crate) fn begins(kind: &str) -> String {
     format!("{NONE}systemctl start --no-block pgbackrest-backup@{kind}.service")
 }
 
-/// A script that waits for it, and fails as it does. Each line is how far it is.
+/// Returns a script that waits for the backup, prints its progress line by line, and fails if the
+/// backup fails.
 pub(crate) fn ends(kind: &str) -> String {
     let parser = quote(include_str!("../../../templates/backup/info.pl"));
     format!("{NONE}unit=pgbackrest-backup@{kind}.service parse_info={parser}\n{}", include_str!("ends.sh"))
 }
 
+/// The result of verifying or expiring the backups of one stanza.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Care {
-    /// pgBackRest's name of the database.
+    /// The name of the pgBackRest stanza.
     pub name: String,
-    /// What is wrong, or what was removed.
+    /// The problems that were found, or the backups that were removed.
     pub told: Vec<String>,
 }
 
 impl Care {
-    /// `cold:` opens what is said of it, a line each: `cold: ...`.
+    /// Parses lines of the form `STANZA: MESSAGE`. A line with only `STANZA:` shows that the stanza
+    /// was processed.
     pub(crate) fn read(text: &str) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for (name, told) in text.lines().filter_map(|line| line.split_once(':')) {

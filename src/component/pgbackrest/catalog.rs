@@ -206,7 +206,8 @@ impl Catalog {
         segment
     }
 
-    /// Returns the same segment if later ones exist, so that it is a gap and not the end.
+    /// Returns the first missing segment if it is a gap, which means that the backup itself needs
+    /// it or later segments exist.
     pub(crate) fn gap_after(&self, history: &History, backup: &BackupSet) -> Option<Segment> {
         let missing = self.first_missing(history, backup);
         let is_needed = missing.number <= self.segment_size.number(Lsn(backup.stop.0.saturating_sub(1)));

@@ -1,9 +1,10 @@
-//! Owns the scripts of drills about backups. Must not know what is expected of them.
+//! The scripts for the backup drills.
 
 use super::beside;
 use crate::shell::quote;
 
-/// Tells the numbers that drills wrote until a restore point, and removes that copy again.
+/// Returns a script that restores a clone to a restore point, prints the numbers that drills wrote,
+/// and removes the clone.
 pub(crate) fn rows_at(point: &str, port: u16) -> String {
     let target = ["--type=name", &format!("--target={point}"), "--target-action=promote"].map(str::to_owned);
     format!(
@@ -20,8 +21,8 @@ runuser -u postgres -- psql -p {port} -d postgres -XAtc 'select number from hacl
     )
 }
 
-/// Reads all backups of a database back, below `folder`, as if a file of the newest one were
-/// spoiled: only this script sees another file in its place.
+/// Returns a script that verifies a stanza's backups as if a file in the newest full backup were
+/// corrupt. The corrupt copy is visible only in the script's own mount namespace.
 pub(crate) fn spoiled(folder: &str, name: &str) -> String {
     format!(
         "set -- {} {}\n{}",

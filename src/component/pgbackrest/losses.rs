@@ -6,7 +6,7 @@ use crate::report::faults::Outcome;
 
 const COMPONENT: &str = "backup";
 
-/// The name of the repository's host, or a description of its bucket.
+/// Returns the name of the repository's host, or a description of its bucket.
 fn repository(inventory: &Inventory) -> Option<String> {
     if !inventory.hosts().iter().any(|host| host.has(COMPONENT)) {
         return None;
@@ -16,7 +16,8 @@ fn repository(inventory: &Inventory) -> Option<String> {
     Some(host.unwrap_or("the S3 bucket").to_owned())
 }
 
-/// Every host runs pgBackRest, but all of them depend on one repository.
+/// Returns the effect of losing one host. Every host runs pgBackRest, but all of them depend on one
+/// repository.
 pub(crate) fn single_loss(inventory: &Inventory) -> Option<Outcome> {
     let repository = repository(inventory)?;
     let then = format!("backups and WAL archiving stop if {repository} is lost, and continue otherwise");

@@ -48,7 +48,8 @@ impl Unresolvable {
 }
 
 impl RecoveryPlan {
-    /// `history` is the user's choice. Without one, the timeline that was current at the time is used.
+    /// Plans a recovery to `time` along `history`. If the user chose no history, the timeline that
+    /// was current at that time is used.
     pub(crate) fn to_time(
         catalog: &Catalog,
         time: Timestamp,

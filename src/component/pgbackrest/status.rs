@@ -69,7 +69,7 @@ fn add_restorability(cluster: &Cluster<'_>, instance: &Instance, section: &mut S
     section.lines.push(("restorable", format!("{name}: {text}"), tone));
 }
 
-/// One line of the script.
+/// Adds one line of the status script's output to the section.
 fn tell(line: &str, now: u64, section: &mut Section, newest: &mut Vec<String>) {
     let (kind, rest) = line.split_once(' ').unwrap_or_default();
     let words: Vec<&str> = rest.split(' ').collect();

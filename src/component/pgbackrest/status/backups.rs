@@ -11,42 +11,43 @@ use crate::component::pgbackrest::target_time::format_time;
 use crate::report::size::bytes;
 use crate::report::table::aligned;
 
-/// What a host is asked for [`Backups::read`].
+/// The command whose output [`Backups::parse`] reads.
 pub(crate) const QUESTION: &str = "runuser -u postgres -- pgbackrest --output=json info";
 
-/// One copy of the data.
+/// One backup in the repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Backup {
     pub label: String,
-    /// `full`, `diff` or `incr`.
+    /// The backup type: `full`, `diff` or `incr`.
     pub kind: String,
     /// The completion time in UTC.
     pub end: String,
     #[serde(skip)]
     completed: Timestamp,
-    /// Bytes of the data, and what it takes in the repository.
+    /// The size of the database in bytes.
     pub size: u64,
+    /// The space that the backup takes in the repository, in bytes.
     pub kept: u64,
 }
 
-/// All good ones of one database, the oldest first.
+/// The usable backups of one instance, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Backups {
-    /// The component that it belongs to; none for that of the cluster.
+    /// The component that owns the instance, or `None` for the Patroni cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub of: Option<String>,
     #[serde(rename = "backups")]
     pub rows: Vec<Backup>,
-    /// Percent that the one is done which is being made.
+    /// The progress of the running backup in percent, if one is running.
     pub running: Option<u64>,
-    /// `None` if the WAL archive was not read.
+    /// The recoverable ranges, or `None` if the WAL archive was not read.
     #[serde(skip)]
     ranges: Option<Vec<Range>>,
 }
 
 impl Backups {
-    /// Reads `pgbackrest --output=json info`, which ends well whatever it says. Those of the
-    /// cluster come first.
+    /// Parses the output of `pgbackrest --output=json info`, which exits successfully even if it
+    /// reports an error. The cluster's backups come first.
     pub(crate) fn read(text: &str, cluster: &str) -> Result<Vec<Self>, String> {
         let stanzas: Vec<Value> = serde_json::from_str(text)
             .map_err(|_| "pgBackRest cannot read the repository: is it another passphrase?".to_owned())?;
@@ -61,7 +62,7 @@ impl Backups {
     }
 
     fn of(own: &Value, of: Option<String>) -> Result<Self, String> {
-        // 2 is a repository without a backup.
+        // Status 2 means that the repository has no backup yet.
         if !matches!(own["status"]["code"].as_u64(), Some(0 | 2)) {
             let said = own["repo"][0]["status"]["message"].as_str().or(own["status"]["message"].as_str());
             return Err(said.unwrap_or("the repository cannot be read").to_owned());
@@ -150,7 +151,7 @@ fn backup(one: &Value) -> Option<Backup> {
 mod tests {
     use super::*;
 
-    /// As 2.55 said it in the lab, without what is not read.
+    /// The output of pgBackRest 2.55, without the unused fields.
     const INFO: &str = r#"[{"backup":[{"error":false,"info":{"delta":23498752,"repository":{"delta":2831155},"size":23498752},"label":"20261220-093134F","timestamp":{"start":1797759094,"stop":1797759103},"type":"full"}],"name":"cold","repo":[{"key":1,"status":{"code":0,"message":"ok"}}],"status":{"code":0,"message":"ok"}}]"#;
 
     #[test]

@@ -1,4 +1,4 @@
-//! Owns what a host says of its files of `[dumps]`. Must not know who asks.
+//! Lists the dump files that `[dumps]` keeps on a host.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,16 +8,16 @@ use serde::Serialize;
 use crate::report::size::bytes;
 use crate::report::table::aligned;
 
-/// What a host is asked for [`Dumps::read`].
+/// The command whose output [`Dumps::parse`] reads.
 pub(crate) const QUESTION: &str = "/usr/local/sbin/dump-databases list";
 
-/// All files of one database.
+/// A summary of the dump files of one database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct File {
     pub of: String,
-    /// As it stands in the name of the newest: `2026-12-20T030000`, in UTC.
+    /// The UTC timestamp in the newest file's name, such as `2026-12-20T030000`.
     pub newest: String,
-    /// Bytes of the newest.
+    /// The size of the newest file in bytes.
     pub size: u64,
     pub kept: usize,
 }
@@ -29,7 +29,7 @@ pub(crate) struct Dumps {
 }
 
 impl Dumps {
-    /// Reads `NAME.TIME.age BYTES`, a line each.
+    /// Parses lines of the form `NAME.TIME.age BYTES`.
     pub(crate) fn read(host: &str, text: &str) -> Self {
         let mut all: BTreeMap<&str, Vec<(&str, u64)>> = BTreeMap::new();
         for (file, size) in text.lines().filter_map(|line| line.rsplit_once(' ')) {
