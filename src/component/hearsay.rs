@@ -1,5 +1,7 @@
-//! Owns what hosts that answer are asked about those that could not be looked at:
-//! who answers them in the cluster's own network. Must not judge what they say.
+//! Plans the probes that reachable hosts send to unreachable ones over the cluster's own network.
+//!
+//! A host that hacluster cannot reach may still be a working member, so its peers are used to
+//! check.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +12,11 @@ use crate::facts::{Health, Needs};
 use crate::inventory::Host;
 use crate::plan::Observed;
 
-/// Hosts that are asked: two, as one may be cut off from a third.
+/// The number of hosts that probe their peers. A single host could itself be cut off from the peer.
 const ASKED: usize = 2;
 
-/// What is asked of whom; nothing where every member was looked at.
+/// Returns the peer probes to run, by probing host. The map is empty if there is nothing left to
+/// find out.
 pub(crate) fn questions(
     hosts: &[Host],
     vip: Option<String>,
@@ -61,7 +64,7 @@ pub(crate) fn questions(
         .collect()
 }
 
-/// Members on `host` of which nobody knows how they are.
+/// Returns the endpoints of the members on `host` whose health is unknown.
 fn unknown(hosts: &[Host], host: &str, asked: &Needs, observed: &Observed) -> Peer {
     let view = &observed.view;
     let etcd = asked.services.etcd.iter().filter(|(name, _)| {
@@ -77,7 +80,7 @@ fn unknown(hosts: &[Host], host: &str, asked: &Needs, observed: &Observed) -> Pe
     }
 }
 
-/// The same Patroni as others reach it.
+/// Converts a local Patroni endpoint to the endpoint that other hosts reach at `address`.
 fn at(local: &PatroniEndpoint, address: &str) -> PatroniEndpoint {
     PatroniEndpoint { url: local.url.replace("127.0.0.1", address), ..local.clone() }
 }

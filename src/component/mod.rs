@@ -1,5 +1,15 @@
-//! Owns what only one product needs, a room each. A file belongs to a floor of the engine
-//! by its name (`tests/house.rs`). Most components need none: `playbooks/` is enough.
+//! Product-specific code, with one directory per product.
+//!
+//! Most components are defined entirely in `playbooks/` and need no code. A product has a directory
+//! here if it needs its own probes (`facts`), quorum rules (`group`), resource kinds, a section in
+//! `status`, or a failure analysis for `explain faults` (`losses`).
+//!
+//! The engine reaches the products through a few registries: `services` lists the probes of one
+//! host, `services_view` combines the results of all hosts, and `sections` lists the contributions
+//! to reports.
+//!
+//! A file's name determines the architectural layer to which it belongs, and therefore which
+//! modules it may import. The architecture test enforces this.
 
 pub mod etcd;
 pub(crate) mod hearsay;
@@ -18,5 +28,5 @@ pub mod services_view;
 
 pub use postgres::systems::Systems;
 
-/// What a plan knows of restarts that its own changes will make necessary.
+/// Predicts the restarts that a plan's own changes will require.
 pub(crate) use patroni::restarts as foresight;

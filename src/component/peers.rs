@@ -1,6 +1,5 @@
-//! Owns what a host is asked about others that cannot be looked at: their etcd
-//! members and their Patroni, over its network, and how old Patroni's locks are.
-//! Must not know who cannot be looked at.
+//! Probes that one host runs against its peers: the health of their etcd members and Patroni, and
+//! the age of Patroni's leases in etcd.
 
 use std::collections::BTreeMap;
 
@@ -10,34 +9,34 @@ use super::etcd::facts::{self as etcd, EtcdEndpoint, EtcdFact};
 use super::patroni::facts::{self as patroni, PatroniEndpoint, PatroniFact};
 use crate::shell::quote;
 
-/// One host to ask for.
+/// The endpoints to probe on one peer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Peer {
     pub etcd: BTreeMap<String, EtcdEndpoint>,
-    /// Its URL is of that host's own address.
+    /// The Patroni endpoint, with the peer's network address in its URL.
     pub patroni: Option<PatroniEndpoint>,
 }
 
-/// What one host is asked about others, by their names.
+/// The peer probes that one host runs.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PeerNeeds {
     pub peers: BTreeMap<String, Peer>,
-    /// A member that tells how long ago each of Patroni's locks was renewed.
+    /// The etcd member to query for the time since each Patroni lease was renewed.
     pub locks: Option<EtcdEndpoint>,
 }
 
-/// What one host said of another.
+/// The results of probing one peer.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PeerFact {
     pub etcd: BTreeMap<String, EtcdFact>,
     pub patroni: Option<PatroniFact>,
 }
 
-/// What one host said of others.
+/// The results of all peer probes that one host ran.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PeerFacts {
     pub peers: BTreeMap<String, PeerFact>,
-    /// Seconds since each of Patroni's locks was renewed, the oldest first.
+    /// The seconds since each Patroni lease was renewed, oldest first.
     pub locks: Vec<u64>,
 }
 
@@ -51,7 +50,8 @@ fn patroni_section(host: &str) -> String {
 
 const LOCKS: &str = "locks";
 
-/// Names and texts of the sections; each may wait for a host that is dead.
+/// Returns the name and script of each probe section. Any of them may block on a dead host until it
+/// times out.
 pub(super) fn sections(needs: &PeerNeeds) -> Vec<(String, String)> {
     let mut sections = Vec::new();
     for (host, peer) in &needs.peers {
@@ -63,8 +63,8 @@ pub(super) fn sections(needs: &PeerNeeds) -> Vec<(String, String)> {
     sections
 }
 
-/// All leases of the etcd that is Patroni's own, an answer each: one a Patroni. Needs
-/// no password, as no key is named.
+/// Returns a script that prints the TTL of every lease in Patroni's etcd, one response per line.
+/// Each Patroni holds one lease. No password is needed, because the requests name no key.
 fn locks(at: &EtcdEndpoint) -> String {
     let ask = format!("curl -q {}", etcd::tls(at));
     let url = |path: &str| quote(&format!("{}/v3/lease/{path}", at.client_url));
@@ -76,7 +76,8 @@ fn locks(at: &EtcdEndpoint) -> String {
     )
 }
 
-/// Reads what `section` gives for a name; one that was not answered says nothing.
+/// Parses the results, using `section` to look up a section's output by name. Missing sections are
+/// skipped.
 pub(super) fn read<'a>(needs: &PeerNeeds, section: impl Fn(&str) -> Option<&'a str>) -> PeerFacts {
     let mut facts = PeerFacts::default();
     for (host, peer) in &needs.peers {
@@ -108,7 +109,7 @@ fn ages(body: &str) -> Vec<u64> {
 mod tests {
     use super::*;
 
-    /// As etcd 3.5.16 says it; the last one expired while it was asked.
+    /// The responses are from etcd 3.5.16. The last lease expired during the query.
     #[test]
     fn the_age_of_a_lock_is_what_is_gone_of_its_lease() {
         let body = r#"{"header":{"member_id":"59"}, "ID":"5771822721872816700", "TTL":"17", "grantedTTL":"20"}

@@ -1,18 +1,19 @@
-//! Owns what holds for every service that answers in JSON, a text a line. Must not know
-//! any of them.
+//! Helpers for calling JSON REST APIs with curl.
 
 use serde_json::Value;
 
-/// Seconds one REST answer may take; a healthy one needs milliseconds.
+/// The timeout for one REST request, in seconds. A healthy service responds in milliseconds.
 pub(super) const REST_SECONDS: u32 = 3;
-/// Seconds another host may take to accept a connection: it is in the same LAN.
+/// The timeout for connecting to another host, in seconds. It is short because all hosts share a
+/// LAN.
 pub(super) const CONNECT_SECONDS: u32 = 1;
 
+/// Parses each line as a JSON document, and skips the lines that are not JSON.
 pub(super) fn answers(body: &str) -> impl Iterator<Item = Value> {
     body.lines().filter_map(|line| serde_json::from_str(line).ok())
 }
 
-/// A value inside the double quotes of a curl configuration.
+/// Escapes a value for use between double quotes in a curl configuration file.
 pub(crate) fn curl_quoted(value: &str) -> String {
     value.replace('\\', r"\\").replace('"', "\\\"")
 }

@@ -1,5 +1,4 @@
-//! Owns which components tell in `status` how they are, and in `explain faults` what they
-//! survive. Must not know what they tell.
+//! Lists the components that contribute to `status` and to `explain faults`.
 
 use super::{etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, sentinel};
 use crate::facts::Needs;
@@ -7,7 +6,7 @@ use crate::inventory::{Host, Inventory};
 use crate::report::faults::{Losses, Outcome};
 use crate::report::section::{Cluster, Section};
 
-/// In the order of the columns.
+/// The functions that build the sections of `status`, in column order.
 pub(crate) const SECTIONS: [fn(&Cluster<'_>) -> Section; 7] = [
     etcd::status::section,
     patroni::status::section,
@@ -18,7 +17,7 @@ pub(crate) const SECTIONS: [fn(&Cluster<'_>) -> Section; 7] = [
     pgbackrest::status::section,
 ];
 
-/// Adds what they tell from, beside what steps ask a host.
+/// Adds the probes that `status` needs on a host beyond those that the steps request.
 pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     k3s::status::ask(inventory, needs);
     ingress::status::ask(inventory, host, needs);
@@ -27,16 +26,17 @@ pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     postgres::status::ask(inventory, host, needs);
 }
 
-/// Those that decide by votes.
+/// The failure analyses of the components that depend on a quorum.
 pub(crate) const LOSSES: [fn(&Inventory) -> Option<Losses>; 3] =
     [patroni::losses::losses, k3s::losses::losses, sentinel::losses::losses];
 
-/// Services whose hosts are not interchangeable, and the effect of losing one host.
+/// Returns the effect of losing one host on the services whose hosts are not interchangeable.
 pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<Outcome> {
     pgbackrest::losses::single_loss(inventory).into_iter().collect()
 }
 
-/// Components whose state without the `lost` hosts depends on which hosts those are.
+/// Returns the effect of losing the `lost` hosts on the components for which it matters which hosts
+/// are lost.
 pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
     [patroni::losses::without, pgbackrest::losses::without]
         .iter()

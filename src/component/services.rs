@@ -1,5 +1,4 @@
-//! Owns which products' services are asked on a host, and what they say: a field for each
-//! product, named here only. Must not know what follows from an answer.
+//! The service probes of one host and their results, with one field per product.
 
 use std::collections::BTreeMap;
 
@@ -11,37 +10,38 @@ use super::peers::{self, PeerFacts, PeerNeeds};
 use super::postgres::facts::{self as postgres, PostgresFacts, PostgresNeeds, PostgresServer};
 use crate::reading::{Fact, missing};
 
-/// A section of a probe: its name, and the text that asks.
+/// The name and shell script of one section of a probe.
 pub type Section = (String, String);
 
-/// What to ask of services.
+/// The service probes to run on one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServiceNeeds {
-    /// Members by name.
+    /// The local etcd members, by name.
     pub etcd: BTreeMap<String, EtcdEndpoint>,
     pub patroni: Option<PatroniEndpoint>,
-    /// Patroni does not wait for its server: the question comes again soon.
+    /// Whether Patroni should respond without waiting for PostgreSQL, because the probe is repeated
+    /// soon.
     pub patroni_at_once: bool,
     pub k3s: Option<K3sEndpoint>,
-    /// Servers by their port.
+    /// The queries for each local PostgreSQL server, by port.
     pub postgres: BTreeMap<String, PostgresNeeds>,
-    /// What is asked about other hosts.
+    /// The probes that this host runs against other hosts.
     pub peers: PeerNeeds,
 }
 
 impl ServiceNeeds {
-    /// What is asked of a local server, to add to.
+    /// Returns the queries for a local PostgreSQL server, inserting an empty set if there is none.
     pub fn postgres(&mut self, server: &PostgresServer) -> &mut PostgresNeeds {
         self.postgres.entry(server.port.clone()).or_insert_with(|| PostgresNeeds::new(server))
     }
 
-    /// Only what tells how groups and their members are.
+    /// Keeps only the probes that report the health of groups and their members.
     #[must_use]
     pub fn of_groups(self) -> Self {
         Self { etcd: self.etcd, patroni: self.patroni, k3s: self.k3s, ..Self::default() }
     }
 
-    /// The same of the group that is called `word`, for those who wait for it.
+    /// Returns only the health probes of the named group, for polling it.
     #[must_use]
     pub fn of_group(&self, word: &str) -> Self {
         match word {
@@ -56,7 +56,8 @@ impl ServiceNeeds {
         }
     }
 
-    /// Sections that wait for each other stand in one list; the lists are asked at once.
+    /// Returns the probe sections as lists. The lists run in parallel, and the sections within a
+    /// list run in sequence.
     pub fn sections(&self, seconds: u32) -> Vec<Vec<Section>> {
         let members = self.etcd.iter().map(|(name, at)| (format!("etcd:{name}"), etcd::question(at)));
         let patroni =
@@ -72,7 +73,7 @@ impl ServiceNeeds {
             .collect()
     }
 
-    /// Reads the answers: `section` gives the body and the exit status of one by its name.
+    /// Parses the results, using `section` to look up a section's output and exit status by name.
     pub fn read<'a>(&self, section: impl Fn(&str) -> Option<(&'a str, i32)>) -> ServiceFacts {
         let body = |name: &str| section(name).map(|(body, _)| body);
         let member = |name: &String| {
@@ -96,28 +97,28 @@ impl ServiceNeeds {
     }
 }
 
-/// What services of one host said.
+/// The results of the service probes on one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServiceFacts {
     pub etcd: BTreeMap<String, Fact<EtcdFact>>,
     pub patroni: Option<Fact<PatroniFact>>,
-    /// The etcd within its server of K3s.
+    /// The state of the etcd member embedded in the host's K3s server.
     pub k3s: Option<Fact<EtcdFact>>,
-    /// What its API said of the cluster, where that was asked.
+    /// The cluster state from the Kubernetes API, if it was queried.
     pub kubernetes: Option<KubernetesFact>,
-    /// What is inside each server, by its port.
+    /// The contents of each PostgreSQL server, by port.
     pub postgres: BTreeMap<String, PostgresFacts>,
-    /// What they said of others.
+    /// The results of probing other hosts.
     pub peers: PeerFacts,
 }
 
 impl ServiceFacts {
-    /// What is inside one server, where it was asked.
+    /// Returns the facts of a PostgreSQL server, if it was queried.
     pub fn server(&self, server: &PostgresServer) -> Option<&PostgresFacts> {
         self.postgres.get(&server.port)
     }
 
-    /// What members said of themselves counts no more, only that they hold data.
+    /// Discards the state that members reported, and keeps only whether they have data.
     pub fn forget_members(&mut self) {
         for fact in self.etcd.values_mut().chain(&mut self.k3s) {
             if let Fact::Present(member) = fact {
@@ -130,9 +131,10 @@ impl ServiceFacts {
         self.postgres.values_mut().for_each(|server| server.in_force = None);
     }
 
-    /// Takes over every reading of `newer`; what it did not ask stays.
+    /// Overwrites these facts with those in `newer`, and keeps the facts that `newer` did not
+    /// probe.
     pub fn merge(&mut self, newer: Self) {
-        // A word about others is as old as what its host said of its own members.
+        // Peer results expire as soon as the host reports on its own members again.
         if newer.patroni.is_some() || !newer.etcd.is_empty() || newer.peers != PeerFacts::default() {
             self.peers = newer.peers;
         }

@@ -1,5 +1,4 @@
-//! Owns what all hosts' services say together: a field for each product. Must not know
-//! what follows from it.
+//! The cluster-wide state of the services, combined from the facts of all hosts.
 
 use std::collections::BTreeMap;
 
@@ -12,20 +11,21 @@ use super::postgres::facts::{InForce, PostgresFacts};
 use super::services::ServiceFacts;
 use crate::reading::{Fact, several};
 
+/// The combined state of all services, with one field per product.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServicesView {
     pub etcd: EtcdView,
-    /// The etcd within K3s; each member is called as its host.
+    /// The etcd cluster embedded in K3s. Each member is named after its host.
     pub k3s: EtcdView,
     pub kubernetes: KubernetesFact,
     pub patroni: PatroniView,
-    /// What each host's `PostgreSQL` servers run with, by their ports, where they told.
+    /// The effective configuration of each PostgreSQL server that reported it, by host and port.
     pub in_force: BTreeMap<String, BTreeMap<String, InForce>>,
 }
 
 impl ServicesView {
-    /// Adds what one host said. `silent`: it does not answer any more, and what it said
-    /// before is no word about now.
+    /// Adds the facts of one host. If the host has become unreachable, its facts are stale and do
+    /// not count as its current state.
     pub(crate) fn add(&mut self, host: &str, said: &ServiceFacts, silent: bool) {
         for (name, fact) in &said.etcd {
             self.etcd.asked(name, host, fact, silent);
@@ -49,7 +49,8 @@ impl ServicesView {
         self.in_force.insert(host.to_owned(), said.postgres.iter().filter_map(told).collect());
     }
 
-    /// One host that heard a member outweighs those that did not.
+    /// Adds the results of the peer probes that `observer` ran. One successful probe outweighs any
+    /// number of failed ones.
     fn hear(&mut self, by: &str, said: &PeerFacts) {
         for (host, fact) in &said.peers {
             for (name, member) in &fact.etcd {
@@ -64,7 +65,7 @@ impl ServicesView {
         }
     }
 
-    /// What the `PostgreSQL` that Patroni on `host` runs has in force.
+    /// Returns the effective configuration of the PostgreSQL server that Patroni manages on `host`.
     pub fn patroni_runs_with(&self, host: &str) -> Option<&InForce> {
         let own = self.patroni.members.iter().find(|row| row.name == self.patroni.name(host));
         let port = own.and_then(|row| row.port).map(|port| port.to_string());
@@ -72,12 +73,12 @@ impl ServicesView {
         port.map_or_else(|| servers.values().next(), |port| servers.get(&port))
     }
 
-    /// What stops writes, with the way out, a sentence each.
+    /// Returns a message, including the remedy, for each etcd cluster whose alarms block writes.
     pub fn alarms(&self) -> Vec<String> {
         self.etcd.alarm("etcd").into_iter().chain(self.k3s.alarm(K3S_ETCD)).collect()
     }
 
-    /// Where a machine is that some service knows as a member.
+    /// Returns the address of the named member, if Patroni or either etcd cluster lists it.
     pub fn address_of(&self, name: &str) -> Option<String> {
         let patroni = self.patroni.members.iter().find(|row| row.name == name).map(|row| row.host.clone());
         let etcd = || {
@@ -89,8 +90,8 @@ impl ServicesView {
         patroni.or_else(etcd)
     }
 
-    /// A sentence for everything that is there more than once: which hosts belong
-    /// to which. Nothing may be changed then: one of the sides is lost by it.
+    /// Returns a message for each split brain, listing the hosts on each side. Nothing may be
+    /// changed during a split brain, because a change would discard one of the sides.
     pub fn divided(&self) -> Vec<String> {
         let identifiers = self.patroni.identifiers();
         let leaders = self.patroni.leaders();

@@ -1,3 +1,4 @@
-//! Owns the ingress of Kubernetes: what `status` tells of it. Must not know how a run goes.
+//! The Kubernetes ingress. Playbooks install it, and this module reports its VIP and certificate in
+//! `status`.
 
 pub(crate) mod status;

@@ -1,5 +1,5 @@
-//! Owns what `status` tells of the ingress: which node has its address, and how long its
-//! certificate is good. Must not know who renews that one.
+//! The ingress section of `status`: the node that holds the ingress VIP, and the expiry of the
+//! certificate.
 
 mod certificate;
 
@@ -12,7 +12,7 @@ use crate::inventory::{Host, Inventory};
 use crate::report::section::{Cluster, Section};
 use certificate::Expiry;
 
-/// What that is told from, beside what steps ask.
+/// Adds the probes that this section needs beyond those that the steps request.
 pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if !inventory.ingress.enabled.on() {
         return;
@@ -27,7 +27,7 @@ pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     }
 }
 
-/// Nothing before there is a Kubernetes that it could run in.
+/// Builds the section, which is empty until the K3s cluster has formed.
 pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     let mut section = Section::default();
     let ingress = &cluster.inventory.ingress;
@@ -48,8 +48,10 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     section
 }
 
-/// `MetalLB` leaves the word of a node that died until another one answers. So it counts where
-/// the node is ready and answers us: else nobody knows.
+/// Returns the holders of the ingress VIP.
+///
+/// MetalLB lists a dead node as the announcer until another node takes over. An announcer therefore
+/// counts only if it is ready and reachable. Otherwise the holder is unknown.
 fn carried(cluster: &Cluster<'_>, address: String) -> Vip {
     let (kubernetes, away) = (&cluster.view.services.kubernetes, &cluster.view.unreachable);
     let ready = |node: &String| {

@@ -1,3 +1,4 @@
-//! Owns keepalived: who carries the address that follows the leader. Must not know how a run goes.
+//! Support for keepalived, which moves the VIPs between hosts. Playbooks configure it, and this
+//! module reports the VIP holders in `status`.
 
 pub(crate) mod status;

@@ -1,4 +1,4 @@
-//! Owns what `status` tells of the addresses that move: who carries them.
+//! The VIP section of `status`, which shows the host that holds each VIP.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -7,18 +7,20 @@ use crate::facts::{Health, View};
 use crate::inventory::VirtualRouter;
 use crate::report::section::{Cluster, Condition, Section, Tone};
 
+/// A VIP and the hosts that hold it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Vip {
     pub(crate) address: String,
     pub(crate) holders: Vec<String>,
-    /// The host that reached the holder, where that could not be asked itself.
+    /// The peer that reached the holder, if the holder could not be probed directly.
     pub(crate) by: Option<String>,
-    /// Whether anybody could know.
+    /// Whether the probes suffice to determine the holder.
     pub(crate) known: bool,
 }
 
 impl Vip {
-    /// Hosts say that they have it, or who answers there.
+    /// Finds the holders from the hosts' own addresses, or else from the Patroni that responded to
+    /// a peer at the VIP.
     fn new(cluster: &Cluster<'_>, router: &VirtualRouter) -> Self {
         let (view, patroni) = (cluster.view, &cluster.view.services.patroni);
         let address = router.address.to_string();
@@ -44,7 +46,8 @@ impl Vip {
         (format!("{} on {on}{by}", self.address), tone)
     }
 
-    /// `leader`: the one host that should have it, where there is one.
+    /// Returns the VIP's problems. `leader` is the host that should hold the VIP, if a specific
+    /// host should.
     pub(crate) fn condition(&self, leader: Option<&str>) -> Condition {
         let (mut found, address) = (Condition::default(), &self.address);
         match (self.holders.as_slice(), leader) {
@@ -60,7 +63,8 @@ impl Vip {
     }
 }
 
-/// Any server of K3s may have the address of its API.
+/// Returns the host that should hold the VIP, which is the healthy Patroni leader for the database
+/// VIP. Any K3s server may hold the API VIP.
 fn leader<'v>(router: &VirtualRouter, view: &'v View) -> Option<&'v str> {
     let patroni = &view.services.patroni;
     let host = patroni.locked().filter(|_| router.name == "database").map(|row| patroni.host(&row.name))?;

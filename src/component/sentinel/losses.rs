@@ -1,11 +1,12 @@
-//! Owns what losses of hosts do to a Redis that fails over.
+//! The effect of lost hosts on Redis with Sentinel failover, for `explain faults`.
 
 use serde_json::json;
 
 use crate::inventory::{Inventory, Votes};
 use crate::report::faults::Losses;
 
-/// Seconds without a write at most: `docs/promises.md` has what drills measured.
+/// The longest write downtime during a failover, in seconds. `docs/promises.md` has the
+/// measurements.
 const WORST: u32 = 10;
 
 pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {

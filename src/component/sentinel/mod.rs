@@ -1,3 +1,4 @@
-//! The room of Sentinel. `playbooks/sentinel.toml` has the rest of it.
+//! The failure analysis of Redis Sentinel. Everything else about Sentinel is in
+//! `playbooks/sentinel.toml`.
 
 pub(crate) mod losses;

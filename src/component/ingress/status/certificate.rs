@@ -1,4 +1,4 @@
-//! Owns how long the certificate of the ingress is good, and who sees to the next one.
+//! Reports when the ingress certificate expires and how to renew it.
 
 use jiff::Timestamp;
 use serde::Serialize;
@@ -8,29 +8,33 @@ use crate::inventory::{Certificate, Inventory};
 use crate::pki;
 use crate::report::section::{Cluster, Condition, Tone};
 
-/// Where Traefik reads it on each node, unless cert-manager has it.
+/// The certificate file that Traefik reads on each node, unless cert-manager manages the
+/// certificate.
 pub(super) const FILE: &str = "/etc/hacluster/ingress/tls.crt";
 const DAY: u64 = 86_400;
-/// Days before its end from which somebody should know. `apply` renews it from then on.
+/// The number of days before expiry at which `status` starts to warn and `apply` renews the
+/// certificate.
 const SOON: u64 = 30;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct Expiry {
-    /// `2027-03-19`
+    /// The expiry date, such as `2027-03-19`.
     ends: String,
     days_left: u64,
     expired: bool,
-    /// What to do, where there should be a new one by now.
+    /// Advice for the operator, if renewal is due.
     renew: Option<&'static str>,
 }
 
-/// cert-manager has none to renew where the ingress has no names.
+/// Returns whether cert-manager renews the certificate. It has no certificate if the ingress has no
+/// hostnames.
 pub(super) fn by_cert_manager(inventory: &Inventory) -> bool {
     inventory.ingress.certificate == Certificate::Dns01 && !inventory.ingress.hostnames.is_empty()
 }
 
 impl Expiry {
-    /// The one that ends first, and what is wrong where there is none.
+    /// Returns the earliest expiry, together with the problems about missing or unreadable
+    /// certificates.
     pub(super) fn read(cluster: &Cluster<'_>) -> (Option<Self>, Condition) {
         match cluster.inventory.ingress.certificate {
             Certificate::Dns01 if by_cert_manager(cluster.inventory) => Self::issued(cluster),
@@ -56,7 +60,7 @@ impl Expiry {
 
     fn of_files(cluster: &Cluster<'_>, way: &'static str) -> (Option<Self>, Condition) {
         let (mut found, mut ends) = (Condition::default(), Vec::new());
-        // A host that does not answer is told of once.
+        // Unreachable hosts are skipped because they are reported elsewhere.
         for (name, facts) in
             cluster.with("ingress").filter_map(|host| cluster.facts.get_key_value(&host.name))
         {
