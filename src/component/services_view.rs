@@ -96,11 +96,11 @@ impl ServicesView {
         let identifiers = self.patroni.identifiers();
         let leaders = self.patroni.leaders();
         let leaders = (leaders.len() > 1 && identifiers.len() < 2)
-            .then(|| format!("{} leaders of PostgreSQL run at once: {}", leaders.len(), leaders.join(", ")));
+            .then(|| format!("{} PostgreSQL primaries are running: {}", leaders.len(), leaders.join(", ")));
         [
-            several("disjoint etcd clusters answer, by id", &self.etcd.clusters),
-            several("disjoint clusters of K3s answer, by id", &self.k3s.clusters),
-            several("databases answer, by system identifier", &identifiers),
+            several("separate etcd clusters are running, by cluster ID", &self.etcd.clusters),
+            several("separate K3s clusters are running, by cluster ID", &self.k3s.clusters),
+            several("separate PostgreSQL clusters are running, by system identifier", &identifiers),
             leaders,
         ]
         .into_iter()

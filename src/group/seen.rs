@@ -11,8 +11,8 @@ pub(crate) fn tell(members: &[Seen]) -> String {
     let lacking: Vec<&Seen> = members.iter().filter(|(_, health, _)| *health != Health::Well).collect();
     let names: Vec<&str> = lacking.iter().map(|(name, ..)| name.as_str()).collect();
     let state = |(_, health, state): &&Seen| match health {
-        Health::Unknown => "not known".to_owned(),
-        _ if state.is_empty() => "not well".to_owned(),
+        Health::Unknown => "unknown".to_owned(),
+        _ if state.is_empty() => "unhealthy".to_owned(),
         _ => state.clone(),
     };
     let states: Vec<String> = lacking.iter().map(state).collect();
@@ -36,6 +36,6 @@ mod tests {
         members.push(member("c", Health::Broken, "starting"));
         members.push(member("d", Health::Broken, ""));
         members.push(member("e", Health::Unknown, "running"));
-        assert_eq!(tell(&members), "c, d, e (starting, not well, not known): 2 of 5");
+        assert_eq!(tell(&members), "c, d, e (starting, unhealthy, unknown): 2 of 5");
     }
 }

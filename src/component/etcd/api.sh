@@ -19,7 +19,7 @@ etcd_login() {
         etcd_url=
     done
     if [ -z "$etcd_url" ]; then
-        echo "no etcd member answers: $*" >&2
+        echo "no etcd member is reachable at $*" >&2
         return 1
     fi
     etcd_call /v3/kv/range '{"key":"AA=="}' || true
@@ -30,7 +30,7 @@ etcd_login() {
     etcd_authenticate "$etcd_password" && return 0
     # The first apply after `secrets recover` also defines etcd_reset_root.
     [ -n "${etcd_reset_key:-}" ] && etcd_reset_root && etcd_authenticate "$etcd_password" && return 0
-    echo "etcd refused root's password from the secrets file" >&2
+    echo "etcd rejected the root password from the secrets file" >&2
     return 1
 }
 
@@ -99,7 +99,7 @@ etcd_remove() {
         *'member not found'*) continue ;;
         esac
         if [ "$(date +%s)" -ge "$etcd_until" ]; then
-            echo "etcd member $etcd_id was not removed: $etcd_answer" >&2
+            echo "cannot remove etcd member $etcd_id: $etcd_answer" >&2
             return 1
         fi
         set -- "$@" "$etcd_id"
@@ -110,7 +110,7 @@ etcd_remove() {
 # etcd_leave NAME: the member gives its vote back.
 etcd_leave() {
     etcd_call /v3/cluster/member/list '{}' || {
-        echo "etcd does not tell its members: $etcd_answer" >&2
+        echo "cannot list the etcd members: $etcd_answer" >&2
         return 1
     }
     etcd_id=$(printf %s "$etcd_answer" | sed 's/{"ID"/\
@@ -140,7 +140,7 @@ etcd_promote() {
         *'can only promote a learner'*) return 0 ;;
         esac
         if [ "$(date +%s)" -ge "$etcd_until" ]; then
-            echo "etcd member $etcd_id was not promoted: $etcd_answer" >&2
+            echo "cannot promote etcd member $etcd_id: $etcd_answer" >&2
             return 1
         fi
         sleep 0.5
@@ -158,6 +158,6 @@ etcd_password() {
     etcd_accepts "$1" "$2" && return 0
     sleep "$3"
     etcd_call /v3/auth/user/changepw "{\"name\":\"$1\",\"password\":\"$2\"}" && etcd_accepts "$1" "$2" && return 0
-    echo "etcd did not take the new password of $1: $etcd_answer" >&2
+    echo "cannot change the password of etcd user $1: $etcd_answer" >&2
     return 1
 }

@@ -69,7 +69,7 @@ impl Manage for EtcdAuth {
         match cluster.services.etcd.auth {
             Some(true) => Have::Fields(fields([("authentication", "on")])),
             Some(false) => Have::Fields(fields([("authentication", "off")])),
-            None => Have::Late("no etcd member answers yet".to_owned()),
+            None => Have::Late("no etcd member is responding yet".to_owned()),
         }
     }
 

@@ -53,7 +53,7 @@ impl Etcd {
     fn short(&self, host: &str, member: Option<&str>, view: &View, most: isize) -> Option<Refusal> {
         let etcd = self.etcd(view);
         if etcd.split() {
-            let says = "two disjoint etcd clusters answer: stop one of them by hand first";
+            let says = "split brain: two separate etcd clusters are running; stop one manually first";
             return Some(Refusal::new(Reason::Split, says));
         }
         if !names(host, member, etcd).any(|name| etcd.healthy.contains(name)) {
@@ -61,7 +61,7 @@ impl Etcd {
             return None;
         }
         if etcd.members.is_empty() {
-            let says = "no etcd member tells who the members are, so votes cannot be counted";
+            let says = "cannot check the quorum: no etcd member returned the member list";
             return Some(Refusal::new(Reason::Uncounted, says));
         }
         let all = etcd.members.len().max(etcd.hosts.len());
@@ -77,9 +77,9 @@ impl Etcd {
             let healthy = etcd.healthy.iter().filter(|name| has_vote(name)).count();
             let voters = etcd.voters();
             let unknown = etcd.members.iter().filter(|row| etcd.known(&row.name).health == Health::Unknown).count();
-            let unknown = if unknown > 0 { format!(", {unknown} could not be looked at") } else { String::new() };
+            let unknown = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
             Refusal::new(Reason::Majority, format!(
-                "{} would lose its majority: {healthy} of {voters} members are healthy{unknown}, {} must stay up",
+                "{} would lose quorum: {healthy} of {voters} members healthy{unknown}, {} required",
                 self.title,
                 healthy.cast_signed() - etcd.margin()
             ))
@@ -184,7 +184,7 @@ impl Group for Etcd {
             (busy == Some(host.as_str()), u64::MAX - view.services.patroni.priority(host), &m.name)
         });
         let Some((to, _)) = best else {
-            let says = format!("no other healthy voter could lead instead of {from}");
+            let says = format!("no other healthy voting member can take over from the leader {from}");
             return Err(Refusal::new(Reason::NoSuccessor, says));
         };
         let (to, to_id) = (to.name.clone(), to.id.clone());
@@ -200,8 +200,8 @@ impl Group for Etcd {
         let (before, after) = (self.etcd(view).tally(&self.etcd(view).members), self.etcd(view).tally(stay));
         (!left.is_empty()).then(|| {
             format!(
-                "{} does without {names}; votes: {} before, {} after; \
-                 votes that may be lost: {} before, {} after",
+                "{} loses {names}; voting members: {} before, {} after; \
+                 failures tolerated: {} before, {} after",
                 self.title,
                 before.total,
                 after.total,

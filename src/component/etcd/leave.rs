@@ -31,7 +31,7 @@ impl EtcdMember {
 impl Retire for EtcdMember {
     fn removal(&self) -> Removal {
         let lost = format!("etcd member {}", self.name);
-        Removal::WithData { turn: Turn::Members, why: "its data stays", lost }
+        Removal::WithData { turn: Turn::Members, why: "it holds data", lost }
     }
 
     fn left(&self, host: &Facts, cluster: &View) -> Option<Have> {

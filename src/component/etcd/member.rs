@@ -70,7 +70,7 @@ impl EtcdMember {
 
     fn join_plan(&self, etcd: &EtcdView, host: &Facts) -> Change {
         if etcd.members.is_empty() {
-            return Change::Late("no etcd member answers, so nothing can be joined".to_owned());
+            return Change::Late("cannot join etcd: no member is responding".to_owned());
         }
         let stale = self.stale(etcd, host);
         let kept = etcd.members.iter().filter(|m| !stale.contains(&m.id.as_str()));
@@ -164,7 +164,7 @@ impl Manage for EtcdMember {
         let fact = match host.services.etcd.get(&self.name) {
             Some(Fact::Present(fact)) => fact,
             Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
-            _ => return Have::Unreadable(format!("{} was not asked for", self.name)),
+            _ => return Have::Unreadable(format!("etcd member {} was not probed", self.name)),
         };
         if !fact.data {
             return Have::Absent;
@@ -193,11 +193,11 @@ impl Manage for EtcdMember {
                 Change::Update(vec![field("start", LEARNER, "promote".to_owned()), field("id", "", id)])
             }
             _ if cluster.services.etcd.split() => Change::Refused(
-                "two disjoint etcd clusters answer: which one to join is not known".to_owned(),
+                "cannot join etcd: two separate clusters are running (split brain)".to_owned(),
             ),
             _ if cluster.services.etcd.formed => self.join_plan(&cluster.services.etcd, host),
             _ if !self.unknown(&cluster.services.etcd).is_empty() => Change::Unreadable(format!(
-                "whether there is an etcd cluster is not known: {} could not be read",
+                "cannot determine whether an etcd cluster exists: {} could not be probed",
                 self.unknown(&cluster.services.etcd).join(", ")
             )),
             _ => Change::Create(vec![Field {

@@ -52,20 +52,21 @@ fn spare((healthy, voters): (usize, usize)) -> isize {
 fn refuses(etcd: &EtcdView, left: &[&EtcdRow], stay: &[&EtcdRow]) -> Option<String> {
     let names = list(left.iter().map(|row| called(row)));
     if etcd.split() {
-        return Some("two disjoint etcd clusters answer: which one to change is not known".to_owned());
+        return Some("cannot remove etcd members: two separate clusters are running (split brain)".to_owned());
     }
     if stay.is_empty() {
         return Some(format!(
-            "etcd's members are {names}, and none of them is in the file: is it the right one?"
+            "none of the etcd members ({names}) is in the inventory: check that it is the right inventory"
         ));
     }
     if etcd.leader.is_none() {
-        return Some(format!("{names} cannot be taken out: etcd has no leader, so nothing can be decided"));
+        return Some(format!("cannot remove {names}: etcd has no leader"));
     }
     let (healthy, voters) = votes(stay, etcd);
     (spare((healthy, voters)) < 0).then(|| {
         format!(
-            "without {names} only {healthy} of {voters} members would be healthy, and {} must be: bring the others back first",
+            "cannot remove {names}: only {healthy} of {voters} remaining etcd members are healthy, \
+             and quorum requires {}; restore the unhealthy members first",
             majority(voters)
         )
     })

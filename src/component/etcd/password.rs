@@ -86,7 +86,7 @@ impl Manage for EtcdPassword {
 
     fn have(&self, host: &Facts, cluster: &View) -> Have {
         if cluster.services.etcd.auth != Some(true) {
-            return Have::Late("etcd's accounts are not there yet".to_owned());
+            return Have::Late("etcd authentication is not enabled yet".to_owned());
         }
         let known = cluster.marks.get(&self.path());
         let set = |hash: &&String| known.is_some_and(|known| known.contains(*hash));
@@ -107,7 +107,7 @@ impl Manage for EtcdPassword {
             return change;
         }
         Change::Unreadable(format!(
-            "etcd's user {} gets its new password once all hosts answer: {away} would be locked out",
+            "cannot change the password of etcd user {} until all nodes are reachable: {away} would be locked out",
             self.user
         ))
     }
@@ -194,7 +194,7 @@ mod tests {
     fn nobody_is_locked_out_who_is_away() {
         let diff = |settle| password(settle).diff(&host(Some("old")), &view(Some("old"), &["nas"]));
         let Change::Unreadable(why) = diff("10") else { panic!("{:?}", diff("10")) };
-        assert!(why.ends_with("once all hosts answer: nas would be locked out"), "{why}");
+        assert!(why.ends_with("until all nodes are reachable: nas would be locked out"), "{why}");
         // The user has no other clients.
         assert!(matches!(diff(""), Change::Update(_)));
     }

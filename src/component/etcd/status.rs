@@ -46,19 +46,19 @@ impl Votes {
         let best = margin + unknown.cast_signed();
         let least = if *unknown > 0 { "at least " } else { "" };
         let words = match margin {
-            _ if !self.formed => "no cluster was formed yet".to_owned(),
+            _ if !self.formed => "the cluster is not bootstrapped yet".to_owned(),
             _ if self.stalled > 0 && alive + unknown < majority(*total) => {
                 format!("quorum lost ({} needed), writes have stopped", majority(*total))
             }
-            _ if self.stalled > 0 => "none passes its health check".to_owned(),
-            ..0 if best >= 0 => "whether they are a majority is not known".to_owned(),
-            ..0 => "no majority: nothing can be decided, writes have stopped".to_owned(),
-            0 if best > 0 => "the next loss may stop writes".to_owned(),
-            0 => "the next loss stops writes".to_owned(),
-            1 => format!("{least}1 more vote can be lost"),
-            more => format!("{least}{more} more votes can be lost"),
+            _ if self.stalled > 0 => "no member passes its health check".to_owned(),
+            ..0 if best >= 0 => "quorum state is unknown".to_owned(),
+            ..0 => "quorum lost, writes have stopped".to_owned(),
+            0 if best > 0 => "one more failure may stop writes".to_owned(),
+            0 => "one more failure stops writes".to_owned(),
+            1 => format!("tolerates {least}1 more failure"),
+            more => format!("tolerates {least}{more} more failures"),
         };
-        let unknown = if *unknown > 0 { format!(", {unknown} not known") } else { String::new() };
+        let unknown = if *unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
         format!("{alive} of {total} alive{unknown}: {words}")
     }
 }
@@ -78,7 +78,7 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     if let Some(votes) = &votes {
         let leader = etcd.leader.clone().map_or(("none".to_owned(), Tone::Alarm), |name| (name, Tone::Calm));
         let tone = if votes.margin <= 0 { Tone::Warning } else { Tone::Calm };
-        section.lines = vec![("etcd leader", leader.0, leader.1), ("votes", votes.words(), tone)];
+        section.lines = vec![("etcd leader", leader.0, leader.1), ("etcd quorum", votes.words(), tone)];
         section.condition = condition(cluster);
     } else {
         section.columns = &[];
@@ -127,9 +127,9 @@ pub(crate) fn whole(cluster: &Cluster<'_>, group: &Etcd, planned: &[(&str, Strin
     let mut found = Condition::default();
     if !etcd.formed {
         let (health, said) = if cluster.misses(group.word) {
-            (Health::Unknown, format!("whether {title} is formed is not known"))
+            (Health::Unknown, format!("cannot determine whether {title} is bootstrapped"))
         } else {
-            (Health::Broken, format!("{title} is not formed"))
+            (Health::Broken, format!("{title} is not bootstrapped"))
         };
         found.add(health, said);
         return found;
@@ -142,7 +142,7 @@ pub(crate) fn whole(cluster: &Cluster<'_>, group: &Etcd, planned: &[(&str, Strin
         |row: &&EtcdRow| planned.iter().any(|(name, peer)| row.name == *name || row.peer_urls.contains(peer));
     for row in etcd.members.iter().filter(|row| !known(row)) {
         let name = if row.name.is_empty() { &row.id } else { &row.name };
-        let says = "is not in the file: `hacluster apply` takes it out";
+        let says = "is not in the inventory: run `hacluster apply` to remove it";
         found.wrong.push(format!("{title} member {name} {says}"));
     }
     found
@@ -165,14 +165,14 @@ fn of_member(found: &mut Condition, etcd: &EtcdView, name: &str) {
         found.wrong.push(format!("etcd member {name} has not joined"));
     } else if known.health == Health::Broken {
         found.wrong.push(match known.by {
-            Some(by) => format!("etcd member {name} does not answer {by}"),
+            Some(by) => format!("etcd member {name} is unhealthy or unreachable (reported by {by})"),
             None if etcd.stalled(name) == Some(false) => {
                 format!("etcd member {name} is running but has no quorum")
             }
             None => format!("etcd member {name} is not healthy"),
         });
     } else {
-        found.add(known.health, format!("how etcd member {name} is, nobody could say"));
+        found.add(known.health, format!("the health of etcd member {name} is unknown"));
     }
 }
 
@@ -202,8 +202,8 @@ mod tests {
     #[test]
     fn words() {
         let say = |alive, margin| Votes { alive, total: 5, formed: true, margin, ..Votes::default() }.words();
-        assert_eq!(say(5, 2), "5 of 5 alive: 2 more votes can be lost");
-        assert_eq!(say(3, 0), "3 of 5 alive: the next loss stops writes");
+        assert_eq!(say(5, 2), "5 of 5 alive: tolerates 2 more failures");
+        assert_eq!(say(3, 0), "3 of 5 alive: one more failure stops writes");
         assert!(say(2, -1).contains("writes have stopped"));
     }
 }

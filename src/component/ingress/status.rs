@@ -41,7 +41,7 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     section.condition.extend(found);
     if let Some(expiry) = &expiry {
         let (words, tone) = expiry.words();
-        section.lines.push(("its certificate", words, tone));
+        section.lines.push(("ingress cert", words, tone));
         section.condition.extend(expiry.condition());
     }
     section.values = [("ingress_vip", json!(vip)), ("ingress_certificate", json!(expiry))].into();

@@ -7,7 +7,7 @@ use crate::component::rest::REST_SECONDS;
 use crate::shell::quote;
 
 /// The display name of the etcd cluster embedded in K3s.
-pub(crate) const K3S_ETCD: &str = "K3s's etcd";
+pub(crate) const K3S_ETCD: &str = "K3s etcd";
 
 /// The settings needed to probe the local K3s server.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

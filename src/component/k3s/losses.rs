@@ -14,20 +14,20 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     let votes = Votes::counted(&inventory.hosts(), |host| host.has("k3s").into());
     let then = |_, decides: bool| {
         if decides {
-            "survived: what ran there starts elsewhere"
+            "tolerated: pods are rescheduled on other nodes"
         } else {
-            "pods that are left run on; nothing starts or changes until hosts return"
+            "remaining pods keep running; no scheduling or changes until nodes return"
         }
     };
     // VRRP declares a host down after three advertisement intervals plus a fraction of one.
     let moves = (inventory.postgres.preset.timing().vrrp_advert * 4).div_ceil(100);
     let address = inventory.vip.kubernetes.filter(|_| votes.total() > 1).map_or_else(String::new, |vip| {
-        format!("\nThe API keeps its address {vip}: another server takes it within {moves} s.")
+        format!("\nThe API VIP {vip} moves to another server within {moves} s.")
     });
     (votes.total() > 0).then(|| Losses {
         times: format!(
-            "A lost host gets no more requests after {NOTICED} s. Its pods start elsewhere {} minutes later,\n\
-             and those of [ingress] and [app] after half a minute.{address}",
+            "A failed node stops receiving requests after {NOTICED} s. Its pods are rescheduled {} minutes later,\n\
+             and those of [ingress] and [app] after 30 s.{address}",
             TOLERATED / 60
         ),
         seconds: json!({ "noticed": NOTICED, "replaced": NOTICED + TOLERATED }),

@@ -95,15 +95,15 @@ impl Manifest {
         let name = &self.name;
         let sources = [&self.template, &self.content, &self.path].into_iter().flatten().count();
         if sources != 1 {
-            let fault = format!("manifest {name:?} has {sources} sources of its objects, not one");
-            return Some((fault, "give it exactly one of: template, content, path"));
+            let fault = format!("manifest {name:?} must have one source, but has {sources}");
+            return Some((fault, "set exactly one of: template, content, path"));
         }
         let letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
         let fits = name.starts_with(letter) && name.ends_with(letter);
         let fits = fits && name.len() <= LONGEST && name.chars().all(|c| letter(c) || c == '-');
         (!fits && !name.contains("{{")).then(|| {
-            let fault = format!("Kubernetes takes no object with {name:?} in its name");
-            (fault, "write at most 63 lower-case letters, digits and dashes, no dash at the ends")
+            let fault = format!("manifest name {name:?} is not valid in Kubernetes");
+            (fault, "use at most 63 lower-case letters, digits and dashes, with no dash at either end")
         })
     }
 
@@ -141,7 +141,7 @@ impl Manage for Manifest {
             return Have::Absent;
         }
         let Some(seen) = self.seen(host) else {
-            return Have::Unreadable("the Kubernetes API did not answer".to_owned());
+            return Have::Unreadable("the Kubernetes API did not respond".to_owned());
         };
         if seen.digest.is_empty() {
             return Have::Absent;
@@ -155,7 +155,7 @@ impl Manage for Manifest {
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         if let Some(path) = self.path.as_ref().filter(|_| self.digest.is_none()) {
-            return Change::Late(format!("{path} is not there yet"));
+            return Change::Late(format!("{path} does not exist yet"));
         }
         crate::resource::change::compare(self.want(), self.have(host, cluster))
     }

@@ -164,7 +164,7 @@ hac_last_words() {
     hac_kube -n "$1" get pods -o jsonpath='{range .items[*]}{.metadata.name} {.status.containerStatuses[*].state.waiting.reason}{"\n"}{end}' </dev/null |
         while read -r hac_pod hac_reason; do
             case $hac_reason in *CrashLoopBackOff*) ;; *) continue ;; esac
-            echo "$hac_pod said last:"
+            echo "last log lines of pod $hac_pod:"
             hac_kube -n "$1" logs "$hac_pod" --all-containers --previous --tail=3 </dev/null
             break
         done
@@ -178,7 +178,7 @@ hac_manifest() {
     hac_apply ${hac_was:+--force-conflicts} -f "$3" || return 1
     hac_now=$(hac_owned <"$3") || hac_now=
     [ -n "$hac_now" ] || {
-        echo 'it was applied, and then the API did not answer: nothing was deleted' >&2
+        echo 'the manifest was applied, but the Kubernetes API then stopped responding: no obsolete objects were deleted' >&2
         return 1
     }
     hac_now=$(printf '%s\n' "$hac_now" | cut -d '|' -f 1-5)

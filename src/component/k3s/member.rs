@@ -65,7 +65,7 @@ impl K3sMember {
     /// Plans a join through a healthy server.
     fn join(&self, k3s: &EtcdView) -> Change {
         if self.counted(k3s) {
-            return Change::Late(format!("the others still count {} as a member", self.name));
+            return Change::Late(format!("{} is still in the K3s member list", self.name));
         }
         let well =
             |(name, _): &(&str, &str)| *name != self.name && k3s.healthy.iter().any(|well| well == name);
@@ -74,7 +74,7 @@ impl K3sMember {
                 Change::Create(vec![Field::new("start", "join"), Field::new("server", self.url(address))])
             }
             None => Change::Refused(
-                "there is a cluster, and none of its servers is well: nobody can join".to_owned(),
+                "cannot join the existing K3s cluster: none of its servers is healthy".to_owned(),
             ),
         }
     }
@@ -119,7 +119,7 @@ impl Manage for K3sMember {
         let fact = match &host.services.k3s {
             Some(Fact::Present(fact)) => fact,
             Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
-            _ => return Have::Unreadable(format!("{} was not asked for", self.name)),
+            _ => return Have::Unreadable(format!("K3s on {} was not probed", self.name)),
         };
         let k3s = &cluster.services.k3s;
         // The data of a server that was removed from the cluster is useless.
@@ -137,11 +137,11 @@ impl Manage for K3sMember {
             Have::Fields(have) if Some(&have) == self.want().as_ref() => Change::None,
             Have::Unreadable(why) => Change::Unreadable(why),
             _ if k3s.split() => Change::Refused(
-                "two disjoint clusters of K3s answer: which one to join is not known".to_owned(),
+                "cannot join K3s: two separate clusters are running (split brain)".to_owned(),
             ),
             _ if k3s.formed => self.join(k3s),
             _ if !unseen.is_empty() => Change::Unreadable(format!(
-                "whether there is a cluster of K3s is not known: {} could not be looked at",
+                "cannot determine whether a K3s cluster exists: {} could not be probed",
                 unseen.join(", ")
             )),
             _ => self.first_start(),
@@ -157,7 +157,7 @@ impl Manage for K3sMember {
                 "{stop}{}hac_reload_units {unit}\nsystemctl enable {unit}\nsystemctl start --no-block {unit}\nhac_paid {unit}\n\
                  until [ -d {db}/etcd/member ]; do\n\
                  if [ \"$(systemctl show -P NRestarts {unit})\" -ge {HOPELESS} ]; then\n\
-                 echo \"{url} does not let it in:\" >&2\n\
+                 echo \"cannot join the K3s cluster at {url}:\" >&2\n\
                  journalctl -q --no-pager -o cat -n 200 -u {unit} | grep level=fatal | tail -n 1 >&2\nexit 1\nfi\n\
                  sleep 0.5\ndone\n",
                 Self::initial(change),
@@ -174,8 +174,8 @@ impl Manage for K3sMember {
 
 impl Retire for K3sMember {
     fn removal(&self) -> Removal {
-        let lost = format!("what {} holds of Kubernetes", self.name);
-        Removal::WithData { turn: Turn::Members, why: "its data stays", lost }
+        let lost = format!("the Kubernetes datastore of {}", self.name);
+        Removal::WithData { turn: Turn::Members, why: "it holds data", lost }
     }
 
     fn left(&self, host: &Facts, cluster: &View) -> Option<Have> {

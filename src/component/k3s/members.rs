@@ -68,14 +68,14 @@ impl Manage for K3sMembers {
         let names = lost.iter().map(|row| row.name.as_str()).collect::<Vec<_>>().join(", ");
         if k3s.split() {
             return Change::Refused(format!(
-                "{names} cannot be taken out: two disjoint clusters of K3s answer, and which one to change is not known"
+                "cannot remove {names}: two separate K3s clusters are running (split brain)"
             ));
         }
         let stay = k3s.members.iter().filter(|row| !lost.iter().any(|lost| lost.id == row.id));
         let (voters, margin) = k3s.votes(stay);
         if k3s.leader.is_none() || margin < 0 {
             return Change::Refused(format!(
-                "{names} cannot be taken out: {} of {voters} servers that stay must be well, and they are not",
+                "cannot remove {names}: K3s needs a leader, and {} of the {voters} remaining servers must be healthy",
                 majority(voters)
             ));
         }

@@ -50,8 +50,8 @@ pub(super) fn parts(said: &str) -> Vec<Part> {
 
 fn unforeseen(said: &str) -> Part {
     let why =
-        said.lines().find(|line| !line.is_empty() && !line.starts_with("Warning: ")).unwrap_or("no answer");
-    Part { title: format!("what changes is known when it is applied: {}", veil(why)), fields: Vec::new() }
+        said.lines().find(|line| !line.is_empty() && !line.starts_with("Warning: ")).unwrap_or("no response");
+    Part { title: format!("changes known after apply: {}", veil(why)), fields: Vec::new() }
 }
 
 fn key(version: &str, words: [&str; 3]) -> (String, String) {

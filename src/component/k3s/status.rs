@@ -67,7 +67,7 @@ fn condition(cluster: &Cluster<'_>) -> Condition {
             }
             // The node report already covers this server.
             Health::Unknown if nodes::lost(cluster, host) => (Health::Well, String::new()),
-            Health::Unknown => (health, format!("how K3s on {name} is, nobody could say")),
+            Health::Unknown => (health, format!("the health of K3s on {name} is unknown")),
             _ => (health, format!("K3s on {name} is not ready")),
         }
     };

@@ -74,14 +74,14 @@ impl Manage for K3sToken {
                 Have::Fields(fields([("token", sum.split_whitespace().next().unwrap_or_default())]))
             }
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            _ => Have::Unreadable("the token in use was not asked for".to_owned()),
+            _ => Have::Unreadable("the current K3s token was not probed".to_owned()),
         }
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         let change = change::compare(self.want(), self.have(host, cluster));
         if matches!(change, Change::Update(_)) && cluster.services.k3s.leader.is_none() {
-            return Change::Refused("K3s can learn a new token only while a majority of it runs".to_owned());
+            return Change::Refused("cannot rotate the K3s token: the cluster has no quorum".to_owned());
         }
         change
     }

@@ -37,10 +37,10 @@ impl Vip {
     }
 
     pub(crate) fn words(&self) -> (String, Tone) {
-        let by = self.by.as_ref().map(|by| format!(", by {by}'s word")).unwrap_or_default();
+        let by = self.by.as_ref().map(|by| format!(" (reported by {by})")).unwrap_or_default();
         let (on, tone) = match (&*self.holders, self.known) {
-            ([], true) => ("nobody".to_owned(), Tone::Alarm),
-            ([], false) => ("a host that is not known".to_owned(), Tone::Warning),
+            ([], true) => ("no node".to_owned(), Tone::Alarm),
+            ([], false) => ("an unknown node".to_owned(), Tone::Warning),
             (holders, _) => (holders.join(", "), Tone::Calm),
         };
         (format!("{} on {on}{by}", self.address), tone)
@@ -51,10 +51,10 @@ impl Vip {
     pub(crate) fn condition(&self, leader: Option<&str>) -> Condition {
         let (mut found, address) = (Condition::default(), &self.address);
         match (self.holders.as_slice(), leader) {
-            ([], _) if self.known => found.wrong.push(format!("nobody carries the VIP {address}")),
-            ([], _) => found.unknown.push(format!("who carries the VIP {address} is not known")),
+            ([], _) if self.known => found.wrong.push(format!("no node holds the VIP {address}")),
+            ([], _) => found.unknown.push(format!("the holder of the VIP {address} is unknown")),
             ([one], Some(leader)) if one != leader => {
-                found.wrong.push(format!("the VIP {address} is on {one}, and the leader is {leader}"));
+                found.wrong.push(format!("the VIP {address} is on {one}, but the primary is {leader}"));
             }
             ([_], _) => {}
             (many, _) => found.wrong.push(format!("the VIP {address} is on {} at once", many.join(" and "))),
@@ -83,7 +83,7 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
             (section.columns, section.cells) = (&[("VIP", "holds_vip")], cells.collect());
             ("VIP", "vip")
         } else {
-            ("K3s address", "kubernetes_vip")
+            ("K3s API VIP", "kubernetes_vip")
         };
         section.lines.push((title, words, tone));
         section.values.insert(key, json!(vip));

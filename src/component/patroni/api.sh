@@ -77,5 +77,5 @@ patroni_last_words() {
         find "$4/log" -type f -newermt "@$1" -exec tail -qn 50 {} + 2>/dev/null
     } | grep -E ' (FATAL|PANIC|HINT): ' | grep -v 'administrator command' | tail -n 6 || :
     curl -qs -m 3 --cacert "$2" "$3/patroni" |
-        sed -n 's/.*"state": *"\([^"]*\)".*/Patroni says of PostgreSQL here: \1/p' || :
+        sed -n 's/.*"state": *"\([^"]*\)".*/PostgreSQL state according to Patroni: \1/p' || :
 }

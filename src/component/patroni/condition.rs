@@ -8,7 +8,7 @@ use crate::report::section::{Cluster, Condition};
 
 /// Returns a suffix such as ` (node2 says so)` if the health comes from a peer probe.
 fn source(known: &Known<'_>) -> String {
-    known.by.map(|by| format!(" ({by} says so)")).unwrap_or_default()
+    known.by.map(|by| format!(" (reported by {by})")).unwrap_or_default()
 }
 
 pub(super) fn condition(cluster: &Cluster<'_>) -> Condition {
@@ -16,9 +16,9 @@ pub(super) fn condition(cluster: &Cluster<'_>) -> Condition {
     let mut found = Condition::default();
     if !patroni.formed {
         let (health, said) = if cluster.misses("patroni") {
-            (Health::Unknown, "whether PostgreSQL is formed is not known")
+            (Health::Unknown, "cannot determine whether PostgreSQL is bootstrapped")
         } else {
-            (Health::Broken, "PostgreSQL is not formed")
+            (Health::Broken, "PostgreSQL is not bootstrapped")
         };
         found.add(health, said.to_owned());
         return found;
@@ -27,14 +27,14 @@ pub(super) fn condition(cluster: &Cluster<'_>) -> Condition {
         found.wrong.push("Patroni has no leader".to_owned());
     }
     if patroni.config.as_ref().is_some_and(|config| config["pause"] == true) {
-        found.wrong.push("Patroni is paused: nobody would take over from the leader".to_owned());
+        found.wrong.push("Patroni is paused: automatic failover is disabled".to_owned());
     }
     found.wrong.extend(SynchronousSettings::of(patroni).and_then(|settings| settings.shortage(patroni)));
     found.wrong.extend(promotion_hook::problems(cluster));
     let foreign =
         patroni.members.iter().filter(|row| !cluster.hosts.iter().any(|host| host.name == row.name));
     for row in foreign {
-        found.wrong.push(format!("{} ({}) is in Patroni's cluster and not in the file", row.name, row.host));
+        found.wrong.push(format!("{} ({}) is a Patroni member but is not in the inventory", row.name, row.host));
     }
     cluster.with("patroni").for_each(|host| member(&mut found, host, cluster));
     found
@@ -48,18 +48,18 @@ fn member(found: &mut Condition, host: &Host, cluster: &Cluster<'_>) {
     let first = patroni.locked().and_then(|row| timeline(patroni.host(&row.name)));
     let Some(row) = patroni.members.iter().find(|row| patroni.host(&row.name) == name) else {
         if patroni.members.is_empty() {
-            found.add(known.health, format!("how PostgreSQL on {name} is, nobody could say"));
+            found.add(known.health, format!("the health of PostgreSQL on {name} is unknown"));
         } else {
-            found.wrong.push(format!("{name} is no member of Patroni's cluster"));
+            found.wrong.push(format!("{name} is not a member of the Patroni cluster"));
         }
         return;
     };
     match (known.health, patroni.word(name)) {
         (Health::Well, _) if first.is_some() && timeline(name) != first => {
-            found.wrong.push(format!("{name} is not on the leader's timeline{}", source(&known)));
+            found.wrong.push(format!("{name} is not on the primary's timeline{}", source(&known)));
         }
         (Health::Broken, Some(own)) if own["state"] == "running" && leads.is_none() => {
-            found.wrong.push(format!("PostgreSQL on {name} runs and does not stream{}", source(&known)));
+            found.wrong.push(format!("PostgreSQL on {name} is running but not streaming{}", source(&known)));
         }
         (Health::Broken, Some(own)) if own["state"] == "running" => {
             found.wrong.push(format!(
@@ -68,16 +68,16 @@ fn member(found: &mut Condition, host: &Host, cluster: &Cluster<'_>) {
             ));
         }
         (Health::Broken, Some(own)) => {
-            let state = own["state"].as_str().unwrap_or("of no state");
-            found.wrong.push(format!("PostgreSQL on {name} is {state:?}{}", source(&known)));
+            let state = own["state"].as_str().unwrap_or("unknown");
+            found.wrong.push(format!("PostgreSQL on {name} is in state {state:?}{}", source(&known)));
         }
         (Health::Broken, None) => {
-            let whom = known.by.map(|by| format!(" {by}")).unwrap_or_default();
+            let whom = known.by.map(|by| format!(" to {by}")).unwrap_or_default();
             let leader = leads.map(|_| format!(": it was the leader {}", patroni.ago()));
             let stopped = (row.state == "stopped").then(|| ": it was stopped".to_owned());
             let more = leader.or(stopped).unwrap_or_default();
-            found.wrong.push(format!("Patroni on {name} does not answer{whom}{more}"));
+            found.wrong.push(format!("Patroni on {name} is not responding{whom}{more}"));
         }
-        (health, _) => found.add(health, format!("how PostgreSQL on {name} is, nobody could say")),
+        (health, _) => found.add(health, format!("the health of PostgreSQL on {name} is unknown")),
     }
 }

@@ -159,7 +159,7 @@ impl Manage for PatroniConfig {
 
     fn have(&self, _host: &Facts, cluster: &View) -> Have {
         let Some(config) = &cluster.services.patroni.config else {
-            return Have::Late("Patroni does not answer yet".to_owned());
+            return Have::Late("Patroni is not responding yet".to_owned());
         };
         let mut have = pairs(&self.config, config).1;
         let parameters = !self.config["postgresql"]["parameters"].is_null();
@@ -212,7 +212,7 @@ pub(crate) fn not_json(template: &str, text: String, error: &serde_json::Error) 
     let line = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum::<usize>();
     let at = (line + error.column().saturating_sub(1)).min(text.len());
     let source = Source::new(format!("{template}, rendered"), text);
-    Problem::error(&source, "HAC-E080", at..at, format!("this is no JSON: {error}"))
-        .help("every value goes through the filter tojson; no comma after the last one")
+    Problem::error(&source, "HAC-E080", at..at, format!("invalid JSON: {error}"))
+        .help("pass every value through the `tojson` filter, and remove any trailing comma")
         .into()
 }

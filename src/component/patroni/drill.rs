@@ -42,7 +42,7 @@ pub(crate) fn cut_off(ssh: u16, seconds: u32, networks: &[Cidr]) -> String {
     };
     let (from, to) = (near("saddr"), near("daddr"));
     format!(
-        "command -v nft >/dev/null || {{ echo 'it has no nftables: apt-get install nftables' >&2; exit 1; }}
+        "command -v nft >/dev/null || {{ echo 'nftables is not installed: run apt-get install nftables' >&2; exit 1; }}
 {}
 nft -f - <<E
 table inet hacluster_drill {{

@@ -11,7 +11,7 @@ use crate::group::seen::{Seen, tell};
 use crate::group::{Announcement, Formation, Group, Handover, Left, Reason, Refusal};
 
 /// The measured effect of a switchover on clients.
-const COST: &str = "nobody can write for about 1 s";
+const COST: &str = "writes stop for about 1 s";
 /// The largest lag, in bytes, at which a member may take over. With more, writes would be blocked
 /// while it catches up.
 const LAG: u64 = 1 << 20;
@@ -19,7 +19,7 @@ const LAG: u64 = 1 << 20;
 /// Returns a refusal if Patroni is paused, because an operator is then working on the cluster.
 fn paused(patroni: &PatroniView) -> Option<Refusal> {
     let paused = patroni.config.as_ref().is_some_and(|config| config["pause"] == true);
-    let says = "Patroni is paused: end that first with `hacluster maintenance off`";
+    let says = "Patroni is paused: run `hacluster maintenance off` first";
     paused.then(|| Refusal::new(Reason::Paused, says))
 }
 
@@ -48,14 +48,14 @@ fn fitness(host: &str, view: &View) -> Result<(u64, u64), String> {
     let row = patroni.members.iter().find(|row| row.name == patroni.name(host));
     let synchronous = SynchronousSettings::of(patroni).is_some();
     if !patroni.well(host) {
-        return Err("does not stream".to_owned());
+        return Err("is not streaming".to_owned());
     }
     if tag("nofailover") == true || priority == 0 {
-        return Err("must never lead".to_owned());
+        return Err("is excluded from failover".to_owned());
     }
     match row.and_then(|row| row.lag) {
-        None => Err("has a lag nobody knows".to_owned()),
-        Some(lag) if lag > LAG => Err(format!("lags {lag} bytes")),
+        None => Err("has an unknown replication lag".to_owned()),
+        Some(lag) if lag > LAG => Err(format!("lags by {lag} bytes")),
         Some(_) if synchronous && !row.is_some_and(is_synchronous_standby) => {
             Err("is not the synchronous standby".to_owned())
         }
@@ -127,10 +127,10 @@ impl Group for Patroni {
         };
         let members: Vec<Seen> = patroni.members.iter().map(member).collect();
         if members.is_empty() {
-            return "no member answers yet".to_owned();
+            return "no member is responding yet".to_owned();
         }
         let leader = patroni.leader_host().filter(|host| patroni.well(host)).unwrap_or("none");
-        format!("{} members run or stream, leader {leader}", tell(&members))
+        format!("{} members healthy, leader {leader}", tell(&members))
     }
 
     fn fell(&self, before: &View, now: &View) -> Vec<(String, String)> {
@@ -163,7 +163,7 @@ impl Group for Patroni {
         (leader == Some(host) && view.services.patroni.members.len() > 1 && others == 0).then(|| {
             Refusal::new(
                 Reason::NoSuccessor,
-                "no replica streams, so nobody could take over from this leader",
+                "no replica is streaming, so none can take over from the primary",
             )
         })
     }
@@ -192,10 +192,10 @@ impl Group for Patroni {
         let patroni = &view.services.patroni;
         let lowers = || waiting(host, patroni).iter().any(Waiting::lowers);
         if patroni.leader().is_none() {
-            return Err(Refusal::new(Reason::NoLeader, "nobody leads now"));
+            return Err(Refusal::new(Reason::NoLeader, "Patroni has no leader"));
         }
         if deaf(host, view) {
-            let says = format!("{host} does not stream yet, so it cannot know what its leader runs with");
+            let says = format!("{host} is not streaming yet, so it has not received the primary's settings");
             return Err(Refusal::new(Reason::Behind, says));
         }
         if patroni.leader_host() != Some(host) || patroni.members.len() < 2 || lowers() {
@@ -218,11 +218,11 @@ impl Group for Patroni {
         }
         let Some((_, _, to)) = fit.into_iter().min() else {
             let unfit = if unfit.is_empty() {
-                "no other member could be looked at".to_owned()
+                "no other member could be probed".to_owned()
             } else {
                 unfit.join(", ")
             };
-            let says = format!("nobody is fit to take over from {host}: {unfit}");
+            let says = format!("no replica can take over from {host}: {unfit}");
             return Err(Refusal::new(Reason::NoSuccessor, says));
         };
         Ok(Some(switchover_of(patroni.name(host).to_owned(), patroni.name(to).to_owned())))
@@ -247,12 +247,12 @@ impl Group for Patroni {
         let leads = leader.filter(|leader| hosts.contains(*leader));
         // If the leader departs, one of the remaining standbys is promoted.
         let after = after.saturating_sub(usize::from(leads.is_some()));
-        let says = |leader| format!("; {leader} leads: another takes over, some seconds without writes");
+        let says = |leader| format!("; {leader} is the primary, so writes stop for a few seconds while a replica takes over");
         let leads = leads.map(says).unwrap_or_default();
         let names = hosts.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         (!hosts.is_empty()).then(|| {
             format!(
-                "patroni does without {names}{leads}; standbys that stream: {before} before, {after} after"
+                "Patroni loses {names}{leads}; streaming replicas: {before} before, {after} after"
             )
         })
     }

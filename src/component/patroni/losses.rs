@@ -42,7 +42,7 @@ fn synchronous_restriction(
     if postgres.synchronous_mode_strict && members_left < 2 {
         Some("no writes: strict mode blocks commits without a standby")
     } else if postgres.synchronous && lost_candidates > postgres.synchronous_node_count as usize {
-        Some("writes go on unless the primary and its synchronous standbys are lost")
+        Some("writes continue unless the primary and its synchronous standbys are lost")
     } else {
         None
     }
@@ -68,7 +68,7 @@ fn worst_case(hosts: &[Host], loss: Loss, filter: impl Fn(&Host) -> bool) -> (us
 /// The VIP follows the primary, so without a primary clients cannot even read through it.
 fn availability(inventory: &Inventory, has_primary: bool, has_server: bool) -> &'static str {
     match (has_primary, has_server) {
-        (true, _) => "survived: writes go on",
+        (true, _) => "tolerated: writes continue",
         (false, true) if inventory.vip.database.is_some() => {
             "no writes and no VIP; reads only at a replica's own address"
         }
@@ -136,7 +136,7 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     let (ttl, worst) = (ttl(inventory), worst(inventory));
     let (soonest, latest) = (ttl.saturating_sub(loop_wait), ttl + AFTERWARDS);
     let in_turn = if inventory.etcd.last_man_standing {
-        format!("\nOne after another, two minutes apart, may be lost: {}.", votes.in_turn().join("; or "))
+        format!("\nSuccessive failures tolerated, at least two minutes apart: {}.", votes.in_turn().join("; or "))
     } else {
         String::new()
     };
@@ -144,8 +144,8 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     Some(Losses {
         candidates: votes.partial_losses().into_iter().map(candidates_left).collect(),
         times: format!(
-            "Without the leader's host no writes for {soonest} to {latest} s; up to {worst} s when etcd's leader\n\
-             dies with it (Patroni ttl {ttl}, loop_wait {loop_wait}). {replica}{in_turn}",
+            "Losing the primary stops writes for {soonest} to {latest} s, or up to {worst} s if the etcd leader\n\
+             fails with it (Patroni ttl {ttl}, loop_wait {loop_wait}). {replica}{in_turn}",
         ),
         seconds: json!({ "soonest": soonest, "latest": latest, "worst": worst }),
         ..Losses::new("postgres", "PostgreSQL", votes, then)

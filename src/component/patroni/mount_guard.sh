@@ -11,7 +11,7 @@ for path in "$data"/* "$data"/.[!.]* "$data"/..?*; do
     pg_snapshots | pg_stat | pg_stat_tmp | pg_subtrans | pg_tblspc | pg_twophase | pg_wal | pg_xact) ;;
     pg_hba.conf* | pg_ident.conf* | backup_label* | backup_manifest | tablespace_map* | standby.signal | recovery.signal) ;;
     *)
-        echo "the data directory $data is a mount point, and clearing it would also delete $path: move that away first" >&2
+        echo "the data directory $data is a mount point, and clearing it would also delete $path: move it elsewhere first" >&2
         exit 1
         ;;
     esac

@@ -147,7 +147,7 @@ impl Manage for PatroniRestart {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         let member = match &host.services.patroni {
-            None => return Have::Unreadable("Patroni was not asked".to_owned()),
+            None => return Have::Unreadable("Patroni was not probed".to_owned()),
             Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
             Some(Fact::Absent) => None,
             Some(Fact::Present(fact)) => fact.member.as_ref(),

@@ -62,7 +62,7 @@ pub fn simulate(mut hosts: Vec<String>, view: &View, patroni: bool) -> Vec<Resta
     let (group, mut view, mut moves) = (GroupId::PATRONI, view.clone(), Vec::new());
     while let Some(host) = group.order(hosts.clone(), &view).into_iter().next() {
         if group.waits_for_leader(&host, &view) {
-            moves.push(RestartStep::Stop(format!("{host} keeps its settings until the leader restarted")));
+            moves.push(RestartStep::Stop(format!("{host} keeps its settings until the primary has restarted")));
             break;
         }
         let refused = group.refuses(&host, None, &view);

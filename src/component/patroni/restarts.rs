@@ -151,7 +151,7 @@ fn tell(what: &str, moves: &[RestartStep], resources: &[Resource], view: &View) 
     let next = moves.iter().skip(1).map(Some).chain([None]);
     let order: Vec<String> = moves.iter().zip(next).map(|(one, next)| step(one, next, view)).collect();
     let order = order.join(", then ");
-    let mut said = vec![format!("{what}, one member at a time behind Patroni's health: {order}")];
+    let mut said = vec![format!("{what}, one member at a time with a health check after each: {order}")];
     let address = resources.iter().find_map(|r| r.setting("vip", "database"));
     said.extend(moves.iter().filter_map(|one| gap(one, address.as_deref())));
     let patroni = &view.services.patroni;
@@ -159,7 +159,7 @@ fn tell(what: &str, moves: &[RestartStep], resources: &[Resource], view: &View) 
     let streaming = patroni.members.iter().filter(well).count().saturating_sub(1);
     if view.services.patroni.members.len() > 1 {
         said.push(format!(
-            "standbys that stream: {streaming} before, {} during",
+            "streaming replicas: {streaming} before, {} during the restarts",
             streaming.saturating_sub(1)
         ));
     }
@@ -167,7 +167,7 @@ fn tell(what: &str, moves: &[RestartStep], resources: &[Resource], view: &View) 
 }
 
 fn says(waiting: &Waiting) -> String {
-    let value = |text: &str| if text.is_empty() { "its default".to_owned() } else { text.to_owned() };
+    let value = |text: &str| if text.is_empty() { "(default)".to_owned() } else { text.to_owned() };
     format!("{} {} -> {}", waiting.setting, value(&waiting.from), value(&waiting.to))
 }
 
@@ -176,15 +176,15 @@ fn step(one: &RestartStep, next: Option<&RestartStep>, view: &View) -> String {
         RestartStep::Restart(host) => host.clone(),
         RestartStep::InPlace(host) if view.services.patroni.members.len() < 2 => format!("{host}, in place"),
         RestartStep::InPlace(host) => {
-            format!("{host}, which leads, in place (only so is a setting lowered that binds its standbys)")
+            format!("the primary {host}, in place (the setting must be lowered on the primary before the replicas)")
         }
         RestartStep::Handover(Handover { word, from, to, .. }) => {
             let itself =
                 matches!(next, Some(RestartStep::Restart(host)) if view.services.patroni.name(host) == from);
-            let with = if itself { String::new() } else { format!(", with which {from} restarts") };
+            let with = if itself { String::new() } else { format!(", which restarts {from}") };
             format!("a {word} from {from} to {to}{with}")
         }
-        RestartStep::Stop(why) => format!("no further, because {why}"),
+        RestartStep::Stop(why) => format!("a stop, because {why}"),
     }
 }
 
@@ -194,11 +194,11 @@ fn gap(one: &RestartStep, address: Option<&str>) -> Option<String> {
     match one {
         RestartStep::Handover(Handover { word, from, to, .. }) => {
             let moves = address.map(|a| format!("{a} moves from {from} to {to}; ")).unwrap_or_default();
-            Some(format!("{moves}nobody can write during the {word}, for about 1 s"))
+            Some(format!("{moves}writes stop for about 1 s during the {word}"))
         }
         RestartStep::InPlace(host) => {
-            let stays = address.map(|a| format!(", and {a} is away for that time")).unwrap_or_default();
-            Some(format!("nobody can write while {host} restarts, for about 3 s{stays}"))
+            let stays = address.map(|a| format!(", and the VIP {a} is unavailable for that time")).unwrap_or_default();
+            Some(format!("writes stop for about 3 s while {host} restarts{stays}"))
         }
         RestartStep::Restart(_) | RestartStep::Stop(_) => None,
     }

@@ -34,11 +34,11 @@ impl Leader {
     fn words(&self) -> String {
         match (&self.ago, &self.by) {
             (Some(ago), _) => {
-                format!("{} {ago}: it does not answer, and its lock has not expired yet", self.name)
+                format!("{} {ago}: not responding, but its leader lock has not expired yet", self.name)
             }
-            (None, Some(by)) if self.health == Health::Well => format!("{}, by {by}'s word", self.name),
+            (None, Some(by)) if self.health == Health::Well => format!("{} (reported by {by})", self.name),
             _ if self.health == Health::Broken => format!("{}, which is not running as primary", self.name),
-            _ if self.health == Health::Unknown => format!("{}, by etcd's word alone", self.name),
+            _ if self.health == Health::Unknown => format!("{} (according to etcd only)", self.name),
             _ => self.name.clone(),
         }
     }
@@ -65,7 +65,7 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     }
     let waits = waits(patroni);
     if !waits.is_empty() {
-        section.owes.push(format!("PostgreSQL waits for a restart on {}", waits.join(", ")));
+        section.owes.push(format!("PostgreSQL has a pending restart on {}", waits.join(", ")));
     }
     section.values = [("patroni_leader", json!(leader)), ("pending_restart", json!(waits))].into();
     if cluster.with("patroni").next().is_some() {

@@ -40,13 +40,13 @@ impl SynchronousSettings {
         let standbys = || patroni.members.iter().filter(|row| is_synchronous_standby(row));
         if patroni.locked().is_none() {
             // Without a primary no standby streams, so only the roles count.
-            let text = "no standby is synchronous, so only the last leader is known to have all commits: bring it back";
+            let text = "no standby is synchronous, so only the last primary is known to have all commits: bring that node back online";
             return (!patroni.members.is_empty() && standbys().next().is_none()).then(|| text.to_owned());
         }
         let available = standbys().filter(is_usable).count() as u64;
         Some(match available {
             0 if self.is_strict => "no standby is synchronous: strict mode blocks commits until a standby streams, and automatic failover is not possible".to_owned(),
-            0 => "no standby is synchronous: commits exist only on the leader, and automatic failover is not possible".to_owned(),
+            0 => "no standby is synchronous: commits exist only on the primary, and automatic failover is not possible".to_owned(),
             _ if available < self.node_count => format!(
                 "too few standbys are synchronous: commits wait for {available} instead of {}",
                 self.node_count

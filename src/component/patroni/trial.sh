@@ -16,7 +16,7 @@ postgres_trial() {
     (ulimit -f 4000 && cd "$trial/data" && exec timeout -k 1 20 \
         setpriv --reuid="$trial_user" --regid="$(id -g "$trial_user")" --init-groups --reset-env \
         sh -c "$postgres_dry_start" sh "$@" </dev/null) >"$trial/said" 2>&1 && return 0
-    echo "PostgreSQL cannot start here with the new settings:"
+    echo "PostgreSQL cannot start on this node with the new settings:"
     sed -n '/ LOG: /d; s/^[-0-9]* [0-9:.]* [A-Z]* \[[0-9]*\] //p; t; p' "$trial/said"
     return 1
 }

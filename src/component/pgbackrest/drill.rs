@@ -10,7 +10,7 @@ pub(crate) fn rows_at(point: &str, port: u16) -> String {
     format!(
         "set -e
 if systemctl -q is-active postgres-beside; then
-    echo 'somebody has the data of an earlier time here: `systemctl stop postgres-beside` ends that' >&2
+    echo 'a point-in-time clone is already running on this node: stop it with `systemctl stop postgres-beside`' >&2
     exit 1
 fi
 {}

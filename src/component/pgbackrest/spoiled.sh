@@ -3,7 +3,7 @@ set -e
 cd /
 newest=
 for one in "$1"/*F; do test ! -d "$one" || newest=$one; done
-test -n "$newest" || { echo "there is no backup yet: \`hacluster backup now\` makes one" >&2; exit 1; }
+test -n "$newest" || { echo "there is no backup yet: run \`hacluster backup now\`" >&2; exit 1; }
 file=$(find "$newest" -type f ! -name 'backup.manifest*' -size +8k | head -n 1)
 other=$(mktemp)
 trap 'rm -f "$other"' EXIT

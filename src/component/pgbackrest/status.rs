@@ -32,7 +32,7 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
                 said.lines().for_each(|line| tell(line, cluster.view.now, &mut section, &mut newest));
             }
             Some(Fact::Unreadable(_)) => {
-                section.condition.unknown.push(format!("how old the backups are, {} did not say", host.name));
+                section.condition.unknown.push(format!("cannot read the age of the backups on {}", host.name));
             }
             _ => {}
         }
@@ -87,7 +87,7 @@ fn tell(line: &str, now: u64, section: &mut Section, newest: &mut Vec<String>) {
         }
         ("trial", [name, backup, rows, megabytes, seconds]) => {
             let words = format!("{name} {}: {rows} rows, {megabytes} MB, {seconds} s", ago(now, time));
-            section.lines.push(("trial restore", words, Tone::Calm));
+            section.lines.push(("restore test", words, Tone::Calm));
             let number = |text: &str| text.parse::<u64>().ok();
             let report = json!({
                 "name": name, "time": time, "backup": backup, "rows": number(rows), "megabytes": number(megabytes),
@@ -133,7 +133,7 @@ mod tests {
         }
         assert_eq!(newest, ["cold 1 h ago"]);
         assert_eq!(section.condition.wrong, ["the newest good backup of warm is 9 days old"]);
-        let lines = [("trial restore", "cold 3 days ago: 12345 rows, 23 MB, 7 s".to_owned(), Tone::Calm)];
+        let lines = [("restore test", "cold 3 days ago: 12345 rows, 23 MB, 7 s".to_owned(), Tone::Calm)];
         assert_eq!(section.lines, lines);
         assert_eq!(section.values["trial_restores"][0]["rows"], 12345);
         assert_eq!(section.values["newest_backups"][0]["name"], "cold");

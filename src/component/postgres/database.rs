@@ -83,7 +83,7 @@ impl Manage for PostgresDatabase {
 
 impl Retire for PostgresDatabase {
     fn removal(&self) -> Removal {
-        let lost = format!("database {} and all in it", self.name);
+        let lost = format!("database {} and all its contents", self.name);
         Removal::WithData { turn: Turn::Things, why: "it holds data", lost }
     }
 

@@ -78,7 +78,7 @@ impl Manage for PostgresExtension {
 impl Retire for PostgresExtension {
     fn removal(&self) -> Removal {
         let lost = format!("extension {} of database {}", self.name, self.database);
-        Removal::WithData { turn: Turn::Things, why: "columns and indexes may be made of it", lost }
+        Removal::WithData { turn: Turn::Things, why: "columns and indexes may depend on it", lost }
     }
 
     fn shared_in(&self) -> Option<&'static str> {

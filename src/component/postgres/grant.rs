@@ -174,7 +174,7 @@ impl Manage for PostgresGrant {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         let Some(key) = self.key() else {
-            let says = format!("`on` is {:?}; it can be database, schema, tables or sequences", self.on);
+            let says = format!("`on` is {:?}, but must be database, schema, tables or sequences", self.on);
             return Have::Unreadable(says);
         };
         match leading(host, &self.server).and_then(|facts| reading(facts.grants.get(&key), &self.label())) {

@@ -211,7 +211,7 @@ impl Manage for PostgresInForce {
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         let none = || Have::Fields(self.want().unwrap_or_default());
         match host.services.server(&self.server).and_then(|facts| facts.in_force.as_ref()) {
-            None => Have::Unreadable("what PostgreSQL runs with was not asked".to_owned()),
+            None => Have::Unreadable("the effective PostgreSQL settings were not queried".to_owned()),
             Some(Fact::Absent) => none(),
             // The server is starting, stopping or recovering.
             Some(Fact::Unreadable(why)) if why.contains("the database system is ") => none(),

@@ -48,7 +48,7 @@ impl Manage for PostgresPassword {
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         match leading(host, &self.server).and_then(|facts| reading(facts.roles.get(&self.name), &self.name)) {
             Ok(role) => Have::Fields(hashed(role.verifier.as_ref())),
-            Err(Have::Absent) => Have::Late(format!("Patroni did not make {} yet", self.name)),
+            Err(Have::Absent) => Have::Late(format!("Patroni has not created role {} yet", self.name)),
             Err(have) => have,
         }
     }

@@ -47,8 +47,8 @@ impl PostgresPowers {
 
     fn found<'a>(&self, host: &'a Facts) -> Result<Vec<(&'a str, Vec<&'a str>)>, Have> {
         match &leading(host, &self.server)?.powers {
-            None => Err(Have::Unreadable("what roles may was not asked".to_owned())),
-            Some(Fact::Absent) => Err(Have::Late("PostgreSQL does not run yet".to_owned())),
+            None => Err(Have::Unreadable("role privileges were not queried".to_owned())),
+            Some(Fact::Absent) => Err(Have::Late("PostgreSQL is not running yet".to_owned())),
             Some(Fact::Unreadable(why)) => Err(Have::Unreadable(why.clone())),
             Some(Fact::Present(roles)) => {
                 let found = roles.iter().map(|(role, powers)| (role.as_str(), self.undeclared(role, powers)));
@@ -122,12 +122,12 @@ impl Manage for PostgresPowers {
         }
         let adopt: Vec<String> = found.iter().map(|(role, _)| format!("--adopt {}", quote(role))).collect();
         let declare = if found.iter().any(|(_, powers)| powers.iter().any(|power| *power != BYPASSRLS)) {
-            "declare it in [[postgres.user]], or "
+            "declare them in [[postgres.user]], or "
         } else {
             ""
         };
         Change::Refused(format!(
-            "nobody declared the power of {}: {declare}take it away with `hacluster apply {}`",
+            "undeclared privileges of {}: {declare}revoke them with `hacluster apply {}`",
             say(&found),
             adopt.join(" ")
         ))

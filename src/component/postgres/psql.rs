@@ -19,12 +19,12 @@ pub(crate) fn script(server: &PostgresServer, database: &str, statements: &str) 
 /// Returns the server's facts if it is the primary, and otherwise the state to report instead.
 pub(crate) fn leading<'f>(host: &'f Facts, server: &PostgresServer) -> Result<&'f PostgresFacts, Have> {
     let Some(facts) = host.services.server(server) else {
-        return Err(Have::Unreadable("PostgreSQL was not asked".to_owned()));
+        return Err(Have::Unreadable("PostgreSQL was not queried".to_owned()));
     };
     match &facts.standing {
         Fact::Present(Standing::Leads) => Ok(facts),
-        Fact::Present(Standing::Follows) => Err(Have::Late("no member leads here yet".to_owned())),
-        Fact::Absent => Err(Have::Late("PostgreSQL does not run yet".to_owned())),
+        Fact::Present(Standing::Follows) => Err(Have::Late("this node is not the primary yet".to_owned())),
+        Fact::Absent => Err(Have::Late("PostgreSQL is not running yet".to_owned())),
         Fact::Unreadable(why) => Err(Have::Unreadable(why.clone())),
     }
 }
@@ -32,7 +32,7 @@ pub(crate) fn leading<'f>(host: &'f Facts, server: &PostgresServer) -> Result<&'
 /// Returns a fact's value if it is present, and otherwise the state to report instead.
 pub(crate) fn reading<'a, T>(fact: Option<&'a Fact<T>>, name: &str) -> Result<&'a T, Have> {
     match fact {
-        None => Err(Have::Unreadable(format!("{name} was not asked for"))),
+        None => Err(Have::Unreadable(format!("{name} was not queried"))),
         Some(Fact::Unreadable(why)) => Err(Have::Unreadable(why.clone())),
         Some(Fact::Absent) => Err(Have::Absent),
         Some(Fact::Present(found)) => Ok(found),

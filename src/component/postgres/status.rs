@@ -40,7 +40,7 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
     }
     if !loose.is_empty() {
         let loose = loose.join(", ");
-        let words = format!("{loose}: gone once its reader is away, as no [[postgres.slot]] has that name");
+        let words = format!("{loose}: not in [[postgres.slot]], so dropped when the consumer disconnects");
         section.lines.push(("logical slots", words, Tone::Warning));
     }
     section
@@ -71,12 +71,12 @@ impl<'a> Slot<'a> {
         let most = most?;
         if self.lost {
             return Some(format!(
-                "who reads from the slot {name} has to begin anew: it kept {most} MB, and more was to come"
+                "replication slot {name} exceeded its WAL limit of {most} MB and is lost: its consumer must resynchronize"
             ));
         }
         let says = || {
             format!(
-                "the slot {name} keeps {keeps} of at most {most} MB: who reads from it is behind, or away"
+                "replication slot {name} retains {keeps} of at most {most} MB of WAL: its consumer is lagging or disconnected"
             )
         };
         (keeps * 2 >= most).then(says)
@@ -93,9 +93,9 @@ mod tests {
         assert_eq!(said("feed|logical|reserved|2047|4096"), None);
         assert_eq!(
             said("feed|logical|extended|2048|4096").unwrap(),
-            "the slot feed keeps 2048 of at most 4096 MB: who reads from it is behind, or away"
+            "replication slot feed retains 2048 of at most 4096 MB of WAL: its consumer is lagging or disconnected"
         );
-        assert!(said("feed|logical|lost||4096").unwrap().contains("has to begin anew"));
+        assert!(said("feed|logical|lost||4096").unwrap().contains("must resynchronize"));
         assert_eq!(said("node3|physical|reserved|99999|-1"), None, "there is no limit");
         assert_eq!(said("psql: error"), None);
     }

@@ -74,18 +74,18 @@ impl<'a> Systems<'a> {
         }
         let version = |((system, has), hosts): ((String, u32), Vec<&str>)| {
             let message = format!(
-                "`postgres.version` is {wanted}, and the packages of {system} ({}) are of PostgreSQL {has}",
+                "`postgres.version` is {wanted}, but {system} ({}) provides PostgreSQL {has}",
                 hosts.join(", ")
             );
             let help = format!(
-                "write version = {has}, or packages = \"pgdg\" for those of the PostgreSQL project's repository"
+                "set version = {has}, or packages = \"pgdg\" to use the PostgreSQL project's repository"
             );
             self.problem("postgres.version", message).help(help)
         };
         let extension = |(system, hosts): (String, Vec<&str>)| {
             let message =
-                format!("TimescaleDB is wanted on {}, and {system} has no package of it", hosts.join(", "));
-            let help = "remove [timescaledb], or write packages = \"pgdg\" in [postgres]";
+                format!("TimescaleDB is enabled on {}, but {system} has no package for it", hosts.join(", "));
+            let help = "remove [timescaledb], or set packages = \"pgdg\" in [postgres]";
             self.problem("timescaledb", message).help(help)
         };
         other.into_iter().map(version).chain(without.into_iter().map(extension)).collect()
@@ -97,10 +97,10 @@ impl<'a> Systems<'a> {
             let nameless = facts.identity.codename.is_empty();
             nameless.then(|| {
                 let message = format!(
-                    "`postgres.packages` is \"pgdg\", and {} does not say which release of {} it runs",
+                    "`postgres.packages` is \"pgdg\", but {} does not report which release of {} it runs",
                     host.name, facts.identity.os
                 );
-                let help = "the PostgreSQL project has packages for Debian and Ubuntu, by the VERSION_CODENAME in /etc/os-release";
+                let help = "PGDG packages exist for Debian and Ubuntu, and are selected by VERSION_CODENAME in /etc/os-release";
                 self.problem("postgres.packages", message).help(help)
             })
         };
@@ -130,7 +130,7 @@ impl<'a> Systems<'a> {
             let versions = versions.into_iter().collect::<Vec<_>>().join(", ");
             let (major, minor) = feature.since;
             format!(
-                "Patroni {versions} ({}) has no {}, which came with {major}.{minor}: {}",
+                "Patroni {versions} ({}) does not support {}, which was added in {major}.{minor}: {}",
                 hosts.join(", "),
                 feature.name,
                 feature.without
@@ -148,8 +148,8 @@ impl<'a> Systems<'a> {
         let differ = systems.len() > 1 && *postgres.version < 17;
         differ.then(|| {
             format!(
-                "the members run different systems ({}), and PostgreSQL {} takes the order of texts from theirs: \
-                 indexes may be wrong after a failover; use one system, or version 17 or later",
+                "the nodes run different operating systems ({}), and PostgreSQL {} uses the system's collation: \
+                 indexes may be corrupt after a failover; use one operating system, or PostgreSQL 17 or later",
                 systems.into_iter().collect::<Vec<_>>().join(", "),
                 postgres.version
             )
@@ -165,7 +165,7 @@ impl<'a> Systems<'a> {
             .collect();
         (!strange.is_empty()).then(|| {
             format!(
-                "what the packages of these systems have is not known before they are installed: {}",
+                "the package versions of these operating systems are unknown until installation: {}",
                 strange.join(", ")
             )
         })

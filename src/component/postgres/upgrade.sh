@@ -12,7 +12,7 @@ upgrade_room() {
     size=$(du -sm "$2" | cut -f1)
     room=$(df -Pm "$1" | awk 'NR == 2 { print $4 }')
     [ "$room" -gt $((size + size / 10)) ] && return
-    echo "$1 has $room MiB free, and a copy of the data needs $((size + size / 10))" >&2
+    echo "$1 has $room MiB free, but a copy of the data needs $((size + size / 10)) MiB" >&2
     return 1
 }
 
@@ -27,7 +27,7 @@ dcs = get_dcs(Config("/etc/patroni/config.yml"))
 for path in (dcs.status_path, dcs.sync_path, dcs.history_path):
     dcs._client.deleterange(path)
 if not dcs.initialize(create_new=False, sysid=sys.argv[1]):
-    sys.exit("etcd did not take the id of the new data")
+    sys.exit("cannot store the new system identifier in etcd")
 END
 }
 
@@ -39,7 +39,7 @@ upgrade() {
     folder=${new%/*}
     work=$folder/.hacluster-upgrade
     if [ -e "$new/PG_VERSION" ]; then
-        echo "$new holds data already; if nobody needs it, move it away" >&2
+        echo "$new already contains data: if it is not needed, move it elsewhere" >&2
         return 1
     fi
     if mountpoint -q "$new" || [ -n "$(ls -A "$new" 2>/dev/null)" ]; then

@@ -216,14 +216,15 @@ impl Retire for PostgresUser {
             Some(Fact::Present(held)) => held,
             Some(Fact::Unreadable(why)) => return Err(why.clone()),
             Some(Fact::Absent) => return Ok(None),
-            None => return Err(format!("what {} owns was not asked for", self.name)),
+            None => return Err(format!("the objects owned by {} were not queried", self.name)),
         };
         let stays = |name: &&String| !with.contains(*name);
         let whole = held.databases.iter().filter(stays).map(|name| format!("database {name}"));
         let inside = held.inside.iter().filter(|(name, _)| stays(name));
-        let inside = inside.map(|(name, count)| format!("{count} things in database {name}"));
+        let objects = |count: u64| if count == 1 { "object" } else { "objects" };
+        let inside = inside.map(|(name, count)| format!("{count} {} in database {name}", objects(*count)));
         let held = whole.chain(inside).collect::<Vec<_>>().join(", ");
-        let why = format!("it owns {held}: give that to somebody (REASSIGN OWNED) or drop it");
+        let why = format!("it owns {held}: transfer ownership with REASSIGN OWNED, or drop the objects");
         Ok((!held.is_empty()).then_some(why))
     }
 }

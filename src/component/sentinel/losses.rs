@@ -12,10 +12,10 @@ const WORST: u32 = 10;
 pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     let votes = Votes::counted(&inventory.hosts(), |host| host.has("sentinel").into());
     let then = |_, decides: bool| {
-        if decides { "survived: writes go on" } else { "no writes until hosts return; reads go on" }
+        if decides { "tolerated: writes continue" } else { "no writes until nodes return; reads continue" }
     };
     (votes.total() > 0).then(|| Losses {
-        times: format!("Without the leader's host no writes for up to {WORST} s."),
+        times: format!("Losing the Redis primary stops writes for up to {WORST} s."),
         seconds: json!({ "worst": WORST }),
         ..Losses::new("sentinel", "Redis", votes, then)
     })

@@ -85,9 +85,9 @@ impl EtcdView {
         let alarms: Vec<&str> = self.alarms.iter().map(String::as_str).collect();
         (!alarms.is_empty()).then(|| {
             format!(
-                "{title} takes no writes, its alarm is {}: make room with `etcdctl compact REVISION` and \
-                 `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (CORRUPT: remove that member, and \
-                 `hacluster apply` joins it anew)",
+                "{title} rejects writes (alarm {}): free space with `etcdctl compact REVISION` and \
+                 `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected \
+                 member and run `hacluster apply` to rejoin it)",
                 alarms.join(", ")
             )
         })

@@ -39,19 +39,19 @@ impl Expiry {
         match cluster.inventory.ingress.certificate {
             Certificate::Dns01 if by_cert_manager(cluster.inventory) => Self::issued(cluster),
             Certificate::Dns01 => (None, Condition::default()),
-            Certificate::SelfSigned => Self::of_files(cluster, "`hacluster apply` renews it"),
-            Certificate::Provided => Self::of_files(cluster, "bring a new one"),
+            Certificate::SelfSigned => Self::of_files(cluster, "run `hacluster apply` to renew it"),
+            Certificate::Provided => Self::of_files(cluster, "provide a new certificate"),
         }
     }
 
     fn issued(cluster: &Cluster<'_>) -> (Option<Self>, Condition) {
         let (mut found, now) = (Condition::default(), cluster.view.now);
         let Some(known) = cluster.view.services.kubernetes.certificate else {
-            found.unknown.push("how long the certificate of the ingress is good is not known".to_owned());
+            found.unknown.push("the expiry date of the ingress certificate is unknown".to_owned());
             return (None, found);
         };
         let Some(ends) = known.ends else {
-            found.wrong.push("cert-manager has no certificate for the ingress yet".to_owned());
+            found.wrong.push("cert-manager has not issued the ingress certificate yet".to_owned());
             return (None, found);
         };
         let due = known.renewal.map_or(ends.saturating_sub(SOON * DAY), |renewal| renewal + DAY);
@@ -67,7 +67,7 @@ impl Expiry {
             match facts.contents.get(FILE) {
                 Some(Fact::Present(text)) => match pki::describe(text) {
                     Some(certificate) => ends.push(certificate.not_after),
-                    None => found.wrong.push(format!("{FILE} on {name} is no certificate")),
+                    None => found.wrong.push(format!("{FILE} on {name} is not a certificate")),
                 },
                 Some(Fact::Absent) => found.wrong.push(format!("the ingress has no certificate on {name}")),
                 _ => found.unknown.push(format!("{FILE} on {name} could not be read")),
@@ -89,13 +89,13 @@ impl Expiry {
         match self.renew {
             Some(renew) if self.expired => (format!("expired on {ends}: {renew}"), Tone::Alarm),
             None if self.expired => (format!("expired on {ends}"), Tone::Alarm),
-            Some(renew) => (format!("ends on {ends}: {renew}"), Tone::Warning),
-            None => (format!("until {ends}"), Tone::Calm),
+            Some(renew) => (format!("expires on {ends}: {renew}"), Tone::Warning),
+            None => (format!("valid until {ends}"), Tone::Calm),
         }
     }
 
     pub(super) fn condition(&self) -> Condition {
-        let says = || format!("the certificate of the ingress expired on {}", self.ends);
+        let says = || format!("the ingress certificate expired on {}", self.ends);
         Condition { wrong: self.expired.then(says).into_iter().collect(), unknown: Vec::new() }
     }
 }

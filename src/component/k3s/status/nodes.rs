@@ -43,21 +43,21 @@ pub(super) fn tell(cluster: &Cluster<'_>, section: &mut Section) {
     let servers = cluster.with("k3s").filter(|host| k3s.known(&host.name).health != Health::Broken);
     let agents = cluster.with("k3s_agent");
     let Some(nodes) = nodes(cluster) else {
-        let unknown = agents.map(|host| format!("whether {} is ready for pods is not known", host.name));
+        let unknown = agents.map(|host| format!("the readiness of Kubernetes node {} is unknown", host.name));
         section.condition.unknown.extend(unknown);
         return;
     };
     let count = |asked: Health| nodes.values().filter(|health| **health == asked).count();
     let (ready, unknown) = (count(Health::Well), count(Health::Unknown));
     let tone = if ready < nodes.len() { Tone::Warning } else { Tone::Calm };
-    let more = if unknown > 0 { format!(", {unknown} not known") } else { String::new() };
+    let more = if unknown > 0 { format!(", {unknown} unknown") } else { String::new() };
     section.lines.push(("K3s nodes", format!("{ready} of {} ready{more}", nodes.len()), tone));
     section.health.extend(nodes.iter().map(|(name, health)| (name.clone(), *health)));
     let away = |host: &&Host| cluster.view.unreachable.contains(&host.name);
     let servers = servers.filter(|host| !away(host) || lost(cluster, host));
     section.condition.extend(condition(&nodes, servers.chain(agents)));
     let left = |name: &&String| !cluster.hosts.iter().any(|host| host.name == **name);
-    let says = |name: &String| format!("{name} is not in the file: `kubectl delete node {name}`");
+    let says = |name: &String| format!("{name} is not in the inventory: run `kubectl delete node {name}`");
     section.owes.extend(nodes.keys().filter(left).map(says));
 }
 
@@ -67,9 +67,9 @@ fn condition<'a>(nodes: &BTreeMap<String, Health>, hosts: impl Iterator<Item = &
         match nodes.get(name) {
             None => found.wrong.push(format!("{name} has not joined Kubernetes")),
             Some(Health::Unknown) => {
-                found.unknown.push(format!("whether {name} is ready for pods is not known"));
+                found.unknown.push(format!("the readiness of Kubernetes node {name} is unknown"));
             }
-            Some(health) => found.add(*health, format!("{name} is not ready for pods")),
+            Some(health) => found.add(*health, format!("Kubernetes node {name} is not ready")),
         }
     }
     found

@@ -13,7 +13,7 @@ pub(super) fn tell(cluster: &Cluster<'_>, section: &mut Section) {
         return;
     }
     let Some(snapshots) = cluster.view.services.kubernetes.snapshots else {
-        section.condition.unknown.push("whether K3s's snapshots reach the bucket is not known".to_owned());
+        section.condition.unknown.push("the upload status of K3s snapshots is unknown".to_owned());
         return;
     };
     let (words, wrong) = words(snapshots, cluster.view.now);
@@ -30,7 +30,7 @@ fn words(Snapshots { sent, waiting }: Snapshots, now: u64) -> (String, Option<St
         sent.map_or("none in the bucket".to_owned(), |time| format!("newest in the bucket {}", ago(time)));
     let late = waiting.filter(|time| time + SOON < now);
     let wrong = late.map(|time| {
-        format!("K3s's snapshot of {} did not reach the bucket: its log on that server says why", ago(time))
+        format!("the K3s snapshot from {} was not uploaded to S3: see the K3s log on its server", ago(time))
     });
     (newest, wrong)
 }
@@ -47,6 +47,6 @@ mod tests {
         assert_eq!(said(Some(now - 600), Some(now - 60)).1, None, "it is on its way");
         let (newest, wrong) = said(Some(now - 5 * 3600), Some(now - 4 * 3600));
         assert_eq!(newest, "newest in the bucket 5 h ago");
-        assert!(wrong.unwrap().starts_with("K3s's snapshot of 4 h ago did not reach the bucket"));
+        assert!(wrong.unwrap().starts_with("the K3s snapshot from 4 h ago was not uploaded to S3"));
     }
 }

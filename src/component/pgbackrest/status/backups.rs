@@ -50,9 +50,9 @@ impl Backups {
     /// reports an error. The cluster's backups come first.
     pub(crate) fn read(text: &str, cluster: &str) -> Result<Vec<Self>, String> {
         let stanzas: Vec<Value> = serde_json::from_str(text)
-            .map_err(|_| "pgBackRest cannot read the repository: is it another passphrase?".to_owned())?;
+            .map_err(|_| "pgBackRest cannot read the repository: check the passphrase".to_owned())?;
         let own = stanzas.iter().find(|stanza| stanza["name"] == cluster);
-        let own = own.ok_or_else(|| format!("the repository has nothing of {cluster} yet"))?;
+        let own = own.ok_or_else(|| format!("the repository has no stanza for {cluster} yet"))?;
         let component = |stanza: &&Value| {
             let name = stanza["name"].as_str()?.strip_prefix(cluster)?.strip_prefix('-')?;
             Some(Self::of(stanza, Some(name.to_owned())))
@@ -183,8 +183,8 @@ mod tests {
             INFO.replace(r#""code":0,"message":"ok""#, r#""code":99,"message":"[HostConnectError] refused""#);
         let cases = [
             (failed.as_str(), "cold", "[HostConnectError] refused"),
-            (INFO, "warm", "the repository has nothing of warm yet"),
-            ("\u{1}", "cold", "pgBackRest cannot read the repository: is it another passphrase?"),
+            (INFO, "warm", "the repository has no stanza for warm yet"),
+            ("\u{1}", "cold", "pgBackRest cannot read the repository: check the passphrase"),
         ];
         for (text, cluster, why) in cases {
             assert_eq!(Backups::read(text, cluster).unwrap_err(), why);

@@ -49,13 +49,13 @@ impl Dumps {
 impl fmt::Display for Dumps {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.files.is_empty() {
-            return writeln!(f, "\n{} has no files of [dumps] yet.", self.host);
+            return writeln!(f, "\n{} has no dumps yet.", self.host);
         }
-        writeln!(f, "\nfiles on {}", self.host)?;
+        writeln!(f, "\ndumps on {}", self.host)?;
         let row =
             |one: &File| vec![one.of.clone(), one.newest.clone(), bytes(one.size), one.kept.to_string()];
         f.write_str(&aligned(
-            &["OF", "NEWEST (UTC)", "SIZE", "FILES"],
+            &["DATABASE", "NEWEST (UTC)", "SIZE", "FILES"],
             &self.files.iter().map(row).collect::<Vec<_>>(),
         ))
     }
@@ -71,11 +71,11 @@ mod tests {
                     postgres-shop.2026-12-21T030000.age 4096\nelse 1\n";
         insta::assert_snapshot!(Dumps::read("node3", said).to_string(), @r"
 
-        files on node3
-        OF                NEWEST (UTC)       SIZE     FILES
+        dumps on node3
+        DATABASE          NEWEST (UTC)       SIZE     FILES
         postgres-my.shop  2026-12-20T030000  10 B     1
         postgres-shop     2026-12-21T030000  4.0 KiB  2
         ");
-        assert_eq!(Dumps::read("node3", "").to_string(), "\nnode3 has no files of [dumps] yet.\n");
+        assert_eq!(Dumps::read("node3", "").to_string(), "\nnode3 has no dumps yet.\n");
     }
 }

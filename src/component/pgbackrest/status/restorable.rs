@@ -44,7 +44,7 @@ impl Restorability {
             _ if catalog.system_id != report.system_id && catalog.version == instance.version.to_string() => {
                 let restore = format!("hacluster restore latest{}", instance.flag());
                 Verdict::NotRestorable(format!(
-                    "the backups are of other data, which `{restore}` brings back"
+                    "the backups belong to a different database system; `{restore}` restores it"
                 ))
             }
             _ if catalog.backups.is_empty() => Verdict::NoBackupYet,

@@ -71,22 +71,22 @@ fn fact<T>(found: Option<T>, unread: Option<String>) -> Fact<T> {
 fn typed<T: DeserializeOwned>(row: Option<&Value>, unread: Option<String>) -> Fact<T> {
     let Some(row) = row else { return fact(None, unread) };
     // The parser's error is discarded because it may quote the input, which can contain secrets.
-    let odd = || Fact::Unreadable("PostgreSQL answered in an unknown form".to_owned());
+    let odd = || Fact::Unreadable("PostgreSQL returned a response in an unexpected format".to_owned());
     T::deserialize(row).map_or_else(|_| odd(), Fact::Present)
 }
 
 /// Returns the reason for a missing result, preferring psql's own error message.
 fn trouble(body: &str, status: i32, answered: bool) -> String {
     if !answered {
-        return "the probe ended before this was answered".to_owned();
+        return "the probe ended before it returned this result".to_owned();
     }
     if TIMED_OUT.contains(&status) {
-        return "PostgreSQL did not answer in time".to_owned();
+        return "the PostgreSQL query timed out".to_owned();
     }
     let said = body.lines().rfind(|line| !line.trim().is_empty() && !line.starts_with('{'));
     let silent = || match status {
-        0 => "PostgreSQL's answer is not whole".to_owned(),
-        status => format!("psql ended with status {status}"),
+        0 => "the response from PostgreSQL is incomplete".to_owned(),
+        status => format!("psql exited with status {status}"),
     };
     said.map_or_else(silent, |line| line.trim().to_owned())
 }
