@@ -1,11 +1,11 @@
 # shellcheck shell=sh
-# etcd's JSON gateway by curl: passwords and tokens travel on stdin or lie in a
-# 0600 file below /run that goes when the step ends, never in an argument. HAC_TMP is
-# the batch's folder, which goes with its unit where the step is killed.
+# Calls etcd's JSON gateway with curl. Passwords and tokens never appear in arguments: they are
+# passed on stdin, or in a 0600 file under /run that is removed when the step ends. HAC_TMP is the
+# batch's directory, which is removed with its unit if the step is killed.
 
-# etcd_login CA IDENTITY PASSWORD ENDPOINT...: finds an endpoint that answers,
-# and a token for root where authentication is on, by the first of the passwords in
-# PASSWORD (a line each, as it stands in a JSON string) that etcd takes.
+# etcd_login CA IDENTITY PASSWORDS ENDPOINT...: finds a responding endpoint and, if authentication
+# is enabled, logs in as root with the first password that etcd accepts. PASSWORDS holds one
+# JSON-escaped password per line.
 etcd_login() {
     etcd_break='
 '
@@ -53,8 +53,8 @@ etcd_curl() {
         -H @"$etcd_header" -d @- "$etcd_url$1"
 }
 
-# etcd_call PATH BODY: the answer is in etcd_answer; fails where it is an error,
-# which upstream's gateway begins with "error" and Debian's with "code".
+# etcd_call PATH BODY: stores the response in etcd_answer, and fails if it is an error. Errors start
+# with "error" in the upstream gateway and with "code" in Debian's.
 etcd_call() {
     etcd_answer=$(printf %s "$2" | etcd_curl "$1") || return 1
     case $etcd_answer in
@@ -62,7 +62,7 @@ etcd_call() {
     esac
 }
 
-# etcd_ensure PATH BODY: as etcd_call; what is there already is fine.
+# etcd_ensure PATH BODY: like etcd_call, but succeeds if the object already exists.
 etcd_ensure() {
     etcd_call "$1" "$2" && return 0
     case $etcd_answer in
@@ -72,7 +72,8 @@ etcd_ensure() {
     return 1
 }
 
-# etcd_retry PATH BODY: up to 60 s, for what etcd refuses while it settles.
+# etcd_retry PATH BODY: retries for up to 60 s, because etcd rejects some requests until the cluster
+# is stable.
 etcd_retry() {
     etcd_until=$(($(date +%s) + 60))
     until etcd_call "$1" "$2"; do
@@ -87,8 +88,8 @@ etcd_retry() {
     done
 }
 
-# etcd_remove ID...: takes members out, within 60 s: one that etcd refuses now may
-# go once another one is out.
+# etcd_remove ID...: removes members, retrying for up to 60 s. A rejected removal may succeed once
+# another member has been removed.
 etcd_remove() {
     etcd_until=$(($(date +%s) + 60))
     while [ $# -gt 0 ]; do
@@ -107,7 +108,7 @@ etcd_remove() {
     done
 }
 
-# etcd_leave NAME: the member gives its vote back.
+# etcd_leave NAME: removes the named member from the cluster.
 etcd_leave() {
     etcd_call /v3/cluster/member/list '{}' || {
         echo "cannot list the etcd members: $etcd_answer" >&2
@@ -118,7 +119,7 @@ etcd_leave() {
     [ -z "$etcd_id" ] || etcd_remove "$etcd_id"
 }
 
-# etcd_to_leader ENDPOINT...: goes on with the endpoint that leads.
+# etcd_to_leader ENDPOINT...: sends further requests to the leader's endpoint.
 etcd_to_leader() {
     for etcd_url in "$@"; do
         etcd_call /v3/maintenance/status '{}' || continue
@@ -128,8 +129,8 @@ etcd_to_leader() {
     return 1
 }
 
-# etcd_promote ID ENDPOINT...: makes a learner a voter, within 60 s. Asked of the
-# leader itself: what another member passes on carries no login and never succeeds.
+# etcd_promote ID ENDPOINT...: promotes a learner, retrying for up to 60 s. The request must go to
+# the leader, because other members forward it without credentials.
 etcd_promote() {
     etcd_id=$1
     shift
@@ -147,13 +148,13 @@ etcd_promote() {
     done
 }
 
-# etcd_accepts USER PASSWORD: as they stand in JSON strings.
+# etcd_accepts USER PASSWORD: succeeds if the login works. Both arguments are JSON-escaped.
 etcd_accepts() {
     printf '{"name":"%s","password":"%s"}' "$1" "$2" | etcd_curl /v3/auth/authenticate | grep -q '"token"'
 }
 
-# etcd_password USER PASSWORD SECONDS: makes it the user's, unless it is already.
-# Whoever logs in with it has SECONDS to learn it; until then their tokens are good.
+# etcd_password USER PASSWORD SECONDS: sets the user's password unless it is already set. Waits
+# SECONDS first, so that clients can load the new password while their tokens are still valid.
 etcd_password() {
     etcd_accepts "$1" "$2" && return 0
     sleep "$3"

@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# Archives of images where K3s takes them in.
+# Manages the image archives in the directory that K3s imports from.
 
-# hac_images NAME FILE...: what came with the bundle gets to its place, and archives of NAME that
-# are none of these go.
+# hac_images NAME FILE...: installs the archives uploaded from the bundle, and deletes the archives
+# of NAME that are not listed.
 hac_images() (
     mkdir -p /var/lib/rancher/k3s/agent/images && cd /var/lib/rancher/k3s/agent/images || exit 1
     hac_for=$1 && shift
@@ -11,7 +11,7 @@ hac_images() (
     done
     for hac_file; do
         [ ! -f "$HAC_STATE/downloads/$hac_file" ] || {
-            # On another disk this takes a while, and K3s reads what it sees.
+            # A move across file systems is slow, so hide the partial file from K3s.
             mv -f -- "$HAC_STATE/downloads/$hac_file" ".$hac_file" &&
                 mv -f -- ".$hac_file" "$hac_for.images.$hac_file"
         } || exit 1

@@ -1,11 +1,11 @@
 # shellcheck shell=sh
-# Objects of Kubernetes as one manifest has them. What was applied is written down in the
-# cluster: a digest of the manifest, and how long the list of each object's fields is that are
-# ours. A field that somebody else sets is not ours any more, and nobody gives us one: so a
-# change shows by the length alone.
+# Applies Kubernetes manifests and detects drift. A ConfigMap records each manifest's digest and,
+# for each object, the length of the list of fields that hacluster manages. A field that another
+# manager sets leaves that list, and other managers never add to it, so the length is enough to
+# detect a change.
 
-# Two that are always there and in nobody's manifest: kubectl prints one object otherwise
-# than several.
+# Two objects that always exist and belong to no manifest. They force kubectl to print a list,
+# because it formats a single object differently.
 HAC_MORE='
 ---
 {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-public"}}
@@ -14,7 +14,8 @@ HAC_MORE='
 '
 HAC_FIELDS='{range .items[*]}{.apiVersion}|{.kind}|{.metadata.namespace}|{.metadata.name}|{.spec.replicas}{.status.desiredNumberScheduled}|{.status.readyReplicas}{.status.numberReady}|{.metadata.managedFields[?(@.manager=="hacluster")].fieldsV1}{"\n"}{end}'
 HAC_WAITING='{range .items[*]}{.metadata.name}: {.status.conditions[?(@.reason=="Unschedulable")].message}{range .status.containerStatuses[*]}{.state.waiting.reason} {.state.waiting.message}{end}{"\n"}{end}'
-# For awk: what was written down and is not there now. An object of a newer version is the same.
+# An awk program that prints the recorded objects that are no longer in the manifest. The API
+# version is not part of an object's identity.
 # shellcheck disable=SC2016
 HAC_LEFT='
 !was && !NF { was = 1; next }
@@ -22,12 +23,13 @@ HAC_LEFT='
 !was { now[object] = 1; next }
 NF && !(object in now)'
 HAC_LABEL=app.kubernetes.io/managed-by=hacluster
-# For awk, with a `"` between fields.
+# An awk program that extracts the records from the ConfigMaps. The field separator is `"`.
 # shellcheck disable=SC2016
 HAC_RECORDS='
 $2 ~ /^(name|digest|owned)$/ { of[$2] = $4 }
 $2 == "owned" { gsub(/\\n/, "\n", of["owned"]); print "= " of["name"] " " of["digest"] "\n" of["owned"] }'
-# For awk. First the objects as they are, an empty line, and then what was written down.
+# An awk program that compares objects with their records. The input is the live objects, an empty
+# line, and the records.
 # shellcheck disable=SC2016
 HAC_COMPARE='
 !was && !NF { was = 1; next }
@@ -37,7 +39,7 @@ HAC_COMPARE='
 NF && !(object in now) && $2 ~ /^(Deployment|DaemonSet|StatefulSet)$/ { print "pods " $2, $3, $4 ": gone" }
 NF && now[object] != $5 { print $2, $3, $4 }
 NF && ready[object] + 0 < want[object] + 0 { printf "pods %s %s %s: %d of %d\n", $2, $3, $4, ready[object], want[object] }'
-# Seconds that a new webhook or kind of object may take until it answers.
+# The seconds to wait for a new webhook or resource kind to become available.
 HAC_NEW_WEBHOOK=180
 HAC_NEW_KIND=30
 
@@ -45,14 +47,14 @@ hac_kube() {
     kubectl --request-timeout=20s "$@"
 }
 
-# For awk: two namespaces are in no manifest.
+# An awk program that replaces each field list with its length, and skips the HAC_MORE objects.
 # shellcheck disable=SC2016
 HAC_LENGTHS='
 NF < 7 || ($2 == "Namespace" && $4 ~ /^kube-(public|node-lease)$/) { next }
 { fields = $0; for (i = 1; i < 7; i++) sub(/[^|]*[|]/, "", fields); print $1, $2, $3, $4, length(fields), $5, $6 }'
 
-# hac_owned <manifest: version, kind, namespace, name, the length of the list of fields that are
-# ours, and how many pods it wants and are ready, a line an object.
+# hac_owned <MANIFEST: prints one line per object: API version, kind, namespace, name, length of the
+# managed field list, desired pods and ready pods.
 hac_owned() {
     hac_all=$(cat && printf %s "$HAC_MORE")
     hac_all=$(printf %s "$hac_all" | hac_kube get --ignore-not-found --show-managed-fields -o "jsonpath=$HAC_FIELDS" -f - 2>&1) ||
@@ -60,14 +62,14 @@ hac_owned() {
     printf '%s\n' "$hac_all" | awk -F '|' -v OFS='|' "$HAC_LENGTHS"
 }
 
-# hac_only_kinds SAID: kubectl complained of nothing but kinds that are gone, and their objects
-# with them.
+# hac_only_kinds OUTPUT: succeeds if kubectl's only errors are about kinds that no longer exist.
+# Their objects were deleted with them.
 hac_only_kinds() {
     case $1 in *'no matches for kind'*) ;; *) return 1 ;; esac
     ! printf '%s\n' "$1" | grep -v '|' | grep -qvE 'no matches for kind|ensure CRDs are installed first|^$'
 }
 
-# hac_named <such lines: the objects as a manifest that names them only.
+# hac_named <LINES: converts lines from hac_owned to a manifest that only names the objects.
 hac_named() {
     while IFS='|' read -r hac_version hac_kind hac_space hac_object _; do
         [ -z "$hac_kind" ] || printf -- '---\n{"apiVersion": "%s", "kind": "%s", "metadata": {"name": "%s", "namespace": "%s"}}\n' \
@@ -75,28 +77,28 @@ hac_named() {
     done
 }
 
-# hac_record NAME KEY: what was written down when it was applied last.
+# hac_record NAME KEY: prints one value from the record of the manifest's last apply.
 hac_record() {
     hac_kube -n kube-system get configmap "hacluster-$1" --ignore-not-found -o "jsonpath={.data.$2}"
 }
 
-# hac_leads: etcd of K3s on this host leads.
+# hac_leads: succeeds if the local K3s etcd member is the leader.
 hac_leads() {
     curl -qs -m 3 --cacert etcd/server-ca.crt --cert etcd/client.crt --key etcd/client.key -d '{}' \
         https://127.0.0.1:2382/v3/maintenance/status | grep -q '"member_id":"\([0-9]*\)".*"leader":"\1"'
 }
 
-# hac_records: of each manifest what was written down, `= hacluster-NAME DIGEST` first. Without
-# kubectl, which takes ten times as long to start.
+# hac_records: prints each manifest's record, starting with `= hacluster-NAME DIGEST`. It uses curl
+# because kubectl takes ten times as long to start.
 hac_records() {
     hac_said=$(curl -qsf -m 20 --cacert server-ca.crt --cert client-admin.crt --key client-admin.key \
         "https://127.0.0.1:6443/api/v1/namespaces/kube-system/configmaps?pretty=true&labelSelector=$HAC_LABEL") &&
         printf '%s\n' "$hac_said" | awk -F '"' "$HAC_RECORDS"
 }
 
-# hac_manifests_seen: how all are that were applied, asked once and where etcd leads. A manifest
-# has a line `= hacluster-NAME DIGEST`, then one for each object that is not as it was applied,
-# and one for each whose pods are not all ready: `pods Deployment shop app: 1 of 2`.
+# hac_manifests_seen: on the etcd leader only, reports the state of all applied manifests. Each has
+# a line `= hacluster-NAME DIGEST`, followed by one line per modified object and one per workload
+# with unready pods, such as `pods Deployment shop app: 1 of 2`.
 hac_manifests_seen() {
     if ! cd /var/lib/rancher/k3s/server/tls 2>/dev/null || ! hac_leads; then
         echo elsewhere
@@ -113,8 +115,8 @@ hac_manifests_seen() {
     { printf '%s\n' "$hac_now" && echo && printf '%s\n' "$hac_was"; } | awk -F '|' "$HAC_COMPARE"
 }
 
-# hac_manifest_ahead NAME <manifest: what was written down, the objects as they are, and as
-# they would be or what kubectl complains of. A line `=` stands between. Nothing is written.
+# hac_manifest_ahead NAME <MANIFEST: prints the record, the live objects, and the result of a dry
+# run or kubectl's error, separated by `=` lines. Changes nothing.
 hac_manifest_ahead() {
     hac_new=$(cat)
     hac_record "$1" owned || return 1
@@ -125,7 +127,8 @@ hac_manifest_ahead() {
         --field-manager=hacluster --show-managed-fields -o json -f - 2>&1 || :
 }
 
-# hac_apply MORE...: what was made a moment ago may not answer yet, such as a webhook.
+# hac_apply ARGUMENT...: runs a server-side apply, and retries while a new webhook or resource kind
+# is not available yet.
 hac_apply() {
     hac_began=$(date +%s)
     until hac_said=$(hac_kube apply --server-side --field-manager=hacluster "$@" 2>&1); do
@@ -142,12 +145,12 @@ hac_apply() {
     done
 }
 
-# hac_rolled_out SECONDS <lines of hac_owned: waits until all pods are new and ready. If they
-# do not become so: what keeps which pod.
+# hac_rolled_out SECONDS <LINES: waits for the rollout of the workloads in lines from hac_owned. On
+# timeout, prints why each pod is not ready.
 hac_rolled_out() {
     hac_end=$(($(date +%s) + $1))
     while IFS='|' read -r hac_version hac_kind hac_space hac_object _; do
-        # A DaemonSet waits for nodes that are down, too.
+        # Skip DaemonSets, whose rollout also waits for nodes that are down.
         case $hac_kind in Deployment | StatefulSet) ;; *) continue ;; esac
         hac_left=$((hac_end - $(date +%s)))
         [ "$hac_left" -gt 0 ] || hac_left=1
@@ -159,7 +162,7 @@ hac_rolled_out() {
     done
 }
 
-# hac_last_words NAMESPACE: what a pod that starts again and again said last.
+# hac_last_words NAMESPACE: prints the last log lines of the first pod in CrashLoopBackOff.
 hac_last_words() {
     hac_kube -n "$1" get pods -o jsonpath='{range .items[*]}{.metadata.name} {.status.containerStatuses[*].state.waiting.reason}{"\n"}{end}' </dev/null |
         while read -r hac_pod hac_reason; do
@@ -170,9 +173,9 @@ hac_last_words() {
         done
 }
 
-# hac_manifest NAME DIGEST FILE SECONDS, 0 to wait for no pod: what the last one had and this
-# one has not goes. What others set meanwhile is set back; at the first time it is theirs, and
-# a conflict.
+# hac_manifest NAME DIGEST FILE SECONDS: applies the manifest, deletes the objects that were removed
+# from it, and waits up to SECONDS for its pods (0 skips the wait). Changes by other managers are
+# overwritten, except on the first apply, where they are a conflict.
 hac_manifest() {
     hac_was=$(hac_record "$1" owned) || return 1
     hac_apply ${hac_was:+--force-conflicts} -f "$3" || return 1
@@ -189,7 +192,7 @@ hac_manifest() {
     } && hac_write "$1" "$2"
 }
 
-# hac_write NAME DIGEST: what is there now, for the next time.
+# hac_write NAME DIGEST: records the current objects for the next run.
 hac_write() {
     hac_kube -n kube-system create configmap "hacluster-$1" --dry-run=client -o yaml \
         --from-literal=digest="$2" --from-literal=owned="$hac_now" |
@@ -197,7 +200,7 @@ hac_write() {
         hac_kube apply --server-side --force-conflicts --field-manager=hacluster -f - >/dev/null
 }
 
-# hac_delete <manifest, which may be empty.
+# hac_delete <MANIFEST: deletes the objects. The manifest may be empty.
 hac_delete() {
     hac_gone=$(cat)
     [ -n "$hac_gone" ] || return 0
@@ -208,7 +211,7 @@ hac_delete() {
     }
 }
 
-# hac_manifest_gone NAME: all of it, and what was written down.
+# hac_manifest_gone NAME: deletes the manifest's objects and its record.
 hac_manifest_gone() {
     hac_was=$(hac_record "$1" owned) || return 1
     printf '%s\n' "$hac_was" | hac_named | hac_delete || return 1

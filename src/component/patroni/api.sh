@@ -1,8 +1,8 @@
 # shellcheck shell=sh
-# What members of Patroni's cluster say of themselves. Reading needs no password.
+# Queries the status of Patroni members. These read-only requests need no password.
 
-# patroni_owing CA URL...: what each member waits to restart for, a line a member that
-# runs: one that does not takes its settings along when it starts, and cannot tell.
+# patroni_owing CA URL...: prints one line per running member, with the reasons for its pending
+# restart. Other members are skipped, because they load their settings when they start.
 patroni_owing() {
     patroni_ca=$1
     shift
@@ -13,18 +13,18 @@ patroni_owing() {
     done
 }
 
-# patroni_owes CA URL...: one of them waits to restart.
+# patroni_owes CA URL...: succeeds if any of the members has a pending restart.
 patroni_owes() { patroni_owing "$@" | grep -q ' .'; }
 
-# patroni_members CA URL: where the members answer. Each says so itself, and the others
-# make words of it for curl: nothing but an address counts.
+# patroni_members CA URL: prints the members' API URLs. Each member supplies its own, and the URLs
+# become curl arguments, so anything other than a plain URL is dropped.
 patroni_members() {
     curl -qs -m 3 --cacert "$1" "$2/cluster" |
         grep -oE '"api_url": *"https?://[][A-Za-z0-9._:/-]*"' | cut -d '"' -f 4
 }
 
-# patroni_taken SECONDS CA BEFORE URL...: waits until no member owes the same as
-# BEFORE. Members look at the configuration once a loop, and take it over alone.
+# patroni_taken SECONDS CA BEFORE URL...: waits until every member's pending restart differs from
+# BEFORE. Each member loads the configuration independently, once per loop.
 patroni_taken() {
     patroni_until=$(($(date +%s) + $1)) patroni_authority=$2 patroni_before=$3
     shift 3
@@ -35,7 +35,7 @@ patroni_taken() {
     done
 }
 
-# patroni_runs SECONDS CA URL: waits until PostgreSQL there runs, and leads or streams.
+# patroni_runs SECONDS CA URL: waits until PostgreSQL runs as the primary or a streaming replica.
 patroni_runs() {
     patroni_until=$(($(date +%s) + $1))
     while :; do
@@ -49,9 +49,8 @@ patroni_runs() {
     done
 }
 
-# patroni_replays SECONDS READY PORT CA URL: whether PostgreSQL comes up by itself after
-# Patroni stopped waiting for it. READY is pg_isready: while the log of changes is
-# replayed, the server answers that it takes no logins yet (status 1).
+# patroni_replays SECONDS READY PORT CA URL: succeeds if PostgreSQL finishes starting after
+# Patroni's timeout. READY is the path of pg_isready, which exits with 1 during WAL replay.
 patroni_replays() {
     patroni_until=$(($(date +%s) + $1))
     while :; do
@@ -64,12 +63,12 @@ patroni_replays() {
         esac
         sleep 1
     done
-    # It takes logins, so Patroni sees it in its next loop.
+    # PostgreSQL accepts connections, so Patroni will notice in its next loop.
     patroni_runs 6 "$4" "$5"
 }
 
-# patroni_last_words SINCE CA URL DATA: why PostgreSQL does not run, as it said itself
-# since that second, in the journal or a log of its own, and as what Patroni sees it.
+# patroni_last_words SINCE CA URL DATA: prints PostgreSQL's errors since the Unix time SINCE, from
+# the systemd journal or its log files, and then the state that Patroni reports.
 patroni_last_words() {
     journalctl --sync || :
     {

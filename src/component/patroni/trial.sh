@@ -1,18 +1,18 @@
 # shellcheck shell=sh
-# A dry start: PostgreSQL reads settings, loads libraries and stops before it serves.
+# A dry run: PostgreSQL reads its settings, loads libraries and exits before accepting connections.
 
-# postgres_trial BIN DATA GONE NAME=VALUE...: whether the server there could start with
-# these settings and without those that the pattern GONE matches.
-# DATA belongs to the server's own user, who may put links there at any moment. So that
-# user does all that touches it. Root only keeps what was said, in a folder of its own.
+# postgres_trial BIN DATA GONE NAME=VALUE...: succeeds if the server could start with these settings
+# and without those that match the pattern GONE. The server's user owns DATA and could create
+# symlinks in it at any time, so all access to DATA runs as that user. Root only stores the output,
+# in a directory that root owns.
 postgres_trial() {
-    # Without data it starts as a copy of a member that was tried.
+    # A member without data will be cloned from one that passed the dry run.
     [ -e "$2/global/pg_control" ] || return 0
     trial_user=${HAC_SERVER_USER:-postgres}
     trial=$(mktemp -d "${HAC_TMP:-/run}/hacluster-trial.XXXXXX") || return 1
     trap 'rm -rf "$trial"' EXIT
     mkdir -m 0700 "$trial/data" && chown "$trial_user:" "$trial/data" || return 1
-    # No file it writes is larger than 4000 blocks: /run is memory.
+    # Limit files to 4000 blocks, because /run is in memory.
     (ulimit -f 4000 && cd "$trial/data" && exec timeout -k 1 20 \
         setpriv --reuid="$trial_user" --regid="$(id -g "$trial_user")" --init-groups --reset-env \
         sh -c "$postgres_dry_start" sh "$@" </dev/null) >"$trial/said" 2>&1 && return 0
@@ -21,8 +21,8 @@ postgres_trial() {
     return 1
 }
 
-# In an empty folder beside the data, with the two files that a start looks at first.
-# Only an open file leads there: nobody but root may go through the folders above.
+# Runs in an empty directory, with copies of the two files that PostgreSQL checks first. The
+# directory is passed as a file descriptor, because only root may traverse its parents.
 # shellcheck disable=SC2016 # that user's shell expands it
 postgres_dry_start='
 bin=$1 data=$2 gone=$3

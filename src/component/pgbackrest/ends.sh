@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2154
-# Waits until $unit ended, and says meanwhile how far it is: `40 %`.
+# Waits for $unit to finish, and prints the backup's progress, such as `40 %`.
 said() { systemctl show --value -p "$1" "$unit"; }
-# A job is there from the moment it was asked for until the unit ended.
+# The systemd job exists from the start request until the unit finishes.
 while systemctl list-jobs --no-legend "$unit" | grep -q start; do
     (cd / && runuser -u postgres -- pgbackrest --output=json info) |
         perl -e "$parse_info" | sed -n 's/^progress \(.*\)/\1 %/p'

@@ -11,7 +11,7 @@ cat "$file" >"$other"
 chown --reference="$file" "$other"
 printf spoiled | dd of="$other" bs=1 seek=5000 conv=notrunc 2>/dev/null
 basename "$newest"
-# It ends badly where it finds something.
+# The exit status is ignored, because verification fails when it finds the corruption.
 FILE=$file OTHER=$other NAME=$2 DRILL=1 unshare --mount sh -c "
     mount --bind \"\$OTHER\" \"\$FILE\"
     exec runuser -u postgres -- /etc/pgbackrest/backup verify \"\$NAME\"" || :

@@ -1,13 +1,13 @@
 # shellcheck shell=sh
-# Takes PostgreSQL's data over to another major version, beside the old data, which stays.
+# Upgrades a copy of PostgreSQL's data to another major version. The old data is kept.
 
-# upgrade_setting NAME: as Patroni has it here.
+# upgrade_setting NAME: prints a PostgreSQL setting from the local Patroni configuration.
 upgrade_setting() {
     python3 -c 'import sys, yaml
 print(yaml.safe_load(open("/etc/patroni/config.yml"))["postgresql"][sys.argv[1]])' "$1"
 }
 
-# upgrade_room FOLDER DATA: a copy needs as much room as the data.
+# upgrade_room DIRECTORY DATA: fails unless DIRECTORY has space for a copy of DATA plus 10%.
 upgrade_room() {
     size=$(du -sm "$2" | cut -f1)
     room=$(df -Pm "$1" | awk 'NR == 2 { print $4 }')
@@ -16,7 +16,8 @@ upgrade_room() {
     return 1
 }
 
-# upgrade_tell ID: nobody waits for who had the old data, or for its timeline, which is new, too.
+# upgrade_tell ID: stores the new system identifier in etcd. It also clears Patroni's status, sync
+# and history keys, so that no member waits for the old WAL position, standby or timeline.
 upgrade_tell() {
     python3 - "$1" <<'END'
 import sys
@@ -31,8 +32,8 @@ if not dcs.initialize(create_new=False, sysid=sys.argv[1]):
 END
 }
 
-# upgrade check|go DATA PROGRAMS: folders of the new version. `check` also works while the old
-# server runs; for `go` Patroni is stopped on all hosts.
+# upgrade check|go DATA PROGRAMS: DATA and PROGRAMS are the new version's directories. `check` works
+# while the old server runs. `go` requires Patroni to be stopped on all hosts.
 upgrade() {
     how=$1 new=$2 programs=$3
     old=$(upgrade_setting data_dir) before=$(upgrade_setting bin_dir)
@@ -61,7 +62,7 @@ upgrade() {
     set -- -b "$before" -B "$programs" -d "$old" -D "$work/data" -U postgres
     [ "$how" = go ] || set -- "$@" --check
     if ! runuser -u postgres -- "$programs/pg_upgrade" "$@" >"$work/log" 2>&1; then
-        # What stands in the way is named in files of their own.
+        # pg_upgrade lists the incompatible objects in separate files.
         tail -n 12 "$work/log" >&2
         find "$work/data" -name '*.txt' -exec head -n 20 {} + >&2
         return 1
@@ -69,7 +70,7 @@ upgrade() {
     if [ "$how" = go ]; then
         mv -T "$work/data" "$new" && sync "$folder" || return 1
         upgrade_tell "$("$programs/pg_controldata" "$new" | sed -n 's/^Database system identifier: *//p')" || {
-            # The old server goes on, so nobody may find this older copy later.
+            # The old server stays in use, so delete this copy before it becomes stale.
             rm -rf "$new"
             return 1
         }
