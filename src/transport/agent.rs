@@ -1,5 +1,4 @@
-//! Owns the talk with an SSH agent: what it holds, and that it signs for us.
-//! Must not know key files, nor which key a host accepts.
+//! Connects to an SSH agent and lists its keys.
 
 use std::path::Path;
 
@@ -11,21 +10,22 @@ use tokio::net::UnixStream;
 
 use super::handshake::HostKeyGuard;
 
-/// What an agent holds. An agent that does not answer holds nothing.
+/// Returns the agent's public keys, or an empty list if the agent does not respond.
 pub async fn held(socket: &Path) -> Vec<PublicKey> {
     let Ok(mut agent) = AgentClient::connect_uds(socket).await else { return Vec::new() };
     let identities = agent.request_identities().await.unwrap_or_default();
     identities.into_iter().map(|identity| identity.public_key().into_owned()).collect()
 }
 
-/// An agent that is bound to one connection, and what it holds.
+/// Connects to the agent, binds it to the SSH session, and returns it with its identities.
 pub(super) async fn ask(
     handle: &Handle<HostKeyGuard>,
     socket: &Path,
 ) -> Result<(AgentClient<UnixStream>, Vec<AgentIdentity>), keys::Error> {
     let mut agent = AgentClient::connect_uds(socket).await?;
     if let Some(binding) = handle.agent_session_binding() {
-        // Keys bound to a destination need it; agents before OpenSSH 8.9 refuse.
+        // Destination-constrained keys require the binding. Agents older than OpenSSH 8.9 reject
+        // it, so errors are ignored.
         let _ = agent.bind_session(binding, false).await;
     }
     let identities = agent.request_identities().await?;

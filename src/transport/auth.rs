@@ -1,5 +1,5 @@
-//! Owns the login: certificates and keys of files in order, then the agent's.
-//! Must not know host keys, channels, or how key files are read.
+//! SSH user authentication: tries the key files and their certificates in order, then the agent's
+//! keys.
 
 use russh::client::{AuthResult, Handle};
 use russh::keys::agent::AgentIdentity;
@@ -16,7 +16,7 @@ use super::handshake::HostKeyGuard;
 use super::identity::Identity;
 use super::target::Target;
 
-/// Logs in with the first key the host accepts.
+/// Logs in with the first key that the host accepts.
 pub(super) async fn login(handle: &mut Handle<HostKeyGuard>, target: &Target) -> Result<(), TransportError> {
     let mut login = Login { handle, target, tried: target.keyring.skipped.clone() };
     for identity in &target.keyring.identities {
@@ -33,12 +33,13 @@ pub(super) async fn login(handle: &mut Handle<HostKeyGuard>, target: &Target) ->
 struct Login<'a> {
     handle: &'a mut Handle<HostKeyGuard>,
     target: &'a Target,
-    /// What did not open the door, for people.
+    /// Descriptions of the keys that were skipped or rejected, for the error message.
     tried: Vec<String>,
 }
 
 impl Login<'_> {
-    /// The certificate first, as ssh does.
+    /// Tries a key file and returns whether the host accepted it. As in ssh, the certificate is
+    /// offered before the plain key.
     async fn with_file(&mut self, identity: &Identity) -> Result<bool, TransportError> {
         let path = identity.path.display();
         let mut signer = FileSigner(&identity.key);
@@ -58,7 +59,8 @@ impl Login<'_> {
         self.offer(key.into(), &mut signer, shown).await
     }
 
-    /// Keys of locked files first: those were named.
+    /// Tries the agent's keys and returns whether the host accepted one. Keys that match an
+    /// encrypted key file go first, because the user configured those files.
     async fn with_agent(&mut self) -> Result<bool, TransportError> {
         let keyring = &self.target.keyring;
         let Some(socket) = &keyring.agent else { return Ok(false) };
@@ -90,8 +92,8 @@ impl Login<'_> {
         Ok(false)
     }
 
-    /// Whether the host lets us in with this. It fails where the host ended
-    /// the talk.
+    /// Offers one identity and returns whether the host accepted it. Fails if the host closed the
+    /// connection.
     async fn offer<S>(
         &mut self,
         what: AgentIdentity,
@@ -120,8 +122,8 @@ impl Login<'_> {
         Ok(false)
     }
 
-    /// RSA keys sign with SHA-2. Asking the host what it takes can last 1 s, so
-    /// only RSA keys ask.
+    /// Returns the SHA-2 variant with which an RSA key signs, or `None` for other keys. The host is
+    /// queried only for RSA keys because the query can take 1 s.
     async fn hash(&self, what: &AgentIdentity) -> Option<HashAlg> {
         if !what.public_key().algorithm().is_rsa() {
             return None;
@@ -130,7 +132,8 @@ impl Login<'_> {
         Some(best.unwrap_or(HashAlg::Sha256))
     }
 
-    /// The host ended the talk: after some tries that is `MaxAuthTries` (6 by default).
+    /// Returns the error for a connection that the host closed during login. If keys were already
+    /// rejected, the cause is `MaxAuthTries` (6 by default).
     fn cut(&mut self) -> TransportError {
         let mut tried = std::mem::take(&mut self.tried);
         if tried.len() <= self.target.keyring.skipped.len() {
@@ -141,7 +144,7 @@ impl Login<'_> {
     }
 }
 
-/// Signs with the key of a file, as an agent would.
+/// Signs with a key from a file, through the same interface as an agent.
 struct FileSigner<'a>(&'a PrivateKey);
 
 impl Signer for FileSigner<'_> {

@@ -1,40 +1,43 @@
-//! Owns how a script gets into a shell, and a probe into Perl: the command line, and what comes
-//! first on standard input.
-//! Must not know how the bytes travel, nor what a script does.
+//! Builds the command line and the standard input that load a script into sh, or a probe into Perl.
 
-/// What a script's standard input is while it runs.
+/// The source of a script's standard input while it runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Stdin {
-    /// `/dev/null`.
+    /// Standard input is `/dev/null`.
     Empty,
-    /// Empty, and it ends when we do. The script is in Perl, which can watch for that (`probe.pl`).
+    /// Standard input carries no data and closes when the client goes away. The script must be
+    /// written in Perl, which can watch for that (see `probe.pl`).
     Watched,
-    /// Lines we send, once the script has begun: the reader of the script might swallow them.
+    /// Standard input carries lines from the client. They must be sent after the script has
+    /// started, or the command that reads the script might consume them.
     Lines,
 }
 
-/// First line of ours: what a login shell said before, with or without an end, is not.
+/// The line printed just before a script starts. Anything before it, with or without a final
+/// newline, comes from the login shell.
 pub(super) const READY: &str = "hacluster-ready";
 
-/// Ends every script. Without it, a script cut by a lost connection would run
-/// up to the cut.
+/// The marker appended to every script. Without it, a script truncated by a lost connection would
+/// run in part.
 const END: &str = "#hacluster-end";
 const CUT: &str = "hacluster: script cut short, nothing was run";
 
-/// Starts a shell with nothing of what a host sets for its people: a proxy would
-/// be asked for etcd next door, a library that is loaded first changes every program, and so
-/// do a locale, folders of programs, and options that tools take from variables.
+/// The program that starts the interpreter with a clean environment.
+///
+/// Variables that a host sets for its users would change how scripts behave. A proxy setting would
+/// redirect requests to etcd on the local network, and a preloaded library, a locale, a search path
+/// or tool options could affect any program.
 pub(super) const ENV: &str = "/usr/bin/env";
-/// Programs of the system count before those that somebody put beside them.
+/// The search path for scripts. System programs take precedence over those in `/usr/local`.
 const PATH: &str = "PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/local/bin";
 
-/// The text for `sh -c`: it reads `bytes` of script from standard input and
-/// runs them. Kept free of `'` and `!`, so that any login shell can quote it.
+/// Returns the `sh -c` program that reads a script of `bytes` bytes from standard input and runs
+/// it. The program contains no `'` or `!`, so that any login shell can quote it.
 ///
-/// Not plain `sh -s`, because there a command that reads standard input eats
-/// the rest of the script, a cut script runs in part, and bash reads a pipe
-/// byte by byte (2 MB: 460 ms instead of 35, measured). `eval` and not a
-/// `{ … }` block, because that overflows the parser's stack at 50,000 lines.
+/// Plain `sh -s` is unsuitable: a command that reads standard input would consume the rest of the
+/// script, a truncated script would run in part, and bash reads a pipe one byte at a time (460 ms
+/// instead of 35 ms for 2 MB). The program uses `eval` because a `{ … }` block overflows the
+/// parser's stack at 50,000 lines.
 fn sh(stdin: Stdin, bytes: usize) -> String {
     let prepare = if stdin == Stdin::Empty { "exec </dev/null;" } else { "" };
     format!(
@@ -43,8 +46,11 @@ fn sh(stdin: Stdin, bytes: usize) -> String {
     )
 }
 
-/// The same for `perl -e`. The script ends at a line `__END__` and finds the rest in `$_`.
-/// Perl must not see that rest: it would take the mark for a label where a colon follows.
+/// Returns the `perl -e` program that reads a script of `bytes` bytes from standard input and runs
+/// it.
+///
+/// The script ends at an `__END__` line and receives the remaining text in `$_`. The loader splits
+/// that text off itself, because Perl would parse `__END__` as a label if a colon followed.
 fn perl(bytes: usize) -> String {
     format!(
         "read STDIN, $_, {bytes}; s/\\n{END}\\z// or warn(\"{CUT}\\n\"), exit 125; \
@@ -53,7 +59,7 @@ fn perl(bytes: usize) -> String {
     )
 }
 
-/// What [`ENV`] is started with.
+/// Returns the arguments for [`ENV`].
 pub(super) fn arguments(home: &str, stdin: Stdin, bytes: usize) -> [String; 7] {
     let (program, option, text) = match stdin {
         Stdin::Watched => ("perl", "-e", perl(bytes)),
@@ -62,15 +68,15 @@ pub(super) fn arguments(home: &str, stdin: Stdin, bytes: usize) -> [String; 7] {
     ["-i", &format!("HOME={home}"), "LC_ALL=C", PATH, program, option, &text].map(str::to_owned)
 }
 
-/// The command for an SSH `exec` request, run by the user's login shell. What
-/// sudo says is read, so it is said in English.
+/// Returns the command for an SSH `exec` request, which the user's login shell runs. It runs sudo
+/// in the C locale so that its error messages can be recognized.
 pub(super) fn command(user: &str, stdin: Stdin, bytes: usize) -> String {
     let sudo = if user == "root" { "" } else { "env LC_ALL=C sudo -n " };
     let [words @ .., text] = arguments("/root", stdin, bytes);
     format!("{sudo}{ENV} {} '{text}'", words.join(" "))
 }
 
-/// What is sent first on standard input.
+/// Returns the bytes to send first on standard input: the script and its end marker.
 pub(super) fn payload(script: &str) -> Vec<u8> {
     [script, "\n", END].concat().into_bytes()
 }
@@ -137,7 +143,7 @@ mod tests {
         }
     }
 
-    /// Whatever a host sets for its people, now or later.
+    /// Compares the whole environment, so that variables not listed here are covered too.
     #[test]
     fn nothing_of_the_environment_gets_in() {
         let theirs = ["https_proxy", "LD_PRELOAD", "POSIXLY_CORRECT", "TMPDIR", "PGHOST", "BASH_ENV", "LANG"];

@@ -1,5 +1,4 @@
-//! Owns what makes an SSH certificate valid, one of a host or one of ours.
-//! Must not know known-hosts files, key files or connections.
+//! Validates SSH host certificates and user certificates.
 
 use russh::keys::ssh_key::certificate::CertType;
 use russh::keys::ssh_key::public::KeyData;
@@ -8,8 +7,10 @@ use russh::keys::{Algorithm, Certificate, HashAlg, PublicKey};
 use super::fingerprint::fingerprint;
 use super::host_pattern;
 
-/// Whether one of `authorities` vouches by `shown` that this is `host` at `now`
-/// (seconds since 1970). The error follows "its certificate".
+/// Checks that `presented` is a certificate for `host`, signed by one of the CAs in `authorities`
+/// and valid at Unix time `now`.
+///
+/// The error is worded to follow "its certificate".
 pub(super) fn vouches_for(
     shown: &Certificate,
     host: &str,
@@ -38,8 +39,9 @@ pub(super) fn vouches_for(
     is_current(shown, now)
 }
 
-/// Whether a certificate of ours may be shown for `key`. The error follows
-/// "its certificate".
+/// Checks that `certificate` is a user certificate for `key` that is valid at Unix time `now`.
+///
+/// The error is worded to follow "its certificate".
 pub(super) fn belongs_to(ours: &Certificate, key: &KeyData, now: u64) -> Result<(), String> {
     if ours.public_key() != key {
         return Err("belongs to another key".to_owned());
@@ -60,8 +62,8 @@ fn is_current(certificate: &Certificate, now: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// Checks the signature alone: at the start of its own time a certificate is
-/// current, and the authority asked about is the one it names.
+/// Returns whether the signature is valid. To check nothing else, the certificate is validated at
+/// its own start time and against the CA that it names.
 fn is_signed(certificate: &Certificate) -> bool {
     let signer = certificate.signature_key().fingerprint(HashAlg::Sha256);
     certificate.validate_at(certificate.valid_after(), [&signer]).is_ok()

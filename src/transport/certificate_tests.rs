@@ -1,5 +1,4 @@
-//! Owns the cases of what a certificate vouches for, as data.
-//! Must not know connections.
+//! Table-driven tests of SSH certificate validation.
 
 use russh::keys::PrivateKey;
 use russh::keys::ssh_key::certificate::Builder;
@@ -9,7 +8,7 @@ use super::*;
 use crate::transport::known_hosts::{KnownHosts, Lookup, Verdict};
 
 const HOST: &str = "192.168.15.101";
-/// Certificates of these tests are valid from 1000 to 2000, which is in 1970.
+/// A time within the validity period of the test certificates, which is Unix time 1000 to 2000.
 const NOW: u64 = 1500;
 
 fn key(seed: u8) -> PrivateKey {
@@ -20,7 +19,7 @@ const AUTHORITY: u8 = 1;
 const OURS: u8 = 2;
 const STRANGER: u8 = 3;
 
-/// Signs a certificate for the key `OURS`.
+/// Signs a certificate for the key generated from `SUBJECT_SEED`.
 fn sign(authority: u8, kind: CertType, names: &[&str], option: Option<&str>) -> Certificate {
     let mut builder = Builder::new([7; 16], key(OURS).public_key().clone(), 1000, 2000).unwrap();
     builder.cert_type(kind).unwrap().all_principals_valid().unwrap();
@@ -47,7 +46,7 @@ fn an_authority_vouches_for_what_it_signed() {
     let user = sign(AUTHORITY, CertType::User, &[HOST], None);
     let bound = sign(AUTHORITY, CertType::Host, &[HOST], Some("force-command"));
     let strange = sign(STRANGER, CertType::Host, &[HOST], None);
-    // certificate, time, why it does not vouch
+    // Each case is a certificate, the current time and the expected error.
     let cases = [
         (host(&[HOST]), NOW, None),
         (host(&["node1", HOST]), NOW, None),
@@ -89,7 +88,6 @@ fn ours_is_shown_only_while_it_is_valid() {
     assert_eq!(belongs_to(&host(&[HOST]), mine, NOW).unwrap_err(), "is one for hosts, not for users");
 }
 
-/// What known-hosts lines make of a certificate.
 #[test]
 fn lines_judge_certificates() {
     let line = |seed| key(seed).public_key().to_openssh().unwrap();
@@ -103,7 +101,8 @@ fn lines_judge_certificates() {
         (format!("@cert-authority *,!{HOST} {authority}"), NOW, unknown("is signed by")),
         (format!("@cert-authority * {stranger}"), NOW, unknown("is signed by")),
         (format!("@cert-authority * {authority}"), 2000, unknown("expired on")),
-        // A pinned key needs no certificate, and one of another key is a change.
+        // If the certificate has expired, the pin decides: the same key is trusted, and a different
+        // key counts as changed.
         (format!("@cert-authority * {authority}\n[{HOST}]:2222 {ours}"), 2000, trusted()),
         (format!("@cert-authority * {authority}\n[{HOST}]:2222 {stranger}"), 2000, "Changed 2".to_owned()),
         (format!("@cert-authority * {authority}\n[{HOST}]:2222 {stranger}"), NOW, trusted()),

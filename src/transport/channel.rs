@@ -1,8 +1,7 @@
-//! Owns one SSH session channel: its life, its closing, the talk over it.
-//! Must not know keys, hosts or scripts.
+//! Runs one command over an SSH session channel and makes sure that the channel is closed.
 //!
-//! What russh 0.65 demands was measured (`knowledge/rust.md` B2): a dropped
-//! channel is never closed, and after our own close the peer's may not be seen.
+//! Two behaviours of russh 0.65 shape this module: dropping a channel does not close it, and the
+//! peer's close message may not be delivered after the client has closed the channel.
 
 use std::sync::Arc;
 
@@ -13,14 +12,14 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::output::{Sink, TooMuch};
 
-/// A channel that is closed when it is dropped, also by a cancelled future.
+/// A session channel that is closed on drop, including when its future is cancelled.
 pub(super) struct Lane {
     read: ChannelReadHalf,
-    /// Shared with the task that sends the last close.
+    /// The write half, shared with the task that sends the close message on drop.
     write: Arc<ChannelWriteHalf<Msg>>,
-    /// Whether the peer has not closed it yet.
+    /// Whether the peer has not closed the channel yet.
     open: bool,
-    /// The right to be one of the host's few busy channels.
+    /// The permit that counts this channel against the host's limit of busy channels.
     pub(super) permit: Option<OwnedSemaphorePermit>,
 }
 
@@ -36,31 +35,32 @@ impl Drop for Lane {
         if !self.open {
             return;
         }
-        // Sending is async; outside a runtime the connection is gone anyway.
+        // Closing is asynchronous. Without a runtime, the connection is already gone.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         let write = Arc::clone(&self.write);
         runtime.spawn(async move { write.close().await });
     }
 }
 
-/// How a command on a channel ended.
+/// The way in which a command on a channel ended.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum End {
     Status(i32),
-    /// No exit status, or no close after it: the outcome is unknown.
+    /// The exit status or the close message after it never arrived. If the command was sent, its
+    /// outcome is unknown.
     Lost {
         sent: bool,
     },
-    /// The server would not start the command.
+    /// The server refused to start the command.
     Refused,
     TooMuch(TooMuch),
 }
 
-/// Starts `command`, sends what `input` yields (its end is the end of standard
-/// input) and gives both streams to `sink` until the peer closes the channel.
+/// Starts `command`, writes `input` to its standard input, and passes both output streams to `sink`
+/// until the peer closes the channel. Standard input is closed when `input` ends.
 ///
-/// Writing and reading go on side by side: a channel nobody reads stops the
-/// whole connection once 100 messages wait (russh's `channel_buffer_size`).
+/// Writing and reading run concurrently, because an unread channel blocks the whole connection once
+/// 100 messages are queued (russh's `channel_buffer_size`).
 pub(super) async fn exchange(
     mut lane: Lane,
     command: String,
@@ -72,7 +72,7 @@ pub(super) async fn exchange(
         return End::Lost { sent: false };
     }
     let end = talk(&mut lane, &mut input, sink).await;
-    // After `TooMuch` the peer still talks: the drop closes the channel.
+    // After an overflow the peer is still sending, so the drop must close the channel.
     lane.open = matches!(end, End::TooMuch(_));
     end
 }
@@ -85,7 +85,7 @@ async fn talk(lane: &mut Lane, input: &mut UnboundedReceiver<Vec<u8>>, sink: &mu
                 return;
             }
         }
-        // A failure shows in `reading`, which alone knows how it ended.
+        // Only the read side can tell how the command ended, so it reports any failure.
         let _ = write.eof().await;
     };
     let reading = read_to_close(read, sink);
@@ -127,7 +127,8 @@ async fn read_to_close(read: &mut ChannelReadHalf, sink: &mut dyn Sink) -> End {
     }
 }
 
-/// Linux signal numbers (signal(7)); RFC 4254 6.10 carries names.
+/// Returns the Linux number of a signal (see signal(7)). SSH transmits signals by name (RFC 4254,
+/// section 6.10).
 fn number(signal: &Sig) -> i32 {
     match signal {
         Sig::HUP => 1,

@@ -1,5 +1,5 @@
-//! Owns the way to a host: TCP, or through jump hosts, each of them one
-//! connection that all hosts behind it share. Must not know what is run.
+//! Connects to hosts, directly or through jump hosts. All hosts behind a jump host share one
+//! connection to it.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -21,18 +21,18 @@ use super::pipe::Pipe;
 use super::socket::{ANSWER, Socket};
 use super::target::Target;
 
-/// A connection to a jump host. It lives as long as its [`Dialer`].
+/// A connection to a jump host, which lives as long as its [`Dialer`].
 struct Jump {
     handle: Handle<HostKeyGuard>,
 }
 
 type Opening = Shared<BoxFuture<'static, Result<Arc<Jump>, TransportError>>>;
 
-/// What all connections of a process share. Clones are the same one.
+/// Opens SSH connections and holds the state that they share. Clones share the same state.
 #[derive(Clone)]
 pub struct Dialer {
     handshakes: Arc<Semaphore>,
-    /// By [`Target::route`].
+    /// The jump host connections, keyed by [`SshTarget::route`].
     jumps: Arc<Mutex<HashMap<String, Opening>>>,
     notes: Notes,
 }
@@ -44,8 +44,8 @@ impl fmt::Debug for Dialer {
 }
 
 impl Default for Dialer {
-    /// At most `2 × cores` handshakes at once: they are bound by our CPU
-    /// (about 25 ms each; measured, `knowledge/rust.md` B2).
+    /// Creates a dialer that allows two concurrent handshakes per core, because a handshake is
+    /// bound by the local CPU (about 25 ms each).
     fn default() -> Self {
         let cores = std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
         Self {
@@ -57,7 +57,7 @@ impl Default for Dialer {
 }
 
 impl Dialer {
-    /// Which keys were pinned, a sentence each; each is told once.
+    /// Removes and returns the notices about newly pinned host keys.
     pub fn notes(&self) -> Vec<String> {
         self.notes.take()
     }
@@ -65,7 +65,7 @@ impl Dialer {
     /// Connects, checks the host key, and logs in.
     pub(super) async fn login(&self, target: &Target) -> Result<Handle<HostKeyGuard>, TransportError> {
         let limit = target.connect_timeout;
-        // Jump hosts log in meanwhile, so this must not hold a permit yet.
+        // Connect before taking a permit, because jump hosts need permits for their own logins.
         let pipe = self.pipe(target).await?;
         let _permit = self.handshakes.acquire().await;
         let login = async {
@@ -79,7 +79,7 @@ impl Dialer {
         login
     }
 
-    /// What SSH to `target` is spoken over, not yet spoken.
+    /// Opens a byte stream to the SSH port of `target`, without starting the SSH protocol.
     pub(super) async fn pipe(&self, target: &Target) -> Result<Pipe, TransportError> {
         let Some(via) = &target.via else { return Ok(Box::new(Socket::connect(target).await?)) };
         let jump = self.jump(via).await.map_err(|why| TransportError::Jump {
@@ -90,8 +90,8 @@ impl Dialer {
         jump.tunnel(target, via).await
     }
 
-    /// The connection to a jump host: the one that is open, the one somebody
-    /// else is opening, or a new one. Whoever waits for it shares its failure.
+    /// Returns the connection to a jump host, reusing one that is open or being opened. All callers
+    /// that wait for the same attempt share its failure.
     fn jump(&self, via: &Arc<Target>) -> Opening {
         let mut jumps = self.jumps.lock().unwrap_or_else(PoisonError::into_inner);
         let usable = |opening: &&Opening| match opening.peek() {
@@ -111,12 +111,12 @@ impl Dialer {
 }
 
 impl Jump {
-    /// A channel to `target` through this jump host. No agent and no key goes
-    /// along: SSH to the target is spoken by us, end to end.
+    /// Opens a tunnel to `target` through this jump host. The SSH session to the target is end to
+    /// end, so no agent or key is forwarded.
     async fn tunnel(self: Arc<Self>, target: &Target, via: &Target) -> Result<Pipe, TransportError> {
         let (address, port) = (target.address.clone(), u32::from(target.port));
-        // In a task of its own: an answer that comes too late must close the
-        // channel again, which only a stream does that is dropped.
+        // A channel that opens after the timeout must be closed again. Only a stream closes on
+        // drop, so a separate task converts the channel to one.
         let opening = tokio::spawn(async move {
             let channel = self.handle.channel_open_direct_tcpip(address, port, "127.0.0.1", 0).await;
             channel.map(Channel::into_stream)

@@ -1,5 +1,4 @@
-//! Owns what can go wrong between the control side and a host, and its words.
-//! Must not know what was being run, nor how an error is drawn.
+//! Errors that occur while connecting to a host or running a script on it.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,40 +7,41 @@ use super::known_hosts::Place;
 use super::lack::Lack;
 use super::target::Target;
 
-/// Each message says what failed, where, why, and what to do next.
+/// A failure between the control machine and a host. Each message names the host and the cause and,
+/// where possible, the next action.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TransportError {
-    /// No SSH conversation came about. Nothing was run.
+    /// No SSH session could be established. Nothing was run.
     #[error("{node}: cannot reach {peer}: {why}\n{fix}")]
     Unreachable { node: String, peer: String, why: String, fix: String },
 
-    /// This machine's own kernel knows no way there: of the host nothing is known.
+    /// The control machine has no route to the host, so the state of the host is unknown.
     #[error(
         "{node}: this machine has no route to {peer}\n\
          connect this machine to the hosts' network (`ip route` shows what it reaches), or name a jump host"
     )]
     NoRoute { node: String, peer: String },
 
-    /// A jump host on the way to it fails. Nothing was run.
+    /// A jump host on the route to the host cannot be used. Nothing was run.
     #[error("{node}: its jump host {jump} cannot be used\n{why}")]
     Jump { node: String, jump: String, why: Box<TransportError> },
 
-    /// No entry for this address. Nothing was run and no key was offered.
+    /// The known-hosts files have no entry for the address. Nothing was run and no key was offered.
     #[error(transparent)]
     HostKeyUnknown(Box<UnknownKey>),
 
-    /// The host shows another key than the one pinned. Nothing was run.
+    /// The host presented a key that differs from the pinned key. Nothing was run.
     #[error(transparent)]
     HostKeyChanged(Box<ChangedKey>),
 
-    /// The key shown is marked `@revoked`. Nothing was run.
+    /// The host presented a key that is marked `@revoked`. Nothing was run.
     #[error(
         "{node}: the host key of {peer} is revoked by {place}: {shown}\n\
          give the host a new key (`ssh-keygen -A` after deleting the old one) and pin that"
     )]
     HostKeyRevoked { node: String, peer: String, place: Place, shown: String },
 
-    /// The host is who it should be, but refused every key.
+    /// The host key is trusted, but the host rejected every login key.
     #[error(
         "{node}: {user}@{peer} accepts none of our keys; tried {}\n\
          put one of the public keys into ~{user}/.ssh/authorized_keys on the host, or name the right key in the inventory",
@@ -49,34 +49,35 @@ pub enum TransportError {
     )]
     AuthFailed { node: String, peer: String, user: String, tried: Vec<String> },
 
-    /// Took too long. What had been started may still run: probe again.
+    /// The operation timed out. The script may still be running, so the host must be probed again.
     #[error("{node}: no end of {what} after {} s; it may still be running there", after.as_secs_f32())]
     Timeout { node: String, what: String, after: Duration },
 
-    /// The connection ended before the exit status came.
+    /// The connection ended before the exit status arrived.
     #[error("{node}: the connection was lost {}", if *sent { "during a script: its outcome is unknown, probe again" } else { "before the script was sent: nothing was run" })]
     Disconnected {
         node: String,
-        /// `false` only where it is certain that nothing was run.
+        /// Whether the script may have been sent. It is `false` only if it is certain that nothing
+        /// was run.
         sent: bool,
     },
 
-    /// More output than any script of ours has. Its outcome is unknown.
+    /// The script exceeded the output limit and was cut off. Its outcome is unknown.
     #[error(
         "{node}: a script wrote more than {limit} bytes to {stream}; it was cut off, its outcome is unknown"
     )]
     TooMuchOutput { node: String, stream: &'static str, limit: usize },
 
-    /// The host refuses more work, or we cannot do our part. Nothing was run.
+    /// The host refused a request, or a local operation failed. Nothing was run.
     #[error("{node}: cannot {what}: {why}")]
     Io { node: String, what: String, why: String },
 
-    /// Not root, and `sudo -n` does not work. Nothing was run.
+    /// The user is not root and `sudo -n` failed. Nothing was run.
     #[error(transparent)]
     NoRoot(Box<NoRoot>),
 }
 
-/// See [`TransportError::NoRoot`].
+/// The details of [`TransportError::NoRoot`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{node}: {user} cannot become root: {}\n\
@@ -90,7 +91,7 @@ pub struct NoRoot {
     pub lack: Lack,
 }
 
-/// See [`TransportError::HostKeyUnknown`].
+/// The details of [`TransportError::HostKeyUnknown`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{node}: the host key of {peer} is not known: it shows {shown}, and {file} has no entry for it{note}\n\
@@ -100,16 +101,16 @@ pub struct NoRoot {
 pub struct UnknownKey {
     pub node: String,
     pub peer: String,
-    /// Type and SHA256 fingerprint the host showed.
+    /// The type and SHA-256 fingerprint of the key that the host presented.
     pub shown: String,
     pub file: PathBuf,
-    /// Where the host keeps the public key shown.
+    /// The path on the host of the public key that it presented.
     pub key_file: String,
-    /// What else the file says of this host, or empty.
+    /// A remark about an unusable entry or certificate for this host, or an empty string.
     pub note: String,
 }
 
-/// See [`TransportError::HostKeyChanged`].
+/// The details of [`TransportError::HostKeyChanged`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{node}: the host key of {peer} has changed: {place} pins {pinned}, the host shows {shown}\n\
@@ -122,12 +123,12 @@ pub struct ChangedKey {
     pub place: Place,
     pub pinned: String,
     pub shown: String,
-    /// Where the host keeps the public key shown.
+    /// The path on the host of the public key that it presented.
     pub key_file: String,
 }
 
 impl TransportError {
-    /// Whether something may have been run whose outcome nobody knows.
+    /// Returns whether a script may have run with an unknown outcome.
     pub fn outcome_unknown(&self) -> bool {
         matches!(
             self,
@@ -135,7 +136,8 @@ impl TransportError {
         )
     }
 
-    /// Whether the host answers and is not known to be who it should be.
+    /// Returns whether the host or one of its jump hosts responded with a host key that is not
+    /// trusted.
     pub fn is_untrusted(&self) -> bool {
         match self {
             Self::Jump { why, .. } => why.is_untrusted(),
@@ -148,7 +150,7 @@ impl TransportError {
         }
     }
 
-    /// Whether the host did not answer at all, so that the run goes on without it.
+    /// Returns whether the host counts as unreachable, in which case the run continues without it.
     pub fn is_unreachable(&self) -> bool {
         use TransportError::{Disconnected, Jump, NoRoute, Timeout, Unreachable};
         matches!(
@@ -158,7 +160,7 @@ impl TransportError {
     }
 }
 
-/// No conversation: says what that usually means.
+/// Builds an `Unreachable` error with a hint chosen from the text of `why`.
 pub(super) fn unreachable(target: &Target, why: &str) -> TransportError {
     let fix = if why.contains("forbids") {
         "allow it there: `AllowTcpForwarding local`, and no PermitOpen that leaves this host out".into()

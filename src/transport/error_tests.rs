@@ -1,5 +1,4 @@
-//! Owns the tests of what follows from an error: whether something may have run, whether
-//! the host is who it should be, whether a run goes on without it.
+//! Tests for the classification of transport errors and for their hints.
 
 use super::*;
 

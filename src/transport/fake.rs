@@ -1,5 +1,4 @@
-//! Owns the transport that tests use: canned answers, recorded calls, failures.
-//! Must not know what the scripts mean; it only looks for text in them.
+//! A fake transport for tests, with canned responses, recorded calls and injected failures.
 
 use std::fmt;
 use std::panic::resume_unwind;
@@ -17,10 +16,10 @@ use super::output::{Collector, OnLine, Output, Sink};
 use super::probe;
 
 type Answer = Box<dyn Fn(&str) -> Option<Output> + Send>;
-/// What of a script is run on this machine, if it is.
+/// Maps a held script to the script to run on the control machine instead, if any.
 type Placed = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
-/// A host that does not exist. Clones share rules and records.
+/// A simulated host. Clones share their rules and recorded calls.
 #[derive(Clone, Default)]
 pub struct Fake {
     state: Arc<Mutex<State>>,
@@ -52,64 +51,63 @@ impl Fake {
         fake
     }
 
-    /// Answers scripts that contain `text`. The first rule that fits answers;
-    /// with none, a script ends with 0 and says nothing.
+    /// Responds with `output` to scripts that contain `text`. The first matching rule applies. If
+    /// no rule matches, a script exits with status 0 and prints nothing.
     #[must_use]
     pub fn on(self, text: impl Into<String>, output: Output) -> Self {
         let text = text.into();
         self.on_script(move |script| script.contains(&text).then(|| output.clone()))
     }
 
-    /// Answers scripts for which `answer` gives an output.
+    /// Responds to each script for which `respond` returns an output.
     #[must_use]
     pub fn on_script(self, answer: impl Fn(&str) -> Option<Output> + Send + 'static) -> Self {
         self.state().answers.push(Box::new(answer));
         self
     }
 
-    /// Held scripts for which `placed` gives a text are held by a shell of this machine.
+    /// Runs a held script in a real local shell if `rewrite` returns a script to run for it.
     #[must_use]
     pub fn held_here(self, placed: impl Fn(&str) -> Option<String> + Send + Sync + 'static) -> Self {
         self.state().here = Some(Arc::new(placed));
         self
     }
 
-    /// Makes each answer take this long.
+    /// Delays each response by `delay`.
     #[must_use]
     pub fn delay(self, delay: Duration) -> Self {
         self.state().delay = delay;
         self
     }
 
-    /// Loses the connection during call `call` (counted from 0) and for good.
-    /// The call is recorded: on a real host it may have happened.
+    /// Drops the connection permanently during call number `call`, counted from 0. The call is
+    /// recorded, because on a real host it might have run.
     #[must_use]
     pub fn cut_at(self, call: usize) -> Self {
         self.state().cut_at = Some(call);
         self
     }
 
-    /// Does call `call` (counted from 0) and loses its answer; the next connection
-    /// is well again.
+    /// Runs call number `call`, counted from 0, but loses its response. Later calls succeed.
     #[must_use]
     pub fn deaf_at(self, call: usize) -> Self {
         self.state().deaf_at = Some(call);
         self
     }
 
-    /// Answers probes as a host without mount namespaces does.
+    /// Responds to probes like a host without mount namespaces.
     #[must_use]
     pub fn unprotected(self) -> Self {
         self.state().unprotected = true;
         self
     }
 
-    /// Every script so far, in order; probes as they are sent.
+    /// Returns all scripts received so far, in order. Probes include their wrapper.
     pub fn calls(&self) -> Vec<String> {
         self.state().calls.clone()
     }
 
-    /// Every line sent to held scripts so far.
+    /// Returns all lines sent to held scripts so far.
     pub fn beats(&self) -> Vec<String> {
         self.state().beats.clone()
     }
@@ -118,7 +116,7 @@ impl Fake {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records the call and finds its answer.
+    /// Records a call and returns its response and delay.
     fn answer(&self, script: &str) -> Result<(Output, Duration), TransportError> {
         let mut state = self.state();
         let call = state.calls.len();
@@ -147,7 +145,7 @@ impl Fake {
         limit: Duration,
         on_line: Option<OnLine<'_>>,
     ) -> Result<Output, TransportError> {
-        // A shell may take its time, and other hosts go on meanwhile.
+        // A rule may run a real shell, which must not block the other hosts.
         let (fake, asked) = (self.clone(), script.to_owned());
         let answered = spawn_blocking(move || fake.answer(&asked)).await;
         let (mut output, delay) = answered.unwrap_or_else(|error| resume_unwind(error.into_panic()))?;
@@ -166,8 +164,8 @@ impl Fake {
         Ok(sink.finish(output.status))
     }
 
-    /// The answer's standard output is shown at once; the process then lives
-    /// until its input ends.
+    /// Simulates a held process that prints the response's standard output and then runs until its
+    /// input is closed.
     pub(super) async fn hold(&self, script: &str) -> Result<Held, TransportError> {
         let here = self.state().here.clone();
         if let Some(script) = here.and_then(|placed| placed(script)) {

@@ -1,21 +1,20 @@
-//! Owns how people recognise a host key: its type, its fingerprint, its file.
-//! Must not know who trusts it.
+//! Describes host keys for the user by type, fingerprint and file.
 
 use russh::keys::ssh_key::HashAlg;
 use russh::keys::ssh_key::public::KeyData;
 use russh::keys::{Algorithm, PublicKey};
 
-/// `SHA256:…`, as `ssh-keygen -l` prints it.
+/// Returns the fingerprint in the form `SHA256:…`, as `ssh-keygen -l` prints it.
 pub(super) fn fingerprint(key: &KeyData) -> String {
     key.fingerprint(HashAlg::Sha256).to_string()
 }
 
-/// Type and fingerprint.
+/// Returns the key's type followed by its fingerprint.
 pub(super) fn show(key: &PublicKey) -> String {
     format!("{} {}", key.algorithm().as_str(), fingerprint(key.key_data()))
 }
 
-/// Where a host keeps the public half of a host key.
+/// Returns the standard path of the public host key file for the key's type.
 pub(super) fn key_file(key: &PublicKey) -> String {
     let kind = match key.algorithm() {
         Algorithm::Rsa { .. } => "rsa",

@@ -1,5 +1,4 @@
-//! Owns the key exchange: algorithms offered, keepalives, the host key's check.
-//! Must not know how known-hosts lines are read, nor how we log in.
+//! The SSH key exchange: algorithm preferences, keepalives and host key verification.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -19,12 +18,13 @@ use super::pin::pin;
 use super::pipe::Pipe;
 use super::target::Target;
 
-/// A silent peer is given up after 20 s: a question each 5 s, three unanswered
-/// (ssh's `ServerAliveInterval 5`, `ServerAliveCountMax 3`).
+/// The interval between keepalive requests. After three unanswered requests, an unresponsive peer
+/// is dropped at 20 s (like ssh's `ServerAliveInterval 5` and `ServerAliveCountMax 3`).
 const KEEPALIVE: Duration = Duration::from_secs(5);
 const KEEPALIVE_MAX: usize = 3;
 
-/// Host key algorithms we take, best first. No `ssh-rsa`: it signs with SHA-1.
+/// The accepted host key algorithms, most preferred first. `ssh-rsa` is excluded because it signs
+/// with SHA-1.
 const HOST_KEYS: [Algorithm; 6] = [
     Algorithm::Ed25519,
     Algorithm::Ecdsa { curve: russh::keys::EcdsaCurve::NistP256 },
@@ -34,7 +34,8 @@ const HOST_KEYS: [Algorithm; 6] = [
     Algorithm::Rsa { hash: Some(HashAlg::Sha256) },
 ];
 
-/// Fastest first (upload: 759 MB/s against 532 and 298, measured).
+/// The accepted ciphers, fastest first. Measured upload rates are 759 MB/s for AES-GCM, against 532
+/// and 298 MB/s for the alternatives.
 const CIPHERS: [cipher::Name; 5] = [
     cipher::AES_256_GCM,
     cipher::CHACHA20_POLY1305,
@@ -43,8 +44,9 @@ const CIPHERS: [cipher::Name; 5] = [
     cipher::AES_128_CTR,
 ];
 
-/// Exchanges keys over `stream` and checks the host's.
-/// Without `notes` no key is pinned, whatever the target says.
+/// Performs the key exchange over `stream` and verifies the host key.
+///
+/// If `notes` is `None`, no key is pinned, even if the target sets `accept_new`.
 pub(super) async fn connect(
     target: &Target,
     stream: Pipe,
@@ -79,8 +81,8 @@ pub(super) async fn connect(
     }
 }
 
-/// Only types that are pinned for this host, or whoever is in between would
-/// show another. Every type where none is.
+/// Returns the host key algorithms to offer: those of the pinned keys, or all if no key is pinned.
+/// Offering other algorithms would let a man in the middle present a key of another type.
 fn offered(pins: &[Pin]) -> Vec<Algorithm> {
     let rsa = |algorithm: &Algorithm| matches!(algorithm, Algorithm::Rsa { .. });
     let is_pinned = |offered: &&Algorithm| {
@@ -100,7 +102,7 @@ fn read_known_hosts(target: &Target) -> Result<KnownHosts, TransportError> {
     })
 }
 
-/// Checks the host key during the key exchange.
+/// The SSH handler that verifies the host key during the key exchange.
 #[derive(Clone)]
 pub(super) struct HostKeyGuard {
     target: Target,
@@ -108,7 +110,7 @@ pub(super) struct HostKeyGuard {
     notes: Option<Notes>,
 }
 
-/// Why the key exchange ended.
+/// The reason why a key exchange failed.
 #[derive(Debug)]
 pub(super) enum Refusal {
     HostKey(Box<TransportError>),
@@ -141,7 +143,8 @@ impl client::Handler for HostKeyGuard {
 }
 
 impl HostKeyGuard {
-    /// Pins a key that nothing speaks for or against, where that is asked for.
+    /// Pins a key that the known-hosts files do not mention, if the target sets `accept_new`.
+    /// Returns whether the key was pinned.
     fn accept_new(&self, key: &PublicKey) -> Result<bool, Refusal> {
         let target = &self.target;
         let (Some(notes), Some(file), true) = (&self.notes, target.known_hosts.first(), target.accept_new)

@@ -1,5 +1,4 @@
-//! Owns a long-lived process: lines in, beats out, and its end.
-//! Must not know what the process is for (a lock), nor the transport under it.
+//! Long-running processes on a host, such as the lock holder, that exchange lines with hacluster.
 
 use std::time::Duration;
 
@@ -11,21 +10,23 @@ use super::bootstrap::READY;
 use super::error::TransportError;
 use super::output::{Lines, OUTPUT_LIMIT, Output, Sink, TooMuch};
 
-/// Most lines that may wait for [`Held::line`]; a holder prints a handful.
+/// The maximum number of lines queued for [`HeldProcess::next_line`]. The lock holder prints only a
+/// few.
 const WAITING_LINES: usize = 10_000;
-/// Lines that a login shell may print before ours.
+/// The maximum number of lines searched for [`READY`], to skip the output of a login shell.
 const NOISE: usize = 100;
-/// Most bytes kept of standard error, for messages.
+/// The maximum number of bytes of standard error kept for error messages.
 const STDERR_LIMIT: usize = 64 << 10;
-/// How long [`Held::close`] waits for the process to end after its input did.
+/// The time that [`HeldProcess::close`] waits for the process to exit after closing its input.
 const CLOSE_LIMIT: Duration = Duration::from_secs(10);
 
-/// The end of a held process: what it left on standard error, and its status.
+/// The exit status and standard error of a held process that has ended.
 pub(super) type Ended = Result<Output, TransportError>;
 
-/// A process on the host whose standard input stays open. Dropping this ends
-/// its input and no more: the script must end by itself when its input does,
-/// and also when no beat comes for long (a vanished client closes nothing).
+/// A process on a host whose standard input stays open.
+///
+/// Dropping this value only closes that input. The script must therefore exit by itself at end of
+/// input. It must also exit if heartbeats stop, because a client that vanishes closes nothing.
 #[derive(Debug)]
 pub struct Held {
     node: String,
@@ -34,16 +35,18 @@ pub struct Held {
     pump: JoinHandle<Ended>,
 }
 
-/// What a transport gives its pump: where lines go and beats come from.
+/// The channel ends through which a transport's background task exchanges data with a
+/// [`HeldProcess`].
 pub(super) struct Wires {
     pub(super) sink: LineSink,
     pub(super) beats: UnboundedReceiver<Vec<u8>>,
-    /// The other end of `beats`, to send the script first.
+    /// A sender for `input`, used to send the script before anything else.
     pub(super) first: UnboundedSender<Vec<u8>>,
 }
 
 impl Held {
-    /// Starts `pump` in the background and waits until the script has begun.
+    /// Spawns `pump`, which moves the process's input and output, and waits until the script has
+    /// started.
     pub(super) async fn start<F>(
         node: &str,
         limit: Duration,
@@ -67,7 +70,7 @@ impl Held {
         }
     }
 
-    /// Whether our first line comes, behind what a login shell may say.
+    /// Skips any login shell output and returns whether the [`READY`] line arrived.
     async fn begins(&mut self) -> bool {
         for _ in 0..NOISE {
             match self.line().await {
@@ -91,18 +94,19 @@ impl Held {
         }
     }
 
-    /// The next line of standard output without its newline; `None` once the
-    /// process has ended or the connection is lost.
+    /// Returns the next line of standard output without its newline, or `None` once the process has
+    /// ended or the connection is lost.
     pub async fn line(&mut self) -> Option<String> {
         self.lines.recv().await
     }
 
-    /// Sends one line to the process, without waiting for it to arrive.
+    /// Sends one line to the process without waiting for delivery.
     pub fn beat(&mut self, text: &str) -> Result<(), TransportError> {
         self.send(format!("{text}\n").into_bytes())
     }
 
-    /// The same with any bytes. They wait in memory, so the process should answer now and then.
+    /// Sends raw bytes to the process without waiting for delivery. The queue is unbounded, so the
+    /// caller should wait for a response from time to time.
     pub fn send(&mut self, bytes: Vec<u8>) -> Result<(), TransportError> {
         let lost = || TransportError::Disconnected { node: self.node.clone(), sent: true };
         if self.pump.is_finished() {
@@ -111,8 +115,8 @@ impl Held {
         self.beats.send(bytes).map_err(|_| lost())
     }
 
-    /// Beats every so often until the task is aborted or the process ended. The
-    /// input stays open as long.
+    /// Spawns a task that sends a heartbeat at each `interval` until it is aborted or the process
+    /// ends. Standard input stays open while the task runs.
     pub fn pulse(&self, every: Duration) -> JoinHandle<()> {
         let beats = self.beats.clone();
         tokio::spawn(async move {
@@ -125,8 +129,8 @@ impl Held {
         })
     }
 
-    /// Ends standard input and waits up to 10 s for the process to end. The
-    /// output holds standard error and lines nobody has read.
+    /// Closes standard input and waits up to 10 s for the process to exit. The result contains
+    /// standard error and any unread lines of standard output.
     pub async fn close(self) -> Result<Output, TransportError> {
         let Self { node, mut lines, beats, pump } = self;
         drop(beats);
@@ -146,10 +150,10 @@ impl Held {
     }
 }
 
-/// Sends lines of standard output on as they come.
+/// A sink that forwards each line of standard output to a channel as it arrives.
 pub(super) struct LineSink {
     lines: Lines,
-    /// Bytes since the start.
+    /// The total number of bytes received on standard output.
     heard: usize,
     shown: Sender<String>,
     stderr: Vec<u8>,

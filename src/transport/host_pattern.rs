@@ -1,5 +1,4 @@
-//! Owns whether a host is meant by the first field of a known-hosts line.
-//! Must not know keys, markers or files. The rules are in sshd(8).
+//! Matches hosts against the first field of a known-hosts line, following the rules in sshd(8).
 
 use data_encoding::BASE64;
 use hmac::{Hmac, KeyInit, Mac};
@@ -7,8 +6,10 @@ use sha1::Sha1;
 
 use crate::wildcard;
 
-/// Whether `field` (a comma list of names and patterns, or one hashed name)
-/// means a host by any of its names. One that is negated means it by none.
+/// Returns whether `field` matches any of a host's `names`.
+///
+/// The field is either one hashed name or a comma-separated list of names and patterns. If a
+/// negated pattern matches any of the names, the field does not match.
 pub(super) fn means(field: &str, names: &[&str]) -> bool {
     if let Some(hashed) = field.strip_prefix("|1|") {
         return names.iter().any(|name| hashed_means(hashed, name).unwrap_or(false));
@@ -26,7 +27,8 @@ pub(super) fn means(field: &str, names: &[&str]) -> bool {
     found
 }
 
-/// `SALT|HASH`, both base64, HASH = HMAC-SHA1(SALT, host).
+/// Returns whether a hashed name matches `host`, or `None` if it is malformed. The format is
+/// `SALT|HASH`, both in base64, where the hash is `HMAC-SHA1(SALT, host)`.
 fn hashed_means(hashed: &str, host: &str) -> Option<bool> {
     let (salt, hash) = hashed.split_once('|')?;
     let salt = BASE64.decode(salt.as_bytes()).ok()?;
@@ -35,7 +37,7 @@ fn hashed_means(hashed: &str, host: &str) -> Option<bool> {
     Some(mac.verify_slice(&hash).is_ok())
 }
 
-/// Whether one pattern without negation matches a name; case does not count.
+/// Returns whether a single pattern without negation matches `name`, ignoring case.
 pub(super) fn matches(pattern: &str, name: &str) -> bool {
     wildcard::matches(&pattern.to_ascii_lowercase(), &name.to_ascii_lowercase())
 }
@@ -46,7 +48,7 @@ mod tests {
 
     #[test]
     fn fields_mean_hosts() {
-        // field, host, meant
+        // Each case is a field, a host, and whether they match.
         let cases = [
             ("192.168.15.101", "192.168.15.101", true),
             ("node1,192.168.15.101", "192.168.15.101", true),

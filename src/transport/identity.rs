@@ -1,6 +1,4 @@
-//! Owns what we log in with: private key files and the certificates beside
-//! them, read once for all hosts. Must not know hosts, nor who is asked for a
-//! passphrase.
+//! Loads the private key files and certificates used to log in. They are read once for all hosts.
 
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -14,38 +12,39 @@ use super::certificate;
 use crate::plain_file::{self, LIMIT};
 use crate::secret::Secret;
 
-/// Everything we can log in with.
+/// All credentials that are available for logging in.
 #[derive(Debug, Clone, Default)]
 pub struct Keyring {
-    /// Offered in this order.
+    /// The usable private keys, in the order in which they are offered.
     pub identities: Vec<Identity>,
-    /// Public halves of locked files: an agent's keys to offer first.
+    /// The public keys of encrypted key files. Matching agent keys are offered first.
     pub locked: Vec<PublicKey>,
-    /// Files that are of no use, with the reason, for messages.
+    /// The unusable key files, each with the reason, for error messages.
     pub skipped: Vec<String>,
-    /// Socket of an SSH agent (`SSH_AUTH_SOCK`), asked after the files.
+    /// The socket of an SSH agent (`SSH_AUTH_SOCK`), which is tried after the key files.
     pub agent: Option<PathBuf>,
 }
 
-/// A private key that can sign.
+/// A decrypted private key that is ready to sign.
 #[derive(Debug, Clone)]
 pub struct Identity {
     pub(super) path: PathBuf,
     pub(super) key: Arc<PrivateKey>,
-    /// The certificate beside it, or why it is not shown.
+    /// The certificate next to the key file, if there is one, or the reason why it cannot be
+    /// offered.
     pub(super) certificate: Option<Result<Arc<Certificate>, String>>,
 }
 
-/// A private key that is locked with a passphrase.
+/// A private key that is encrypted with a passphrase.
 #[derive(Debug, Clone)]
 pub struct Locked {
     pub path: PathBuf,
-    /// Formats older than OpenSSH's own hide it.
+    /// The public key, if known. Formats older than OpenSSH's own encrypt it too.
     pub public: Option<PublicKey>,
     text: Secret,
 }
 
-/// What a key file holds.
+/// The result of reading a private key file.
 #[derive(Debug, Clone)]
 pub enum KeyFile {
     Absent,
@@ -53,7 +52,7 @@ pub enum KeyFile {
     Locked(Locked),
 }
 
-/// A key file that cannot be used. ssh refuses these too.
+/// The reason why a key file cannot be used. The ssh client rejects such files too.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
     #[error("the key {} has mode {mode:04o}: others can read it", path.display())]
@@ -65,7 +64,7 @@ pub enum KeyError {
 }
 
 impl KeyError {
-    /// What to do about it.
+    /// Returns a hint on how to fix the error.
     pub fn fix(&self) -> String {
         match self {
             Self::Permissions { path, .. } => format!("chmod 600 {}", path.display()),
@@ -75,7 +74,7 @@ impl KeyError {
     }
 }
 
-/// Reads a key file.
+/// Reads a private key file and its certificate, if there is one.
 pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
     let unusable =
         |why: String, fix: &str| KeyError::Unusable { path: path.to_owned(), why, fix: fix.into() };
@@ -108,7 +107,7 @@ pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
     }
 }
 
-/// The file that `ssh-keygen` writes beside a private key.
+/// Returns the path of a file that `ssh-keygen` writes next to a private key.
 fn beside(path: &Path, ending: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(ending);
@@ -142,7 +141,7 @@ impl Identity {
     }
 }
 
-/// Seconds since 1970.
+/// Returns the current Unix time in seconds.
 pub(super) fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |passed| passed.as_secs())
 }
@@ -151,7 +150,7 @@ pub(super) fn now() -> u64 {
 mod tests {
     use super::*;
 
-    /// A folder on the way that is none is a mistake in the path.
+    /// A parent that is not a directory indicates a mistake in the path.
     #[test]
     fn a_key_that_is_not_there_is_none_and_one_that_cannot_be_looked_at_an_error() {
         assert!(matches!(read(Path::new("/nowhere/id_ed25519")), Ok(KeyFile::Absent)));

@@ -1,8 +1,8 @@
-//! Owns the verdict on a host key: pure functions over known-hosts texts.
-//! Must not know connections, and never writes: trust is given by a person.
+//! Reads known-hosts files and decides whether a host key is trusted. This module never writes.
 //!
-//! Strict where OpenSSH asks: a key of another type than the one pinned counts
-//! as changed, or an attacker would only have to offer another type.
+//! The policy is stricter than that of OpenSSH, which prompts if a host presents a key of a
+//! different type than the pinned key. Here that key counts as changed, because an attacker could
+//! otherwise bypass the pin by offering another type.
 
 use std::fmt;
 use std::io;
@@ -15,11 +15,11 @@ use super::certificate;
 use super::host_pattern;
 use crate::plain_file;
 
-/// Most bytes of one file; a line has about 100.
+/// The maximum size of a known-hosts file. A line takes about 100 bytes.
 const LARGEST: u64 = 16 * 1024 * 1024;
 
-/// A host as known-hosts files spell it: `address`, or `[address]:port` if the
-/// port is not 22. An address is an IP address or a name.
+/// A host as written in known-hosts files: `address`, or `[address]:port` if the port is not 22.
+/// The address is an IP address or a host name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lookup {
     host: String,
@@ -40,11 +40,11 @@ impl fmt::Display for Lookup {
     }
 }
 
-/// Where a line stands.
+/// The file and line number of a known-hosts entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     pub file: PathBuf,
-    /// Counted from 1.
+    /// The line number, starting at 1.
     pub line: usize,
 }
 
@@ -54,33 +54,34 @@ impl fmt::Display for Place {
     }
 }
 
-/// A key that a host must show.
+/// A key that a known-hosts entry pins for a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Pin {
     pub place: Place,
     pub key: PublicKey,
 }
 
-/// What known-hosts files say of a key that a host has shown.
+/// The result of checking a host's key against the known-hosts files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
     Trusted,
-    /// Nothing pins this host. `note` is empty, or tells of a line that names
-    /// the host and is of no use, or why its certificate is not.
+    /// No key is pinned for the host. `note` is empty, or explains why an entry for the host or its
+    /// certificate is unusable.
     Unknown {
         note: String,
     },
-    /// Keys are pinned for this host and this is none of them.
+    /// Keys are pinned for the host, and the presented key is not among them.
     Changed {
         pin: Pin,
     },
-    /// The key, or the authority behind its certificate, is marked `@revoked`.
+    /// The key, or the CA that signed its certificate, is marked `@revoked`.
     Revoked {
         place: Place,
     },
 }
 
-/// What known-hosts files say of one host. Of hundreds of hosts none keeps the others' lines.
+/// The known-hosts entries that apply to one host. Other entries are discarded, so that hundreds of
+/// hosts do not each keep a copy of the whole file.
 #[derive(Debug, Clone)]
 pub struct KnownHosts {
     host: Lookup,
@@ -91,7 +92,7 @@ pub struct KnownHosts {
 struct Entry {
     place: Place,
     marker: Marker,
-    /// `None` if we cannot read it (a type we do not know, damage).
+    /// The key, or `None` if it is corrupt or of an unknown type.
     key: Option<PublicKey>,
 }
 
@@ -103,7 +104,7 @@ enum Marker {
 }
 
 impl KnownHosts {
-    /// Reads files in this order; one that is not there counts as empty.
+    /// Reads the entries for `host` from `files`, in order. A missing file counts as empty.
     pub fn read(files: &[PathBuf], host: Lookup) -> Result<Self, (PathBuf, io::Error)> {
         let mut known = Self { host, entries: Vec::new() };
         for file in files {
@@ -116,7 +117,8 @@ impl KnownHosts {
         Ok(known)
     }
 
-    /// Reads every line; comments and lines without three fields are skipped.
+    /// Adds the entries in `text` that apply to the host. Comments and lines with fewer than three
+    /// fields are skipped.
     fn add(&mut self, file: &Path, text: &str) {
         let place = |line| Place { file: file.to_owned(), line };
         let entry = |(text, line)| Entry::parse(text, &self.host, || place(line));
@@ -124,18 +126,19 @@ impl KnownHosts {
         self.entries.extend(entries);
     }
 
-    /// The keys pinned for it, in the order of the files.
+    /// Returns the keys pinned for the host, in file order.
     pub fn pins(&self) -> impl Iterator<Item = Pin> {
         let pins = self.of(Marker::Pin);
         pins.filter_map(|entry| Some(Pin { place: entry.place.clone(), key: entry.key.clone()? }))
     }
 
-    /// Whether a certificate may stand in for a pinned key.
+    /// Returns whether a CA is trusted for the host, so that a certificate can replace a pinned
+    /// key.
     pub fn has_authority(&self) -> bool {
         self.authorities().next().is_some()
     }
 
-    /// Judges a key that the host has shown.
+    /// Checks a key that the host has presented.
     pub fn judge(&self, key: &PublicKey) -> Verdict {
         if let Some(place) = self.revoked(key.key_data()) {
             return Verdict::Revoked { place };
@@ -151,8 +154,8 @@ impl KnownHosts {
         }
     }
 
-    /// Judges a certificate that the host has shown at `now` (seconds since
-    /// 1970). One that vouches for nothing leaves its key to be judged alone.
+    /// Checks a certificate that the host has presented at Unix time `now`. If the certificate is
+    /// invalid, its key is checked as a plain key.
     pub fn judge_certificate(&self, shown: &Certificate, now: u64) -> Verdict {
         let revoked = [shown.signature_key(), shown.public_key()].map(|key| self.revoked(key));
         if let Some(place) = revoked.into_iter().flatten().next() {
@@ -181,7 +184,8 @@ impl KnownHosts {
         self.of(Marker::Revoked).find(same).map(|entry| entry.place.clone())
     }
 
-    /// What lines for this host cannot do.
+    /// Returns a note on why the entries for the host are unusable, or an empty string if there is
+    /// nothing to explain.
     fn unusable(&self) -> String {
         if let Some(entry) = self.of(Marker::Pin).find(|entry| entry.key.is_none()) {
             return format!(" (the key of line {} cannot be read)", entry.place.line);
@@ -194,14 +198,14 @@ impl KnownHosts {
 }
 
 impl Entry {
-    /// `None` for a line that is no word on this host.
+    /// Parses a line, or returns `None` if it does not apply to `host`.
     fn parse(text: &str, host: &Lookup, place: impl Fn() -> Place) -> Option<Self> {
         let mut fields = text.split_ascii_whitespace().peekable();
         let marker = match *fields.peek()? {
             comment if comment.starts_with('#') => return None,
             "@revoked" => Marker::Revoked,
             "@cert-authority" => Marker::CertAuthority,
-            // OpenSSH does not obey a line whose marker it does not know either.
+            // OpenSSH also ignores lines with an unknown marker.
             unknown if unknown.starts_with('@') => return None,
             _ => Marker::Pin,
         };
@@ -209,7 +213,7 @@ impl Entry {
             fields.next();
         }
         let (hosts, kind, base64) = (fields.next()?, fields.next()?, fields.next()?);
-        // Certificates carry no ports, so lines for authorities need none either.
+        // Certificates contain no port, so a CA entry also matches the bare address.
         let names = [&*host.spelled, &host.host];
         let names = if marker == Marker::CertAuthority { &names[..] } else { &names[..1] };
         if !host_pattern::means(hosts, names) {

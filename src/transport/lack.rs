@@ -1,7 +1,6 @@
-//! Owns what a user lacks to become root, and the line that helps.
-//! Must not know how it is found out.
+//! The reasons why a user cannot become root through sudo, and the fix for each.
 
-/// What is missing.
+/// The reason why sudo cannot start a root shell.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Lack {
     Password,
@@ -14,7 +13,7 @@ pub enum Lack {
 }
 
 impl Lack {
-    /// Follows "cannot become root: ".
+    /// Returns the cause, worded to follow "cannot become root: ".
     pub(super) fn why(self) -> &'static str {
         match self {
             Self::Password => "sudo asks for a password",
@@ -29,9 +28,9 @@ impl Lack {
         }
     }
 
-    /// What root does on the host.
+    /// Returns the action that root must take on the host to fix the problem.
     pub(super) fn fix(self, user: &str) -> String {
-        // The last line that matches counts, and files are read in order.
+        // sudo reads its files in order and applies the last matching line, hence the `zz-` prefix.
         let line =
             |line: String| format!("put `{line}` into /etc/sudoers.d/zz-hacluster (`visudo -c` checks it)");
         let all = || line(format!("{user} ALL=(root) NOPASSWD: ALL"));

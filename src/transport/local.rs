@@ -1,5 +1,6 @@
-//! Owns running scripts on the control machine itself, under the same contract.
-//! Must not know SSH; runs as whoever runs hacluster, never through sudo.
+//! Runs scripts on the control machine, with the same behaviour as over SSH.
+//!
+//! Scripts run as the user who started hacluster, never through sudo.
 
 use std::io;
 use std::os::unix::process::ExitStatusExt;
@@ -16,10 +17,10 @@ use super::error::TransportError;
 use super::held::{Held, Wires};
 use super::output::{Collector, OnLine, Output, Sink, TooMuch};
 
-/// How long a local shell may take to start.
+/// The time that a local shell may take to start.
 const START_LIMIT: Duration = Duration::from_secs(10);
 
-/// The control machine.
+/// A connection to the control machine itself.
 #[derive(Debug, Clone)]
 pub struct Local {
     node: String,
@@ -40,7 +41,7 @@ impl Local {
         let payload = bootstrap::payload(script);
         let child = self.spawn(stdin, payload.len())?;
         let (input, sent) = mpsc::unbounded_channel();
-        // The receiver is held right here, so this cannot fail.
+        // Sending cannot fail because the receiver is still in scope.
         let _ = input.send(payload);
         let keep_open = (stdin == Stdin::Watched).then_some(input);
         let mut sink = Collector::new(on_line);
@@ -78,7 +79,8 @@ impl Local {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            // Ctrl-C on the terminal is ours to handle, as it is over SSH.
+            // Keep the terminal's Ctrl-C away from the script so that hacluster handles it, as it
+            // does over SSH.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()
@@ -90,7 +92,8 @@ impl Local {
     }
 }
 
-/// As `channel::exchange`: both streams until they end, then the exit status.
+/// Writes `input` to the child, reads both output streams to their end, and returns the exit
+/// status. This is the local counterpart of `channel::run_command`.
 async fn exchange(
     mut child: Child,
     input: UnboundedReceiver<Vec<u8>>,
@@ -113,8 +116,8 @@ async fn exchange(
     Ok(Ok(status(child.wait().await?)))
 }
 
-/// Ends standard input when `input` ends. A script may end without reading it
-/// all, so a failure to write means nothing.
+/// Writes `input` to standard input and then closes it. Write errors are ignored because a script
+/// may exit without reading all of its input.
 async fn feed(stdin: Option<ChildStdin>, mut input: UnboundedReceiver<Vec<u8>>) {
     let Some(mut stdin) = stdin else { return };
     while let Some(bytes) = input.recv().await {

@@ -1,5 +1,17 @@
-//! Owns how scripts get to a host and answers back: SSH, this machine, a fake.
-//! Must not know resources, facts, inventories, or what a script does.
+//! Runs scripts on hosts and collects their output.
+//!
+//! A [`Connection`] is an SSH session, a shell on the control machine or a test fake. It either
+//! runs a script to completion and returns its [`Output`], or starts a long-running
+//! [`HeldProcess`]. A [`Prober`] wraps a connection and offers only read-only probes.
+//!
+//! To open an SSH session, the [`Dialer`] connects to an [`SshTarget`] directly or through jump
+//! hosts, verifies the host key against the known-hosts files, and authenticates with the
+//! [`Keyring`]. No credentials are offered until the host key is trusted. An unknown key is pinned
+//! only on request, and a changed key fails the connection.
+//!
+//! Scripts are sent on standard input, never on the command line, and run in a clean environment. A
+//! truncated script does not run at all. Output is limited in size. After a failure,
+//! [`TransportError::is_outcome_unknown`] reports whether the script may have run.
 
 mod agent;
 mod auth;
@@ -48,8 +60,10 @@ pub use target::{Target, expand_home};
 
 use bootstrap::Stdin;
 
-/// A way to run scripts as root on one host. Dropping a future ends our side;
-/// what it had started on the host goes on (probes are killed).
+/// A connection that runs scripts on one host, as root if it uses SSH.
+///
+/// Dropping a future closes only the client side. A script that has started keeps running on the
+/// host, but a probe is killed.
 #[derive(Debug)]
 pub enum Connection {
     Ssh(ssh::Session),
@@ -58,14 +72,16 @@ pub enum Connection {
 }
 
 impl Connection {
-    /// Connects over SSH. At worst this takes 4 s for TCP, a wait for other
-    /// handshakes, and `connect_timeout` for the login; jump hosts before that
-    /// take as long each.
+    /// Connects to `target` over SSH.
+    ///
+    /// The worst case is 4 s for TCP, a wait for other handshakes, and `connect_timeout` for the
+    /// login. Each jump host on the route can take as long again.
     pub async fn open(target: &Target, dialer: &Dialer) -> Result<Self, TransportError> {
         ssh::Session::open(target, dialer).await.map(Self::Ssh)
     }
 
-    /// The same host over a new connection. What is no SSH is never lost.
+    /// Opens a new connection to the same host. Local and fake connections are returned as they
+    /// are.
     pub async fn reopen(self: &Arc<Self>) -> Result<Arc<Self>, TransportError> {
         match &**self {
             Self::Ssh(session) => Ok(Arc::new(Self::Ssh(session.reopen().await?))),
@@ -73,9 +89,10 @@ impl Connection {
         }
     }
 
-    /// Runs a POSIX sh script of any size with empty standard input,
-    /// `LC_ALL=C`, and shows lines of standard output as they come. A script
-    /// that arrives incomplete does not run at all.
+    /// Runs a POSIX sh script of any size with empty standard input and `LC_ALL=C`.
+    ///
+    /// Each line of standard output is passed to `on_line` as it arrives. A script that arrives
+    /// truncated does not run at all.
     pub async fn run(
         &self,
         script: &str,
@@ -85,7 +102,7 @@ impl Connection {
         self.execute(script, Stdin::Empty, limit, on_line).await
     }
 
-    /// Starts a script that stays; its standard input is the lines we send.
+    /// Starts a long-running script whose standard input stays open for the caller to write to.
     pub async fn hold(&self, script: &str) -> Result<Held, TransportError> {
         match self {
             Self::Ssh(session) => session.hold(script).await,

@@ -1,9 +1,8 @@
-//! Owns what people should know of connections that were made.
-//! Must not know who tells them.
+//! Collects notices for the user while connections are opened.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// What people should know of connections that were made.
+/// A shared list of notices for the user, such as a newly pinned host key.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Notes(Arc<Mutex<Vec<String>>>);
 
@@ -12,7 +11,7 @@ impl Notes {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(note);
     }
 
-    /// All of them; each is told once.
+    /// Removes and returns all notices, so that each is shown once.
     pub(super) fn take(&self) -> Vec<String> {
         std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }

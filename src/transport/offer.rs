@@ -1,5 +1,5 @@
-//! Owns what a host shows before anybody trusts it: its host keys, and what
-//! known-hosts files say of them. Logs in nowhere and trusts nothing.
+//! Fetches a host's keys and checks them against the known-hosts files, without logging in or
+//! pinning a key.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -15,7 +15,8 @@ use super::handshake;
 use super::offered::Offered;
 use super::target::Target;
 
-/// The kinds of keys a host may have, best first; it shows one of a kind a time.
+/// Returns the host key algorithms grouped by key type, most preferred first. A host presents one
+/// key per key exchange.
 fn families() -> [Vec<Algorithm>; 3] {
     let curve = |curve| Algorithm::Ecdsa { curve };
     let rsa = |hash| Algorithm::Rsa { hash: Some(hash) };
@@ -26,9 +27,11 @@ fn families() -> [Vec<Algorithm>; 3] {
     ]
 }
 
-/// The host keys of `target`, best first, up to the first that is `enough`: one
-/// key exchange a kind, each ended as soon as the key was shown. OpenSSH counts
-/// broken-off exchanges against a client (`PerSourcePenalties`), so none too many.
+/// Returns the host keys of `target`, most preferred first, stopping at the first key for which
+/// `is_enough` returns true.
+///
+/// Each key type takes one key exchange, which is aborted as soon as the host presents its key. The
+/// scan stops early because OpenSSH penalizes clients for aborted exchanges (`PerSourcePenalties`).
 pub async fn offered(
     target: &Target,
     dialer: &Dialer,
@@ -51,7 +54,7 @@ pub async fn offered(
     }
 }
 
-/// What stands against trusting the host as it is; nothing where it is known.
+/// Checks that the known-hosts files trust the key of `target`, without logging in.
 pub async fn recognise(target: &Target, dialer: &Dialer) -> Result<(), TransportError> {
     let exchange = async {
         let pipe = dialer.pipe(target).await?;
@@ -86,7 +89,7 @@ async fn within<T>(
     timeout(limit, exchange).await.map_err(|_| why())?
 }
 
-/// Looks at the key and hangs up.
+/// An SSH handler that captures the host key and aborts the key exchange.
 struct Witness;
 
 #[derive(Debug)]

@@ -1,18 +1,17 @@
-//! Owns a host key that a host offers, before anybody trusts it.
-//! Must not know how it was asked for.
+//! Describes a host key that a host has presented.
 
 use russh::keys::PublicKey;
 
 use super::fingerprint::{fingerprint, key_file};
 
-/// A key that a host offers.
+/// A key that a host has presented, which is not necessarily trusted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Offered {
-    /// `ssh-ed25519`
+    /// The key type, such as `ssh-ed25519`.
     pub kind: String,
-    /// `SHA256:...`
+    /// The fingerprint, in the form `SHA256:...`.
     pub fingerprint: String,
-    /// Where the host keeps its public half.
+    /// The path of the public key file on the host.
     pub file: String,
     pub(super) key: PublicKey,
 }

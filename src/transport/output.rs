@@ -1,5 +1,4 @@
-//! Owns what comes back from a script: status, both streams, lines as they come.
-//! Must not know which transport the bytes came through.
+//! Collects a script's exit status and output streams, with size limits and line splitting.
 
 use std::borrow::Cow;
 
@@ -8,19 +7,21 @@ use crate::veil::veil;
 use super::bootstrap::READY;
 use super::error::TransportError;
 
-/// Most bytes kept of each stream. A whole-host probe is about 2 kB and a log
-/// tail under 1 MB; 8 MiB only stops a runaway, on many hosts at once too.
+/// The maximum number of bytes kept from each stream.
+///
+/// A probe of a whole host prints about 2 kB and a log tail less than 1 MB. The limit only guards
+/// against runaway output, including from many hosts at once.
 pub const OUTPUT_LIMIT: usize = 8 << 20;
-/// Most bytes that people are shown of a complaint.
+/// The maximum number of bytes of standard error shown to the user.
 const COMPLAINT: usize = 64 << 10;
-/// Most bytes of one line; the rest of a longer one is left out. The longest of ours
-/// names the steps of a batch, at 60 bytes each.
+/// The maximum length of a line in bytes; longer lines are truncated. The longest line that
+/// hacluster's scripts print lists the steps of a batch, at 60 bytes per step.
 const LINE_LIMIT: usize = 1 << 20;
 
-/// What a script left behind.
+/// The exit status and output of a finished script.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Output {
-    /// Exit status; `128 + n` if signal `n` ended it, as a shell reports it.
+    /// The exit status, or `128 + n` if signal `n` killed the script, as in a shell.
     pub status: i32,
     pub stdout: Vec<u8>,
     pub stderr: Vec<u8>,
@@ -39,23 +40,24 @@ impl Output {
         String::from_utf8_lossy(&self.stderr)
     }
 
-    /// What it complained of last, for people: without what looks like a secret.
+    /// Returns the end of standard error for display, with anything that looks like a secret
+    /// redacted.
     pub fn complaint(&self) -> String {
         let from = self.stderr.len().saturating_sub(COMPLAINT);
         veil(String::from_utf8_lossy(&self.stderr[from..]).trim())
     }
 }
 
-/// A caller's wish to see lines of standard output as they come.
+/// A callback that receives each line of standard output as it arrives.
 pub type OnLine<'a> = &'a mut (dyn FnMut(&str) + Send);
 
-/// Takes the bytes of both streams as they come.
+/// A receiver for the bytes of both output streams as they arrive.
 pub(super) trait Sink: Send {
     fn stdout(&mut self, bytes: &[u8]) -> Result<(), TooMuch>;
     fn stderr(&mut self, bytes: &[u8]) -> Result<(), TooMuch>;
 }
 
-/// A sink is full.
+/// The error that a sink returns when a stream exceeds its limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct TooMuch {
     pub(super) stream: &'static str,
@@ -68,7 +70,7 @@ impl TooMuch {
     }
 }
 
-/// Cuts a stream of bytes into lines; keeps the unfinished one.
+/// Splits a byte stream into lines and buffers the incomplete last line.
 #[derive(Debug, Default)]
 pub(super) struct Lines {
     rest: Vec<u8>,
@@ -88,7 +90,7 @@ impl Lines {
         }
     }
 
-    /// Gives the last line if it had no newline.
+    /// Emits the last line if it did not end with a newline.
     pub(super) fn finish(&mut self, each: impl FnOnce(&str)) {
         if !self.rest.is_empty() {
             each(&String::from_utf8_lossy(&std::mem::take(&mut self.rest)));
@@ -96,7 +98,8 @@ impl Lines {
     }
 }
 
-/// Keeps everything behind [`READY`], up to a limit, and shows lines to the caller.
+/// A sink that keeps the output after the [`READY`] line, up to a limit, and passes each line to
+/// the caller's callback.
 pub(super) struct Collector<'a> {
     output: Output,
     begun: bool,
@@ -116,7 +119,8 @@ impl<'a> Collector<'a> {
         }
     }
 
-    /// Where our first line ends in what was kept, if it ends in the last `fresh` bytes.
+    /// Returns the offset just past the [`READY`] line, if that line ends within the last `new_len`
+    /// bytes of standard output.
     fn beginning(&self, fresh: usize) -> Option<usize> {
         let (kept, length) = (&self.output.stdout, READY.len() + 1);
         let from = kept.len().saturating_sub(fresh + length);

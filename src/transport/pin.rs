@@ -1,5 +1,5 @@
-//! Owns writing a known-hosts file: one host's pin is replaced, everything else
-//! stays as it is, byte for byte. Must not know whether a key deserves trust.
+//! Pins a host key in a known-hosts file. Lines that do not pin that host are preserved byte for
+//! byte.
 
 use std::fs::{self, File};
 use std::io;
@@ -17,11 +17,10 @@ use super::target::Target;
 use crate::plain_file::without_bom;
 use crate::replace::{folder_of, replace, target_of};
 
-/// Bytes of a hashed name's salt, as ssh makes it.
+/// The length in bytes of the salt of a hashed name, as in ssh.
 const SALT: usize = 20;
 
-/// Makes `key` the only one that `file` pins for `target`. Whoever reads
-/// meanwhile sees the old file or the new.
+/// Makes `key` the only key that `file` pins for `target`. The file is replaced atomically.
 pub fn pin(target: &Target, file: &Path, key: &Offered) -> io::Result<()> {
     put(file, &Lookup::new(&target.address, target.port).to_string(), key)
 }
@@ -40,8 +39,10 @@ fn put(file: &Path, host: &str, key: &Offered) -> io::Result<()> {
     replace(&file, &repin(without_bom(&old), host, &line))
 }
 
-/// The text with `key` (type and base64) as the only pin of `host`, in the place
-/// of the first that goes. Marked lines and comments stay.
+/// Returns `text` with `key` (type and base64) as the only pin of `host`.
+///
+/// The new line takes the position of the first old pin, or is appended if there is none. Comments
+/// and lines with a marker are preserved.
 fn repin(text: &str, host: &str, key: &str) -> String {
     let mut new = String::with_capacity(text.len() + key.len() + host.len() + 2);
     let mut put = false;
@@ -77,8 +78,8 @@ fn hash(host: &str) -> Option<String> {
     Some(format!("|1|{}|{}", BASE64.encode(&salt), BASE64.encode(&mac.finalize().into_bytes())))
 }
 
-/// A line that pins `host`, as it reads for all others: empty where it was for
-/// nobody else. `None` where it does not pin this host.
+/// Returns `line` rewritten to exclude `host`, or `None` if the line does not pin that host. The
+/// result is empty if the line applied to no other host.
 fn without(line: &str, host: &str) -> Option<String> {
     let start = line.len() - line.trim_start().len();
     let field = line[start..].split_ascii_whitespace().next()?;
@@ -90,7 +91,7 @@ fn without(line: &str, host: &str) -> Option<String> {
     }
     let names: Vec<&str> = field.split(',').filter(|name| !name.eq_ignore_ascii_case(host)).collect();
     let mut others = names.join(",");
-    // A pattern that means it among others goes on without it.
+    // A wildcard that still matches the host needs an explicit negation.
     if !others.is_empty() && host_pattern::means(&others, &[host]) {
         others = format!("{others},!{host}");
     }

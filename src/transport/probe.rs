@@ -1,9 +1,8 @@
-//! Owns the read-only side: a handle that can only probe, and how a probe runs.
-//! Must not know what is asked, nor what the answers mean.
+//! Runs read-only probes, in a mount namespace where the host supports it.
 //!
-//! It guards against mistakes, not malice: root in the namespace could remount,
-//! write to a block device, or ask systemd over its socket to change things. What
-//! is not ours is confined further (`facts/confine.sh`).
+//! The namespace guards against mistakes, not attacks: root could still remount a file system,
+//! write to a block device, or make changes through systemd's socket. Untrusted guards run in a
+//! stricter sandbox (`facts/confine.sh`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,34 +14,34 @@ use super::error::TransportError;
 use super::output::Output;
 use super::target::Target;
 
-/// First word of the line the wrapper prints before the body's output.
+/// The prefix of the status line that the wrapper prints before the probe's output.
 const MARK: &str = "hacluster-probe ";
 const WRAPPER: &str = include_str!("probe.pl");
-/// How much longer the host lets a probe run than we wait for it: only for a
-/// connection lost without a word, where nothing else ends it.
+/// The time by which the host's timeout for a probe exceeds the client's. The host's timeout
+/// matters only if the connection is lost silently, so that nothing else ends the probe.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// A script that only reads. Built by whoever writes probes.
+/// A script that its author declares to be read-only.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeText {
-    /// `sh` or `perl`, as the wrapper knows them.
+    /// The language as the wrapper names it: `sh` or `perl`.
     language: &'static str,
     body: String,
 }
 
 impl ProbeText {
-    /// A POSIX sh script whose author promises that it only reads. In bash, a
-    /// here-document above 64 KiB needs a writable `/tmp` and fails.
+    /// Declares a POSIX sh script to be read-only. In bash, a here-document larger than 64 KiB
+    /// fails because it needs a writable `/tmp`.
     pub fn read_only(script: impl Into<String>) -> Self {
         Self { language: "sh", body: script.into() }
     }
 
-    /// The same promise of a Perl program. It runs in the wrapper's own Perl.
+    /// Declares a Perl program to be read-only. It runs in the wrapper's own Perl interpreter.
     pub fn read_only_perl(program: String) -> Self {
         Self { language: "perl", body: program }
     }
 
-    /// The Perl program that runs it on a host, for at most `limit`.
+    /// Returns the Perl program that runs this script on a host and kills it shortly after `limit`.
     fn wrapped(&self, limit: Duration, guarded: bool) -> String {
         let seconds = (limit + GRACE).as_secs_f64().ceil();
         let free = if guarded { "" } else { "free" };
@@ -51,23 +50,23 @@ impl ProbeText {
     }
 }
 
-/// Whether the body could write.
+/// Whether a probe was prevented from writing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Protection {
-    /// It ran in a mount namespace of its own where everything is read-only.
+    /// The probe ran in its own mount namespace, with every mount read-only.
     ReadOnly,
-    /// It ran as any script does.
+    /// The probe ran without protection, like any other script.
     None { why: String },
 }
 
-/// What a probe answered.
+/// The output of a probe and the protection under which it ran.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Probed {
     pub output: Output,
     pub protection: Protection,
 }
 
-/// A connection that can only probe.
+/// A connection that can only run probes.
 #[derive(Debug, Clone)]
 pub struct Prober {
     way: Way,
@@ -77,22 +76,22 @@ pub struct Prober {
 #[derive(Debug, Clone)]
 enum Way {
     Open(Arc<Connection>),
-    /// A login for each probe.
+    /// A new connection is opened for each probe.
     OnDemand(Arc<Target>, Dialer),
 }
 
 impl Prober {
-    /// What it runs cannot write, wherever the host can see to that.
+    /// Creates a prober whose probes cannot write, if the host supports that protection.
     pub fn new(connection: Arc<Connection>) -> Self {
         Self { way: Way::Open(connection), guarded: true }
     }
 
-    /// The same, but it is connected only while a probe runs.
+    /// Creates a protected prober that is connected only while a probe runs.
     pub fn on_demand(target: Target, dialer: &Dialer) -> Self {
         Self { way: Way::OnDemand(Arc::new(target), dialer.clone()), guarded: true }
     }
 
-    /// As [`Dialer::notes`], of its own logins.
+    /// Removes and returns the notices from this prober's own logins. See [`Dialer::take_notes`].
     pub fn notes(&self) -> Vec<String> {
         match &self.way {
             Way::Open(_) => Vec::new(),
@@ -100,14 +99,14 @@ impl Prober {
         }
     }
 
-    /// For readings between changes of one run, many and small: without the mount
-    /// namespace, which costs a quarter of such a reading.
+    /// Creates a prober without the read-only mount namespace, for the many small probes between
+    /// the changes of a run. The namespace would account for a quarter of the time of such a probe.
     pub fn between_changes(connection: Arc<Connection>) -> Self {
         Self { way: Way::Open(connection), guarded: false }
     }
 
-    /// Runs a probe. It is killed on the host when this future is dropped, the
-    /// limit passes, or the connection ends.
+    /// Runs a probe. The probe is killed on the host if this future is dropped, `limit` expires or
+    /// the connection ends.
     pub async fn probe(&self, text: &ProbeText, limit: Duration) -> Result<Probed, TransportError> {
         match &self.way {
             Way::Open(connection) => self.over(connection, text, limit).await,
@@ -131,7 +130,7 @@ impl Prober {
     }
 }
 
-/// Takes the wrapper's line off the output.
+/// Removes the wrapper's status line from the output and parses it.
 fn read(mut output: Output) -> Probed {
     let marked = output.stdout.strip_prefix(MARK.as_bytes()).and_then(|rest| {
         let end = rest.iter().position(|byte| *byte == b'\n')?;
@@ -150,7 +149,7 @@ fn read(mut output: Output) -> Probed {
     Probed { output, protection }
 }
 
-/// The same as a host's wrapper prints, for `fake.rs`.
+/// Prepends the status line of a protected probe, for the fake transport.
 pub(super) fn mark_read_only(stdout: &mut Vec<u8>) {
     stdout.splice(0..0, format!("{MARK}read-only\n").into_bytes());
 }
@@ -178,7 +177,7 @@ mod tests {
         assert!(wrapped.starts_with("@ARGV = (5, '', 'sh');\n"), "{wrapped}");
     }
 
-    /// The script is larger than a pipe, and has the wrapper's own mark.
+    /// The script is larger than a pipe buffer and contains the wrapper's own markers.
     #[tokio::test]
     async fn a_script_arrives_byte_for_byte() {
         let odd = "\r\n__END__\n$_ \\ é\n#hacluster-end\n";

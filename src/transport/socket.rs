@@ -1,5 +1,4 @@
-//! Owns the TCP socket under SSH: connecting, and not waiting for the kernel.
-//! Must not know what is said over it.
+//! The TCP socket under an SSH connection, tuned for low latency.
 
 use std::io;
 use std::pin::Pin;
@@ -13,16 +12,18 @@ use tokio::time::timeout;
 use super::error::{TransportError, unreachable};
 use super::target::Target;
 
-/// How long TCP may stay silent. Our kernel asks at 0, 1 and 3 s: who answers
-/// none of the three is away, and a login may still take its own time.
+/// The timeout for establishing a TCP connection.
+///
+/// The kernel sends a SYN at 0, 1 and 3 s, and a host that answers none of them counts as
+/// unreachable. The login has a separate timeout.
 pub(super) const ANSWER: Duration = Duration::from_secs(4);
 
-/// A socket that sends and acknowledges at once.
+/// A TCP socket that sends and acknowledges without delay.
 ///
-/// Sending: `TCP_NODELAY` makes a command 20 times faster (2 ms instead of 44).
-/// Acknowledging: sshd keeps Nagle's algorithm on without a terminal, so a
-/// second small packet of its waits for our delayed acknowledgement: 44 ms for
-/// the first command after each login (76 ms instead of 33, measured).
+/// `TCP_NODELAY` reduces a command from 44 ms to 2 ms. Immediate acknowledgements matter because
+/// sshd leaves Nagle's algorithm on for sessions without a terminal, so its second small packet
+/// waits for the client's delayed ACK. That delay slows the first command after each login from 33
+/// ms to 76 ms.
 pub(super) struct Socket(TcpStream);
 
 impl Socket {
@@ -41,10 +42,11 @@ impl Socket {
         })
     }
 
-    /// The kernel forgets this by itself, so it is asked after each read.
+    /// Enables `TCP_QUICKACK`. The kernel resets the option by itself, so it is set after each
+    /// read.
     #[cfg(target_os = "linux")]
     fn acknowledge(&self) {
-        // A hint; without it all works, slower.
+        // The option is only an optimization, so errors are ignored.
         let _ = socket2::SockRef::from(&self.0).set_tcp_quickack(true);
     }
 

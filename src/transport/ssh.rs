@@ -1,5 +1,5 @@
-//! Owns one SSH connection: opening it, few busy channels, one spare.
-//! Must not know known-hosts rules, which key logs in, or what scripts do.
+//! An SSH connection to one host, with a limit on busy channels and one spare channel opened in
+//! advance.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,13 +19,15 @@ use super::output::{Collector, OnLine, Output};
 use super::sudo;
 use super::target::Target;
 
-/// Session channels busy at once on one host. sshd's `MaxSessions` is 10, but
-/// it frees a session late: 5 at once were never refused, 6 at times (measured).
+/// The maximum number of busy session channels per host.
+///
+/// The default `MaxSessions` of sshd is 10, but sshd releases sessions late. In measurements, 5
+/// concurrent channels were never refused and 6 sometimes were.
 const LANES: usize = 4;
-/// Waits between tries to open a channel, in milliseconds: 5.1 s in all.
+/// The delays between attempts to open a channel, 5.1 s in total.
 const RETRIES: [u64; 9] = [10, 20, 40, 80, 160, 320, 640, 1280, 2560];
 
-/// An open, authenticated connection to one host. Cheap to clone.
+/// An open, authenticated connection to one host. It is cheap to clone.
 #[derive(Clone)]
 pub struct Session {
     inner: Arc<Inner>,
@@ -33,13 +35,15 @@ pub struct Session {
 
 struct Inner {
     target: Target,
-    /// Keeps the jump hosts' connections, and opens this one again.
+    /// The dialer, kept to hold jump host connections open and to reconnect.
     dialer: Dialer,
     handle: Handle<HostKeyGuard>,
     lanes: Arc<Semaphore>,
-    /// One channel opened ahead: it saves a round trip (2 RTT to 1, measured).
-    /// Locked while it is opened: a script waits for it instead of asking for
-    /// a second one, whose answer sshd's Nagle would hold back for 40 ms.
+    /// A channel opened in advance, which reduces a command from two round trips to one.
+    ///
+    /// The mutex is held while the channel opens, so that a script waits for it instead of
+    /// requesting a second channel. Nagle's algorithm in sshd would delay that second response by
+    /// 40 ms.
     spare: Mutex<Option<Lane>>,
 }
 
@@ -64,12 +68,12 @@ impl Session {
         Ok(Self { inner })
     }
 
-    /// A new connection on the same way.
+    /// Opens a new connection to the same target over the same route.
     pub(super) async fn reopen(&self) -> Result<Self, TransportError> {
         Self::open(&self.inner.target, &self.inner.dialer).await
     }
 
-    /// Runs `script` as root. The time limit starts once a channel is free.
+    /// Runs `script` as root. The timeout starts once a channel is available.
     pub(super) async fn run(
         &self,
         script: &str,
@@ -82,7 +86,7 @@ impl Session {
         let payload = bootstrap::payload(script);
         let command = bootstrap::command(user, stdin, payload.len());
         let (input, sent) = mpsc::unbounded_channel();
-        // The receiver is held right here, so this cannot fail.
+        // Sending cannot fail because the receiver is still in scope.
         let _ = input.send(payload);
         let keep_open = (stdin == Stdin::Watched).then_some(input);
         let mut sink = Collector::new(on_line);
@@ -123,7 +127,7 @@ impl Session {
         .await
     }
 
-    /// Says goodbye. What still runs on the host goes on.
+    /// Disconnects from the host. Scripts that are still running there continue.
     pub async fn close(self) {
         let _ = self.inner.handle.disconnect(Disconnect::ByApplication, "", "").await;
     }
@@ -144,7 +148,7 @@ fn status(node: &str, end: &End) -> Result<i32, TransportError> {
 }
 
 impl Inner {
-    /// A channel and the right to use it: the spare, else a new one.
+    /// Waits for a permit and returns the spare channel, or a new channel if there is no spare.
     async fn lane(self: &Arc<Self>) -> Result<Lane, TransportError> {
         let permit = Arc::clone(&self.lanes).acquire_owned().await.ok();
         let spare = timeout(self.target.connect_timeout, self.spare.lock())
@@ -160,8 +164,8 @@ impl Inner {
         Ok(lane)
     }
 
-    /// Opens the spare channel unless there is one. A failure is not reported:
-    /// the next script opens its own and says why it cannot.
+    /// Opens the spare channel if there is none. Errors are ignored because the next script then
+    /// opens its own channel and reports the failure.
     async fn refill(self: Arc<Self>) {
         let mut spare = self.spare.lock().await;
         if spare.is_some() || self.handle.is_closed() {
@@ -170,13 +174,12 @@ impl Inner {
         *spare = self.handle.channel_open_session().await.ok().map(Lane::new);
     }
 
-    /// Opens a channel in a task of its own: a cancelled caller must not leave
-    /// one open that nobody knows.
+    /// Opens a channel in a separate task, so that a cancelled caller cannot leak an open channel.
     async fn open_channel(self: &Arc<Self>) -> Result<Lane, TransportError> {
         let inner = Arc::clone(self);
         let opening = tokio::spawn(async move { inner.open_with_retries().await });
         let lost = || TransportError::Disconnected { node: self.target.name.clone(), sent: false };
-        // Longer than all of `RETRIES`.
+        // The timeout must exceed the sum of `RETRY_DELAYS_MS`.
         let limit = self.target.connect_timeout.max(Duration::from_secs(6));
         match timeout(limit, opening).await {
             Ok(Ok(result)) => result,

@@ -1,12 +1,10 @@
-//! Owns reading why `sudo -n` failed. Its words for people are in `lack`.
-//! Must not know how scripts get to a host.
+//! Recognizes failures of `sudo -n` from the exit status and standard error.
 
 use super::error::{NoRoot, TransportError};
 use super::lack::Lack;
 use super::output::Output;
 
-/// Words on standard error that tell what is missing; the first that is found
-/// counts. From sudo 1.9 and sudo-rs.
+/// The error messages of sudo 1.9 and sudo-rs, each with its cause. The first match wins.
 const WORDS: [(&str, Lack); 13] = [
     ("you must have a tty to run sudo", Lack::Terminal),
     ("a password is required", Lack::Password),
@@ -23,10 +21,10 @@ const WORDS: [(&str, Lack); 13] = [
     ("account validation failure", Lack::Account),
 ];
 
-/// sudo lets `env` start and nothing that it starts.
+/// The messages printed under sudo's `noexec`, which lets `env` start but not run another program.
 const NO_EXEC: [&str; 2] = ["env: 'sh': Permission denied", "env: 'perl': Permission denied"];
 
-/// Finds out whether `sudo` itself failed, in which case nothing was run.
+/// Returns an error if sudo itself failed, in which case nothing was run.
 pub(super) fn check(node: &str, user: &str, output: &Output) -> Result<(), TransportError> {
     if user == "root" || !output.stdout.is_empty() {
         return Ok(());
@@ -37,10 +35,12 @@ pub(super) fn check(node: &str, user: &str, output: &Output) -> Result<(), Trans
 }
 
 fn lack(status: i32, stderr: &str) -> Option<Lack> {
-    // What a script of ours says itself has other words and other numbers.
+    // Both the status and the message must match, so that a script's own failure is not mistaken
+    // for one of sudo.
     match status {
         126 if NO_EXEC.iter().any(|words| stderr.contains(words)) => Some(Lack::Exec),
-        // `env` has no sudo to start, and says so in the host's own language.
+        // `env` cannot find sudo. Its message is in the host's language, so only the names are
+        // matched.
         127 if stderr.lines().any(|line| line.contains("env: ") && line.contains("sudo")) => {
             Some(Lack::Program)
         }
@@ -56,7 +56,7 @@ fn lack(status: i32, stderr: &str) -> Option<Lack> {
 mod tests {
     use super::*;
 
-    /// Status, standard error, what is missing.
+    /// Each case is an exit status, the standard error, and the expected cause.
     const SAID: &[(i32, &str, Option<Lack>)] = &[
         (1, "sudo: a password is required\n", Some(Lack::Password)),
         (1, "sudo: unable to resolve host n1\nsudo: a password is required\n", Some(Lack::Password)),

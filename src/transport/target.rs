@@ -1,5 +1,4 @@
-//! Owns what is needed to reach a host: where it is, which keys, which limits.
-//! Must not know inventories, environment variables or home directories' owners.
+//! The address, credentials and timeouts that are needed to connect to a host.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,36 +6,37 @@ use std::time::Duration;
 
 use super::identity::Keyring;
 
-/// One host, as the caller found it in its own data.
+/// The SSH connection settings of one host.
 #[derive(Debug, Clone)]
 pub struct Target {
-    /// Used in messages only; known hosts are looked up by address.
+    /// The name used in messages. Known-hosts entries are looked up by address, not by this name.
     pub name: String,
-    /// An IP address; of a jump host also a name.
+    /// The IP address. A jump host may have a host name instead.
     pub address: String,
     pub port: u16,
     pub user: String,
-    /// What logs in, here and on the jump hosts before.
+    /// The credentials used to log in to this host and to its jump hosts.
     pub keyring: Arc<Keyring>,
-    /// Files of host keys, all of which count; new pins go into the first.
+    /// The known-hosts files. All are consulted, and new pins are written to the first.
     pub known_hosts: Vec<PathBuf>,
-    /// Pin the key of a host that none of them knows, as ssh's `accept-new`.
+    /// Whether to pin the key of an unknown host automatically, like ssh's `accept-new`.
     pub accept_new: bool,
-    /// Bound of each of: key exchange and login; opening a channel. Jump hosts
-    /// have bounds of their own.
+    /// The timeout for the key exchange and login together, and separately for opening a channel.
+    /// Each jump host has its own timeout.
     pub connect_timeout: Duration,
-    /// The jump host it is reached through, perhaps behind another one.
+    /// The jump host through which this host is reached, which may itself be behind another.
     pub via: Option<Arc<Target>>,
 }
 
 impl Target {
-    /// Tells connections apart: two targets with one route are one host to us.
+    /// Returns the chain of `user@address:port` hops that identifies a connection. Targets with the
+    /// same route count as the same host.
     pub(super) fn route(&self) -> String {
         let before = self.via.as_ref().map(|via| format!("{} > ", via.route())).unwrap_or_default();
         format!("{before}{}@{}", self.user, self.peer())
     }
 
-    /// `address:port`, brackets around IPv6.
+    /// Returns `address:port`, with brackets around an IPv6 address.
     pub fn peer(&self) -> String {
         if self.address.contains(':') {
             format!("[{}]:{}", self.address, self.port)
@@ -46,7 +46,7 @@ impl Target {
     }
 }
 
-/// Replaces a leading `~` by `home`. `~other` is left as it is.
+/// Replaces a leading `~` with `home`. A path that starts with `~other` is returned unchanged.
 pub fn expand_home(path: &Path, home: &Path) -> PathBuf {
     path.strip_prefix("~").map_or_else(|_| path.to_owned(), |rest| home.join(rest))
 }
