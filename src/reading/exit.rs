@@ -1,11 +1,11 @@
-//! Owns the exit statuses by which an answer of a probe is judged.
-//! Must not know what was asked.
+//! The exit statuses that have a special meaning in a probe's output.
 
-/// Of `timeout` when time ran out, and when it had to kill.
+/// The statuses of `timeout` when the time expired (124) and when it had to kill the command (137).
 pub(crate) const TIMED_OUT: [i32; 2] = [124, 137];
-/// What `stat`, `sha256sum`, `dpkg-query` and the shell's loops end with when
-/// some names are not there; `getent` says 2. Any other status is no answer.
+/// The statuses of a completed lookup by `stat`, `sha256sum`, `dpkg-query` or a shell loop, where 1
+/// means that some names do not exist. Any other status means that the lookup failed.
 pub(crate) const SOME: [i32; 2] = [0, 1];
+/// The statuses of a completed lookup by `getent`, where 2 means that some names do not exist.
 pub(crate) const GETENT: [i32; 2] = [0, 2];
-/// Of an item whose file is not there.
+/// The status of a probe item whose file does not exist.
 pub(crate) const NOT_THERE: i32 = 66;

@@ -1,11 +1,12 @@
-//! Owns one reading: there, not there, or not to be had. Must not know what is read.
+//! The result of probing a single value on a host.
 
-/// One reading. Not asked for = the key is missing from its map.
+/// A probed value, which is present, absent or unreadable. A value that was not requested has no
+/// entry in its map.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fact<T> {
     Absent,
     Present(T),
-    /// Asked for, but the answer could not be had (a section ran out of time).
+    /// The value was requested but could not be read, for example because of a timeout.
     Unreadable(String),
 }
 
@@ -18,7 +19,7 @@ impl<T> Fact<T> {
     }
 }
 
-/// What the probe's answer does not hold at all.
+/// Returns the fact for a requested value that is missing from the probe's output.
 pub(crate) fn missing<T>() -> Fact<T> {
     Fact::Unreadable("the probe ended before this was answered".to_owned())
 }

@@ -1,11 +1,10 @@
-//! Owns whether a member is well, is not, or is not known, and by whose word. Must
-//! not know what follows from it.
+//! The health of cluster members and its effect on quorum.
 
 use serde::Serialize;
 
 use crate::quorum::margin;
 
-/// What is known of a member. Nothing that was not looked at is broken.
+/// The health of a member. A member that was not observed is unknown, never unhealthy.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Health {
@@ -16,7 +15,8 @@ pub enum Health {
 }
 
 impl Health {
-    /// Of two the one that matters more: something broken, then something not known.
+    /// Returns the worse of two states. Unhealthy is worse than unknown, which is worse than
+    /// healthy.
     #[must_use]
     pub fn worse(self, other: Self) -> Self {
         match (self, other) {
@@ -27,10 +27,11 @@ impl Health {
     }
 }
 
-/// What is known of a member, and who else said it where it was not itself.
+/// The health of a member and the source of that information.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Known<'a> {
     pub health: Health,
+    /// The peer that reported the health, if the member was not queried directly.
     pub by: Option<&'a str>,
 }
 
@@ -45,7 +46,7 @@ impl<'a> Known<'a> {
     }
 }
 
-/// Votes: all of them, those that count, and those of which nobody knows.
+/// The numbers of voting members: in total, healthy, and of unknown health.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Tally {
     pub total: usize,
@@ -54,17 +55,19 @@ pub struct Tally {
 }
 
 impl Tally {
-    /// Votes that can be lost at least before writes stop; negative when they have.
+    /// Returns how many more votes can be lost before writes stop, counting unknown members as
+    /// lost. The result is negative if the healthy members are not a quorum.
     pub fn margin(self) -> isize {
         margin(self.well, self.total)
     }
 
-    /// The same where all of which nobody knows are well.
+    /// Returns the margin on the assumption that all unknown members are healthy.
     pub fn at_best(self) -> isize {
         self.margin() + self.unknown.cast_signed()
     }
 
-    /// `2`, or `at least 1` where some are not known.
+    /// Formats the margin that remains after `lost` more votes are lost: `2`, or `at least 1` if
+    /// some members are unknown.
     pub fn spare(self, lost: isize) -> String {
         let (least, unknown) = (self.margin() - lost, self.unknown > 0);
         if unknown { format!("at least {least}") } else { least.to_string() }

@@ -1,5 +1,11 @@
-//! Owns one reading of a host: there, not there or not to be had; well, broken or not known.
-//! Must not know what is read.
+//! The basic types for observations of hosts and cluster members.
+//!
+//! A [`Fact`] is one probed value, which is present, absent or unreadable. [`Health`] is the state
+//! of a member, [`ObservedHealth`] adds which peer reported that state, and a [`VoteTally`] counts
+//! healthy members toward a quorum.
+//!
+//! Missing information is never treated as a negative result: a value that could not be read is not
+//! absent, and a member that was not observed is not unhealthy.
 
 mod divided;
 mod exit;
