@@ -1,24 +1,25 @@
-//! Owns who holds a host's lock, and what runs there as a unit of its own.
-//! Must not know how the lock is taken.
+//! Describes the holder of a host's lock and the detached batch that is running on the host.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A batch that runs detached, as the host remembers it in
-/// `/run/hacluster/running`: the unit's name, then this as one line of JSON.
+/// A batch that runs detached in its own unit.
+///
+/// The host records it in `/run/hacluster/running`: the unit's name on the first line, and this
+/// struct as JSON on the second.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Running {
     pub unit: String,
     pub run: String,
-    /// Marks the batch's own lines in its output.
+    /// The nonce that marks the batch's own lines in its output.
     pub nonce: String,
-    /// What each step stands for.
+    /// The ids of the resources that each step applies.
     pub steps: Vec<Vec<String>>,
 }
 
 impl Running {
-    /// As the probe and the lock print it.
+    /// Parses the JSON line that the probe and the lock script print.
     pub fn parse(line: &str) -> Option<Self> {
         serde_json::from_str(line).ok()
     }
@@ -35,12 +36,12 @@ impl fmt::Display for Running {
     }
 }
 
-/// Whoever holds the lock of a host.
+/// The run that holds a host's lock.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Holder {
-    /// User, machine, command, run, process.
+    /// A description of the holder: its user, machine, command, run and process.
     pub by: String,
-    /// For how long, by the host's own clock.
+    /// The number of seconds for which the lock has been held, by the host's clock.
     pub seconds: u64,
     pub running: Option<Running>,
 }

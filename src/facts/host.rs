@@ -1,5 +1,4 @@
-//! Owns the Perl program that reads a host, all but its services.
-//! Must not know how it gets there nor how its answer is read.
+//! Builds the Perl program that collects the basic facts of a host, excluding its services.
 
 use std::fmt::Write as _;
 
@@ -7,17 +6,19 @@ use super::needs::{Needs, Trusted};
 use super::question::SECTION_SECONDS;
 use crate::reading::NOT_THERE;
 
-/// Where a host keeps what hacluster remembers there.
+/// The directory in which hacluster keeps its state on a host.
 pub const STATE: &str = "/var/lib/hacluster";
-/// The ledger's file name in [`STATE`].
+/// The name of the ledger file in [`HOST_STATE_DIR`].
 pub const LEDGER: &str = "ledger.json";
-/// The key of its HMACs.
+/// The name of the file that holds the key for the ledger's HMACs.
 pub const LEDGER_KEY: &str = "ledger.key";
 
-/// A file above this is data, not configuration: no more of it is read to be shown.
+/// The size limit for displaying a file's content. A larger file is assumed to be data rather than
+/// configuration, and is not read in full.
 pub const LARGEST_SHOWN: usize = 1 << 20;
 
-/// Its text. It has only the parts that `needs` asks for: Perl compiles all that it gets.
+/// Returns the text of the program. Parts that `needs` does not require are omitted, because Perl
+/// compiles all the code that it receives.
 pub(super) fn program(needs: &Needs, nonce: &str) -> String {
     let lists = [
         ("packages", &needs.packages, include_str!("packages.pl")),
@@ -50,7 +51,8 @@ pub(super) fn program(needs: &Needs, nonce: &str) -> String {
     text + include_str!("identity.pl") + include_str!("host.pl")
 }
 
-/// Any text as Perl reads it back. Line ends are spelled out: Perl drops a return before one.
+/// Quotes `text` as a Perl string expression. Newlines are escaped because Perl drops a carriage
+/// return that precedes a literal newline.
 fn literal(text: &str) -> String {
     let quoted = text.replace('\\', r"\\").replace('\'', r"\'");
     format!("'{}'", quoted.replace('\n', r#"'."\n".'"#))

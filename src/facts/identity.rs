@@ -1,5 +1,4 @@
-//! Owns what a host says of itself: always asked, and what templates may read
-//! as `host.facts.*`. Must not know what anything is used for.
+//! The general facts about a host that every probe collects. Templates read them as `host.facts.*`.
 
 use std::net::IpAddr;
 
@@ -7,39 +6,41 @@ use serde::Serialize;
 
 use super::holder::{Holder, Running};
 
+/// The operating system, hardware, network interfaces and lock state of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own that templates read by name")]
 pub struct Identity {
     pub hostname: String,
-    /// `debian`, `ubuntu`.
+    /// The distribution, such as `debian` or `ubuntu`.
     pub os: String,
-    /// `13`, `12`, `24.04`.
+    /// The release number, such as `13` or `24.04`.
     pub os_version: String,
-    /// `trixie`, `noble`: what package repositories call the release.
+    /// The release name that package repositories use, such as `trixie` or `noble`.
     pub codename: String,
     pub arch: String,
     pub cpus: u32,
     pub memory_mib: u64,
     pub machine_id: String,
     pub boot_id: String,
-    /// Seconds since 1970, by the host's clock.
+    /// The current Unix time by the host's clock.
     pub time: u64,
-    /// The kernel is shared: only `net.*` sysctls can be set, the clock cannot.
+    /// Whether the host is a container. Its kernel is shared, so it cannot set the clock or any
+    /// sysctl outside `net.*`.
     pub container: bool,
     pub can_set_clock: bool,
     pub systemd: bool,
     pub watchdog: bool,
     pub interfaces: Vec<Interface>,
-    /// File systems hacluster writes to.
+    /// The file systems that hacluster writes to.
     #[serde(skip)]
     pub disks: Vec<Disk>,
-    /// Who holds the lock there: a run is under way.
+    /// The holder of the host's lock, if a run is in progress.
     #[serde(skip)]
     pub holder: Option<Holder>,
-    /// A batch that runs there, with or without its holder.
+    /// The batch that is running on the host, which may have outlived the lock holder.
     #[serde(skip)]
     pub running: Option<Running>,
-    /// The counter that every holder of the lock raises.
+    /// The fencing counter, which is incremented each time the lock is acquired.
     #[serde(skip)]
     pub fence: u64,
 }
@@ -50,41 +51,42 @@ pub struct Interface {
     pub addresses: Vec<String>,
 }
 
-/// The file system a folder is on.
+/// The file system that contains a directory.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Disk {
     pub path: String,
-    /// Where it is mounted.
+    /// The mount point.
     pub mount: String,
     pub free_mib: u64,
-    /// Of all of it.
+    /// The total size of the file system.
     pub mib: u64,
-    /// `None` where files are not counted (btrfs).
+    /// The number of free inodes, or `None` if the file system does not count them (btrfs).
     pub free_inodes: Option<u64>,
     pub read_only: bool,
 }
 
 impl Identity {
-    /// The operating system as one word, as playbooks name it: `debian12`, `ubuntu2404`.
+    /// Returns the operating system as playbooks name it, such as `debian12` or `ubuntu2404`.
     pub fn system(&self) -> String {
         format!("{}{}", self.os, self.os_version.replace('.', ""))
     }
 
-    /// The same for people: `Debian 12`.
+    /// Returns the operating system for display, such as `Debian 12`.
     pub fn system_name(&self) -> String {
         let mut letters = self.os.chars();
         let first: String = letters.next().into_iter().flat_map(char::to_uppercase).collect();
         format!("{first}{} {}", letters.as_str(), self.os_version).trim_end().to_owned()
     }
 
-    /// The interface that carries `address`.
+    /// Returns the name of the interface that has `address`.
     pub fn interface_of(&self, address: &str) -> Option<&str> {
         self.interfaces.iter().find(|i| i.addresses.iter().any(|a| a == address)).map(|i| i.name.as_str())
     }
 }
 
 impl Identity {
-    /// Takes `PATH FREE_BLOCKS BLOCK_SIZE INODES FREE_INODES BLOCKS`, as `stat -f` prints it.
+    /// Adds a disk from a `stat -f` row of the form `PATH FREE_BLOCKS BLOCK_SIZE INODES FREE_INODES
+    /// BLOCKS`.
     pub(super) fn add_disk(&mut self, row: &str) {
         let mut words = row.split(' ');
         let path = words.next().unwrap_or_default().to_owned();
@@ -95,7 +97,8 @@ impl Identity {
         self.disks.push(Disk { path, free_mib, mib, free_inodes, ..Disk::default() });
     }
 
-    /// Takes `POINT OPTIONS` of /proc/mounts; one further down, or later, counts.
+    /// Applies a `POINT OPTIONS` row from `/proc/mounts` to the disks under that mount point. A
+    /// deeper or later mount overrides an earlier one.
     pub(super) fn add_mount(&mut self, row: &str) {
         let Some((point, options)) = row.split_once(' ') else { return };
         let read_only = options.split(',').any(|option| option == "ro");
@@ -110,7 +113,7 @@ impl Identity {
         }
     }
 
-    /// Takes `NAME ADDRESS`, and writes the address as short as `ip` does.
+    /// Adds an address from a `NAME ADDRESS` row, normalized to the short form that `ip` prints.
     pub(super) fn add_address(&mut self, row: &str) {
         let Some((name, address)) = row.split_once(' ') else { return };
         let address = address.split('/').next().unwrap_or(address);
@@ -119,7 +122,7 @@ impl Identity {
         self.interface_mut(name.split('@').next().unwrap_or(name)).addresses.push(address);
     }
 
-    /// The interface of this name; one that has no address yet is one, too.
+    /// Returns the interface called `name`, adding it without addresses if it is new.
     pub(super) fn interface_mut(&mut self, name: &str) -> &mut Interface {
         let at = self.interfaces.iter().position(|i| i.name == name).unwrap_or_else(|| {
             self.interfaces.push(Interface { name: name.to_owned(), addresses: Vec::new() });

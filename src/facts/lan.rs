@@ -1,33 +1,32 @@
-//! Owns who else is on a host's network: who has an address, who sends VRRP
-//! adverts. Must not know which of them belong there.
+//! Scans a host's network for machines that use given addresses or send VRRP advertisements.
 
 use super::Fact;
 use crate::shell::{quote, words};
 
 const LOOK: &str = include_str!("lan.pl");
 
-/// VRRP routers say so every second unless told otherwise (RFC 5798); a machine
-/// that does not answer the first question has two more.
+/// The duration of a scan. VRRP routers advertise once per second by default (RFC 5798), and each
+/// address is queried three times within this period.
 const LOOK_SECONDS: &str = "2.4";
 
-/// What to look for.
+/// The parameters of a network scan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LanNeeds {
-    /// The network card.
+    /// The network interface to scan on.
     pub interface: String,
-    /// Whose are these?
+    /// The addresses whose owners are to be found.
     pub addresses: Vec<String>,
 }
 
-/// What was heard.
+/// The result of a network scan.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LanFact {
-    /// Addresses and the MAC of each machine that says it has it.
+    /// Pairs of an IP address and the MAC address of a machine that claims it.
     pub owners: Vec<(String, String)>,
     pub routers: Vec<VrrpRouter>,
 }
 
-/// Somebody who sends VRRP adverts.
+/// A machine that sends VRRP advertisements.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VrrpRouter {
     pub id: u32,
@@ -35,7 +34,8 @@ pub struct VrrpRouter {
     pub mac: String,
 }
 
-/// Perl is what every Debian has that can send a packet of its own making.
+/// Returns the scan command, with a timeout of `seconds`. It uses Perl because that is the only
+/// tool on every Debian system that can send raw packets.
 pub(super) fn ask(needs: &LanNeeds, seconds: u32) -> String {
     let LanNeeds { interface, addresses } = needs;
     let asked = words(addresses.iter().map(String::as_str));
@@ -47,7 +47,7 @@ pub(super) fn ask(needs: &LanNeeds, seconds: u32) -> String {
     )
 }
 
-/// Any other line says why the host could not look.
+/// Parses the output of a scan. An unrecognized line is taken as the reason why the scan failed.
 pub(super) fn read(body: &str, status: i32) -> Fact<LanFact> {
     let mut fact = LanFact::default();
     let mut why = None;
@@ -73,7 +73,8 @@ pub(super) fn read(body: &str, status: i32) -> Fact<LanFact> {
 mod tests {
     use super::*;
 
-    /// What follows needs a network with others: the drill `vip-occupied` has one.
+    /// Checks only the command. A real scan needs other machines and is covered by the
+    /// `vip-occupied` drill.
     #[test]
     fn a_host_looks_with_the_card_it_is_told() {
         let needs = LanNeeds { interface: "eth0".to_owned(), addresses: vec!["10.0.0.1".to_owned()] };

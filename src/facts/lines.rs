@@ -1,5 +1,4 @@
-//! Owns the reading of single lines and blocks that commands print.
-//! Must not know sections, nor what it means that a line is missing.
+//! Parsers for the individual lines and blocks in a probe's output.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +6,7 @@ use super::holder::{Holder, Running};
 use super::identity::Identity;
 use super::rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};
 
-/// Which of two rows with one key counts.
+/// Resolves duplicate rows for one key. The last row wins unless an earlier row is preferred.
 pub(super) trait Preferred {
     fn preferred(&self) -> bool {
         false
@@ -22,13 +21,13 @@ impl Preferred for (u64, String) {}
 impl Preferred for bool {}
 
 impl Preferred for PackageFact {
-    /// A package of two architectures has two rows.
+    /// A package has one row per architecture, and an installed row wins.
     fn preferred(&self) -> bool {
         self.installed()
     }
 }
 
-/// A complaint of `stat` or `sha256sum` that says more than "not there".
+/// Returns whether `line` is an error from `stat` or `sha256sum` other than a missing file.
 pub(super) fn is_trouble(line: &str) -> bool {
     (line.starts_with("stat: ") || line.starts_with("sha256sum: "))
         && !line.ends_with(": No such file or directory")
@@ -75,8 +74,9 @@ pub(super) fn identity<'a>(rows: impl Iterator<Item = &'a str>) -> Identity {
     found
 }
 
-/// `type|mode|owner|group|name`, and ` -> target` after a link's name. A name
-/// may hold ` -> ` itself, so the names asked for decide where it ends.
+/// Parses a `type|mode|owner|group|name` row, in which a link's name is followed by ` -> target`.
+///
+/// A name may itself contain ` -> `, so the `requested` paths determine where the name ends.
 pub(super) fn path_row(line: &str, asked: &BTreeSet<String>) -> Option<(String, PathFact)> {
     let mut parts = line.splitn(5, '|');
     let (kind, mode, owner, group) = (parts.next()?, parts.next()?, parts.next()?, parts.next()?);
@@ -99,7 +99,7 @@ pub(super) fn path_row(line: &str, asked: &BTreeSet<String>) -> Option<(String, 
     Some((name, fact))
 }
 
-/// A line that begins with a backslash has its name escaped.
+/// Parses a line of `sha256sum` output. A leading backslash means that the file name is escaped.
 pub(super) fn hash_row(line: &str) -> Option<(String, String)> {
     let (line, escaped) = line.strip_prefix('\\').map_or((line, false), |line| (line, true));
     let (hash, path) = line.split_once("  ")?;
@@ -122,7 +122,7 @@ fn unescape(text: &str) -> String {
 pub(super) fn package_row(line: &str) -> Option<(String, PackageFact)> {
     let mut parts = line.split('|');
     let (name, status, version) = (parts.next()?, parts.next()?, parts.next()?);
-    // `un` rows are names dpkg has only heard of.
+    // A row without a version (status `un`) is a name that dpkg knows only from references.
     if version.is_empty() {
         return None;
     }
@@ -154,20 +154,21 @@ pub(super) fn sysctl_row(line: &str) -> Option<(String, String)> {
     Some((key, value.split_whitespace().collect::<Vec<_>>().join(" ")))
 }
 
-/// `NAME=ALL THAT GO WITH IT`; one of which apt says nothing has no row.
+/// Parses a `NAME=PACKAGES` row. Returns `None` if apt listed no packages.
 pub(super) fn removal_row(line: &str) -> Option<(String, Vec<String>)> {
     let (name, takes) = pair(line)?;
     let takes: Vec<String> = takes.split_whitespace().map(str::to_owned).collect();
     (!takes.is_empty()).then_some((name, takes))
 }
 
-/// `yes=PATH` or `no=PATH`.
+/// Parses a `yes=PATH` or `no=PATH` row.
 pub(super) fn shipped_row(line: &str) -> Option<(String, bool)> {
     let (answer, path) = pair(line)?;
     Some((path, answer == "yes"))
 }
 
-/// `SECONDS.FRACTION PATH`, by that path of `asked` which it is or lies in.
+/// Parses a `SECONDS.FRACTION PATH` row and keys it by the `requested` path that equals or contains
+/// `PATH`.
 pub(super) fn changed_row(line: &str, asked: &BTreeSet<String>) -> Option<(String, (u64, String))> {
     let (time, path) = line.split_once(' ')?;
     let seconds = time.split('.').next()?.parse().ok()?;
@@ -177,20 +178,21 @@ pub(super) fn changed_row(line: &str, asked: &BTreeSet<String>) -> Option<(Strin
     Some((of.clone(), (seconds, path.to_owned())))
 }
 
-/// `Sat 2026-11-21 15:58:43 UTC`; empty where nothing was started.
+/// Converts a systemd timestamp such as `Sat 2026-11-21 15:58:43 UTC` to Unix time. The text is
+/// empty if the unit never started.
 fn moment(text: &str) -> Option<u64> {
     let time = jiff::civil::DateTime::strptime("%a %Y-%m-%d %H:%M:%S UTC", text).ok()?;
     let stamp = time.to_zoned(jiff::tz::TimeZone::UTC).ok()?.timestamp();
     u64::try_from(stamp.as_second()).ok()
 }
 
-/// Every name of a unit, and what `systemctl show` says of it.
+/// Parses one block of `systemctl show` output into all of the unit's names and its state.
 pub(super) fn unit_block(block: &str) -> (Vec<String>, UnitFact) {
     let (mut unit, mut names) = (UnitFact::default(), Vec::new());
     for (key, value) in block.lines().filter_map(pair) {
         match key.as_str() {
             "Id" => names.push(value),
-            // A name with a backslash is quoted here, and plain in `Id`.
+            // A name that contains a backslash is quoted in `Names` but not in `Id`.
             "Names" => names.extend(value.split_whitespace().map(|n| unescape(n.trim_matches('"')))),
             "LoadState" => unit.load = value,
             "ActiveState" => unit.active = value,
@@ -212,7 +214,7 @@ pub(super) fn unit_block(block: &str) -> (Vec<String>, UnitFact) {
 mod tests {
     use super::*;
 
-    /// As systemd prints a template's unit whose name has a backslash.
+    /// The input is what systemd prints for a template instance whose name contains a backslash.
     #[test]
     fn a_unit_is_known_by_each_of_its_names() {
         let (names, unit) = unit_block("Id=a\\x2db.service\nLoadState=loaded\nNeedDaemonReload=yes\n");

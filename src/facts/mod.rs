@@ -1,5 +1,13 @@
-//! Owns what is true on one host, as typed values read from one probe.
-//! Must not know resources, nor how a probe's text travels.
+//! Probes the state of a host and parses it into typed facts.
+//!
+//! Resources list the facts that they depend on in [`Needs`]. [`probe_body`] or [`probe_program`]
+//! turns that list into a single read-only script, and [`parse_facts`] turns the script's output
+//! into [`Facts`]. A [`View`] combines the facts of all hosts into the state of the cluster.
+//!
+//! The output is divided into sections whose markers contain a nonce, so that file contents cannot
+//! be mistaken for markers. Each requested value becomes a [`Fact`]. A value is absent only if its
+//! section completed; after a timeout or truncated output it is unreadable. The host's identity,
+//! pending restarts and ledger are part of every probe, and parsing fails without them.
 
 mod holder;
 mod host;
@@ -35,50 +43,52 @@ use crate::component::services::ServiceFacts;
 use crate::compressed::Compressed;
 use crate::shared::Shared;
 
-/// Everything one probe told about one host.
+/// The facts that a probe collected from one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Facts {
     pub identity: Identity,
-    /// Hosts of one role mostly have them alike.
+    /// The metadata of each path. Hosts with the same role usually have equal maps and share them.
     pub paths: Shared<BTreeMap<String, Fact<PathFact>>>,
-    /// SHA-256 of regular files, lower-case hex.
+    /// The SHA-256 of each regular file, in lower-case hex.
     pub hashes: BTreeMap<ArcStr, Fact<String>>,
     pub contents: BTreeMap<String, Fact<String>>,
     pub packages: BTreeMap<String, Fact<PackageFact>>,
     pub units: BTreeMap<String, Fact<UnitFact>>,
     pub users: BTreeMap<String, Fact<UserFact>>,
-    /// Members of each group asked for.
+    /// The members of each requested group.
     pub groups: BTreeMap<String, Fact<Vec<String>>>,
     pub sysctls: BTreeMap<String, Fact<String>>,
-    /// Exit status of each guard, by its text; of `timeout` where time ran out.
+    /// The exit status of each guard, keyed by its command. A guard that timed out has the status
+    /// of `timeout`.
     pub checks: BTreeMap<String, Fact<i32>>,
-    /// What services answered, by the question.
+    /// The output of each service query, keyed by its command.
     pub asks: BTreeMap<String, Fact<String>>,
-    /// When each file or folder changed last, and which file in it did: seconds
-    /// since 1970, by the host's clock.
+    /// The latest change under each file or directory: its Unix time by the host's clock, and the
+    /// path that changed.
     pub changed: BTreeMap<String, Fact<(u64, String)>>,
-    /// SHA-256 of the public key that belongs to a private key file.
+    /// The SHA-256 of the public key that belongs to each private key file.
     pub public_keys: BTreeMap<String, Fact<String>>,
-    /// Names in each directory asked for, a line each.
+    /// The entries of each requested directory, one name per line.
     pub entries: BTreeMap<String, Fact<String>>,
-    /// All packages that would go with each one asked for, itself among them.
+    /// The packages that removing each requested package would remove, including that package.
     pub removals: BTreeMap<String, Fact<Vec<String>>>,
-    /// Whether a file is as its package brought it.
+    /// Whether each file still has the content that its package installed.
     pub shipped: BTreeMap<String, Fact<bool>>,
-    /// Units that owe a `restart` or `reload`.
+    /// The pending action of each unit that has one: `restart` or `reload`.
     pub debts: BTreeMap<String, String>,
-    /// The ledger's text, as found, and its key.
+    /// The unparsed text of the ledger, followed by its key.
     pub ledger: Option<Compressed>,
-    /// What its services said.
+    /// The state that the host's services reported.
     pub services: ServiceFacts,
-    /// Who else is on its network.
+    /// The other machines that were detected on the host's network.
     pub lan: Option<Fact<LanFact>>,
-    /// The probe ran in a mount namespace that was read-only.
+    /// Whether the probe ran in a read-only mount namespace.
     pub protected: bool,
 }
 
 impl Facts {
-    /// Gives up its own copy of the paths where another host has them alike.
+    /// Saves memory by sharing the path metadata, and the keys of the hashes, with another host
+    /// that has equal ones.
     pub fn share<'a>(&mut self, mut others: impl Iterator<Item = &'a Self> + Clone) {
         self.paths.share(others.clone().map(|other| &other.paths));
         if let Some(alike) = others.find(|other| other.hashes.keys().eq(self.hashes.keys())) {
@@ -87,7 +97,7 @@ impl Facts {
         }
     }
 
-    /// Takes over every reading of `newer`; what it did not ask stays.
+    /// Updates these facts from a newer probe. Facts that the newer probe did not request are kept.
     pub fn merge(&mut self, newer: Self) {
         self.identity = newer.identity;
         self.paths.extend(BTreeMap::clone(&newer.paths));

@@ -1,5 +1,4 @@
-//! Owns the list of what one probe must ask of one host.
-//! Must not know why a thing is asked.
+//! The list of facts that a probe must collect from a host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,22 +7,26 @@ use crate::component::services::ServiceNeeds;
 use crate::secret::Secret;
 use crate::shared::Shared;
 
-/// Which files keep the hash that `apply` noted, while their inode, size and times hold.
+/// Selects the files for which a probe may reuse the hash that `apply` recorded, provided that the
+/// inode, size and times are unchanged.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Trusted {
-    /// Every file is read.
+    /// Every file is hashed again.
     Nothing,
-    /// They are large, and their notes outlive a boot.
+    /// Recorded hashes are reused for downloads, which are large. These records survive a reboot.
     #[default]
     Downloads,
-    /// Also the files of `file` steps. Never where something is decided.
+    /// Recorded hashes are also reused for `file` resources. This must not be used for a plan that
+    /// is applied or saved.
     All,
 }
 
-/// What to ask. Sets, so that two resources that need one fact ask it once.
+/// The facts to collect from one host. The fields are sets, so a fact that several resources need
+/// is collected once.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Needs {
-    /// Hosts of one role mostly have these two alike.
+    /// The paths whose metadata is needed. Hosts with the same role usually share this set and
+    /// `hashes`.
     pub paths: Shared<BTreeSet<String>>,
     pub hashes: Shared<BTreeSet<String>>,
     pub trusted: Trusted,
@@ -33,28 +36,28 @@ pub struct Needs {
     pub users: BTreeSet<String>,
     pub groups: BTreeSet<String>,
     pub sysctls: BTreeSet<String>,
-    /// Free-text guards, run as `sh -c`.
+    /// The guard commands to run with `sh -c`.
     pub checks: BTreeSet<String>,
-    /// The same, run where they can change nothing; whether the No of one that
-    /// misses what it may have needed counts.
+    /// The guard commands to run in the sandbox. The value is true if a failure is conclusive, and
+    /// false if the guard may have failed because of the sandbox.
     pub confined: BTreeMap<String, bool>,
-    /// Questions to services: what they use.
+    /// The commands that query services, for example for their effective settings.
     pub asks: BTreeSet<String>,
-    /// What some of them read, by the question.
+    /// The standard input of each query that has one, keyed by its command.
     pub fed: BTreeMap<String, Secret>,
-    /// Files and folders of which is asked when they changed last.
+    /// The files and directories whose time of last change is needed.
     pub changed: BTreeSet<String>,
-    /// Private key files whose public half is asked.
+    /// The private key files whose public key is needed.
     pub public_keys: BTreeSet<String>,
-    /// Directories whose names are asked.
+    /// The directories whose entries are needed.
     pub entries: BTreeSet<String>,
-    /// Packages of which is asked what would go with them.
+    /// The packages for which a removal is to be simulated.
     pub removals: BTreeSet<String>,
-    /// Files of which is asked whether they are as a package brought them.
+    /// The files to compare with the content that their package installed.
     pub shipped: BTreeSet<String>,
-    /// What its services are asked.
+    /// The facts to collect from the host's services.
     pub services: ServiceNeeds,
-    /// Who else is on its network. It takes seconds.
+    /// The network scan to perform, if any. A scan takes a few seconds.
     pub lan: Option<LanNeeds>,
 }
 
@@ -68,19 +71,21 @@ impl Needs {
         self.hashes.insert(path.to_owned());
     }
 
-    /// A question that reads a text. No process shows it among its words.
+    /// Adds a query that reads `text` on standard input, so that the text appears in no process's
+    /// arguments.
     pub fn feed(&mut self, question: String, text: Secret) {
         self.asks.insert(question.clone());
         self.fed.insert(question, text);
     }
 
-    /// No answer can depend on another host: no service is asked, and no free text runs.
+    /// Returns whether the facts are independent of other hosts: no service is queried, no playbook
+    /// command runs and the network is not scanned.
     pub fn is_local(&self) -> bool {
         let free = self.checks.len() + self.confined.len() + self.asks.len();
         free == 0 && self.services == ServiceNeeds::default() && self.lan.is_none()
     }
 
-    /// Only what tells how groups and their members are.
+    /// Keeps only the service facts that describe the health of groups and their members.
     #[must_use]
     pub fn of_groups(self) -> Self {
         Self { services: self.services.of_groups(), ..Self::default() }

@@ -1,11 +1,12 @@
-//! Owns what a probe asks to tell whose a thing is, and what its removal would
-//! take along. Must not know how the answers are read.
+//! Probe commands that query the package manager for unmodified configuration files and for the
+//! effects of a removal.
 
 use std::collections::BTreeSet;
 
 use crate::shell::words;
 
-/// A line a package, `NAME=ALL THAT GO WITH IT`, itself among them.
+/// Returns a command that prints a line `NAME=PACKAGES` for each package, listing all packages that
+/// its removal would remove, including itself.
 pub(super) fn removals(packages: &BTreeSet<String>) -> String {
     let packages = words(packages.iter().map(String::as_str));
     format!(
@@ -14,8 +15,8 @@ pub(super) fn removals(packages: &BTreeSet<String>) -> String {
     )
 }
 
-/// A line a file, `yes=PATH` where its content is the one its package brought:
-/// a conffile of dpkg's, or one of ucf's.
+/// Returns a command that prints `yes=PATH` for each file that is an unmodified dpkg conffile or
+/// ucf file, and `no=PATH` for each other existing file.
 pub(super) fn shipped(paths: &BTreeSet<String>) -> String {
     let paths = words(paths.iter().map(String::as_str));
     format!(
@@ -32,7 +33,7 @@ mod tests {
 
     use super::*;
 
-    /// With this machine's own dpkg, apt and find.
+    /// Uses the real dpkg, apt and find of the test machine.
     #[test]
     fn a_machine_says_whose_a_thing_is() {
         let said = |text: String| {
@@ -43,7 +44,7 @@ mod tests {
         let ours = folder.path().join("ours");
         std::fs::write(&ours, "").unwrap();
         let ours = ours.to_str().unwrap();
-        // A file that dpkg brings, and that nobody edits.
+        // A conffile of dpkg that is unlikely to have been edited.
         let theirs = "/etc/alternatives/README";
         let files = [ours, theirs].map(str::to_owned).into();
         assert_eq!(said(shipped(&files)).lines().collect::<BTreeSet<_>>().len(), 2);

@@ -1,6 +1,7 @@
-//! Owns the reading of a probe's answer: sections, and which keys they answer.
-//! A fuzz target: any bytes give facts or an error, never a panic, and what was
-//! not answered is never absent. Must not know why a fact was asked.
+//! Splits a probe's output into sections and parses them into facts.
+//!
+//! This parser is a fuzz target. Any input must produce facts or an error, never a panic, and a
+//! value that the probe did not report on must never be treated as absent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +16,8 @@ use crate::reading::{GETENT, NOT_THERE, SOME, TIMED_OUT};
 pub enum ParseError {
     #[error("the probe's answer has no identity section: the host's shell printed something else")]
     NoIdentity,
-    /// Without them a host would look as if nothing had ever been applied.
+    /// The ledger or the list of pending restarts is incomplete. Without them, the host would look
+    /// as if nothing had ever been applied.
     #[error("the probe's answer has no whole section {0}: it was cut, or the host could not read it")]
     NoState(&'static str),
 }
@@ -30,8 +32,10 @@ impl<'a> Section<'a> {
         self.body.lines().filter(|line| !line.is_empty())
     }
 
-    /// Why a key without a row is not simply absent. `complaints` are the rows
-    /// that say more than "not there".
+    /// Returns the reason why a `key` without a row is unreadable, or `None` if it is absent.
+    ///
+    /// `ok_statuses` are the exit statuses of a completed lookup, and `errors` are the error lines
+    /// other than those for missing files.
     fn trouble(&self, key: &str, answers: &[i32], complaints: &[&str]) -> Option<String> {
         if TIMED_OUT.contains(&self.status) {
             return Some(format!("reading {key} ran out of time"));
@@ -39,14 +43,15 @@ impl<'a> Section<'a> {
         if !answers.contains(&self.status) {
             return Some(format!("reading {key} failed with status {}", self.status));
         }
-        // Quoted where it has odd characters; /etc/ab is no word about /etc/a.
+        // Error messages quote a name only if it has special characters. Include the delimiters, so
+        // that an error about /etc/ab does not match /etc/a.
         let named = [format!("'{key}'"), format!("\"{key}\""), format!(" {key}:")];
         let about = |row: &&&str| named.iter().any(|name| row.contains(name));
         complaints.iter().find(about).map(|row| (*row).to_owned())
     }
 }
 
-/// Reads `text`, the answer to a probe made of `needs` with this `nonce`.
+/// Parses `text`, the output of a probe that was built from `needs` and `nonce`.
 pub fn parse(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, ParseError> {
     let sections = sections(text, nonce);
     let get = |name: &str| sections.get(name);
@@ -83,8 +88,8 @@ pub fn parse(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, ParseError
     Ok(facts)
 }
 
-/// Whole sections only: one whose last line is cut, even within its status, is
-/// not there.
+/// Splits the output into sections by name. A section whose end marker is truncated, even within
+/// the status, is omitted.
 fn sections<'a>(text: &'a str, nonce: &str) -> BTreeMap<&'a str, Section<'a>> {
     let mut found = BTreeMap::new();
     let begin = format!("{nonce} begin ");
@@ -106,7 +111,8 @@ fn sections<'a>(text: &'a str, nonce: &str) -> BTreeMap<&'a str, Section<'a>> {
     found
 }
 
-/// One row a key; a key without a row is absent only where the section answered.
+/// Parses a section that has one row per key. A key without a row is absent only if the section
+/// completed without an error for that key.
 fn keyed<K: Ord + for<'k> From<&'k String>, T: Preferred>(
     keys: &BTreeSet<String>,
     section: Option<&Section<'_>>,
@@ -128,8 +134,10 @@ fn keyed<K: Ord + for<'k> From<&'k String>, T: Preferred>(
     keys.iter().map(|k| (k.into(), rows.remove(k).map_or_else(|| absent(k), Fact::Present))).collect()
 }
 
-/// `systemctl show` prints one block a unit. It goes by name: an alias answers
-/// with its unit's `Id`, and a name systemd refuses has no block at all.
+/// Parses `systemctl show` output, which has one block per unit.
+///
+/// Blocks are matched by name rather than by position, because an alias is reported under its
+/// unit's `Id` and a name that systemd rejects has no block.
 fn units(keys: &BTreeSet<String>, section: Option<&Section<'_>>) -> BTreeMap<String, Fact<UnitFact>> {
     let Some(section) = section else {
         return keys.iter().map(|u| (u.clone(), missing())).collect();
@@ -143,7 +151,8 @@ fn units(keys: &BTreeSet<String>, section: Option<&Section<'_>>) -> BTreeMap<Str
     keys.iter().map(|u| (u.clone(), blocks.get(u).cloned().map_or_else(unread, Fact::Present))).collect()
 }
 
-/// Status and text of each item of a section, in the order of `keys`.
+/// Returns each key with the exit status and output of its item, or with `None` if the item is
+/// incomplete. Items appear in the order of `keys`.
 fn framed<'a>(
     keys: &'a BTreeSet<String>,
     section: Option<&'a Section<'_>>,
@@ -164,7 +173,8 @@ fn framed<'a>(
     })
 }
 
-/// Items whose text is the fact; [`NOT_THERE`] says that there is none.
+/// Parses a section in which each item's output is the fact. An item that exits with
+/// [`NOT_FOUND_STATUS`] is absent.
 fn items(
     keys: &BTreeSet<String>,
     section: Option<&Section<'_>>,
@@ -189,7 +199,8 @@ fn checks(
     framed(keys, section, nonce).map(|(key, item)| (key, fact(item))).collect()
 }
 
-/// What they say where they can change nothing, nor ask anybody.
+/// Parses the results of sandboxed guards. A result is unreadable if the sandbox did not start, or
+/// if the guard failed and the sandbox may be the cause.
 fn confined(
     asked: &BTreeMap<String, bool>,
     section: Option<&Section<'_>>,

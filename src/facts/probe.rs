@@ -1,5 +1,4 @@
-//! Owns the text of a probe: needs become one POSIX sh script, batched by kind.
-//! Must not know how the text travels nor how its answer is read.
+//! Builds the probe script for a set of needs, with one section per kind of fact.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -13,17 +12,17 @@ use crate::shell::quote;
 
 const CONFINE: &str = include_str!("confine.sh");
 
-/// The same probe as one Perl program, where nothing else is asked. A host then starts no shell
-/// and no second Perl for it.
+/// Returns the probe as a single Perl program, or `None` if some of `needs` require a shell. This
+/// form saves the host from starting a shell and a second Perl process.
 pub fn probe_program(needs: &Needs, nonce: &str) -> Option<String> {
     let alone = quick(needs, nonce).is_empty() && slow(needs, nonce).iter().all(String::is_empty);
     alone.then(|| host::program(needs, nonce))
 }
 
-/// Builds the body of a probe. `nonce` marks the sections, so that nothing a
-/// host prints can pass for one.
+/// Returns the probe as a POSIX sh script. The section markers contain `nonce`, so that no output
+/// from the host can be mistaken for a marker.
 pub fn probe_body(needs: &Needs, nonce: &str) -> String {
-    // The program comes first, so that a cut answer cannot hide debts.
+    // The Perl program runs first, so that truncated output cannot hide pending restarts.
     let quick = format!("printf %s {} | perl\n{}", quote(&host::program(needs, nonce)), quick(needs, nonce));
     format!(
         "LC_ALL=C QUOTING_STYLE=literal TZ=UTC0; export LC_ALL QUOTING_STYLE TZ\n{}",
@@ -31,10 +30,10 @@ pub fn probe_body(needs: &Needs, nonce: &str) -> String {
     )
 }
 
-/// Sections that ask no service, and that the program does not read.
+/// Returns the sections that query no service and that the Perl program does not cover.
 fn quick(needs: &Needs, nonce: &str) -> String {
     let mut probe = Builder { text: String::new(), nonce };
-    // The hash of nothing, where the file is no key: it fits no certificate.
+    // A file that is not a key yields the hash of empty input, which matches no certificate.
     probe.items("public_keys", &needs.public_keys, |path| {
         let key = format!("openssl pkey -passin pass: -in {} -pubout -outform DER | sha256sum", quote(path));
         let hash = question::timed(&key);
@@ -55,7 +54,8 @@ fn quick(needs: &Needs, nonce: &str) -> String {
     probe.text
 }
 
-/// Sections that mostly wait for a service: what playbooks ask, and what components do.
+/// Returns the parts of the probe that mostly wait for services: playbook guards and queries,
+/// component queries and the network scan.
 fn slow(needs: &Needs, nonce: &str) -> Vec<String> {
     let builder = || Builder { text: String::new(), nonce };
     let mut asked = builder();
@@ -82,9 +82,10 @@ fn slow(needs: &Needs, nonce: &str) -> Vec<String> {
     [asked, services_asked].into_iter().chain(services).map(|part| part.text).collect()
 }
 
-/// Runs slow sections while the quick ones run. Each slow part writes into a
-/// pipe that is read when all before it is printed, so sections stay whole
-/// without a temporary file.
+/// Returns a script that runs the `slow` parts concurrently with `fast`.
+///
+/// Each slow part writes to a pipe that is read only after all earlier output is printed. This
+/// keeps the sections intact without a temporary file.
 fn beside(quick: &str, slow: &[String]) -> String {
     let wrap = |text: String, part: &String| format!("{{\n{part}}} </dev/null | {{\n{text}exec cat\n}}\n");
     slow.iter().filter(|part| !part.is_empty()).fold(quick.to_owned(), wrap)
@@ -104,7 +105,8 @@ impl Builder<'_> {
         );
     }
 
-    /// One command each, its output framed, numbered in the set's order.
+    /// Adds a section that runs one command per value, in sequence. Each output is framed and
+    /// numbered in the order of the set.
     fn items(&mut self, name: &str, values: &BTreeSet<String>, command: impl Fn(&str) -> String) {
         if !values.is_empty() {
             let body = self.framed(values, command).concat();
@@ -112,7 +114,8 @@ impl Builder<'_> {
         }
     }
 
-    /// The same for commands that wait for services: nobody waits for all of them in turn.
+    /// Adds a section like `add_items`, but runs the commands concurrently because they wait for
+    /// services.
     fn at_once(&mut self, name: &str, values: &BTreeSet<String>, command: impl Fn(&str) -> String) {
         if !values.is_empty() {
             let body = beside("", &self.framed(values, command));
@@ -153,7 +156,8 @@ mod tests {
         assert_eq!(facts.asks.into_values().next(), Some(Fact::Present("it's fed by hand\n0\n".to_owned())));
     }
 
-    /// A probe's text comes to its shell by a file, as it does on a host.
+    /// Writes the probe to a file so that, as on a host, it does not appear in the shell's
+    /// arguments.
     fn script(needs: &Needs) -> std::fs::File {
         let mut file = tempfile::tempfile().unwrap();
         std::io::Write::write_all(&mut file, probe_body(needs, "n0nce").as_bytes()).unwrap();
@@ -161,7 +165,7 @@ mod tests {
         file
     }
 
-    /// With this machine's own sh, which is dash where it is Debian.
+    /// Uses the test machine's own sh, which is dash on Debian.
     #[test]
     fn reads_whole_values_below_proc_sys() {
         let needs = Needs { sysctls: ["kernel.osrelease".to_owned()].into(), ..Needs::default() };

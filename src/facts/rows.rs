@@ -1,5 +1,4 @@
-//! Owns the typed rows that facts are made of.
-//! Must not know the text they were read from.
+//! The fact types for paths, packages, units and users.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PathType {
@@ -12,20 +11,20 @@ pub enum PathType {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PathFact {
     pub kind: PathType,
-    /// Four octal digits: `0640`.
+    /// The mode as four octal digits, such as `0640`.
     pub mode: String,
     pub owner: String,
     pub group: String,
-    /// Where a link points, as written in it.
+    /// The unresolved target, if the path is a symbolic link.
     pub target: Option<String>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PackageFact {
     pub version: String,
-    /// dpkg's two letters and flag: `ii`, `rc`, `iF`.
+    /// The abbreviated dpkg status, such as `ii`, `rc` or `iF`.
     pub status: String,
-    /// When its files were put there last: seconds since 1970, by the host's clock.
+    /// The Unix time at which the package's files were last unpacked, by the host's clock.
     pub unpacked: Option<u64>,
 }
 
@@ -35,7 +34,7 @@ impl PackageFact {
     }
 }
 
-/// As `systemctl show` prints it.
+/// The state of a systemd unit, as `systemctl show` prints it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UnitFact {
     pub load: String,
@@ -43,11 +42,12 @@ pub struct UnitFact {
     pub sub: String,
     pub file_state: String,
     pub need_reload: bool,
-    /// When its main process was started last: seconds since 1970, by the host's clock.
+    /// The Unix time at which the main process last started, by the host's clock.
     pub started: Option<u64>,
-    /// When it was started or reloaded last, by the same clock.
+    /// The Unix time of the unit's last state change, such as a start or reload, by the host's
+    /// clock.
     pub read: Option<u64>,
-    /// Its unit file and drop-ins, as systemd has read them.
+    /// The unit file and drop-ins that systemd has loaded.
     pub files: Vec<String>,
 }
 

@@ -1,27 +1,30 @@
-//! Owns the view: a pure fold of all hosts' facts. The only way for a resource
-//! to see another host or the clock. Must not know resources.
+//! Combines the facts of all hosts into one view of the cluster.
+//!
+//! When a resource computes its diff, the view is its only source for other hosts' state and for
+//! the current time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Fact, Facts, STATE};
 use crate::component::services_view::ServicesView;
 
-/// What is true of the cluster now.
+/// The current state of the cluster, derived from the facts of all hosts.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
-    /// Seconds since 1970, by the control program's clock.
+    /// The current Unix time by the control machine's clock.
     pub now: u64,
     pub unreachable: Vec<String>,
-    /// What all services say together.
+    /// The combined state that the services of all hosts reported.
     pub services: ServicesView,
-    /// Hashes of what hosts remember in files of their own, by path: a host each, equal ones once.
+    /// The distinct hashes that the hosts have for each probed file in the state directory, keyed
+    /// by path.
     pub marks: BTreeMap<String, BTreeSet<String>>,
-    /// Hosts that carry each address.
+    /// The hosts that have each IP address.
     pub addresses: BTreeMap<String, Vec<String>>,
 }
 
 impl View {
-    /// Folds the facts of the hosts that answered.
+    /// Builds the view from the facts of the hosts that responded.
     pub fn fold(facts: &BTreeMap<String, Facts>, unreachable: Vec<String>, now: u64) -> Self {
         let mut view = Self { now, unreachable, ..Self::default() };
         for (host, facts) in facts {
