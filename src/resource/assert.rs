@@ -1,5 +1,5 @@
-//! Owns the kind `assert`: something that must hold on a host before steps that build on it.
-//! Must not change anything.
+//! The `assert` resource: a read-only precondition that must hold on a host before dependent steps
+//! run.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,14 +13,14 @@ use crate::facts::{Facts, Needs, View};
 pub struct Assert {
     #[serde(default)]
     pub name: String,
-    /// A read-only check; success means that it holds.
+    /// A read-only check that succeeds if the precondition holds.
     pub check: String,
-    /// What is wrong where it does not, and the way out.
+    /// The message shown if the check fails, which states the problem and its fix.
     pub says: String,
-    /// Where it does not hold, nothing is changed on any host.
+    /// Whether a failure prevents all changes on all hosts.
     #[serde(default)]
     pub stops_all: bool,
-    /// As of a command's guard.
+    /// Whether the check only reads files, as for the guard of a `command`.
     #[serde(default)]
     pub confined: Option<bool>,
 }

@@ -1,5 +1,4 @@
-//! Owns the kind `block`: lines between two marks in a file that is somebody else's. Must not
-//! know what the lines mean, nor what else is in the file.
+//! The `block` resource: managed lines between two markers in a file that is otherwise unmanaged.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +9,7 @@ use crate::facts::{Fact, Facts, Needs, View};
 use crate::secret::Secret;
 use crate::shell::quote;
 
-/// As `hac_block` writes them.
+/// The start marker. Both markers must match those that `hac_block` writes.
 const BEGIN: &str = "# BEGIN hacluster";
 const END: &str = "# END hacluster";
 
@@ -20,7 +19,7 @@ pub struct Block {
     pub path: String,
     #[serde(default)]
     pub template: Option<String>,
-    /// The lines themselves.
+    /// The literal lines of the block.
     #[serde(default)]
     pub content: Option<String>,
     #[serde(skip)]
@@ -28,13 +27,13 @@ pub struct Block {
 }
 
 impl Block {
-    /// The lines that are hacluster's in a file's text: `None` where there are no marks.
+    /// Returns the lines between the markers in `text`, or `None` if there is no start marker.
     pub fn lines(text: &str) -> Option<String> {
         let own = text.lines().skip_while(|line| *line != BEGIN).skip(1).take_while(|line| *line != END);
         text.lines().any(|line| line == BEGIN).then(|| own.map(|line| format!("{line}\n")).collect())
     }
 
-    /// One mark without the other: nobody can say where hacluster's lines end.
+    /// Returns whether a marker lacks its counterpart, so that the extent of the block is unknown.
     fn is_torn(text: &str) -> bool {
         let count = |mark: &str| text.lines().filter(|line| *line == mark).count();
         count(BEGIN) != count(END)
@@ -89,7 +88,7 @@ impl Manage for Block {
             (Some(name), _) => with.template(name)?,
             (None, content) => content.clone().unwrap_or_default(),
         };
-        // The mark behind it needs a line of its own.
+        // The end marker must start on its own line.
         if !text.ends_with('\n') {
             text.push('\n');
         }

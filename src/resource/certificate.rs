@@ -1,6 +1,7 @@
-//! Owns the kind `certificate`: a leaf of the cluster's authority and its key.
-//! Judged by what it says, not by its bytes: a fresh clone sees no change.
-//! Must not know who serves with it.
+//! The `certificate` resource: a leaf certificate issued by the cluster's CA, and its private key.
+//!
+//! Certificates are compared by their attributes, not by their bytes, so a plan from a fresh clone
+//! of the cluster directory shows no change.
 
 use std::net::IpAddr;
 
@@ -21,31 +22,32 @@ pub struct Certificate {
     pub key: String,
     #[serde(default)]
     pub common_name: Option<String>,
-    /// Names and addresses; one text may hold several, with spaces between them.
+    /// The DNS names and IP addresses. One string may contain several, separated by spaces.
     pub names: Vec<String>,
     pub usages: Vec<String>,
     #[serde(default = "file::root")]
     pub owner: String,
     #[serde(default = "file::root")]
     pub group: String,
-    /// Mode of the key; the certificate is 0644.
+    /// The mode of the key file. The certificate file always has mode 0644.
     #[serde(default = "mode")]
     pub mode: String,
-    /// Days a new one is valid.
+    /// The number of days for which a new certificate is valid.
     #[serde(default = "days")]
     pub days: u64,
-    /// Renewed when fewer days than this are left.
+    /// The number of remaining days at which the certificate is renewed.
     #[serde(default = "renew")]
     pub renew: u64,
     #[serde(skip)]
     pub authority: Option<Authority>,
-    /// The other one while one follows another.
+    /// The other trusted CA during a CA rotation.
     #[serde(skip)]
     pub other: Option<Authority>,
-    /// Whether a certificate from `other` stays, because some hosts do not trust `authority` yet.
+    /// Whether a certificate issued by `other` is kept, because some hosts do not trust `authority`
+    /// yet.
     #[serde(skip)]
     pub accepts_other: bool,
-    /// Seconds since 1970, set when the diff is made.
+    /// The current Unix time, set when the resource is resolved.
     #[serde(skip)]
     pub now: u64,
 }
@@ -64,7 +66,8 @@ fn renew() -> u64 {
 
 impl Certificate {
     fn leaf(&self) -> LeafSpec {
-        // An address as it is read back: `fd00:0::1` is `fd00::1`.
+        // Normalize addresses to the form in which they are read back: `fd00:0::1` becomes
+        // `fd00::1`.
         let plain = |name: &str| name.parse::<IpAddr>().map_or_else(|_| name.to_owned(), |ip| ip.to_string());
         let mut names: Vec<String> =
             self.names.iter().flat_map(|names| names.split_whitespace()).map(plain).collect();
@@ -75,7 +78,7 @@ impl Certificate {
         LeafSpec { common_name: self.common_name.clone(), names, usages, days: self.days }
     }
 
-    /// Whether one of its two files is there.
+    /// Returns whether the certificate file or the key file still exists.
     fn remains(&self, host: &Facts) -> Have {
         for path in [&self.cert, &self.key] {
             match host.paths.get(path) {
@@ -133,7 +136,7 @@ impl Manage for Certificate {
             ("cert_file", &format!("0644 {}:{}", self.owner, self.group)),
             ("key_file", &format!("{} {}:{}", file::octal(&self.mode), self.owner, self.group)),
         ]);
-        // Which one it is only the secrets say.
+        // The expected CA is known only if the secrets are available.
         let id = self.authority.as_ref().filter(|_| !self.accepts_other).and_then(Authority::id);
         want.extend(id.map(|id| ("authority".to_owned(), id)));
         Some(want)

@@ -1,51 +1,50 @@
-//! Owns the difference between what is wanted and what is there.
-//! Must not know any kind of resource.
+//! Computes the difference between the desired and the actual state of a resource.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// Named values, in the order of their names. No secret stands here: secret
-/// content is present as a hash only.
+/// Field values, sorted by name. Secret content appears only as a hash.
 pub type Fields = BTreeMap<String, String>;
 
-/// Fields that hold a hash of what nobody may read: contents, passwords. People
-/// are told that they differ, ledgers keep them keyed.
+/// Returns whether a field holds the hash of confidential data. Output shows only that such a field
+/// differs, and the ledger stores a keyed hash of it.
 pub fn sealed(name: &str) -> bool {
     matches!(name, "content" | "password")
 }
 
-/// The value of a field that says what is owed, and why where more is known.
+/// Formats the field value for a pending restart or reload, with the reason if it is known.
 pub(crate) fn owes(word: &str, why: Option<&str>) -> String {
     why.map_or_else(|| format!("owes a {word}"), |why| format!("owes a {word}: {why}"))
 }
 
-/// What such a value says is owed: `restart`, `reload`.
+/// Returns the action, `restart` or `reload`, from a value that `format_pending_action` produced.
 pub fn owed(value: &str) -> Option<&str> {
     let owed = value.strip_prefix("owes a ")?;
     Some(owed.split_once(':').map_or(owed, |(word, _)| word))
 }
 
-/// Why it is owed, where more is known than that something changed.
+/// Returns the reason from a value that `format_pending_action` produced, if it has one.
 pub fn owed_for(value: &str) -> Option<&str> {
     value.strip_prefix("owes a ")?.split_once(": ").map(|(_, why)| why)
 }
 
-/// Makes fields from pairs.
+/// Builds fields from pairs of a name and a value.
 pub(crate) fn fields<const N: usize>(pairs: [(&str, &str); N]) -> Fields {
     pairs.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect()
 }
 
-/// What was observed.
+/// The observed state of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Have {
     Absent,
     Fields(Fields),
     Unreadable(String),
-    /// Cannot be known before something else is done.
+    /// The state cannot be known until another step has run.
     Late(String),
 }
 
+/// A field whose value changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Field {
     pub name: String,
@@ -54,21 +53,20 @@ pub struct Field {
 }
 
 impl Field {
-    /// One that nothing had before.
+    /// Creates a change for a field that has no previous value.
     pub(crate) fn new(name: impl Into<String>, to: impl Into<String>) -> Self {
         Self { name: name.into(), from: String::new(), to: to.into() }
     }
 }
 
-/// One of several things in a resource, as a diff shows it: a line that names it, and what
-/// differs in it.
+/// One object within a resource as a diff shows it: a title line and the fields that differ.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Part {
     pub title: String,
     pub fields: Vec<Field>,
 }
 
-/// What has to happen to one resource.
+/// The action that one resource requires.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
@@ -76,12 +74,12 @@ pub enum Change {
     Create(Vec<Field>),
     Update(Vec<Field>),
     Remove,
-    /// It stays on the host, and is hacluster's no more.
+    /// The resource stays on the host, but hacluster stops managing it.
     Forget(String),
-    /// Conditional: it will be probed again when its predecessors are done.
+    /// The change is not known yet. The resource is probed again after its predecessors finish.
     Late(String),
     Unreadable(String),
-    /// It would do harm now; why.
+    /// The change would be harmful now, for the given reason.
     Refused(String),
 }
 
@@ -90,12 +88,12 @@ impl Change {
         matches!(self, Self::None)
     }
 
-    /// Something has to be done on the host, or may have to be.
+    /// Returns whether the host needs, or may need, to be changed.
     pub fn is_work(&self) -> bool {
         !matches!(self, Self::None | Self::Forget(_))
     }
 
-    /// Why nothing can be done about it now.
+    /// Returns the reason why the change cannot be made now, if there is one.
     pub fn held(&self) -> Option<&str> {
         match self {
             Self::Late(why) | Self::Unreadable(why) | Self::Refused(why) => Some(why),
@@ -103,7 +101,7 @@ impl Change {
         }
     }
 
-    /// The new value of a field that changes.
+    /// Returns the new value of the field `name`, if that field changes.
     pub fn to(&self, name: &str) -> Option<&str> {
         let (Self::Create(fields) | Self::Update(fields)) = self else { return None };
         fields.iter().find(|f| f.name == name).map(|f| f.to.as_str())
@@ -117,7 +115,8 @@ impl Change {
     }
 }
 
-/// Compares by name; what is there and not wanted is to go.
+/// Compares fields like `compare`, but also reports fields that exist and are not desired, as
+/// changes to an empty value.
 pub(crate) fn compare_all(mut want: Fields, have: Have) -> Change {
     if let Have::Fields(have) = &have {
         for name in have.keys() {
@@ -127,7 +126,8 @@ pub(crate) fn compare_all(mut want: Fields, have: Have) -> Change {
     compare(Some(want), have)
 }
 
-/// Compares by name; a name that only one side has counts as empty on the other.
+/// Compares each desired field with its actual value, which counts as empty if it is missing.
+/// Fields that are not in `want` are ignored.
 pub(crate) fn compare(want: Option<Fields>, have: Have) -> Change {
     let have = match have {
         Have::Unreadable(why) => return Change::Unreadable(why),

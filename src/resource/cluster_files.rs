@@ -1,5 +1,5 @@
-//! Owns the kind `cluster_files`: what lies beside the operator's inventory, and the secrets, as
-//! a file on a host that only its recipients can read. Must not know what is in them.
+//! The `cluster_files` resource: an age-encrypted archive of the operator's cluster directory and
+//! secrets, stored on a host.
 
 use std::collections::BTreeMap;
 
@@ -13,35 +13,36 @@ use crate::secret::Secret;
 use crate::secrets::Secrets;
 use crate::shell::quote;
 
-/// The secrets among them, whatever form they have on the operator's disk.
+/// The name of the secrets in the archive, regardless of how the operator stores them.
 const SECRETS: &str = "secrets.toml";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterFiles {
-    /// Folder of the copies, which are called `cluster.2026-12-21T173000.age`.
+    /// The directory for the archives, which have names such as `cluster.2026-12-21T173000.age`.
     pub path: String,
-    /// Who may read them: public keys as `age -r` takes them, a line each.
+    /// The public keys that can decrypt the archives, one per line, in the form that `age -r`
+    /// accepts.
     pub recipients: String,
-    /// Texts by their paths beside the inventory.
+    /// The content of each file, keyed by its path relative to the inventory's directory.
     #[serde(skip)]
     pub files: BTreeMap<String, String>,
-    /// All of them as a tar in base64.
+    /// The base64-encoded tar archive of the files and secrets.
     #[serde(skip)]
     packed: Option<Secret>,
-    /// Tells whether anything changed since the last copy, and nothing else.
+    /// A keyed hash that reveals only whether anything changed since the last archive.
     #[serde(skip)]
     digest: Option<Secret>,
 }
 
 impl ClusterFiles {
-    /// Which texts the newest copy has.
+    /// Returns the marker file that holds the digest of the newest archive.
     fn mark(&self) -> File {
         let path = format!("{}/.cluster", self.path);
         File { text: self.digest.clone(), mode: "0600".to_owned(), ..File::literal(&path, "") }
     }
 
-    /// `now`: seconds since 1970, which unpacked files will have.
+    /// Builds the base64-encoded tar archive. Its files get the Unix time `now` as their mtime.
     fn pack(&self, secrets: &Secret, now: u64) -> std::io::Result<Secret> {
         let mut archive = tar::Builder::new(Vec::new());
         let files = self.files.iter().map(|(name, text)| (name.as_str(), text.as_str()));
@@ -55,7 +56,8 @@ impl ClusterFiles {
         Ok(Secret::new(data_encoding::BASE64.encode(&archive.into_inner()?)))
     }
 
-    /// After an `apply` secrets forget those of before, and that is no change.
+    /// Computes the digest of the files, secrets and recipients. Previous secrets are left out
+    /// because `apply` discards them when it finishes, which must not count as a change.
     fn digest(&self, secrets: &Secrets) -> std::io::Result<Secret> {
         let settled = secrets.settled();
         let text = settled.as_ref().unwrap_or(secrets).file()?;
@@ -115,7 +117,8 @@ impl Manage for ClusterFiles {
 }
 
 impl Retire for ClusterFiles {
-    /// They are data, as all that lies beside them.
+    /// The archives are never removed because they are data, like the other files in their
+    /// directory.
     fn removal(&self) -> Removal {
         Removal::Never
     }

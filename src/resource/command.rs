@@ -1,5 +1,6 @@
-//! Owns the kind `command`: the way out for what no kind covers. It says itself
-//! how to see that it is done. Must not run without such a guard.
+//! The `command` resource: an arbitrary command, for tasks that no other kind covers.
+//!
+//! A command must have a guard, `creates` or `unless`, that shows whether it has already run.
 
 use serde::{Deserialize, Serialize};
 
@@ -14,19 +15,20 @@ pub struct Command {
     #[serde(default)]
     pub name: String,
     pub run: String,
-    /// A path whose presence means it is done.
+    /// A path whose existence means that the command does not need to run.
     #[serde(default)]
     pub creates: Option<String>,
-    /// A read-only check whose success means it is done.
+    /// A read-only check whose success means that the command does not need to run.
     #[serde(default)]
     pub unless: Option<String>,
-    /// Whether `unless` reads files only, so that `drift-check` can believe it
-    /// where it can ask nobody; false where it must ask the host.
+    /// Whether `unless` only reads files, so that `drift-check` can trust its result from the
+    /// sandbox. Set it to false if the guard must query the host's services.
     #[serde(default)]
     pub confined: Option<bool>,
 }
 
-/// Whether a read-only check succeeded on the host, or why nobody knows.
+/// Returns whether a read-only check succeeded on the host, or the reason why its result is
+/// unknown.
 pub(super) fn passed(check: &str, host: &Facts) -> Result<bool, String> {
     match host.checks.get(check) {
         Some(Fact::Present(status)) if TIMED_OUT.contains(status) => {

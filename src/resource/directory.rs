@@ -1,5 +1,4 @@
-//! Owns the kind `directory`: it exists, with this mode and owner.
-//! Must not know what lies in it.
+//! The `directory` resource: a directory with a given mode and owner.
 
 use std::collections::BTreeSet;
 
@@ -22,16 +21,18 @@ pub struct Directory {
     pub group: String,
     #[serde(default = "mode")]
     pub mode: String,
-    /// What lies in it cannot be made anew: it goes only where that is allowed.
+    /// Whether the directory holds data that cannot be recreated. If so, it is removed only if data
+    /// loss is allowed.
     #[serde(default)]
     pub data: bool,
-    /// The user lets it take over data that is not ours.
+    /// Whether the user allowed hacluster to take over existing data in the directory.
     #[serde(skip)]
     pub adopted: bool,
 }
 
 impl Directory {
-    /// Whether somebody's data may lie in it; a new file system has one folder.
+    /// Returns whether the directory has entries or could not be listed. `lost+found` is ignored
+    /// because a new file system contains it.
     pub fn may_hold_data(&self, host: &Facts) -> bool {
         match host.entries.get(&self.path) {
             Some(Fact::Present(names)) => names.lines().any(|name| !matches!(name, "" | "lost+found")),
@@ -98,7 +99,7 @@ impl Manage for Directory {
                 "echo {path} exists and is no directory: move it away first >&2\nexit 1"
             ));
         }
-        // Five digits: with four, `chmod` keeps a directory's setgid bit.
+        // Use five digits, because with four `chmod` preserves a directory's setgid bit.
         let mode = format!("{:0>5}", self.mode);
         let arguments = words([&*self.path, &mode, &self.owner, &self.group]);
         Script::new(format!("hac_folder {arguments}"))
@@ -137,7 +138,7 @@ impl Retire for Directory {
         }
     }
 
-    /// What lies in it and does not go with it.
+    /// Blocks the removal if the directory has entries that are not removed with it.
     fn kept_by(&self, with: &BTreeSet<String>, host: &Facts) -> Result<Option<String>, String> {
         if self.data {
             return Ok(None);

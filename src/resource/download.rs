@@ -1,5 +1,5 @@
-//! Owns the kind `download`: a program that no package brings, as it was pinned. Must not
-//! know what it does.
+//! The `download` resource: a file, usually a program that no package provides, fetched by URL and
+//! verified against a pinned checksum.
 
 use std::iter;
 
@@ -23,44 +23,45 @@ pub struct Download {
     pub owner: String,
     #[serde(default = "root")]
     pub group: String,
-    /// Takes over a file that is there and is not hacluster's.
+    /// Whether to take over an existing file that hacluster does not manage.
     #[serde(default)]
     pub replaces: bool,
-    /// Which version of those that are pinned; empty where there is one only.
+    /// The pinned version to install, or an empty string if there is only one.
     #[serde(default)]
     pub version: String,
-    /// One for each version and architecture.
+    /// The pinned files, one for each version and architecture.
     pub files: Vec<Pinned>,
-    /// The one for this host.
+    /// The pinned file that was selected for this host.
     #[serde(skip)]
     pub chosen: Option<Pinned>,
 }
 
-/// A file as somebody looked at it once.
+/// A downloadable file, pinned by its checksum and size.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Pinned {
     #[serde(default)]
     pub version: String,
-    /// As `uname -m` prints it: `x86_64`, `aarch64`; empty where it is for all.
+    /// The architecture as `uname -m` prints it, such as `x86_64` or `aarch64`. An empty string
+    /// matches all architectures.
     #[serde(default)]
     pub arch: String,
     pub url: String,
-    /// Lower-case hex.
+    /// The SHA-256 of the download, in lower-case hex.
     pub sha256: String,
-    /// Bytes.
+    /// The size in bytes.
     pub size: u64,
-    /// Of an archive, the one file that is wanted, by its path in there.
+    /// The single file to extract, if the download is an archive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unpack: Option<Member>,
 }
 
-/// One file of an archive that `tar` reads.
+/// A file inside an archive that `tar` can read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Member {
     pub path: String,
-    /// Lower-case hex.
+    /// The SHA-256 of the extracted file, in lower-case hex.
     pub sha256: String,
 }
 
@@ -68,18 +69,18 @@ fn mode() -> String {
     "0755".to_owned()
 }
 
-/// A program that is there already is not fetched anew for its mode.
+/// Returns whether `change` requires a download. A change of only the mode or owner does not.
 fn fetches(change: &Change) -> bool {
     !matches!(change, Change::Update(_)) || change.to("content").or(change.to("type")).is_some()
 }
 
 impl Pinned {
-    /// SHA-256 of what lies on the host in the end.
+    /// Returns the SHA-256 of the file that ends up on the host.
     fn digest(&self) -> &String {
         self.unpack.as_ref().map_or(&self.sha256, |member| &member.sha256)
     }
 
-    /// What is wrong with it as written.
+    /// Returns an error message if a checksum or the URL is malformed.
     fn fault(&self) -> Option<String> {
         let hex = |c: char| c.is_ascii_digit() || ('a'..='f').contains(&c);
         let wrong = |sha256: &&String| sha256.len() != 64 || !sha256.chars().all(hex);
@@ -93,7 +94,8 @@ impl Pinned {
 }
 
 impl Download {
-    /// What is wrong with it before any host is asked.
+    /// Returns an error message if a pinned file is malformed or no file is pinned for the version.
+    /// This check needs no facts.
     pub fn fault(&self) -> Option<String> {
         self.files.iter().find_map(Pinned::fault).or_else(|| {
             let templated = self.version.contains("{{");
@@ -102,7 +104,7 @@ impl Download {
         })
     }
 
-    /// What hosts of any architecture would fetch.
+    /// Returns the pinned files of the selected version, for all architectures.
     pub fn needed(&self) -> impl Iterator<Item = &Pinned> {
         self.files.iter().filter(|file| file.version == self.version)
     }

@@ -1,5 +1,4 @@
-//! Owns the kind `file`: content, mode, owner. Must not know what the content
-//! means.
+//! The `file` resource: a regular file with a given content, mode and owner.
 
 use std::collections::BTreeMap;
 
@@ -15,19 +14,20 @@ use crate::lint::Lint;
 use crate::secret::Secret;
 use crate::shell::{quote, words};
 
-/// Where systemd reads units that are no package's.
+/// The directory from which systemd reads units that do not belong to a package.
 const UNITS: &str = "/etc/systemd/system/";
-/// Bytes of a content that may stand in a batch twice: a batch lies in its host's memory.
+/// The maximum size of a file in a bulk operation. Its content appears in the batch twice, and the
+/// host keeps the batch in memory.
 const SMALL: usize = 16 << 10;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct File {
     pub path: String,
-    /// Name of a template; it may read secrets and `host.facts`.
+    /// The name of a template, which may read secrets and `host.facts`.
     #[serde(default)]
     pub template: Option<String>,
-    /// The content itself, for a file of a line or two.
+    /// The literal content, for a file of a line or two.
     #[serde(default)]
     pub content: Option<String>,
     #[serde(default = "root")]
@@ -36,22 +36,23 @@ pub struct File {
     pub group: String,
     #[serde(default = "mode")]
     pub mode: String,
-    /// The service's own checker; `%s` is the path of the new content.
+    /// The service's own validation command, in which `%s` is the path of the new content.
     #[serde(default)]
     pub validate: Option<String>,
-    /// Our own check of the content, by its format.
+    /// The built-in check for the content's format.
     #[serde(default)]
     pub lint: Option<Lint>,
-    /// What its reader must read, by dotted name, whatever the values hold.
+    /// The values, by dotted name, that parsing the content must yield, whatever characters they
+    /// contain.
     #[serde(default)]
     pub holds: BTreeMap<String, String>,
     #[serde(default)]
     pub absent: bool,
-    /// Takes over a file that is there and is not hacluster's.
+    /// Whether to take over an existing file that hacluster does not manage.
     #[serde(default)]
     pub replaces: bool,
-    /// Written where there is none. From then on its service writes it: only owner and
-    /// mode are compared.
+    /// Whether the file is written only if it is missing. Its service maintains the content
+    /// afterwards, so only the owner and mode are compared.
     #[serde(default)]
     pub seeded: bool,
     #[serde(skip)]
@@ -67,7 +68,7 @@ fn mode() -> String {
 }
 
 impl File {
-    /// A root-owned 0644 file with this content.
+    /// Creates a file resource with the given content, owned by root and with mode 0644.
     pub fn literal(path: &str, content: &str) -> Self {
         Self {
             path: path.to_owned(),
@@ -87,17 +88,17 @@ impl File {
     }
 }
 
-/// A mode as `stat` prints it: `644` is `0644`.
+/// Pads a mode to four digits, as the probe reports it: `644` becomes `0644`.
 pub(super) fn octal(mode: &str) -> String {
     format!("{mode:0>4}")
 }
 
-/// Lower-case hex SHA-256.
+/// Returns the SHA-256 of `text` in lower-case hex.
 pub(crate) fn sha256(text: &str) -> String {
     data_encoding::HEXLOWER.encode(&Sha256::digest(text.as_bytes()))
 }
 
-/// What lies at `path`, by the fields of a file.
+/// Returns the actual state of `path`, with the fields of a file.
 pub(super) fn found(path: &str, host: &Facts) -> Have {
     match host.paths.get(path) {
         None => Have::Unreadable(format!("{path} was not asked for")),
@@ -121,12 +122,12 @@ pub(super) fn found(path: &str, host: &Facts) -> Have {
     }
 }
 
-/// The fields of a wanted file besides its content.
+/// Returns the desired fields of a file, except for its content.
 pub(super) fn attributes(group: &str, mode: &str, owner: &str) -> Fields {
     fields([("group", group), ("mode", &octal(mode)), ("owner", owner), ("type", "file")])
 }
 
-/// Gives a file that stays as it is another owner and mode.
+/// Returns a script that sets a file's owner and mode without changing its content.
 pub(super) fn own(path: &str, mode: &str, owner: &str, group: &str) -> Script {
     Script::new(format!("hac_own {}", words([path, mode, owner, group])))
 }

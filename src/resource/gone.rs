@@ -1,5 +1,4 @@
-//! Owns the end of a resource: what a ledger holds and nothing asks for any
-//! more. Must not know ledgers, nor how each kind is undone: the kinds say that.
+//! Orphaned resources, which are in a host's ledger but no longer in the configuration.
 
 use std::collections::BTreeSet;
 
@@ -7,28 +6,31 @@ use super::change::{Change, Fields, Have};
 use super::{Kind, Manage, Removal, ResolveError, Resolver, Retire, Script};
 use crate::facts::{Facts, Needs, View};
 
-/// What becomes of it.
+/// The action to take for an orphaned resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fate {
-    /// It goes, and with it may go what is named: entries of a directory,
-    /// packages that need this one, databases a user owns.
+    /// Remove the resource. `also_removed` names the objects that may be removed with it: directory
+    /// entries, dependent packages or a user's databases.
     Removed { with: BTreeSet<String> },
-    /// It stays, and is hacluster's no more; why.
+    /// Leave the resource on the host and stop managing it, for the given reason.
     Forgotten(String),
-    /// It stays, and is hacluster's until its removal is allowed; why.
+    /// Leave the resource on the host and in the ledger until its removal is allowed, for the given
+    /// reason.
     Kept(String),
 }
 
+/// A resource that is no longer configured, and the action to take for it.
 #[derive(Debug, Clone)]
 pub struct Gone {
     pub kind: Kind,
-    /// Why nothing asks for it any more.
+    /// The reason why the resource is no longer configured.
     pub reason: String,
     pub fate: Fate,
 }
 
 impl Gone {
-    /// Why it stays although it should go: asked of facts, known before a run.
+    /// Returns the reason why the resource is kept instead of removed. The reason depends only on
+    /// facts, so it is known before a run.
     pub fn stays(&self, host: &Facts) -> Option<String> {
         match &self.fate {
             Fate::Kept(why) => Some(why.clone()),
@@ -37,7 +39,7 @@ impl Gone {
         }
     }
 
-    /// What must be known before it is removed, and is not.
+    /// Returns an error message if a fact that the removal depends on is unavailable.
     fn unknown(&self, host: &Facts) -> Option<String> {
         let Fate::Removed { with } = &self.fate else { return None };
         self.kind.manage().kept_by(with, host).err()

@@ -1,5 +1,4 @@
-//! Owns the kind `group`: a system group exists.
-//! Must not know who is in it: users say that themselves.
+//! The `group` resource: a system group. Membership is managed by the `user` resource.
 
 use serde::{Deserialize, Serialize};
 
@@ -42,7 +41,7 @@ impl Manage for Group {
 
     fn apply(&self, change: &Change) -> Script {
         if matches!(change, Change::Remove) {
-            // The user of its name may have taken it along.
+            // `userdel` may already have removed the group together with the user of the same name.
             let name = quote(&self.name);
             return Script::new(format!("if getent group {name} >/dev/null; then groupdel {name}; fi"));
         }

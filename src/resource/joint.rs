@@ -1,22 +1,24 @@
-//! Owns changes that one process can make for many resources: new files and directories, and
-//! starts of units. Must not know in which order they may go.
+//! Bulk operations, in which one process creates many files and directories or starts many units.
 
 use super::Script;
 use crate::secret::Secret;
 use crate::shell::{quote, words};
 
-/// A change that may be made together with others of its variant.
+/// A change that can be combined with others of the same variant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Joint<'a> {
-    /// Path, mode, owner and group; a directory has no content.
+    /// Creates a file, or a directory if there is no content. The array holds the path, mode, owner
+    /// and group.
     Create([&'a str; 4], Option<&'a Secret>),
-    /// A unit that is inactive; `enable`: it is to start at boot from now on.
+    /// Starts an inactive unit and, if `enable` is true, enables it at boot.
     Start { unit: String, enable: bool },
 }
 
 impl Joint<'_> {
-    /// Makes all of `changes`, and prints a dot for each that is done, from the first on. What
-    /// has no dot is left to its own script, which also says why it fails.
+    /// Returns a script that makes `changes` in order and prints a dot for each one that succeeds.
+    ///
+    /// A change without a dot falls back to its own script, which also reports the cause of a
+    /// failure.
     pub fn script(changes: &[Self]) -> Script {
         let (mut arguments, mut contents) = (Vec::new(), Vec::new());
         let (mut units, mut enabled) = (Vec::new(), Vec::new());

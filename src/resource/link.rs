@@ -1,5 +1,4 @@
-//! Owns the kind `link`: a symbolic link with this target.
-//! Must not know what the target is.
+//! The `link` resource: a symbolic link with a given target.
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +14,7 @@ use crate::shell::quote;
 pub struct Link {
     pub path: String,
     pub target: String,
-    /// Takes over a link that is there and is not hacluster's.
+    /// Whether to take over an existing link that hacluster does not manage.
     #[serde(default)]
     pub replaces: bool,
 }

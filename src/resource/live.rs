@@ -1,5 +1,5 @@
-//! Owns the question that tells what a running service uses, and the comparison of
-//! its answer with what is wanted. Must not know any service.
+//! Queries a running service for its effective settings and compares them with the desired
+//! settings.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,52 +9,54 @@ use serde_json::Value;
 use super::{ResolveError, Resolver};
 use crate::facts::{Fact, Facts, Needs};
 
-/// A read-only question to a service, and what its answer must hold.
+/// A read-only query of a service, and the settings that its output must contain.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Live {
-    /// A command that changes nothing and prints what is in force. A line
-    /// `/PATH:LINE:TEXT` says where a setting stands on the host.
+    /// A read-only command that prints the effective settings. A line of the form `/PATH:LINE:TEXT`
+    /// gives the location of a setting on the host.
     pub ask: String,
     #[serde(default)]
     pub form: Form,
-    /// A template of the same form whose settings must be in force.
+    /// A template, in the same format as the output, whose settings must be in effect.
     #[serde(default)]
     pub template: Option<String>,
-    /// More that must be in force, by name.
+    /// Additional settings that must be in effect, by name.
     #[serde(default)]
     pub holds: BTreeMap<String, String>,
-    /// Nothing else that the answer names may be in force.
+    /// Whether any other setting in the output counts as a difference.
     #[serde(default)]
     pub exact: bool,
     #[serde(skip)]
     text: String,
 }
 
-/// How an answer is read.
+/// The format of a live query's output.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Form {
-    /// `NAME VALUE` or `NAME=VALUE` a line; letters of names count in any case.
+    /// Each line is `NAME VALUE` or `NAME=VALUE`. Names are case-insensitive.
     #[default]
     Pairs,
-    /// Each line is a thing that is there.
+    /// Each line is one item that is present.
     Lines,
-    /// Each line is a clause that says how what is in force differs; none, where all is well.
+    /// Each line describes a difference from the desired settings. Empty output means that there is
+    /// none.
     Differences,
-    /// One JSON text, its values by dotted name.
+    /// The output is one JSON document, whose values are addressed by dotted names.
     Json,
 }
 
-/// Of a question that nobody put.
+/// The message for a query that was not run.
 const NOT_ASKED: &str =
     "what it uses was not asked: `drift-check` runs those of your playbooks with --trust-guards only";
-/// How a line of a field begins that is a clause already.
+/// The prefix of a line in a field value that already describes a difference.
 const CLAUSE: &str = "! ";
-/// As many clauses as are told of one service; more are counted.
+/// The number of differences listed per service before the rest are only counted.
 const TOLD: usize = 8;
 
-/// Name as written and value, by the name in small letters.
+/// The name as written and the value of each setting, keyed by the name used for comparison (in
+/// lower case for `Pairs`).
 type Settings = BTreeMap<String, (String, String)>;
 
 impl Form {
@@ -78,19 +80,19 @@ impl Form {
         let (name, value) = if self == Self::Pairs { split.unwrap_or((line, "")) } else { (line, "") };
         let key = if self == Self::Pairs { name.to_lowercase() } else { name.to_owned() };
         let value = value.trim_start_matches(|c: char| c == '=' || c.is_whitespace());
-        // What may be said several times counts as a list.
+        // The values of a repeated setting are joined into a list.
         let known = found.entry(key).or_insert_with(|| (name.to_owned(), String::new()));
         let separator = if known.1.is_empty() { "" } else { ", " };
         known.1 = format!("{}{separator}{value}", known.1);
     }
 }
 
-/// With single spaces.
+/// Trims `line` and collapses its whitespace to single spaces.
 fn plain(line: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Lines that say something.
+/// Returns the lines that are not blank, comments or locations.
 fn settings(text: &str) -> impl Iterator<Item = &str> {
     text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '/']))
 }
@@ -108,7 +110,7 @@ fn dotted(prefix: &str, json: &Value, found: &mut Settings) {
     }
 }
 
-/// A setting as it stands in a field: a line.
+/// Formats a setting as one line of a field value.
 fn line((name, value): &(String, String)) -> String {
     format!("{name} {value}").trim_end().to_owned()
 }
@@ -129,17 +131,21 @@ impl Live {
         wanted
     }
 
-    /// What must be in force, a line each.
+    /// Returns the desired settings, one per line.
     pub(crate) fn want(&self) -> BTreeSet<String> {
         self.wanted().values().map(line).collect()
     }
 
-    /// What is in force of that, and what else where nothing else may be. `ours`:
-    /// files that need not be named where a setting stands in one of them.
+    /// Returns the effective values of the desired settings, and also all other settings if `exact`
+    /// is set.
+    ///
+    /// A value that differs is followed by its location, unless that location is one of the
+    /// `managed_files`.
     pub(super) fn have(&self, host: &Facts, ours: &[String]) -> Result<BTreeSet<String>, String> {
         let answer = match host.asks.get(&self.ask) {
             Some(Fact::Present(answer)) => answer,
-            // The question itself is a script.
+            // The error quotes the query, which is a whole script, so keep only the end of the
+            // message.
             Some(Fact::Unreadable(why)) => {
                 return Err(why.rsplit_once(" failed ").map_or_else(
                     || why.clone(),
@@ -159,7 +165,8 @@ impl Live {
         Ok(self.form.read(answer).into_iter().filter_map(kept).collect())
     }
 
-    /// The line of a host's file that says so, where it is not one of ours.
+    /// Returns ` (PATH:LINE)` for the unmanaged file that sets `key` to `value`, or an empty string
+    /// if the output names none.
     fn place(&self, answer: &str, key: &str, value: &str, ours: &[String]) -> String {
         let says = |row: &str| {
             let mut parts = row.splitn(3, ':');
@@ -172,7 +179,8 @@ impl Live {
     }
 }
 
-/// Files of others that such a value names: a setting of theirs outweighs ours.
+/// Returns the unmanaged files that a value of the effective settings field names as overriding a
+/// desired setting.
 pub(super) fn places(value: &str) -> impl Iterator<Item = &str> {
     value.lines().filter_map(|line| {
         let (_, place) = line.strip_suffix(')')?.rsplit_once(" (/")?;
@@ -181,7 +189,8 @@ pub(super) fn places(value: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// How the two values of such a field differ, a clause each.
+/// Describes each difference between the actual and the desired value of the effective settings
+/// field.
 pub fn differences(have: &str, want: &str) -> Vec<String> {
     let (have, want): (BTreeSet<&str>, BTreeSet<&str>) = (have.lines().collect(), want.lines().collect());
     let name = |line: &str| line.split(' ').next().unwrap_or_default().to_owned();

@@ -1,4 +1,4 @@
-//! Owns the tests of what services say they use, and of how that is told.
+//! Tests for parsing effective settings and describing their differences.
 
 use super::*;
 
@@ -18,7 +18,7 @@ fn an_equals_sign_may_stand_between_spaces() {
     assert_eq!(read("a = b\nc=\td\ne  f\ng\n"), ["a b", "c d", "e f", "g"]);
 }
 
-/// A place is told where a file of somebody else says so, and only of what differs.
+/// A location is shown only for a setting that differs and is set in an unmanaged file.
 #[test]
 fn what_is_in_force_names_the_file_of_others_that_says_so() {
     let live: Live = serde_json::from_value(serde_json::json!({

@@ -1,48 +1,53 @@
-//! Owns what every kind of resource can say and do. Must not know any kind, nor how a
-//! script reaches a host.
+//! The trait that every kind of resource implements.
 
 use super::change::{self, Change, Fields, Have, Part};
 use super::{Joint, ResolveError, Resolver, Retire, Script};
 use crate::facts::{Facts, Needs, View};
 use crate::secret::Secret;
 
-/// Another resource that must be there first, where it is managed at all: its label, and why.
+/// The label of a resource that must be applied first if it is managed at all, and the reason.
 pub type Prerequisite = (String, &'static str);
 
-/// A file that hosts get from the bundle here.
+/// A file that a host can receive from the bundle on the control machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Packed {
-    /// Its name in the bundle, and where the host receives it.
+    /// The file's name, both in the bundle and on the host that receives it.
     pub file: String,
-    /// Where the bundle has it from.
+    /// The source from which the bundle obtains the file.
     pub from: String,
 }
 
-/// Pure functions of every kind, shared by plan and apply: a plan cannot lie.
+/// The behaviour of a kind of resource.
+///
+/// The methods never contact a host, and both `plan` and `apply` use them, so a plan shows the
+/// changes that `apply` would make.
 pub trait Manage: Retire {
-    /// What tells it from others of its kind: the second half of its label.
+    /// Returns the name that distinguishes the resource from others of its kind. It forms the
+    /// second half of the label.
     fn name(&self) -> String;
 
-    /// A kind without a name of its own has that of its step.
+    /// Passes the step's name to the resource, for kinds that have no name of their own.
     fn belongs_to(&mut self, _step: &str) {}
 
-    /// Every path that it makes, reads or removes.
+    /// Returns every path that the resource creates, reads or removes.
     fn paths(&self) -> Vec<&str>;
 
-    /// Which facts decide whether this is converged.
+    /// Adds the facts that determine whether the resource is converged.
     fn needs(&self, needs: &mut Needs);
 
-    /// What must be true, by name; `None` where the thing must be absent.
+    /// Returns the desired value of each field, or `None` if the resource must be absent.
     fn want(&self) -> Option<Fields>;
 
-    /// What is true, by the same names.
+    /// Returns the observed state, with the same field names as the desired state.
     fn have(&self, host: &Facts, cluster: &View) -> Have;
 
-    /// Whether it is this host's business at all: names may differ by system.
+    /// Returns whether the resource applies to this host. For example, package names may differ
+    /// between operating systems.
     fn concerns(&self, _host: &Facts) -> bool {
         true
     }
 
+    /// Returns the change that brings the resource from its actual state to its desired state.
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         if !self.concerns(host) {
             return Change::None;
@@ -50,96 +55,104 @@ pub trait Manage: Retire {
         change::compare(self.want(), self.have(host, cluster))
     }
 
-    /// What its host is asked for a diff, only where it changes; and what the question reads.
+    /// Returns a command that produces a detailed diff on the host, and the command's standard
+    /// input. The command runs only if the resource changes.
     fn dry_run(&self) -> Option<(String, Secret)> {
         None
     }
 
-    /// What would change, by the answer.
+    /// Parses the output of the diff query into the parts that would change.
     fn parts(&self, _said: &str) -> Vec<Part> {
         Vec::new()
     }
 
-    /// The script that makes `change` true.
+    /// Returns the script that makes `change`.
     fn apply(&self, change: &Change) -> Script;
 
-    /// The same, where one process can make it together with others.
+    /// Returns `change` as a bulk operation, if one process can make it together with other
+    /// changes.
     fn joint(&self, _change: &Change) -> Option<Joint<'_>> {
         None
     }
 
-    /// What `change` needs on its host, and the bundle may have.
+    /// Returns the files that `change` needs on the host and that the bundle may provide.
     fn packed(&self, _change: &Change) -> Vec<Packed> {
         Vec::new()
     }
 
-    /// Hands leadership from one member to another, before this host is disturbed.
+    /// Returns the script that transfers leadership from one member to another before this host is
+    /// disrupted.
     fn hand_over(&self, _from: &str, _to: &str) -> Option<Script> {
         None
     }
 
-    /// Fills in what needs facts, templates or secrets.
+    /// Fills in the values that depend on facts, templates or secrets.
     fn resolve(&mut self, _with: &dyn Resolver) -> Result<(), ResolveError> {
         Ok(())
     }
 
-    /// Name of a secret that is made for it where there is none yet.
+    /// Returns the name of a secret that must be generated for the resource if it does not exist
+    /// yet.
     fn secret(&self) -> Option<&str> {
         None
     }
 
-    /// Free text that says whether it is done, and whether it reads files only.
+    /// Returns the resource's guard command and its `confined` setting, which declares whether the
+    /// guard only reads files.
     fn guard(&self) -> Option<(&str, Option<bool>)> {
         None
     }
 
-    /// Its facts come from what other steps make: with one of them pending, a diff would
-    /// be a guess.
+    /// Returns whether the resource's facts depend on the results of other steps. If so, its diff
+    /// is deferred while any of those steps is pending.
     fn is_late(&self) -> bool {
         false
     }
 
-    /// Where its group's steps do it, a member is there; else it only disturbs one.
+    /// Returns whether this resource, as a step of a group, helps to create a member. If false, it
+    /// only disrupts an existing member.
     fn makes_member(&self) -> bool {
         true
     }
 
-    /// It finds what no configuration asks for.
+    /// Returns whether a difference is always drift, because no configuration can request it.
     fn is_unasked(&self) -> bool {
         false
     }
 
-    /// It reads a server that does not run yet: it is judged when that does.
+    /// Returns whether the resource queries a server that is not running yet, so that it must be
+    /// assessed later.
     fn is_early(&self, _host: &Facts) -> bool {
         false
     }
 
-    /// What it has to match comes with packages: it is judged once they are there.
+    /// Returns whether the desired state comes from installed packages, so that the resource must
+    /// be assessed after they are installed.
     fn follows_packages(&self) -> bool {
         false
     }
 
-    /// It is a member whose vote counts where others lean on its group.
+    /// Returns whether the resource is a voting member of its group's quorum.
     fn has_vote(&self) -> bool {
         false
     }
 
-    /// Packages that it runs, or makes a server run.
+    /// Returns the packages whose code the resource runs, directly or in a server.
     fn packages(&self) -> &[String] {
         &[]
     }
 
-    /// What serves stops for a moment when `change` is made.
+    /// Returns whether `change` briefly interrupts a service.
     fn disturbs(&self, _change: &Change) -> bool {
         false
     }
 
-    /// Templates from which comes what it wants.
+    /// Returns the templates from which the desired state is rendered.
     fn templates(&self) -> Vec<&str> {
         Vec::new()
     }
 
-    /// What is obvious: a file after its directory, a unit after its file.
+    /// Returns the implicit dependencies, such as a file's directory or a unit's unit file.
     fn after(&self) -> Vec<Prerequisite> {
         Vec::new()
     }

@@ -1,5 +1,17 @@
-//! Owns what one host must hold: the list of kinds, a row and a file each. Must not know
-//! how a script reaches a host, nor in which order.
+//! Resources: the files, packages, units and other objects that hacluster manages on a host.
+//!
+//! [`Kind`] holds a resource of any kind. The generic kinds each have a file in this directory, and
+//! the kinds for specific services are in `component`. Every kind implements [`ResourceKind`] and
+//! [`Removable`].
+//!
+//! A resource first lists the facts that it needs. After the probe, it resolves its templates and
+//! secrets through a [`Resolver`]. Comparing its desired fields with its [`ActualState`] yields a
+//! [`Change`], which the resource turns into a [`Script`]. Resources never contact a host
+//! themselves, and `plan` and `apply` use the same comparison. Secret content appears in fields
+//! only as a hash.
+//!
+//! A resource that is in a host's ledger but no longer in the configuration becomes an [`Orphan`],
+//! which is removed, kept or forgotten.
 
 mod assert;
 mod block;
@@ -84,8 +96,8 @@ use crate::shared::Shared;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// Hands all kinds to a macro: the word in a playbook and the type. A step has lists of
-/// packages and sysctls, so those two stand apart.
+/// Invokes a macro with the playbook key and the type of each kind. Packages and sysctls are
+/// excluded because a step declares them as lists.
 macro_rules! each_kind {
     ($then:ident) => {
         $then! {
@@ -127,20 +139,20 @@ pub(crate) use each_kind;
 
 macro_rules! kinds {
     ($($word:ident $kind:ident,)*) => {
-        /// One resource of one kind; hosts that have it alike share it.
+        /// A resource of any kind. Hosts with equal resources share one value.
         #[derive(Debug, Clone, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
         pub enum Kind {
             Package(Shared<Package>),
             Sysctl(Shared<Sysctl>),
             $($kind(Shared<$kind>),)*
-            /// What is no more asked for, of any kind.
+            /// An orphaned resource of any kind.
             #[serde(skip)]
             Gone(Shared<Gone>),
         }
 
         impl Kind {
-            /// As playbooks write them.
+            /// The names of all kinds, as written in playbooks.
             pub const WORDS: &[&str] = &[$(stringify!($word),)* "package", "sysctl"];
 
             fn word(&self) -> &'static str {
@@ -175,12 +187,12 @@ macro_rules! kinds {
 each_kind!(kinds);
 
 impl Kind {
-    /// Kind and name as they stand in a resource's id: `file:/etc/hosts`.
+    /// Returns the kind and name as they appear in a resource id, such as `file:/etc/hosts`.
     pub fn label(&self) -> String {
         format!("{}:{}", self.word(), self.manage().name())
     }
 
-    /// A path and the text that is to be there, whole or as a part.
+    /// Returns the path and the resolved content of a `file` or `block` resource.
     pub(crate) fn text(&self) -> Option<(&str, &Secret)> {
         match self {
             Self::File(file) => Some((&file.path, file.text.as_ref()?)),
@@ -189,15 +201,16 @@ impl Kind {
         }
     }
 
-    /// What a ledger must hold to undo it without its step; `None` for what nothing can
-    /// undo. No content of a file: it may hold secrets.
+    /// Returns the data that the ledger needs to remove this resource after its step is deleted, or
+    /// `None` if the resource cannot be removed. File content is omitted because it may contain
+    /// secrets.
     pub fn undo(&self) -> Option<Value> {
         match self {
             Self::File(file) => {
                 Some(json!({ "file": { "path": file.path, "owner": file.owner, "group": file.group } }))
             }
             Self::Block(block) => Some(json!({ "block": { "path": block.path } })),
-            // Its objects are written down in the cluster.
+            // The manifest's objects are recorded in the Kubernetes cluster.
             Self::Manifest(manifest) => Some(json!({ "manifest": { "name": manifest.name } })),
             Self::Gone(_) => None,
             _ if self.manage().removal() == Removal::Never => None,

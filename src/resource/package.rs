@@ -1,6 +1,7 @@
-//! Owns the kind `package`: one Debian package, installed or not. All packages
-//! of a host are installed in one transaction, which the executor asks for here.
-//! Must not know which playbook wants it.
+//! The `package` resource: a Debian package that is installed or absent.
+//!
+//! The executor installs all packages of a host in one transaction, using
+//! [`Package::install_script`].
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -20,17 +21,17 @@ pub struct Package {
     pub name: String,
     #[serde(default)]
     pub absent: bool,
-    /// The one version that is right; without, any is that is there.
+    /// The required version. If it is unset, any installed version is accepted.
     #[serde(default)]
     pub version: Option<String>,
-    /// The operating systems it is for; on others it is nobody's business.
+    /// The operating systems to which the package applies. It is ignored on all others.
     #[serde(default)]
     pub on: Systems,
 }
 
 impl Package {
-    /// One transaction for all `packages`. Their own scripts neither stop nor
-    /// restart the units `held`.
+    /// Returns a script that installs all `packages` in one transaction. Maintainer scripts are
+    /// kept from stopping or restarting the `protected_units`.
     pub fn install(packages: &[&Self], held: &[String]) -> Script {
         let mut text = String::from("export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l\n");
         if !held.is_empty() {
@@ -48,12 +49,12 @@ impl Package {
         Script::new(text)
     }
 
-    /// As apt takes it: `NAME=VERSION`.
+    /// Returns the argument for apt: `NAME=VERSION`, or `NAME` if no version is required.
     fn exact(&self) -> String {
         self.version.as_ref().map_or_else(|| self.name.clone(), |version| format!("{}={version}", self.name))
     }
 
-    /// The field that says which version is installed.
+    /// The name of the field that holds the installed version.
     pub const VERSION: &str = "version";
 }
 
@@ -83,7 +84,8 @@ impl Manage for Package {
             Some(Fact::Present(package)) if package.installed() => {
                 Have::Fields(fields([("installed", "yes"), (Self::VERSION, &package.version)]))
             }
-            // Only its configuration is left (`rc`, `pc`, `hc`), or nothing.
+            // Either only configuration files remain (`rc`, `pc`, `hc`), or the package is not
+            // installed.
             Some(Fact::Present(package)) if package.status.ends_with(['c', 'n']) => Have::Absent,
             Some(Fact::Absent) => Have::Absent,
             Some(Fact::Present(package)) => {
@@ -123,7 +125,7 @@ impl Retire for Package {
         needs.removals.insert(self.name.clone());
     }
 
-    /// Packages that would go with it and that are none of those that go anyway.
+    /// Blocks the removal if apt would also remove packages that are not due for removal.
     fn kept_by(&self, with: &BTreeSet<String>, host: &Facts) -> Result<Option<String>, String> {
         let takes = match host.removals.get(&self.name) {
             Some(Fact::Present(takes)) => takes,
@@ -136,7 +138,8 @@ impl Retire for Package {
         Ok((!more.is_empty()).then(|| format!("its removal would also remove {}", some(&more))))
     }
 
-    /// Takes along only what is named: asked of apt once more right before.
+    /// Returns a script that first checks with apt again that no packages other than `also_removed`
+    /// would be removed too.
     fn remove(&self, with: &BTreeSet<String>) -> Option<Script> {
         let names = words(std::iter::once(self.name.as_str()).chain(with.iter().map(String::as_str)));
         Some(Script::new(format!("hac_remove {names}")))

@@ -1,21 +1,22 @@
-//! Owns how a path on a host is written, and what must be there before it. Must not know
-//! what lies there.
+//! Validates paths on hosts and derives their implicit prerequisites.
 
 use super::Prerequisite;
 
-/// The directories in which it lies.
+/// Returns a prerequisite for each ancestor directory of `path`, except the root.
 pub(crate) fn parents(path: &str) -> Vec<Prerequisite> {
     let ends = path.match_indices('/').map(|(at, _)| at).filter(|at| *at > 0);
     ends.map(|end| (format!("directory:{}", &path[..end]), "its directory comes first")).collect()
 }
 
-/// Whose it is.
+/// Returns the prerequisites for the user and the group that own a path.
 pub(super) fn owners(owner: &str, group: &str) -> [Prerequisite; 2] {
     [(format!("user:{owner}"), "its owner comes first"), (format!("group:{group}"), "its group comes first")]
 }
 
-/// What is wrong with how a path is written. `joined`: a slash at the end of one of
-/// its parts may make two of one.
+/// Returns the reason why `path` is invalid, if it is.
+///
+/// If `is_joined` is true, the path was assembled from parts that may end with a slash, so doubled
+/// and trailing slashes are allowed.
 pub fn fault(path: &str, joined: bool) -> Option<&'static str> {
     let parts = || path.split('/').skip(1);
     if !path.starts_with('/') {

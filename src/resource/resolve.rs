@@ -1,19 +1,20 @@
-//! Owns what filling in may need that a step's own text does not hold: templates,
-//! secrets, the clock. Must not know any kind.
+//! Gives resources access to the inputs that a step does not contain: templates, secrets, facts and
+//! the clock.
 
 use crate::facts::Facts;
 use crate::secrets::Secrets;
 
-/// What a resource may ask for when its content is filled in: after the probe,
+/// The source from which a resource fills in its content. Resources are resolved after the probe,
 /// because templates may read facts.
 pub trait Resolver {
-    /// Renders a template by name for the resource's host.
+    /// Renders the template called `name` for the resource's host.
     fn template(&self, name: &str) -> Result<String, ResolveError>;
-    /// The cluster's secrets; `None` where they are not at hand (`drift-check`).
+    /// Returns the cluster's secrets, or `None` if they are unavailable, as in `drift-check`.
     fn secrets(&self) -> Option<&Secrets>;
-    /// What its host told; for what may already be there in another form.
+    /// Returns the facts of the resource's host, so that a resource can reuse a value that already
+    /// exists in another form.
     fn facts(&self) -> &Facts;
-    /// Seconds since 1970.
+    /// Returns the current Unix time in seconds.
     fn now(&self) -> u64;
 }
 
@@ -27,7 +28,8 @@ pub enum ResolveError {
     Io(#[from] std::io::Error),
     #[error("the secret {0} {1}")]
     Password(String, crate::scram::PasswordError),
-    /// Nothing is wrong: it just cannot be known without the secrets.
+    /// The secrets are unavailable, so the desired state is unknown. This does not indicate a
+    /// fault.
     #[error("needs the secrets, which are not at hand")]
     NoSecrets,
 }

@@ -1,33 +1,36 @@
-//! Owns how a resource goes that nothing asks for any more: whether, when, and what must
-//! be known first. Must not know ledgers.
+//! Defines how each kind of resource is removed once it is orphaned: whether, in which order, and
+//! under which conditions.
 
 use std::collections::BTreeSet;
 
 use super::{Have, Script};
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 
-/// The order in which things go on a host: the reverse of how they came.
+/// The stages in which orphaned resources are removed from a host, in the reverse order of their
+/// creation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Turn {
     Members = 1,
-    /// Nothing of a host goes while one of them stays.
+    /// Running services. If a service cannot be stopped, the host's data directories are kept. If
+    /// it is a group member, all later stages on the host are blocked.
     Services,
     Things,
     Packages,
     Directories,
     Users,
     Groups,
-    /// They keep a service away that a package would start.
+    /// Masked units, which come last because a mask keeps a package from starting its service.
     Masks,
 }
 
-/// What becomes of a resource that nothing asks for any more.
+/// The policy for removing an orphaned resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Removal {
-    /// What it did cannot be undone, or needs no undoing.
+    /// The resource's effect cannot be undone, or does not need to be.
     Never,
     In(Turn),
-    /// It goes only where data may go: why it stays else, and what would be lost.
+    /// The resource is removed only if data loss is allowed. `why` explains why it is kept
+    /// otherwise, and `lost` describes the data that would be lost.
     WithData {
         turn: Turn,
         why: &'static str,
@@ -35,62 +38,71 @@ pub enum Removal {
     },
 }
 
-/// Where packages and databases lie, as paths lie in a directory.
+/// The container name for packages. Like `DATABASES`, it plays the role that a directory plays for
+/// files.
 pub(super) const PACKAGES: &str = "packages";
 pub(crate) const DATABASES: &str = "databases";
 
+/// The removal behaviour of a kind of resource.
 pub trait Retire {
-    /// Each kind decides: a silent default would leave things behind, or destroy data.
+    /// Returns the removal policy. There is no default, because a wrong policy would either leave
+    /// resources behind or destroy data.
     fn removal(&self) -> Removal;
 
-    /// Prepares it for its end. `last`: with it goes its group.
+    /// Prepares the resource for removal. `_is_last` is true if its whole group is removed with it.
     fn leave(&mut self, _last: bool) {}
 
-    /// What holds it for all members of its group, where it has no host of its own.
+    /// Returns the name of the service that stores the resource for all members of its group, if
+    /// the resource does not belong to a single host.
     fn shared_in(&self) -> Option<&'static str> {
         None
     }
 
-    /// Where it lies, and its name there, where that is no path.
+    /// Returns the resource's container and its name in that container, if the resource is not
+    /// identified by a path.
     fn within(&self) -> Option<(&str, &str)> {
         None
     }
 
-    /// Where other things may lie that go with it.
+    /// Returns the container whose other entries may be removed together with this resource.
     fn takes_along(&self) -> Option<&str> {
         None
     }
 
-    /// What is left of it, where that is not what is there.
+    /// Returns the part of the resource that remains to be removed, or `None` to use its ordinary
+    /// actual state.
     fn left(&self, _host: &Facts, _cluster: &View) -> Option<Have> {
         None
     }
 
-    /// Which facts decide whether it can go.
+    /// Adds the facts that determine whether the resource can be removed.
     fn ask(&self, _needs: &mut Needs) {}
 
-    /// Why it stays, where `with` goes too; an error where that is not known.
+    /// Returns the reason why the resource must be kept even if `_also_removed` is removed too.
+    /// Fails if the facts are insufficient to decide.
     fn kept_by(&self, _with: &BTreeSet<String>, _host: &Facts) -> Result<Option<String>, String> {
         Ok(None)
     }
 
-    /// A removal of its own, where `with` may go too.
+    /// Returns a dedicated removal script that may also remove `_also_removed`, or `None` to use
+    /// the ordinary apply script.
     fn remove(&self, _with: &BTreeSet<String>) -> Option<Script> {
         None
     }
 
-    /// It tells its group that it leaves, and so needs what a change needs.
+    /// Returns whether the resource deregisters from its group on removal. If so, it must be
+    /// resolved first, as for any other change.
     fn says_goodbye(&self) -> bool {
         false
     }
 
-    /// It takes out members that are not asked for any more.
+    /// Returns whether the resource removes members that are no longer configured from their group.
     fn takes_members_out(&self) -> bool {
         false
     }
 }
 
-/// The first names, and how many more.
+/// Lists the first four names and counts the rest.
 pub(super) fn some(names: &[&str]) -> String {
     const NAMED: usize = 4;
     let more = names.len().saturating_sub(NAMED);
@@ -98,7 +110,8 @@ pub(super) fn some(names: &[&str]) -> String {
     if more > 0 { format!("{first} and {more} more") } else { first }
 }
 
-/// What was put there is gone already where something of another type lies.
+/// Returns `Absent` if `path` exists with a type other than `kind`, because the managed object is
+/// then already gone.
 pub(super) fn other_type(host: &Facts, path: &str, kind: PathType) -> Option<Have> {
     let found = host.paths.get(path).and_then(Fact::present)?;
     (found.kind != kind).then_some(Have::Absent)

@@ -1,10 +1,12 @@
-//! Owns the text of a step: a POSIX sh fragment that may hold secrets, so it
-//! has no `Display` and travels on stdin only. Must not know any host.
+//! The POSIX sh script of a step.
+//!
+//! A script may contain secrets, so it does not implement `Display` and is sent only on standard
+//! input.
 
 use crate::secret::Secret;
 use crate::shell::quote;
 
-/// Shell functions that every batch begins with.
+/// The shell functions that are defined at the start of every batch.
 pub const PRELUDE: &str = concat!(
     "hac_units_pl='",
     include_str!("../facts/units.pl"),
@@ -21,7 +23,7 @@ pub const PRELUDE: &str = concat!(
     include_str!("confirm.sh")
 );
 
-/// One step's shell text. It runs in a subshell with `set -eu`.
+/// The shell code of one step, which runs in a subshell with `set -eu`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Script(Secret);
 
@@ -34,8 +36,8 @@ impl Script {
         self.0.expose()
     }
 
-    /// The same outside of a batch, with all that a batch gives its steps. Only what downloads
-    /// asks `proxy`.
+    /// Returns the script with the functions and temporary directory that a batch provides, so that
+    /// it can run on its own. Only downloads and apt use `proxy`.
     pub fn alone(&self, proxy: Option<&str>) -> String {
         format!(
             "HAC_TMP=$(mktemp -d) || exit 1\nhac_proxy={}\n{PRELUDE}\ntrap 'rm -rf \"$HAC_TMP\"; hac_settle' EXIT\nset -eu\n{}",
@@ -51,7 +53,8 @@ mod tests {
 
     use super::*;
 
-    /// `upgrade` could install nothing, as that wants a folder.
+    /// `upgrade` runs scripts outside a batch, and installing packages needs the temporary
+    /// directory.
     #[test]
     fn a_step_alone_has_what_a_batch_gives() {
         let text = Script::new("echo cause >\"$HAC_TMP/cause\"; echo \"$hac_proxy\"")

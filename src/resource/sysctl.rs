@@ -1,5 +1,6 @@
-//! Owns the kind `sysctl`: one live kernel setting. The file that keeps it over
-//! a reboot is a `file` of the same step. Must not know which setting is wise.
+//! The `sysctl` resource: the runtime value of one kernel setting.
+//!
+//! A `file` resource from the same step makes the value persist across reboots.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +17,7 @@ pub struct Sysctl {
 }
 
 impl Sysctl {
-    /// The value with single spaces, as it is read back.
+    /// Returns the value with its whitespace collapsed, as the probe reports it.
     fn plain(&self) -> String {
         self.value.split_whitespace().collect::<Vec<_>>().join(" ")
     }
@@ -41,7 +42,8 @@ impl Manage for Sysctl {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         match host.sysctls.get(&self.key) {
-            // A container shares its host's kernel: only `net.*` is its own.
+            // A container shares its host's kernel and can set only `net.*`, so other keys count as
+            // converged.
             _ if host.identity.container && !self.key.starts_with("net.") => {
                 Have::Fields(fields([("value", &self.plain())]))
             }
@@ -53,7 +55,8 @@ impl Manage for Sysctl {
     }
 
     fn apply(&self, _change: &Change) -> Script {
-        // As sysctl(8): `net.ipv4.conf.eth0/100.rp_filter` is interface eth0.100.
+        // Dots and slashes are swapped as in sysctl(8): `net.ipv4.conf.eth0/100.rp_filter` refers
+        // to the interface eth0.100.
         let swap = |c| match c {
             '.' => '/',
             '/' => '.',
@@ -69,7 +72,8 @@ impl Retire for Sysctl {
         Removal::In(Turn::Things)
     }
 
-    /// Of the value that was there before: still to be set back, or not.
+    /// Returns `Absent` once the original value is restored. For an orphaned sysctl, `value` holds
+    /// that original value.
     fn left(&self, host: &Facts, cluster: &View) -> Option<Have> {
         let back =
             matches!(self.have(host, cluster), Have::Fields(have) if Some(&have) == self.want().as_ref());

@@ -1,5 +1,5 @@
-//! Owns the tests of how kinds look from outside: their names, what undoes them, what comes
-//! before them. Must not look at what one does.
+//! Tests of the static properties of resource kinds: labels, defaults, paths, prerequisites and
+//! removal records.
 
 mod ends;
 mod on_hosts;
@@ -144,7 +144,7 @@ fn a_change_is_work_unless_a_host_stays_as_it_is() {
     assert_eq!(all.map(|change| change.is_work()), [false, false, true, true]);
 }
 
-/// Patroni's configuration is the only one that all members take over at once.
+/// The Patroni configuration is the only one that reaches all members at once.
 #[test]
 fn a_configuration_of_all_is_tried_and_may_go_back() {
     let words = ["template", "url", "ca", "identity", "data", "bin"];
@@ -181,8 +181,8 @@ fn systemd_reads_a_units_own_files_and_those_of_its_template() {
     }
 }
 
-/// What its own step no longer says stands in a ledger: no content, and nothing of
-/// what cannot be undone.
+/// The record contains no file content, and there is no record for a resource that cannot be
+/// removed.
 #[test]
 fn a_ledger_holds_what_undoes_a_thing() {
     let undo = |of: Value| kind(of).undo();

@@ -1,5 +1,5 @@
-//! Owns the kind `unit`: a systemd unit's state, enablement, mask, and the
-//! restart it may owe. Must not know what the unit serves.
+//! The `unit` resource: whether a systemd unit is running, enabled or masked, and whether it has a
+//! pending restart.
 
 use serde::{Deserialize, Serialize};
 
@@ -22,33 +22,33 @@ pub struct Unit {
     pub enabled: Option<bool>,
     #[serde(default)]
     pub masked: bool,
-    /// What a step that notifies this unit makes it do.
+    /// The action that the unit takes when a step notifies it.
     #[serde(default)]
     pub on_change: OnChange,
     /// A read-only check that must pass after a start, restart or reload.
     #[serde(default)]
     pub healthy: Option<String>,
-    /// Seconds the check may take to pass.
+    /// The number of seconds within which the health check must pass.
     #[serde(default = "patience")]
     pub patience: u32,
-    /// Seconds it must stay well after a restart or reload, or its old files come back; 3 where
-    /// nothing is said. With 0 it is looked at once.
+    /// The number of seconds for which the unit must stay healthy after a restart or reload.
+    /// Otherwise its previous files are restored. The default is 3, and 0 checks only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub min_healthy: Option<u8>,
-    /// Packages it runs: when one of them is updated, it owes a restart. Their own
-    /// scripts leave it alone meanwhile.
+    /// The packages whose code the unit runs. Updating one of them causes a pending restart, and
+    /// their maintainer scripts are kept from restarting the unit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub packages: Vec<String>,
-    /// Questions to it while it runs: what it uses.
+    /// The queries that read the effective settings of the running service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub live: Vec<Live>,
-    /// Files and folders it reads only at a start or reload.
+    /// The files and directories that the service reads only when it starts or reloads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reads: Vec<String>,
-    /// Files that hacluster keeps on its host.
+    /// The files that hacluster manages on the unit's host.
     #[serde(skip)]
     pub ours: Shared<Vec<String>>,
-    /// Files of others that may go, or `all`.
+    /// The unmanaged files that the user allows to be removed, or `all`.
     #[serde(skip)]
     pub adopt: Vec<String>,
 }
@@ -62,14 +62,16 @@ fn yes(value: bool) -> &'static str {
 }
 
 impl Unit {
-    /// The full name systemd uses.
+    /// Returns the unit's name with its suffix, which defaults to `.service`.
     pub fn full_name(&self) -> String {
         if self.name.contains('.') { self.name.clone() } else { format!("{}.service", self.name) }
     }
 
-    /// Whether it starts at boot. What has no `[Install]` of its own cannot be
-    /// changed, so it counts as wanted; `enabled-runtime` ends with the boot, so
-    /// it counts as whatever is not wanted.
+    /// Returns whether the unit counts as enabled at boot.
+    ///
+    /// A unit without its own `[Install]` section cannot be enabled or disabled, so it always
+    /// matches the desired value. `enabled-runtime` lasts only until the next boot, so it never
+    /// matches.
     fn is_enabled(&self, file_state: &str) -> bool {
         match file_state {
             "enabled" => true,
@@ -79,7 +81,8 @@ impl Unit {
         }
     }
 
-    /// What systemd says of it; else what stands in its place.
+    /// Returns the state that systemd reported for the unit. If there is none, the error is the
+    /// absent or unreadable state to report instead.
     pub(super) fn fact<'a>(&self, host: &'a Facts) -> Result<&'a UnitFact, Have> {
         let name = self.full_name();
         match host.units.get(&name) {
@@ -90,7 +93,7 @@ impl Unit {
         }
     }
 
-    /// The field that says a unit runs with what is on disk.
+    /// The name of the field that shows whether the unit runs with the configuration on disk.
     pub const CONFIGURATION: &str = CONFIGURATION;
 
     fn changed<'a>(&'a self, change: &'a Change) -> UnitChange<'a> {
@@ -172,7 +175,7 @@ impl Manage for Unit {
             (Self::CONFIGURATION, &owes),
         ]);
         have.extend(live);
-        // What is known to differ is said first.
+        // A known difference takes precedence over effective settings that could not be read.
         let same =
             || self.want().is_some_and(|want| want.iter().all(|(name, value)| have.get(name) == Some(value)));
         match unknown.filter(|_| same()) {

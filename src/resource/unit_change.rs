@@ -1,23 +1,23 @@
-//! Owns the calls that make a change of a unit true. Must not know how it was found.
+//! Builds the commands that apply a change to a systemd unit.
 
 use super::change::{Change, Field, owed};
 use super::unit_state::State;
 use super::{Joint, Script};
 use crate::shell::quote;
 
-/// The field that says a unit runs with what is on disk.
+/// The name of the field that shows whether the unit runs with the configuration on disk.
 pub(super) const CONFIGURATION: &str = "configuration";
 
-/// What differs in a unit that is neither masked nor to go.
+/// A change to a unit that is not being masked or removed.
 pub(super) struct UnitChange<'a> {
-    /// As systemd calls it.
+    /// The unit's full name, including its suffix.
     pub name: String,
     pub state: Option<State>,
-    /// Seconds that its check may take to pass, and the check.
+    /// The timeout of the health check in seconds, and its command.
     pub healthy: Option<(u32, &'a str)>,
-    /// Seconds that it must stay well.
+    /// The number of seconds for which the unit must stay healthy.
     pub min_healthy: Option<u8>,
-    /// Calls that remove files of others.
+    /// The commands that remove unmanaged files.
     pub drops: Option<String>,
     pub change: &'a Change,
 }
@@ -31,12 +31,12 @@ impl UnitChange<'_> {
         calls.extend(self.drops.clone());
         calls.extend(self.change.to("enabled").map(|enabled| match enabled {
             "yes" => format!("hac_enable {name}"),
-            // One call removes only its own kind of link.
+            // Each call removes either the persistent or the runtime links, not both.
             _ => format!("systemctl disable {name}\nsystemctl disable --runtime {name}"),
         }));
         calls.push(format!("hac_reload_units {name}"));
         if self.from("state") == Some("failed") {
-            // A unit that failed too often in a row refuses to start.
+            // systemd refuses to start a unit that has hit its start limit.
             calls.push(format!("systemctl reset-failed {name}"));
         }
         calls.extend(self.min_healthy.map(|seconds| format!("hac_min_healthy {seconds}")));
@@ -48,7 +48,8 @@ impl UnitChange<'_> {
         Script::new(calls.join("\n"))
     }
 
-    /// Where an inactive unit only starts, and is perhaps enabled.
+    /// Returns a bulk operation if the change only starts an inactive unit, and possibly enables
+    /// it.
     pub(super) fn joint(self) -> Option<Joint<'static>> {
         let plain = |field: &Field| match &*field.name {
             "state" => field.from == "inactive",
@@ -59,11 +60,12 @@ impl UnitChange<'_> {
         starts.then(|| Joint::Start { unit: self.name, enable: self.change.to("enabled").is_some() })
     }
 
-    /// What systemctl is told.
+    /// Returns the systemctl command that the change requires, if any.
     fn verb(&self) -> Option<&'static str> {
         match (self.change.to("state"), self.state, self.from(CONFIGURATION).and_then(owed)) {
             (Some("active"), _, None) => Some("start"),
-            // One that is still starting does so with what it read before.
+            // A unit that is still starting has already read its old configuration, so it needs a
+            // restart.
             (Some("active"), ..) | (None, Some(State::Started), Some("restart")) => Some("restart"),
             (Some(_), ..) => Some("stop"),
             (None, Some(State::Started), Some("reload")) => Some("reload"),

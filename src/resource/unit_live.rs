@@ -1,5 +1,5 @@
-//! Owns what of a running unit cannot be seen in its files: what it uses, whether it
-//! read them since they changed, whose files set it otherwise. Must not know services.
+//! Detects drift in a running unit that its managed files do not show: different effective
+//! settings, files that changed since it read them, and unmanaged overrides.
 
 use std::collections::BTreeSet;
 
@@ -9,17 +9,17 @@ use super::{Field, Unit};
 use crate::facts::{Fact, Facts, UnitFact};
 use crate::shell::quote;
 
-/// What a running service uses, a setting a line.
+/// The name of the field that lists the service's effective settings, one per line.
 pub const IN_FORCE: &str = "in force";
-/// Which of its files a unit has read.
+/// The name of the field that shows whether the unit has read the current version of its files.
 pub const READ: &str = "has read";
-/// Files of others that set it otherwise.
+/// The name of the field that lists the unmanaged overrides to be removed.
 pub(super) const OTHERS: &str = "files of others";
 
-/// All of them.
+/// The names of all fields that describe the running service.
 pub const LIVE: [&str; 3] = [IN_FORCE, READ, OTHERS];
 
-/// A field that says how a unit runs, not how it is set up.
+/// Returns whether `field` describes how a unit is running rather than how it is set up.
 pub fn runs_otherwise(field: &Field) -> bool {
     field.name == Unit::CONFIGURATION || LIVE.contains(&field.name.as_str())
 }
@@ -40,7 +40,7 @@ impl Unit {
         want
     }
 
-    /// The same of the unit that runs; why not, where its service does not say.
+    /// Returns the actual values of the live fields, or the reason why they could not be read.
     pub(super) fn have_live(&self, unit: &UnitFact, host: &Facts) -> Result<Fields, String> {
         let mut have = self.want_live();
         if let Some(value) = have.get_mut(IN_FORCE) {
@@ -61,8 +61,10 @@ impl Unit {
         Ok(have)
     }
 
-    /// A file that changed after it was read; a debt says so itself. A time that is
-    /// still to come was stamped by a clock that went wrong.
+    /// Returns the newest file that changed after the unit last started or reloaded.
+    ///
+    /// Returns `None` if a restart or reload is already pending, because that is reported
+    /// separately. A timestamp in the future comes from a wrong clock and is ignored.
     fn unread(&self, unit: &UnitFact, host: &Facts) -> Result<Option<String>, String> {
         let owes = host.debts.contains_key(&self.full_name());
         let Some(read) = unit.read.filter(|_| !owes) else { return Ok(None) };
@@ -78,14 +80,16 @@ impl Unit {
         Ok(newest.filter(late).map(|(_, path)| path.clone()))
     }
 
-    /// Files that set it otherwise and are neither ours nor came with a package or a
-    /// generator. A unit file of somebody's own stands in the way of a package's only.
+    /// Returns the unit's files that come from neither hacluster, a package nor a generator.
+    ///
+    /// Drop-ins always count. A custom unit file counts only if the unit comes from a package,
+    /// because it then shadows the package's unit file.
     pub fn others<'a>(&'a self, unit: &'a UnitFact) -> impl Iterator<Item = &'a str> {
         let package = !self.packages.is_empty();
         let by_hand = |path: &str| {
             let placed =
                 ["/etc/systemd/", "/run/systemd/", "/usr/local/"].iter().any(|at| path.starts_with(at));
-            // Containers' generators write those for all services.
+            // In containers, generators write drop-ins under /run that apply to all services.
             let made = path.starts_with("/run/systemd/generator")
                 || (path.starts_with("/run/") && path.contains("/service.d/"));
             placed && !made
@@ -97,18 +101,20 @@ impl Unit {
         })
     }
 
-    /// Whether it is a file of somebody else in a folder that the unit reads whole.
+    /// Returns whether `path` is an unmanaged file in a configuration directory that the unit
+    /// reads.
     fn may_drop(&self, path: &str) -> bool {
         let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
         self.reads.iter().any(|own| own == folder) && !self.ours.iter().any(|own| own == path)
     }
 
-    /// Whether the user said that it may go.
+    /// Returns whether the user allowed `path` to be removed with `--adopt`.
     pub fn may_lose(&self, path: &str) -> bool {
         self.adopt.iter().any(|own| own == "all" || own == path)
     }
 
-    /// Why neither a reload nor a restart helps: somebody's file outweighs ours.
+    /// Returns an explanation if an unmanaged file overrides a desired setting, so that neither a
+    /// reload nor a restart would help.
     pub(super) fn outweighed(&self, change: &Change) -> Option<String> {
         let fields = change.fields();
         let in_force = fields.iter().find(|field| field.name == IN_FORCE)?;
@@ -123,7 +129,8 @@ impl Unit {
         only.then(|| format!("{}: {way}", differences(&in_force.from, &in_force.to).join("; ")))
     }
 
-    /// Whether systemd would read a file at `path` for it: its own, or a drop-in.
+    /// Returns whether a file at `path` could configure the unit: as its unit file, as a drop-in,
+    /// or as an unmanaged file in a directory that it reads.
     pub fn may_be_set_by(&self, path: &str) -> bool {
         let full = self.full_name();
         let template = full
@@ -141,7 +148,8 @@ impl Unit {
         self.others(unit).filter(|path| self.may_lose(path)).map(str::to_owned).collect()
     }
 
-    /// Removes what is not ours and may go; its content is kept.
+    /// Returns the commands that remove the unmanaged files that the user allowed to be removed. A
+    /// backup of each file is kept.
     pub(super) fn drop_others(&self, change: &Change) -> Option<String> {
         let from =
             |name: &str| change.fields().iter().find(|f| f.name == name).map_or("", |f| f.from.as_str());

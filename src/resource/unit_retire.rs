@@ -1,4 +1,4 @@
-//! Owns the end of a unit that nothing asks for any more. Must not know what it serves.
+//! Removes an orphaned `unit` resource by stopping, disabling or unmasking the unit.
 
 use super::change::{Have, fields};
 use super::{Removal, Retire, Script, State, Turn, Unit};
@@ -6,7 +6,8 @@ use crate::facts::{Facts, View};
 use crate::shell::quote;
 
 impl Unit {
-    /// What is left of what was asked for: it runs, starts at boot, is masked.
+    /// Returns whether any state that the resource requested is still in effect: running, enabled
+    /// or masked.
     fn remains(&self, host: &Facts) -> Have {
         let unit = match self.fact(host) {
             Ok(unit) => unit,

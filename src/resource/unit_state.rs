@@ -1,4 +1,4 @@
-//! Owns the words for what a unit is to be and to do. Must not know how it does that.
+//! The values of a unit's `state` and `on_change` keys.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,11 +1,11 @@
-//! Owns the restart that a server owes to an update of its packages: it runs
-//! with what was there before. Must not know who updated them, nor when it pays.
+//! Detects that a server needs a restart because its packages were updated after it started.
 
 use crate::facts::{Fact, Facts, PackageFact};
 
-/// The package among `packages` whose files are newer than the start of the
-/// server that runs them, in a clause. In whole seconds: a package's own script
-/// may restart its server in the very second.
+/// Returns a message naming the first of `packages` that was unpacked after the server started.
+///
+/// Times are compared in whole seconds, because a maintainer script may restart the server within
+/// the second in which the package is unpacked.
 pub(crate) fn overdue(packages: &[String], started: Option<u64>, host: &Facts) -> Option<String> {
     let started = started?;
     let newer = |name: &&String| {
@@ -16,7 +16,8 @@ pub(crate) fn overdue(packages: &[String], started: Option<u64>, host: &Facts) -
     Some(format!("{name} was updated to {version} after it started"))
 }
 
-/// A time that is still to come was stamped by a clock that went wrong.
+/// Returns whether the package was unpacked after `started`. A timestamp in the future comes from a
+/// wrong clock and is ignored.
 fn late(package: &PackageFact, started: u64, host: &Facts) -> bool {
     let passed = |time: &u64| host.identity.time == 0 || *time <= host.identity.time;
     package.installed() && package.unpacked.filter(passed).is_some_and(|unpacked| unpacked > started)

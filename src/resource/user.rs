@@ -1,5 +1,4 @@
-//! Owns the kind `user`: an account and the groups it is in.
-//! Must not know passwords: no account made here has one.
+//! The `user` resource: a system account without a password, and its group memberships.
 
 use serde::{Deserialize, Serialize};
 
@@ -16,7 +15,7 @@ pub struct User {
     pub home: String,
     #[serde(default = "shell")]
     pub shell: String,
-    /// Groups it must be in, besides its own.
+    /// The supplementary groups to which the user must belong.
     #[serde(default)]
     pub groups: Vec<String>,
 }
@@ -30,8 +29,11 @@ fn shell() -> String {
 }
 
 impl User {
-    /// Its group may be there already, which `useradd --user-group` refuses. `--groups` refuses
-    /// one that is not there yet, its own too.
+    /// Returns the script that creates the user.
+    ///
+    /// The primary group is created separately, because `useradd --user-group` fails if the group
+    /// exists, and `--groups` fails for any group that does not exist yet, including the user's
+    /// own.
     fn create(&self) -> Script {
         let (name, groups) = (quote(&self.name), self.groups.join(","));
         let groups = ["--groups", &groups].into_iter().filter(|_| !groups.is_empty());
@@ -91,8 +93,9 @@ impl Manage for User {
             return self.create();
         }
         let mut calls = Vec::new();
-        // The prefix is the host itself, written so that a process of the user does not matter:
-        // another home is a word in a file, and the process keeps the one it has.
+        // `--prefix /.` still refers to the host's root, but makes usermod skip its check for
+        // running processes. That is safe because only /etc/passwd changes, and running processes
+        // keep their old home.
         for (field, option) in [("home", "--prefix /. --home"), ("shell", "--shell")] {
             if let Some(to) = change.to(field) {
                 calls.push(format!("usermod {option} {} {name}", quote(to)));

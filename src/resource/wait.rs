@@ -1,5 +1,5 @@
-//! Owns the kind `wait`: a health check that must pass several times in a row
-//! before anything that depends on it goes on. Must not change anything.
+//! The `wait` resource: a read-only health check that must pass several times in a row before
+//! dependent steps run.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use super::{Manage, Removal, Retire, Script};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::shell::quote;
 
-/// Seconds one check may take: one that hangs must not outlive the deadline.
+/// The timeout of a single check, so that a hung check cannot block the wait indefinitely.
 const CHECK_SECONDS: u32 = 10;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -16,15 +16,15 @@ const CHECK_SECONDS: u32 = 10;
 pub struct Wait {
     #[serde(default)]
     pub name: String,
-    /// A read-only check; success means healthy.
+    /// A read-only check that succeeds if the service is healthy.
     pub run: String,
-    /// As of a command's guard.
+    /// Whether the check only reads files, as for the guard of a `command`.
     #[serde(default)]
     pub confined: Option<bool>,
-    /// How many times in a row it must pass, half a second apart.
+    /// The number of consecutive times that the check must pass, half a second apart.
     #[serde(default = "times")]
     pub times: u32,
-    /// Seconds after which the step fails.
+    /// The number of seconds after which the step fails.
     #[serde(default = "seconds")]
     pub seconds: u32,
 }
@@ -38,7 +38,7 @@ fn seconds() -> u32 {
 }
 
 impl Wait {
-    /// The loop itself, shared with the gates of groups.
+    /// Returns the script that polls `check`. The gates of groups use it too.
     pub fn script(check: &str, times: u32, seconds: u32) -> Script {
         Script::new(format!(
             "deadline=$(($(date +%s) + {seconds})); passed=0\n\

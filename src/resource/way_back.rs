@@ -1,67 +1,71 @@
-//! Owns the words for changes that the whole cluster takes over at once: how one is
-//! tried, what has not been proved yet, and which kinds know of it. Must not know how.
+//! Types for the dry run, verification and rollback of cluster-wide settings.
+//!
+//! Such settings are kept in a shared store and reach all members at once. Only the Patroni
+//! configuration works this way.
 
 use super::{Change, Kind, Script};
 use crate::facts::View;
 
-/// How a change is tried on one host before it is made anywhere.
+/// The dry run of a change, which runs on each host before the change is made anywhere.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Trial {
     pub script: Script,
-    /// Members restart for the change, so all of them must be there.
+    /// Whether the change restarts members, in which case all of them must be available.
     pub restarts: bool,
 }
 
-/// How members do with a change that stands in a store.
+/// The state of the members after a change was written to the shared store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Standing {
-    /// Every member runs with it.
+    /// Every member runs with the change.
     Proved,
-    /// All that answer are well; some has to restart for it yet, or does not answer.
+    /// All members that respond are healthy, but some have a pending restart or do not respond.
     Open,
-    /// Some member starts, or looks for its leader.
+    /// A member is still starting or looking for its leader.
     Starting,
-    /// Some member does not start.
+    /// A member fails to start.
     Broken,
 }
 
-/// A change that stands in a store, and that not every member was seen to be well with.
+/// A change in the shared store with which not every member has yet been seen to be healthy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unproved {
-    /// What was there before, for people.
+    /// A description of the previous settings, for display.
     pub what: String,
     pub standing: Standing,
-    /// The change stays.
+    /// The script that commits the change.
     pub keep: Script,
-    /// What was there before comes back.
+    /// The script that restores the previous settings.
     pub take_back: Script,
 }
 
-/// A change that members need to be well again.
+/// A change that members need in order to become healthy again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cure {
     pub script: Script,
-    /// They start, and may come by themselves.
+    /// Whether the members are still starting and may recover without the repair.
     pub may_wait: bool,
 }
 
 impl Kind {
-    /// How `change` is tried on each of its hosts before it is made anywhere.
+    /// Returns the dry run to perform on each of the resource's hosts before `change` is made
+    /// anywhere.
     pub fn trial(&self, change: &Change) -> Option<Trial> {
         if let Self::PatroniConfig(config) = self { config.trial(change) } else { None }
     }
 
-    /// What the cluster has and nobody has proved yet.
+    /// Returns the change that is in the shared store but has not been verified yet, if any.
     pub fn unproved(&self, cluster: &View) -> Option<Unproved> {
         if let Self::PatroniConfig(config) = self { config.unproved(cluster) } else { None }
     }
 
-    /// How `change` is made first, as members are down that only it may cure.
+    /// Returns `change` as a repair to apply first, if members are down that may need it in order
+    /// to start.
     pub fn cure(&self, change: &Change, cluster: &View) -> Option<Cure> {
         if let Self::PatroniConfig(config) = self { config.cure(change, cluster) } else { None }
     }
 
-    /// The script that brings the member on its host back with the settings there are.
+    /// Returns the script that brings the member on this host back up with the current settings.
     pub fn revive(&self) -> Option<Script> {
         if let Self::PatroniRestart(restart) = self { Some(restart.revive()) } else { None }
     }

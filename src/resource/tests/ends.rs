@@ -1,4 +1,4 @@
-//! Owns the tests of what becomes of a thing that nothing asks for any more.
+//! Tests of the removal of orphaned resources.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,8 @@ fn removed() -> Fate {
     Fate::Removed { with: BTreeSet::from(["b".to_owned()]) }
 }
 
-/// Knows nothing: whoever asks it for a template or a secret fails.
+/// A resolver that has no templates or secrets, so that any resource that needs them fails to
+/// resolve.
 struct Nothing(Facts);
 
 impl Resolver for Nothing {
@@ -73,7 +74,7 @@ fn a_program_is_gone_where_a_folder_lies() {
     assert_eq!(of.manage().left(&is(PathType::File), &View::default()), None);
 }
 
-/// What it was not asked for may stay as it is.
+/// State that the resource never requested does not need to be undone.
 #[test]
 fn a_unit_is_gone_where_nothing_is_left_that_was_asked_for() {
     let left = |asked: Value, unit: UnitFact| {

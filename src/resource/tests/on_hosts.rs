@@ -1,4 +1,5 @@
-//! Owns the tests of what kinds make of a host's facts where no case of a whole host shows it.
+//! Tests of how resources interpret a host's facts, for cases that the whole-host tests do not
+//! cover.
 
 use super::*;
 use crate::facts::{Fact, Facts, PathFact, PathType, UnitFact, View};
@@ -62,7 +63,8 @@ fn drop_ins_of_others_are_named_and_go_where_they_may() {
         [ours, theirs, more, "/usr/lib/systemd/system/a.service.d/d.conf", "/etc/systemd/system/a.service"];
     let fact = UnitFact { files: files.map(str::to_owned).into(), ..UnitFact::default() };
     assert_eq!(of.others(&fact).collect::<Vec<_>>(), [theirs, more]);
-    // Of what outweighs a setting only that goes which the unit reads and somebody gave up.
+    // An overriding file is removed only if it is in a directory that the unit reads and the user
+    // allowed its removal.
     of.adopt = vec!["/etc/a.d/x".to_owned(), "/etc/b".to_owned()];
     let says = "A 1 (/etc/a.d/x:3)\nB 1 (/etc/b:1)\nC 1 (/etc/a.d/y:1)";
     let change = Change::Update(vec![Field { name: IN_FORCE.into(), from: says.into(), to: "A 2".into() }]);
