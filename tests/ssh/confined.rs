@@ -1,5 +1,5 @@
-//! Owns what a confined guard cannot do that any other check of a probe can: reach
-//! a process, a socket, the network, a device. Must not know who declares guards.
+//! Tests that a confined guard, unlike an ordinary one, cannot reach other processes, sockets, the
+//! network or devices.
 
 use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
@@ -21,7 +21,7 @@ async fn probed(needs: &Needs) -> Facts {
     parse(&answer.output.stdout_text(), needs, NONCE).unwrap()
 }
 
-/// Each of `guards` as it ends with and without its freedom.
+/// Returns the result of each guard, first without and then with confinement.
 async fn both(guards: &[String]) -> Vec<(Fact<i32>, Fact<i32>)> {
     let free = Needs { checks: guards.iter().cloned().collect(), ..Needs::default() };
     let confined = Needs { confined: guards.iter().map(|g| (g.clone(), true)).collect(), ..Needs::default() };
@@ -45,8 +45,8 @@ async fn a_confined_guard_reads_files_as_any_other() {
     }
 }
 
-/// Each works for a guard that is not confined: what keeps the other from it is
-/// what is tried.
+/// Each guard also runs unconfined and must succeed there, which shows that the sandbox causes the
+/// failure.
 #[tokio::test]
 async fn a_confined_guard_reaches_nobody() {
     let folder = tempfile::tempdir().unwrap();
@@ -71,7 +71,6 @@ async fn a_confined_guard_reaches_nobody() {
     }
 }
 
-/// What it takes away stays away.
 #[tokio::test]
 async fn a_confined_guard_gets_nothing_back() {
     let guards = [

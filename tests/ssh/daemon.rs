@@ -1,6 +1,5 @@
-//! Owns an sshd of its own: keys, configuration and files in a temporary
-//! directory, loopback only, gone when dropped.
-//! Must not know what is tested with it.
+//! Runs a private sshd for a test. It listens only on the loopback address, keeps its keys and
+//! configuration in a temporary directory, and stops on drop.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, reason = "helpers of tests")]
 
@@ -31,13 +30,14 @@ impl Drop for Daemon {
 }
 
 impl Daemon {
-    /// Starts sshd with an ed25519 and an ECDSA host key; the first is pinned,
-    /// and `dir/key` may log in.
+    /// Starts sshd with an Ed25519 and an ECDSA host key. The Ed25519 key is pinned, and the key in
+    /// `dir/key` is authorized to log in.
     pub(super) fn start() -> Self {
         Self::start_with(|_| String::new())
     }
 
-    /// The same after `prepare`, which may add files and lines of configuration.
+    /// Starts sshd like `start`, after calling `prepare`, which may create files and returns
+    /// additional configuration lines.
     pub(super) fn start_with(prepare: impl FnOnce(&Path) -> String) -> Self {
         check_machine();
         let dir = TempDir::new().unwrap();
@@ -99,9 +99,9 @@ impl Daemon {
         }
     }
 
-    /// Ends the processes of all connections; sshd itself goes on.
+    /// Kills the processes of all open connections. The listening sshd keeps running.
     pub(super) fn cut_connections(&self) {
-        // From OpenSSH 9.8 on a child of the child holds the connection.
+        // Since OpenSSH 9.8 a grandchild holds the connection, so kill the whole process tree.
         let tree =
             "end() { for p in $(pgrep -P $1); do end $p; kill -KILL $p; done; }; pgrep -P $1 && end $1";
         let parent = self.child.id().to_string();
@@ -116,7 +116,7 @@ impl Daemon {
         }
     }
 
-    /// Why `change` makes the connection fail.
+    /// Applies `change` to the target and returns the error with which the connection then fails.
     pub(super) async fn refusal(&self, change: impl FnOnce(&mut Target)) -> TransportError {
         let mut target = self.target();
         change(&mut target);
@@ -124,7 +124,7 @@ impl Daemon {
     }
 }
 
-/// What logs in with these files alone.
+/// Returns a keyring that contains only the given key files.
 pub(super) fn keyring(paths: &[PathBuf]) -> Arc<Keyring> {
     let read = |path: &PathBuf| match identity::read(path) {
         Ok(KeyFile::Open(identity)) => identity,
@@ -133,12 +133,13 @@ pub(super) fn keyring(paths: &[PathBuf]) -> Arc<Keyring> {
     Arc::new(Keyring { identities: paths.iter().map(read).collect(), ..Keyring::default() })
 }
 
-/// What logs in with an agent alone.
+/// Returns a keyring that uses only the agent at `socket`.
 pub(super) fn agent(socket: &Path) -> Arc<Keyring> {
     Arc::new(Keyring { agent: Some(socket.to_owned()), ..Keyring::default() })
 }
 
-/// A skipped test would look like a passed one, so what is missing fails.
+/// Panics if sshd is missing or the tests do not run as root. Skipping the tests instead would look
+/// like a pass.
 fn check_machine() {
     assert!(Path::new(SSHD).exists(), "{SSHD} is missing; fix: apt-get install openssh-server");
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
@@ -147,10 +148,11 @@ fn check_machine() {
     std::fs::create_dir_all("/run/sshd").unwrap(); // sshd's privilege separation directory
 }
 
-/// `HOME` moves so that no rc file of the machine's root is paid for.
+/// Returns the sshd configuration. It overrides `HOME` so that logins do not spend time in root's
+/// shell startup files.
 fn config(dir: &Path, port: u16) -> String {
     let dir = dir.display();
-    // From 9.8 on sshd turns away who broke off many connections, as tests do.
+    // Since OpenSSH 9.8, sshd blocks clients that abort many connections, as these tests do.
     let lenient = ["-t", "-f", "/dev/null", "-o", "PerSourcePenalties=no", "-h"];
     let known = Command::new(SSHD).args(lenient).arg(format!("{dir}/host_ed25519")).output().unwrap();
     let lenient = if known.status.success() { "PerSourcePenalties no\n" } else { "" };
@@ -171,9 +173,9 @@ pub(super) fn keygen(path: &Path, arguments: &[&str]) {
     assert!(command.status().unwrap().success());
 }
 
-/// Waits for what must become true on the host soon.
+/// Polls `check` until it returns true, and panics after 20 s.
 pub(super) async fn eventually(what: &str, mut check: impl FnMut() -> bool) {
-    // Much, for a machine with much else to do.
+    // The timeout is generous to allow for a heavily loaded machine.
     let start = Instant::now();
     while start.elapsed() < SECONDS(20) {
         if check() {
@@ -184,7 +186,7 @@ pub(super) async fn eventually(what: &str, mut check: impl FnMut() -> bool) {
     panic!("not within 20 s: {what}");
 }
 
-/// Whether any process has `text` in its command line.
+/// Returns whether any process has `text` in its command line.
 pub(super) fn is_running(text: &str) -> bool {
     let processes = std::fs::read_dir("/proc").unwrap().flatten();
     processes

@@ -1,10 +1,11 @@
-//! Owns the life of a held process: beats, silence, vanishing.
+//! Tests of held processes: heartbeats, missed heartbeats and disconnects.
 
 use hacluster::transport::Held;
 
 use super::daemon::{Daemon, eventually};
 
-/// A lock as the executor will hold one, with 1 s of patience instead of 30.
+/// Returns a script that holds a lock as the executor does, with a heartbeat timeout of 1 s instead
+/// of 30 s.
 fn holder(daemon: &Daemon) -> String {
     format!(
         "exec 9>{dir}/lock; flock -n 9 || {{ echo busy; exit 1; }}; echo locked\n\

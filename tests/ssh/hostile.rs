@@ -1,4 +1,4 @@
-//! Owns what a host may do to those who read it: endless output, and none of it text.
+//! Tests that endless or binary output from a hostile host is rejected without using much memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,10 +11,11 @@ use hacluster::transport::{OUTPUT_LIMIT, Prober, Target, TransportError};
 use super::daemon::{Daemon, SECONDS};
 use crate::alone::alone;
 
-/// Most that a program may take that reads such hosts (knowledge: F31).
+/// The limit on the peak memory of a process that reads from hostile hosts.
 const MOST_KIB: u64 = 200 << 10;
 
-/// A host whose every command is `script`; it may run what was asked as `sh -c "$asked"`.
+/// Starts an sshd that runs `script` instead of every command. The script can run the requested
+/// command with `sh -c "$asked"`.
 fn host(script: &'static str) -> Daemon {
     Daemon::start_with(|dir| {
         let path = dir.join("forced");
@@ -25,7 +26,8 @@ fn host(script: &'static str) -> Daemon {
     })
 }
 
-/// The most memory this process ever had: for tests that run alone.
+/// Returns the peak resident memory of this process. The value is meaningful only for a test that
+/// runs in its own process.
 fn peak_kib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
@@ -41,7 +43,8 @@ impl Sink for Heard {
     }
 }
 
-/// Four such hosts at once are left out with a word, and cost no memory.
+/// Probes four hosts that all point to `daemon`, asserts that every probe fails, and returns the
+/// error messages.
 async fn left_out(daemon: &Daemon) -> BTreeSet<String> {
     let heard = Heard::default();
     let names = ["n1", "n2", "n3", "n4"];
@@ -83,7 +86,7 @@ async fn what_is_just_below_the_limit_costs_little_too() {
     if !alone(module_path!(), "what_is_just_below_the_limit_costs_little_too") {
         return;
     }
-    // Each of these bytes becomes three where it is made a text, and none of them ends a line.
+    // Each of these bytes expands to three in a lossy UTF-8 conversion, and none is a newline.
     let daemon = host(
         "tr '\\0' '\\377' </dev/zero | head -c 8000000; tr '\\0' '\\377' </dev/zero | head -c 8000000 >&2",
     );
@@ -99,7 +102,7 @@ async fn escapes_nul_and_bytes_that_are_no_text_make_no_host() {
     assert!(said.iter().all(|why| why.contains("no identity section")), "{said:?}");
 }
 
-/// Who holds the lock there prints for ever: without a line's end, and with many.
+/// The held process prints endlessly, either one unterminated line or many lines.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_holder_that_never_stops_talking_is_given_up() {
     if !alone(module_path!(), "a_holder_that_never_stops_talking_is_given_up") {

@@ -1,5 +1,4 @@
-//! Owns reaching a host through others: one sshd is the jump host, another the
-//! target.
+//! Tests of connections through jump hosts, with a separate sshd for each hop.
 
 use std::sync::Arc;
 
@@ -8,7 +7,8 @@ use tokio::task::JoinSet;
 
 use super::daemon::{Daemon, SECONDS, keygen};
 
-/// The target behind `jump`, which is itself behind `before`.
+/// Returns the settings for reaching `target` through `jump`, which is itself reached through
+/// `outer` if that is given.
 fn behind(target: &Daemon, jump: &Daemon, before: Option<Target>) -> Target {
     let via = Target { name: "bastion".into(), via: before.map(Arc::new), ..jump.target() };
     Target { via: Some(Arc::new(via)), ..target.target() }
@@ -21,7 +21,7 @@ async fn refusal(target: &Target) -> TransportError {
     }
 }
 
-/// Logins that sshd wrote down.
+/// Returns the number of successful logins in the log of sshd.
 fn logins(daemon: &Daemon) -> usize {
     daemon.read("log").matches("Accepted publickey").count()
 }
@@ -43,7 +43,7 @@ async fn all_hosts_behind_a_jump_host_share_its_connection() {
     }
     tasks.join_all().await;
     assert_eq!((logins(&jump), logins(&host)), (1, 8));
-    // The target sees the jump host, and no agent came along.
+    // No agent is forwarded to the target.
     let connection = Arc::new(Connection::open(&target, &dialer).await.unwrap());
     let output = connection.run("echo ${SSH_AUTH_SOCK-none}", SECONDS(5), None).await.unwrap();
     assert_eq!(output.stdout_text(), "none\n");
@@ -71,7 +71,7 @@ async fn a_chain_names_the_hop_that_failed() {
     let target = behind(&host, &second, Some(before()));
     let connection = Connection::open(&target, &Dialer::default()).await.unwrap();
     assert!(connection.run("true", SECONDS(5), None).await.unwrap().success());
-    // Each hop's own key is checked, each hop's own login is made.
+    // Each hop has its own host key check and its own login.
     keygen(&first.at("other"), &["-t", "ed25519"]);
     first.pin("other");
     let error = refusal(&target).await.to_string();

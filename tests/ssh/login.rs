@@ -1,4 +1,5 @@
-//! Owns which keys log in, and what is said of those that do not.
+//! Tests of SSH authentication with key files, certificates and agents, and of the errors for
+//! rejected keys.
 
 use std::os::unix::fs::PermissionsExt;
 use std::process::{Child, Command, Stdio};
@@ -27,7 +28,7 @@ async fn a_refused_login_lists_what_was_tried() {
 async fn every_type_of_key_logs_in_and_they_are_tried_in_order() {
     let daemon = Daemon::start();
     keygen(&daemon.at("stranger"), &["-t", "ed25519"]);
-    // The second RSA key is in the format of old versions of OpenSSH.
+    // The second RSA key uses the PEM format of old OpenSSH versions.
     let types = [
         ("rsa", &["-t", "rsa", "-b", "2048"][..]),
         ("rsa_pem", &["-t", "rsa", "-b", "2048", "-m", "PEM"]),
@@ -46,7 +47,7 @@ async fn every_type_of_key_logs_in_and_they_are_tried_in_order() {
     }
 }
 
-/// By default it does after six.
+/// The test lowers `MaxAuthTries` from its default of six.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_host_that_hangs_up_after_too_many_keys_says_so() {
     let daemon = Daemon::start_with(|_| "MaxAuthTries 2\n".to_owned());
@@ -60,7 +61,7 @@ async fn a_host_that_hangs_up_after_too_many_keys_says_so() {
     }
 }
 
-/// Signs `name.pub` for `root` with the authority `ca`.
+/// Signs `name.pub` with the CA in `ca`, passing `options` to `ssh-keygen`.
 fn sign(daemon: &Daemon, name: &str, words: &[&str]) {
     let mut signing = Command::new("ssh-keygen");
     signing.args(["-q", "-I", "me", "-s"]).arg(daemon.at("ca")).args(words);
@@ -151,7 +152,7 @@ async fn an_agent_logs_in_for_a_locked_key_file() {
     add("key");
     assert_eq!(agent_keys(&socket).await.len(), 2);
     let mut target = daemon.target();
-    // The file is locked with a passphrase, the agent holds the same key.
+    // Encrypt the key file with a passphrase. The agent still holds the same key.
     let mut lock = Command::new("ssh-keygen");
     assert!(
         lock.args(["-q", "-p", "-N", "secret words", "-f"]).arg(daemon.at("key")).status().unwrap().success()
@@ -162,7 +163,8 @@ async fn an_agent_logs_in_for_a_locked_key_file() {
     Connection::open(&target, &Dialer::default()).await.unwrap();
     std::fs::copy(daemon.at("rsa.pub"), daemon.at("authorized_keys")).unwrap();
     Connection::open(&target, &Dialer::default()).await.unwrap();
-    // The locked one is shown first. What a file was refused for is not shown again.
+    // The agent key that matches the encrypted file is offered first. A key that was already
+    // rejected as a file is not offered again through the agent.
     std::fs::write(daemon.at("authorized_keys"), "").unwrap();
     let plain = tried(&target).await;
     assert!(plain.len() == 2 && plain[0].contains(&fingerprint(&daemon, "key")), "{plain:?}");
@@ -171,7 +173,7 @@ async fn an_agent_logs_in_for_a_locked_key_file() {
     assert!(beside.len() == 2 && beside[1].contains(&fingerprint(&daemon, "key")), "{beside:?}");
 }
 
-/// What did not open the door.
+/// Returns the keys that a failed login tried.
 async fn tried(target: &Target) -> Vec<String> {
     match Connection::open(target, &Dialer::default()).await {
         Err(TransportError::AuthFailed { tried, .. }) => tried,

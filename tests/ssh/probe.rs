@@ -1,4 +1,4 @@
-//! Owns what a probe cannot do: write, linger, touch the host's own mounts.
+//! Tests that a probe cannot write, outlive its caller or affect the host's own mounts.
 
 use std::process::Command;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ async fn a_probe_reads_everything_and_writes_nothing() {
     assert_eq!(answer.output.status, 5);
     assert!(answer.output.stderr_text().contains("Read-only file system"));
     assert!(daemon.at("key").exists());
-    // The host's own namespace is as it was.
+    // The host's own mount namespace is still writable.
     std::fs::write(daemon.at("still-writable"), "").unwrap();
 }
 

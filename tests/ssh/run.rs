@@ -1,4 +1,4 @@
-//! Owns what running a script promises.
+//! Tests of running scripts over SSH: output, size limits, timeouts, concurrency and cancellation.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -107,7 +107,7 @@ async fn cancelled_runs_use_up_no_channels() {
 async fn a_cancelled_run_closes_its_channel() {
     let daemon = Daemon::start();
     let connection = daemon.connect().await;
-    // Nobody reads: only a closed channel ends it, by SIGPIPE.
+    // The script loops until the channel closes and its next write raises SIGPIPE.
     let mark = format!("timeout 60.{}", daemon.port);
     let script = format!("{mark} sh -c 'while echo x; do sleep 0.02; done'");
     let run = connection.run(&script, SECONDS(30), None);

@@ -1,4 +1,5 @@
-//! Owns what happens when the host is not who it should be.
+//! Tests of host key verification: unknown, changed and revoked keys, host certificates and
+//! pinning.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -39,7 +40,8 @@ async fn a_host_is_asked_for_the_type_that_is_pinned() {
     let daemon = Daemon::start();
     daemon.pin("host_ecdsa");
     daemon.connect().await;
-    // A type the host does not have: no other is asked for, and it counts as changed.
+    // If the host has no key of the pinned type, no other type is tried and the key counts as
+    // changed.
     keygen(&daemon.at("rsa"), &["-t", "rsa", "-b", "2048"]);
     daemon.pin("rsa");
     let error = daemon.refusal(|_| ()).await;
@@ -51,7 +53,7 @@ async fn a_host_is_asked_for_the_type_that_is_pinned() {
     );
 }
 
-/// Its one key signs with SHA-1 only, as that of an old machine.
+/// The host offers only SHA-1 signatures, as an old machine would.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_host_with_nothing_that_both_accept_says_so() {
     let daemon = Daemon::start_with(|dir| {
@@ -88,7 +90,7 @@ async fn accept_new_pins_what_is_new_and_nothing_else() {
     );
     Connection::open(&Target { accept_new: false, ..fresh.clone() }, &dialer).await.unwrap();
     assert_eq!(dialer.notes(), Vec::<String>::new());
-    // Another key, a revoked one, and one beside a line that cannot be read.
+    // Nothing is pinned if the key has changed, is revoked, or has an unreadable entry.
     keygen(&daemon.at("other"), &["-t", "ed25519"]);
     daemon.pin("other");
     let changed = daemon.read("known_hosts");
@@ -102,8 +104,8 @@ async fn accept_new_pins_what_is_new_and_nothing_else() {
     }
 }
 
-/// A certificate authority in `dir/ca`, and a certificate for `names` from it
-/// on the first host key.
+/// Starts an sshd whose Ed25519 host key has a certificate for `names`, signed by a new CA in
+/// `dir/ca`.
 fn with_certificate(names: &[&str]) -> Daemon {
     Daemon::start_with(|dir| {
         keygen(&dir.join("ca"), &["-t", "ed25519"]);
@@ -124,7 +126,7 @@ async fn a_host_certificate_stands_in_for_a_pin() {
     let line = format!("@cert-authority 127.0.0.* {}", daemon.read("ca.pub"));
     std::fs::write(daemon.at("known_hosts"), &line).unwrap();
     daemon.connect().await;
-    // What is pinned is of another type: the certificate is asked for first.
+    // The certificate is negotiated first, even if a key of another type is pinned.
     let pin = format!("[127.0.0.1]:{} {}", daemon.port, daemon.read("host_ecdsa.pub"));
     std::fs::write(daemon.at("known_hosts"), format!("{line}{pin}")).unwrap();
     daemon.connect().await;
@@ -144,7 +146,7 @@ async fn a_host_certificate_for_another_name_is_explained() {
         error.to_string().contains("its certificate names node1.example, not 127.0.0.1: sign it"),
         "{error}"
     );
-    // A host without a certificate beside an authority's line.
+    // A CA is trusted for this host, but the host presents no certificate.
     let plain = Daemon::start();
     std::fs::copy(daemon.at("known_hosts"), plain.at("known_hosts")).unwrap();
     let error = plain.refusal(|_| ()).await;
@@ -168,7 +170,7 @@ async fn a_host_shows_all_its_keys_and_any_of_them_can_be_pinned() {
         pin(&daemon.target(), &daemon.at("known_hosts"), offer).unwrap();
         recognise(&daemon.target(), &dialer).await.unwrap();
         daemon.connect().await;
-        // as ssh reads it
+        // OpenSSH must be able to read the new entry too.
         let mut find = std::process::Command::new("ssh-keygen");
         find.args(["-l", "-F", &format!("[127.0.0.1]:{}", daemon.port), "-f"]).arg(daemon.at("known_hosts"));
         let said = String::from_utf8(find.output().unwrap().stdout).unwrap();
