@@ -51,7 +51,7 @@ impl Login<'_> {
                     return Ok(true);
                 }
             }
-            Some(Err(why)) => self.tried.push(format!("{path}-cert.pub (not shown: it {why})")),
+            Some(Err(why)) => self.tried.push(format!("{path}-cert.pub (not offered: it {why})")),
             None => {}
         }
         let key = identity.key.public_key().clone();
@@ -72,7 +72,7 @@ impl Login<'_> {
             }
         };
         if identities.is_empty() {
-            self.tried.push("agent (holds no key: `ssh-add`)".into());
+            self.tried.push("agent (has no keys; add one with `ssh-add`)".into());
         }
         let is =
             |identity: &AgentIdentity, key: &PublicKey| identity.public_key().key_data() == key.key_data();
@@ -137,9 +137,9 @@ impl Login<'_> {
     fn cut(&mut self) -> TransportError {
         let mut tried = std::mem::take(&mut self.tried);
         if tried.len() <= self.target.keyring.skipped.len() {
-            return unreachable(self.target, "the connection was closed during the login");
+            return unreachable(self.target, "the connection was closed during login");
         }
-        tried.push("then the host hung up: too many keys (MaxAuthTries)".into());
+        tried.push("then the host disconnected after too many attempts (MaxAuthTries)".into());
         refused(self.target, tried)
     }
 }
@@ -168,7 +168,7 @@ impl Signer for FileSigner<'_> {
 
 fn refused(target: &Target, mut tried: Vec<String>) -> TransportError {
     if tried.is_empty() {
-        tried.push("nothing: no key file and no agent given".into());
+        tried.push("none (no key file or SSH agent is available)".into());
     }
     TransportError::AuthFailed {
         node: target.name.clone(),

@@ -20,7 +20,7 @@ pub(super) const READY: &str = "hacluster-ready";
 /// The marker appended to every script. Without it, a script truncated by a lost connection would
 /// run in part.
 const END: &str = "#hacluster-end";
-const CUT: &str = "hacluster: script cut short, nothing was run";
+const CUT: &str = "hacluster: the script was truncated, nothing was run";
 
 /// The program that starts the interpreter with a clean environment.
 ///

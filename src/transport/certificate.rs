@@ -19,22 +19,24 @@ pub(super) fn vouches_for(
 ) -> Result<(), String> {
     let signer = fingerprint(shown.signature_key());
     if !authorities.iter().any(|authority| authority.key_data() == shown.signature_key()) {
-        return Err(format!("is signed by {signer}, no authority that is trusted for it"));
+        return Err(format!("is signed by {signer}, which is not a trusted CA for this host"));
     }
     let weak = matches!(shown.signature().algorithm(), Algorithm::Rsa { hash: None } | Algorithm::Dsa);
     if weak || !is_signed(shown) {
-        return Err("has a signature that is broken or made with SHA-1".to_owned());
+        return Err("has an invalid or SHA-1 signature".to_owned());
     }
     if shown.cert_type() != CertType::Host {
-        return Err("is one for users, not for hosts".to_owned());
+        return Err("is a user certificate, not a host certificate".to_owned());
     }
     if let Some((option, _)) = shown.critical_options().iter().next() {
-        return Err(format!("has the critical option {option}, which no host's may have"));
+        return Err(format!("has the critical option {option}, which host certificates must not have"));
     }
     let names = shown.valid_principals();
     if !names.iter().any(|name| host_pattern::matches(name, host)) {
-        let names = if names.is_empty() { "no host".to_owned() } else { names.join(", ") };
-        return Err(format!("names {names}, not {host}: sign it with `ssh-keygen -h -n {host}`"));
+        let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
+        return Err(format!(
+            "is not valid for {host} (principals: {names}); sign it with `ssh-keygen -h -n {host}`"
+        ));
     }
     is_current(shown, now)
 }
@@ -47,7 +49,7 @@ pub(super) fn belongs_to(ours: &Certificate, key: &KeyData, now: u64) -> Result<
         return Err("belongs to another key".to_owned());
     }
     if ours.cert_type() != CertType::User {
-        return Err("is one for hosts, not for users".to_owned());
+        return Err("is a host certificate, not a user certificate".to_owned());
     }
     is_current(ours, now)
 }
@@ -71,7 +73,7 @@ fn is_signed(certificate: &Certificate) -> bool {
 
 fn date(seconds: u64) -> String {
     let time = i64::try_from(seconds).ok().and_then(|s| jiff::Timestamp::from_second(s).ok());
-    time.map_or_else(|| "a time far away".to_owned(), |time| time.strftime("%Y-%m-%d %H:%M UTC").to_string())
+    time.map_or_else(|| "a distant date".to_owned(), |time| time.strftime("%Y-%m-%d %H:%M UTC").to_string())
 }
 
 #[cfg(test)]

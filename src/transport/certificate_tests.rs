@@ -39,10 +39,12 @@ fn host(names: &[&str]) -> Certificate {
 #[test]
 fn an_authority_vouches_for_what_it_signed() {
     let signed_by_stranger = format!(
-        "is signed by {}, no authority that is trusted for it",
+        "is signed by {}, which is not a trusted CA for this host",
         fingerprint(key(STRANGER).public_key().key_data())
     );
-    let names = |names: &str| format!("names {names}, not {HOST}: sign it with `ssh-keygen -h -n {HOST}`");
+    let names = |names: &str| {
+        format!("is not valid for {HOST} (principals: {names}); sign it with `ssh-keygen -h -n {HOST}`")
+    };
     let user = sign(AUTHORITY, CertType::User, &[HOST], None);
     let bound = sign(AUTHORITY, CertType::Host, &[HOST], Some("force-command"));
     let strange = sign(STRANGER, CertType::Host, &[HOST], None);
@@ -55,9 +57,13 @@ fn an_authority_vouches_for_what_it_signed() {
         (host(&[HOST]), 999, Some("is not valid before 1970-01-01 00:16 UTC".to_owned())),
         (host(&[HOST]), 2000, Some("expired on 1970-01-01 00:33 UTC".to_owned())),
         (host(&["node1", "node2"]), NOW, Some(names("node1, node2"))),
-        (host(&[]), NOW, Some(names("no host"))),
-        (user, NOW, Some("is one for users, not for hosts".to_owned())),
-        (bound, NOW, Some("has the critical option force-command, which no host's may have".to_owned())),
+        (host(&[]), NOW, Some(names("none"))),
+        (user, NOW, Some("is a user certificate, not a host certificate".to_owned())),
+        (
+            bound,
+            NOW,
+            Some("has the critical option force-command, which host certificates must not have".to_owned()),
+        ),
         (strange, NOW, Some(signed_by_stranger)),
     ];
     let authority = key(AUTHORITY).public_key().clone();
@@ -73,7 +79,7 @@ fn a_certificate_that_was_tampered_with_vouches_for_nothing() {
     bytes[at + HOST.len() - 1] = b'2';
     let forged = Certificate::from_bytes(&bytes).unwrap();
     let why = vouches_for(&forged, "192.168.15.102", &[key(AUTHORITY).public_key()], NOW).unwrap_err();
-    assert_eq!(why, "has a signature that is broken or made with SHA-1");
+    assert_eq!(why, "has an invalid or SHA-1 signature");
 }
 
 #[test]
@@ -85,7 +91,10 @@ fn ours_is_shown_only_while_it_is_valid() {
     assert_eq!(belongs_to(&user, mine, 2000).unwrap_err(), "expired on 1970-01-01 00:33 UTC");
     let other = key(STRANGER);
     assert_eq!(belongs_to(&user, other.public_key().key_data(), NOW).unwrap_err(), "belongs to another key");
-    assert_eq!(belongs_to(&host(&[HOST]), mine, NOW).unwrap_err(), "is one for hosts, not for users");
+    assert_eq!(
+        belongs_to(&host(&[HOST]), mine, NOW).unwrap_err(),
+        "is a host certificate, not a user certificate"
+    );
 }
 
 #[test]

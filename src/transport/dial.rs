@@ -74,7 +74,7 @@ impl Dialer {
             Ok(handle)
         };
         let Ok(login) = timeout(limit, login).await else {
-            return Err(unreachable(target, &format!("no SSH login in {} s", limit.as_secs_f32())));
+            return Err(unreachable(target, &format!("SSH login timed out after {} s", limit.as_secs_f32())));
         };
         login
     }
@@ -124,14 +124,16 @@ impl Jump {
         let jump = &via.name;
         let why = match timeout(ANSWER, opening).await {
             Ok(Ok(Ok(stream))) => return Ok(Box::new(stream)),
-            Err(_) => format!("{jump} got no answer from it in {} s", ANSWER.as_secs()),
+            Err(_) => format!("the connection from jump host {jump} timed out after {} s", ANSWER.as_secs()),
             Ok(Ok(Err(russh::Error::ChannelOpenFailure(AdministrativelyProhibited)))) => {
-                format!("{jump} forbids it (AllowTcpForwarding or PermitOpen in its sshd_config)")
+                format!(
+                    "jump host {jump} forbids forwarding (AllowTcpForwarding or PermitOpen in sshd_config)"
+                )
             }
             Ok(Ok(Err(russh::Error::ChannelOpenFailure(_)))) => {
-                format!("{jump} cannot connect to it: refused, or no way there")
+                format!("jump host {jump} cannot connect: connection refused or no route to host")
             }
-            Ok(_) => format!("the connection to {jump} was lost"),
+            Ok(_) => format!("the connection to jump host {jump} was lost"),
         };
         Err(unreachable(target, &why))
     }

@@ -18,12 +18,12 @@ pub enum TransportError {
     /// The control machine has no route to the host, so the state of the host is unknown.
     #[error(
         "{node}: this machine has no route to {peer}\n\
-         connect this machine to the hosts' network (`ip route` shows what it reaches), or name a jump host"
+         connect this machine to the cluster's network (check with `ip route`), or configure a jump host"
     )]
     NoRoute { node: String, peer: String },
 
     /// A jump host on the route to the host cannot be used. Nothing was run.
-    #[error("{node}: its jump host {jump} cannot be used\n{why}")]
+    #[error("{node}: cannot connect through jump host {jump}\n{why}")]
     Jump { node: String, jump: String, why: Box<TransportError> },
 
     /// The known-hosts files have no entry for the address. Nothing was run and no key was offered.
@@ -37,24 +37,27 @@ pub enum TransportError {
     /// The host presented a key that is marked `@revoked`. Nothing was run.
     #[error(
         "{node}: the host key of {peer} is revoked by {place}: {shown}\n\
-         give the host a new key (`ssh-keygen -A` after deleting the old one) and pin that"
+         generate a new host key (delete the old key, then run `ssh-keygen -A`) and pin it"
     )]
     HostKeyRevoked { node: String, peer: String, place: Place, shown: String },
 
     /// The host key is trusted, but the host rejected every login key.
     #[error(
-        "{node}: {user}@{peer} accepts none of our keys; tried {}\n\
-         put one of the public keys into ~{user}/.ssh/authorized_keys on the host, or name the right key in the inventory",
+        "{node}: SSH authentication failed for {user}@{peer}; keys tried: {}\n\
+         add one of the public keys to ~{user}/.ssh/authorized_keys on the host, or set the correct key in the inventory",
         tried.join(", ")
     )]
     AuthFailed { node: String, peer: String, user: String, tried: Vec<String> },
 
     /// The operation timed out. The script may still be running, so the host must be probed again.
-    #[error("{node}: no end of {what} after {} s; it may still be running there", after.as_secs_f32())]
+    #[error(
+        "{node}: timed out after {} s waiting for {what}; it may still be running on the host",
+        after.as_secs_f32()
+    )]
     Timeout { node: String, what: String, after: Duration },
 
     /// The connection ended before the exit status arrived.
-    #[error("{node}: the connection was lost {}", if *sent { "during a script: its outcome is unknown, probe again" } else { "before the script was sent: nothing was run" })]
+    #[error("{node}: the connection was lost {}", if *sent { "while a script was running: its outcome is unknown, so check the state of the host" } else { "before the script was sent: nothing was run" })]
     Disconnected {
         node: String,
         /// Whether the script may have been sent. It is `false` only if it is certain that nothing
@@ -64,7 +67,7 @@ pub enum TransportError {
 
     /// The script exceeded the output limit and was cut off. Its outcome is unknown.
     #[error(
-        "{node}: a script wrote more than {limit} bytes to {stream}; it was cut off, its outcome is unknown"
+        "{node}: a script wrote more than {limit} bytes to {stream} and was cut off; its outcome is unknown"
     )]
     TooMuchOutput { node: String, stream: &'static str, limit: usize },
 
@@ -94,8 +97,8 @@ pub struct NoRoot {
 /// The details of [`TransportError::HostKeyUnknown`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{node}: the host key of {peer} is not known: it shows {shown}, and {file} has no entry for it{note}\n\
-     `hacluster hosts trust {node}` takes it; compare it on the host's console before: `ssh-keygen -lf {key_file}`",
+    "{node}: the host key of {peer} is unknown: the host presented {shown}, and {file} has no entry for it{note}\n\
+     verify the fingerprint on the host's console with `ssh-keygen -lf {key_file}`, then run `hacluster hosts trust {node}`",
     file = file.display()
 )]
 pub struct UnknownKey {
@@ -113,9 +116,9 @@ pub struct UnknownKey {
 /// The details of [`TransportError::HostKeyChanged`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{node}: the host key of {peer} has changed: {place} pins {pinned}, the host shows {shown}\n\
-     either the host was installed again, or somebody is in between; if it was, \
-     `hacluster hosts trust {node}` takes the new key; compare it on the host's console before: `ssh-keygen -lf {key_file}`"
+    "{node}: the host key of {peer} has changed: {place} pins {pinned}, but the host presented {shown}\n\
+     either the host was reinstalled or this is a man-in-the-middle attack; if it was reinstalled, \
+     verify the new fingerprint on the host's console with `ssh-keygen -lf {key_file}`, then run `hacluster hosts trust {node}`"
 )]
 pub struct ChangedKey {
     pub node: String,
@@ -163,17 +166,17 @@ impl TransportError {
 /// Builds an `Unreachable` error with a hint chosen from the text of `why`.
 pub(super) fn unreachable(target: &Target, why: &str) -> TransportError {
     let fix = if why.contains("forbids") {
-        "allow it there: `AllowTcpForwarding local`, and no PermitOpen that leaves this host out".into()
+        "on the jump host, set `AllowTcpForwarding local` and include this host in any PermitOpen list".into()
     } else if why.contains("refused") {
-        format!("is sshd running and listening on port {}?", target.port)
+        format!("check that sshd is running and listening on port {}", target.port)
     } else if why.contains("reset") || why.contains("closed") {
-        "sshd cut the connection: is it starting up, is MaxStartups or a firewall in the way, or were many \
-         connections broken off (PerSourcePenalties, over within a minute)?"
+        "sshd closed the connection; possible causes: sshd is starting up, MaxStartups, a firewall, or too \
+         many aborted connections (PerSourcePenalties, which expires within a minute)"
             .into()
     } else if why.contains("common") {
-        "sshd offers nothing both sides accept: update OpenSSH on the host".into()
+        "sshd and hacluster have no algorithm in common: update OpenSSH on the host".into()
     } else {
-        "is the host up, the address right, and no firewall in between?".into()
+        "check that the host is up, the address is correct and no firewall blocks the connection".into()
     };
     TransportError::Unreachable { node: target.name.clone(), peer: target.peer(), why: why.into(), fix }
 }

@@ -49,7 +49,7 @@ fn a_cut_connection_is_told_from_a_silent_host() {
         via: None,
     };
     let fix = |why: &str| unreachable(&target, why).to_string();
-    assert!(fix("connection reset by peer").contains("sshd cut the connection"));
-    assert!(fix("the connection was closed during the login").contains("sshd cut the connection"));
-    assert!(fix("no SSH login in 5 s").contains("is the host up"));
+    assert!(fix("connection reset by peer").contains("sshd closed the connection"));
+    assert!(fix("the connection was closed during login").contains("sshd closed the connection"));
+    assert!(fix("SSH login timed out after 5 s").contains("the host is up"));
 }

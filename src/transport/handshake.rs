@@ -74,7 +74,7 @@ pub(super) async fn connect(
         Err(Refusal::Ssh(russh::Error::NoCommonAlgo { kind: AlgorithmKind::Key, theirs, .. }))
             if !pins.is_empty() =>
         {
-            let shown = format!("no key of that type, but {}", theirs.join(", "));
+            let shown = format!("no key of that type, only {}", theirs.join(", "));
             Err(guard.changed(&pins[0], shown, "/etc/ssh/ssh_host_ed25519_key.pub".to_owned()))
         }
         Err(Refusal::Ssh(error)) => Err(unreachable(target, &explain(&error))),
@@ -156,7 +156,7 @@ impl HostKeyGuard {
             Refusal::HostKey(Box::new(TransportError::Io { node, what, why: error.to_string() }))
         })?;
         let shown = fingerprint::show(key);
-        notes.push(format!("{}: its host key was not known and is pinned now: {shown}", target.name));
+        notes.push(format!("{}: pinned the previously unknown host key {shown}", target.name));
         Ok(true)
     }
 

@@ -64,7 +64,7 @@ impl Held {
             Ok(true) => Ok(held),
             Ok(false) => Err(held.why_not_ready().await),
             Err(_) => {
-                let what = "the start of a held script".to_owned();
+                let what = "a long-running script to start".to_owned();
                 Err(TransportError::Timeout { node: node.to_owned(), what, after: limit })
             }
         }
@@ -88,8 +88,8 @@ impl Held {
             Err(error) => error,
             Ok(output) => TransportError::Io {
                 node,
-                what: "start a held script".into(),
-                why: format!("it ended with {}: {}", output.status, output.complaint()),
+                what: "start a long-running script".into(),
+                why: format!("it exited with status {}: {}", output.status, output.complaint()),
             },
         }
     }
@@ -138,7 +138,7 @@ impl Held {
             Ok(Ok(ended)) => ended?,
             Ok(Err(_)) => return Err(TransportError::Disconnected { node, sent: true }),
             Err(_) => {
-                let what = "a held script whose input was closed".to_owned();
+                let what = "a long-running script to exit after its input was closed".to_owned();
                 return Err(TransportError::Timeout { node, what, after: CLOSE_LIMIT });
             }
         };
@@ -179,7 +179,7 @@ impl Sink for LineSink {
             full |= matches!(sent, Err(mpsc::error::TrySendError::Full(_)));
         });
         if full {
-            return Err(TooMuch { stream: "standard output (lines nobody reads)", limit: WAITING_LINES });
+            return Err(TooMuch { stream: "standard output (unread lines)", limit: WAITING_LINES });
         }
         Ok(())
     }

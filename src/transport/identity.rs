@@ -55,11 +55,11 @@ pub enum KeyFile {
 /// The reason why a key file cannot be used. The ssh client rejects such files too.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    #[error("the key {} has mode {mode:04o}: others can read it", path.display())]
+    #[error("private key {} is accessible to other users (mode {mode:04o})", path.display())]
     Permissions { path: PathBuf, mode: u32 },
     #[error("cannot use the key {}: {why}", path.display())]
     Unusable { path: PathBuf, why: String, fix: String },
-    #[error("that is not the passphrase of {}", path.display())]
+    #[error("incorrect passphrase for {}", path.display())]
     WrongPassphrase { path: PathBuf },
 }
 
@@ -69,7 +69,7 @@ impl KeyError {
         match self {
             Self::Permissions { path, .. } => format!("chmod 600 {}", path.display()),
             Self::Unusable { fix, .. } => fix.clone(),
-            Self::WrongPassphrase { path } => format!("try again, or `ssh-add {}`", path.display()),
+            Self::WrongPassphrase { path } => format!("try again, or run `ssh-add {}`", path.display()),
         }
     }
 }
@@ -78,7 +78,7 @@ impl KeyError {
 pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
     let unusable =
         |why: String, fix: &str| KeyError::Unusable { path: path.to_owned(), why, fix: fix.into() };
-    let cannot_read = |error: io::Error| unusable(error.to_string(), "name a key file this user can read");
+    let cannot_read = |error: io::Error| unusable(error.to_string(), "specify a key file that you can read");
     let mode = match std::fs::metadata(path) {
         Ok(metadata) => metadata.permissions().mode() & 0o7777,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(KeyFile::Absent),
@@ -90,8 +90,8 @@ pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
     let text = Secret::new(plain_file::text(path, LIMIT).map_err(cannot_read)?);
     let text = Secret::new(plain_file::normalized(text.expose()));
     if text.expose().trim_start().starts_with("PuTTY-User-Key-File") {
-        let fix = "`puttygen FILE -O private-openssh -o NEW` makes one ssh and hacluster can read";
-        return Err(unusable("it is a key of PuTTY".into(), fix));
+        let fix = "convert it to OpenSSH format with `puttygen FILE -O private-openssh -o NEW`";
+        return Err(unusable("it is in PuTTY format".into(), fix));
     }
     match keys::decode_secret_key(text.expose(), None) {
         Ok(key) => Identity::new(path, key).map(KeyFile::Open),
@@ -101,8 +101,8 @@ pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
             Ok(KeyFile::Locked(Locked { path: path.to_owned(), public, text }))
         }
         Err(error) => Err(unusable(
-            format!("it is no private key we can read ({error})"),
-            "name the private key, not the .pub; `ssh-keygen -t ed25519` makes one",
+            format!("it is not a private key in a supported format ({error})"),
+            "specify the private key, not the .pub file, or create a key with `ssh-keygen -t ed25519`",
         )),
     }
 }
@@ -128,8 +128,8 @@ impl Identity {
         if key.algorithm().as_str().starts_with("sk-") {
             return Err(KeyError::Unusable {
                 path: path.to_owned(),
-                why: "it stays on a security key, which only an agent can ask".into(),
-                fix: format!("start an agent (`eval $(ssh-agent)`), then `ssh-add {}`", path.display()),
+                why: "it is stored on a hardware security key, which requires an SSH agent".into(),
+                fix: format!("start an agent (`eval $(ssh-agent)`), then run `ssh-add {}`", path.display()),
             });
         }
         let certificate = Certificate::read_file(&beside(path, "-cert.pub")).ok();

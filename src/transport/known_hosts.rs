@@ -188,10 +188,10 @@ impl KnownHosts {
     /// nothing to explain.
     fn unusable(&self) -> String {
         if let Some(entry) = self.of(Marker::Pin).find(|entry| entry.key.is_none()) {
-            return format!(" (the key of line {} cannot be read)", entry.place.line);
+            return format!(" (the key on line {} cannot be parsed)", entry.place.line);
         }
         if self.has_authority() {
-            return " (a certificate authority is trusted for it, and it shows no certificate)".to_owned();
+            return " (a CA is trusted for this host, but the host presented no certificate)".to_owned();
         }
         String::new()
     }

@@ -103,20 +103,20 @@ fn markers_and_lines_that_cannot_be_used() {
             HOST,
             A,
             Verdict::Unknown {
-                note: " (a certificate authority is trusted for it, and it shows no certificate)".into(),
+                note: " (a CA is trusted for this host, but the host presented no certificate)".into(),
             },
         ),
         (
             format!("{HOST} ssh-ed25519 AAAA"),
             HOST,
             A,
-            Verdict::Unknown { note: " (the key of line 1 cannot be read)".into() },
+            Verdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() },
         ),
         (
             format!("{HOST} {}", A.replace("ssh-ed25519", "ssh-rsa")),
             HOST,
             A,
-            Verdict::Unknown { note: " (the key of line 1 cannot be read)".into() },
+            Verdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() },
         ),
         (format!("@REVOKED {HOST} {A}"), HOST, A, unknown()),
         (format!("@revoked\t  {HOST}\t{A} stolen\r\n"), HOST, A, Verdict::Revoked { place: place(1) }),

@@ -16,15 +16,15 @@ impl Lack {
     /// Returns the cause, worded to follow "cannot become root: ".
     pub(super) fn why(self) -> &'static str {
         match self {
-            Self::Password => "sudo asks for a password",
-            Self::Permission => "sudo does not let it run a shell as root",
-            Self::Terminal => "sudo wants a terminal (requiretty)",
+            Self::Password => "sudo requires a password",
+            Self::Permission => "sudo does not allow this user to run a shell as root",
+            Self::Terminal => "sudo requires a terminal (requiretty)",
             Self::Program => "sudo is not installed",
-            Self::Exec => "sudo keeps a shell from starting anything (noexec)",
+            Self::Exec => "sudo prevents the shell from running other programs (noexec)",
             Self::Rights => {
-                "sudo has no rights itself: it is not setuid, on a nosuid mount, or under NoNewPrivileges"
+                "sudo cannot gain privileges (missing setuid bit, nosuid mount or NoNewPrivileges)"
             }
-            Self::Account => "its account is locked or has expired",
+            Self::Account => "the account is locked or has expired",
         }
     }
 
@@ -32,18 +32,18 @@ impl Lack {
     pub(super) fn fix(self, user: &str) -> String {
         // sudo reads its files in order and applies the last matching line, hence the `zz-` prefix.
         let line =
-            |line: String| format!("put `{line}` into /etc/sudoers.d/zz-hacluster (`visudo -c` checks it)");
+            |line: String| format!("add `{line}` to /etc/sudoers.d/zz-hacluster (check with `visudo -c`)");
         let all = || line(format!("{user} ALL=(root) NOPASSWD: ALL"));
         match self {
             Self::Password | Self::Permission => all(),
             Self::Terminal => line(format!("Defaults:{user} !requiretty")),
-            Self::Program => format!("apt-get install sudo, and {}", all()),
-            Self::Exec => line(format!("Defaults:{user} !noexec")) + " and take the tag NOEXEC: away",
+            Self::Program => format!("run `apt-get install sudo` and {}", all()),
+            Self::Exec => line(format!("Defaults:{user} !noexec")) + " and remove any `NOEXEC:` tag",
             Self::Rights => {
-                "apt-get install --reinstall sudo, or look at the mount options of /usr".to_owned()
+                "run `apt-get install --reinstall sudo`, or check the mount options of /usr".to_owned()
             }
             Self::Account => {
-                format!("chage -l {user} tells when it expired; passwd -S {user}, whether it is locked")
+                format!("check the expiry date with `chage -l {user}` and the lock with `passwd -S {user}`")
             }
         }
     }

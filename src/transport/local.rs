@@ -49,7 +49,7 @@ impl Local {
         drop(keep_open);
         match end {
             Ok(Ok(end)) => Ok(sink.finish(end.map_err(|full| full.at(&self.node))?)),
-            Ok(Err(error)) => Err(self.io("talk to a script", &error)),
+            Ok(Err(error)) => Err(self.io("communicate with a script", &error)),
             Err(_) => {
                 let what = "a script".to_owned();
                 Err(TransportError::Timeout { node: self.node.clone(), what, after: limit })
@@ -66,7 +66,7 @@ impl Local {
             drop(first);
             async move {
                 let end = exchange(child, beats, &mut sink).await;
-                let end = end.map_err(|error| local.io("talk to a held script", &error))?;
+                let end = end.map_err(|error| local.io("communicate with a long-running script", &error))?;
                 Ok(sink.finish(end.map_err(|full| full.at(&local.node))?))
             }
         })

@@ -74,7 +74,7 @@ async fn look(target: &Target, dialer: &Dialer, family: Vec<Algorithm>) -> Resul
         match client::connect_stream(Arc::new(config), pipe, Witness).await {
             Err(Seen::Key(key)) => Ok(*key),
             Err(Seen::Error(error)) => Err(unreachable(target, &error.to_string())),
-            Ok(_) => Err(unreachable(target, "it showed no host key")),
+            Ok(_) => Err(unreachable(target, "the host presented no host key")),
         }
     };
     within(target, exchange).await
@@ -85,7 +85,7 @@ async fn within<T>(
     exchange: impl Future<Output = Result<T, TransportError>>,
 ) -> Result<T, TransportError> {
     let limit = target.connect_timeout;
-    let why = || unreachable(target, &format!("no key exchange in {} s", limit.as_secs_f32()));
+    let why = || unreachable(target, &format!("SSH key exchange timed out after {} s", limit.as_secs_f32()));
     timeout(limit, exchange).await.map_err(|_| why())?
 }
 

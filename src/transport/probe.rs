@@ -144,7 +144,7 @@ fn read(mut output: Output) -> Probed {
                 Some(why) => Protection::None { why: why.to_owned() },
             }
         }
-        None => Protection::None { why: "the probe did not begin".into() },
+        None => Protection::None { why: "the probe did not start".into() },
     };
     Probed { output, protection }
 }
@@ -168,7 +168,7 @@ mod tests {
         let none = |why: &str| Protection::None { why: why.into() };
         assert_eq!(read("hacluster-probe read-only\na\n"), ("a\n".into(), Protection::ReadOnly));
         assert_eq!(read("hacluster-probe unprotected not root\n"), (String::new(), none("not root")));
-        assert_eq!(read("a\n"), ("a\n".into(), none("the probe did not begin")));
+        assert_eq!(read("a\n"), ("a\n".into(), none("the probe did not start")));
     }
 
     #[test]

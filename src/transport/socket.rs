@@ -31,7 +31,10 @@ impl Socket {
         let limit = ANSWER.min(target.connect_timeout);
         let connecting = timeout(limit, TcpStream::connect((target.address.as_str(), target.port)));
         let Ok(connected) = connecting.await else {
-            return Err(unreachable(target, &format!("no answer in {} s", limit.as_secs_f32())));
+            return Err(unreachable(
+                target,
+                &format!("connection timed out after {} s", limit.as_secs_f32()),
+            ));
         };
         let stream = connected.and_then(|stream| stream.set_nodelay(true).map(|()| stream));
         stream.map(Self).map_err(|error| match error.kind() {

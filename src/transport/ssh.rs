@@ -142,7 +142,7 @@ fn status(node: &str, end: &End) -> Result<i32, TransportError> {
         End::Refused => Err(TransportError::Io {
             node,
             what: "run a script".into(),
-            why: "sshd refuses to start commands (ForceCommand, or a subsystem-only account?)".into(),
+            why: "sshd refused the command (check for ForceCommand or a subsystem-only account)".into(),
         }),
     }
 }
@@ -186,8 +186,8 @@ impl Inner {
             Ok(Err(_)) => Err(lost()),
             Err(_) => Err(TransportError::Io {
                 node: self.target.name.clone(),
-                what: "open a channel".into(),
-                why: format!("no answer in {} s", limit.as_secs_f32()),
+                what: "open an SSH channel".into(),
+                why: format!("timed out after {} s", limit.as_secs_f32()),
             }),
         }
     }
@@ -209,9 +209,9 @@ impl Inner {
 
     fn refused(&self, reason: &ChannelOpenFailure) -> TransportError {
         let why = format!(
-            "sshd refuses ({reason:?}): earlier scripts may still run there, or MaxSessions is below {}",
+            "sshd refused ({reason:?}): earlier scripts may still be running, or MaxSessions is below {}",
             LANES + 1
         );
-        TransportError::Io { node: self.target.name.clone(), what: "open a channel".into(), why }
+        TransportError::Io { node: self.target.name.clone(), what: "open an SSH channel".into(), why }
     }
 }

@@ -88,7 +88,7 @@ mod tests {
         (126, "/usr/bin/env: 'perl': Permission denied\n", Some(Lack::Exec)),
         (127, "sudo: unable to resolve host n1\n/usr/bin/env: 'perl': No such file or directory\n", None),
         (126, "sh: 3: /usr/local/bin/own: Permission denied\n", None),
-        (125, "hacluster: script cut short, nothing was run\n", None),
+        (125, "hacluster: the script was truncated, nothing was run\n", None),
         (1, "sudo: unable to resolve host n1\ngrep: no such file\n", None),
         (2, "sudo: a password is required\n", None),
     ];
@@ -104,8 +104,8 @@ mod tests {
         };
         assert!(judge("root", "").is_ok() && judge("ops", "a script spoke\n").is_ok());
         insta::assert_snapshot!(judge("ops", "").unwrap_err(), @r"
-        n1: ops cannot become root: sudo asks for a password
-        as root on n1: put `ops ALL=(root) NOPASSWD: ALL` into /etc/sudoers.d/zz-hacluster (`visudo -c` checks it); or log in as root (`user` in cluster.toml)
+        n1: ops cannot become root: sudo requires a password
+        as root on n1: add `ops ALL=(root) NOPASSWD: ALL` to /etc/sudoers.d/zz-hacluster (check with `visudo -c`); or log in as root (`user` in cluster.toml)
         ");
     }
 }

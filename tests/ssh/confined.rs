@@ -104,6 +104,6 @@ async fn one_that_does_not_end_is_out_of_time_and_one_that_could_not_begin_is_un
         let answer = prober.probe(&text, SECONDS(60)).await.unwrap();
         let facts = parse(&answer.output.stdout_text(), &needs, NONCE).unwrap();
         let Fact::Unreadable(why) = &facts.checks["sleep 60"] else { panic!("{tool}: {:?}", facts.checks) };
-        assert!(why.contains("cannot keep its guard from changing anything"), "{why}");
+        assert!(why.contains("cannot run the guard in a sandbox"), "{why}");
     }
 }

@@ -75,14 +75,14 @@ async fn a_chain_names_the_hop_that_failed() {
     keygen(&first.at("other"), &["-t", "ed25519"]);
     first.pin("other");
     let error = refusal(&target).await.to_string();
-    let start = "n1: its jump host bastion cannot be used\nbastion: its jump host outer cannot be used\n\
-                 outer: the host key of 127.0.0.1:";
+    let start = "n1: cannot connect through jump host bastion\n\
+                 bastion: cannot connect through jump host outer\nouter: the host key of 127.0.0.1:";
     assert!(error.starts_with(start) && error.contains("has changed"), "{error}");
     first.pin("host_ed25519");
     std::fs::write(second.at("authorized_keys"), "").unwrap();
     let error = refusal(&target).await.to_string();
-    let start = "n1: its jump host bastion cannot be used\nbastion: root@127.0.0.1:";
-    assert!(error.starts_with(start) && error.contains("accepts none of our keys"), "{error}");
+    let start = "n1: cannot connect through jump host bastion\nbastion: SSH authentication failed";
+    assert!(error.starts_with(start) && error.contains("for root@127.0.0.1:"), "{error}");
     std::fs::copy(second.at("key.pub"), second.at("authorized_keys")).unwrap();
     std::fs::write(host.at("known_hosts"), "").unwrap();
     let error = refusal(&target).await;
@@ -97,10 +97,10 @@ async fn what_a_jump_host_cannot_do_is_said_of_the_target() {
     let away = Target { port: nobody, ..behind(&host, &jump, None) };
     let error = refusal(&away).await;
     assert!(error.is_unreachable(), "{error}");
-    assert!(error.to_string().contains("bastion cannot connect to it: refused, or no way there"), "{error}");
+    assert!(error.to_string().contains("bastion cannot connect: connection refused"), "{error}");
     let closed = Daemon::start_with(|_| "AllowTcpForwarding no\n".into());
     let error = refusal(&behind(&host, &closed, None)).await.to_string();
-    assert!(error.contains("bastion forbids it") && error.contains("AllowTcpForwarding local"), "{error}");
+    assert!(error.contains("bastion forbids") && error.contains("AllowTcpForwarding local"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

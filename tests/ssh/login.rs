@@ -18,10 +18,10 @@ async fn a_refused_login_lists_what_was_tried() {
     let TransportError::AuthFailed { tried, .. } = &error else { panic!("{error}") };
     assert!(tried[0].contains("stranger (SHA256:"), "{tried:?}");
     let error = daemon.refusal(|target| target.keyring = Arc::default()).await;
-    assert!(error.to_string().contains("tried nothing"), "{error}");
+    assert!(error.to_string().contains("keys tried: none"), "{error}");
     let skipped = Keyring { skipped: vec!["absent (no such file)".into()], ..Keyring::default() };
     let error = daemon.refusal(|target| target.keyring = Arc::new(skipped)).await;
-    assert!(error.to_string().contains("tried absent (no such file)"), "{error}");
+    assert!(error.to_string().contains("keys tried: absent (no such file)"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -57,7 +57,7 @@ async fn a_host_that_hangs_up_after_too_many_keys_says_so() {
     }
     for count in [2, 3] {
         let error = daemon.refusal(|target| target.keyring = keyring(&strangers[..count])).await;
-        assert!(error.to_string().contains("too many keys (MaxAuthTries)"), "{count}: {error}");
+        assert!(error.to_string().contains("too many attempts (MaxAuthTries)"), "{count}: {error}");
     }
 }
 
@@ -85,7 +85,7 @@ async fn the_certificate_beside_a_key_is_shown_first() {
         assert!(error.to_string().contains("-cert.pub (a certificate for nobody)"), "{error}");
         sign(&daemon, name, &["-n", "root", "-V", "20200101:20200102"]);
         let error = login().await;
-        assert!(error.to_string().contains("-cert.pub (not shown: it expired on 2020-01-0"), "{error}");
+        assert!(error.to_string().contains("-cert.pub (not offered: it expired on 2020-01-0"), "{error}");
         sign(&daemon, name, &["-n", "root", "-V", "-1d:+1d"]);
         let mut target = daemon.target();
         target.keyring = keyring(&[daemon.at(name)]);
@@ -114,8 +114,8 @@ fn an_unusable_key_file_says_why() {
     }
     mode(0o600);
     for (text, why) in [
-        ("not a key", "no private key we can read"),
-        ("PuTTY-User-Key-File-3: ssh-ed25519\n", "a key of PuTTY"),
+        ("not a key", "not a private key in a supported format"),
+        ("PuTTY-User-Key-File-3: ssh-ed25519\n", "in PuTTY format"),
     ] {
         std::fs::write(&key, text).unwrap();
         assert!(key_error(&key).to_string().contains(why), "{}", key_error(&key));

@@ -63,7 +63,10 @@ async fn a_timeout_says_so_and_the_connection_lives() {
     let connection = daemon.connect().await;
     let error = connection.run("sleep 2", Duration::from_millis(100), None).await.unwrap_err();
     assert!(error.outcome_unknown());
-    assert_eq!(error.to_string(), "n1: no end of a script after 0.1 s; it may still be running there");
+    assert_eq!(
+        error.to_string(),
+        "n1: timed out after 0.1 s waiting for a script; it may still be running on the host"
+    );
     assert!(connection.run("true", SECONDS(5), None).await.unwrap().success());
 }
 

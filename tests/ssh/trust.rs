@@ -48,7 +48,7 @@ async fn a_host_is_asked_for_the_type_that_is_pinned() {
     let TransportError::HostKeyChanged(change) = &error else { panic!("{error}") };
     assert!(
         change.pinned.starts_with("ssh-rsa ")
-            && change.shown.contains("but ssh-ed25519, ecdsa-sha2-nistp256"),
+            && change.shown.contains("only ssh-ed25519, ecdsa-sha2-nistp256"),
         "{error}"
     );
 }
@@ -62,7 +62,7 @@ async fn a_host_with_nothing_that_both_accept_says_so() {
     });
     std::fs::write(daemon.at("known_hosts"), "").unwrap();
     let error = daemon.refusal(|_| ()).await.to_string();
-    assert!(error.contains("sshd offers nothing both sides accept"), "{error}");
+    assert!(error.contains("have no algorithm in common"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -84,10 +84,7 @@ async fn accept_new_pins_what_is_new_and_nothing_else() {
     assert!(!daemon.at("fresh").exists(), "looking pins nothing");
     Connection::open(&fresh, &dialer).await.unwrap();
     let notes = dialer.notes().join("\n");
-    assert!(
-        notes.contains("n1: its host key was not known and is pinned now: ssh-ed25519 SHA256:"),
-        "{notes}"
-    );
+    assert!(notes.contains("n1: pinned the previously unknown host key ssh-ed25519 SHA256:"), "{notes}");
     Connection::open(&Target { accept_new: false, ..fresh.clone() }, &dialer).await.unwrap();
     assert_eq!(dialer.notes(), Vec::<String>::new());
     // Nothing is pinned if the key has changed, is revoked, or has an unreadable entry.
@@ -143,14 +140,14 @@ async fn a_host_certificate_for_another_name_is_explained() {
     let error = daemon.refusal(|_| ()).await;
     assert!(matches!(error, TransportError::HostKeyUnknown(_)), "{error}");
     assert!(
-        error.to_string().contains("its certificate names node1.example, not 127.0.0.1: sign it"),
+        error.to_string().contains("its certificate is not valid for 127.0.0.1 (principals: node1.example)"),
         "{error}"
     );
     // A CA is trusted for this host, but the host presents no certificate.
     let plain = Daemon::start();
     std::fs::copy(daemon.at("known_hosts"), plain.at("known_hosts")).unwrap();
     let error = plain.refusal(|_| ()).await;
-    assert!(error.to_string().contains("it shows no certificate"), "{error}");
+    assert!(error.to_string().contains("the host presented no certificate"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -183,7 +180,7 @@ async fn nobody_there_is_said_in_time() {
     let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     for (port, words) in
-        [(closed, "is sshd running"), (silent.local_addr().unwrap().port(), "no SSH login in 0.2 s")]
+        [(closed, "sshd is running"), (silent.local_addr().unwrap().port(), "login timed out after 0.2 s")]
     {
         let target = hacluster::transport::Target {
             name: "n1".into(),
