@@ -49,7 +49,7 @@ pub struct Holder {
 impl fmt::Display for Holder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, for {} s", self.by, self.seconds)?;
-        self.running.as_ref().map_or(Ok(()), |running| write!(f, ", now at {running}"))
+        self.running.as_ref().map_or(Ok(()), |running| write!(f, ", currently applying {running}"))
     }
 }
 
@@ -65,7 +65,7 @@ mod tests {
         let line = serde_json::to_string(&running).unwrap();
         assert_eq!(Running::parse(&line).as_ref(), Some(&running));
         let holder = Holder { by: "eve on laptop".into(), seconds: 40, running: Some(running) };
-        assert_eq!(holder.to_string(), "eve on laptop, for 40 s, now at n1/package:a and 2 more");
+        assert_eq!(holder.to_string(), "eve on laptop, for 40 s, currently applying n1/package:a and 2 more");
         assert_eq!(Running::default().to_string(), "");
     }
 }

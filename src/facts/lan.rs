@@ -40,7 +40,7 @@ pub(super) fn ask(needs: &LanNeeds, seconds: u32) -> String {
     let LanNeeds { interface, addresses } = needs;
     let asked = words(addresses.iter().map(String::as_str));
     format!(
-        "{{ command -v perl >/dev/null || {{ echo 'there is no perl'; exit 1; }}; \
+        "{{ command -v perl >/dev/null || {{ echo 'perl is not installed'; exit 1; }}; \
          timeout -k 1 {seconds} perl -e {} {} {LOOK_SECONDS} {asked}; }}",
         quote(LOOK),
         quote(interface)
@@ -65,7 +65,7 @@ pub(super) fn read(body: &str, status: i32) -> Fact<LanFact> {
     }
     match status {
         0 => Fact::Present(fact),
-        _ => Fact::Unreadable(why.unwrap_or_else(|| format!("looking ended with {status}"))),
+        _ => Fact::Unreadable(why.unwrap_or_else(|| format!("the network scan exited with status {status}"))),
     }
 }
 

@@ -14,11 +14,11 @@ use crate::reading::{GETENT, NOT_THERE, SOME, TIMED_OUT};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    #[error("the probe's answer has no identity section: the host's shell printed something else")]
+    #[error("the probe output has no identity section: the host's shell printed unexpected output")]
     NoIdentity,
     /// The ledger or the list of pending restarts is incomplete. Without them, the host would look
     /// as if nothing had ever been applied.
-    #[error("the probe's answer has no whole section {0}: it was cut, or the host could not read it")]
+    #[error("section `{0}` of the probe output is incomplete: it was truncated or could not be read")]
     NoState(&'static str),
 }
 
@@ -38,7 +38,7 @@ impl<'a> Section<'a> {
     /// other than those for missing files.
     fn trouble(&self, key: &str, answers: &[i32], complaints: &[&str]) -> Option<String> {
         if TIMED_OUT.contains(&self.status) {
-            return Some(format!("reading {key} ran out of time"));
+            return Some(format!("reading {key} timed out"));
         }
         if !answers.contains(&self.status) {
             return Some(format!("reading {key} failed with status {}", self.status));
@@ -147,7 +147,7 @@ fn units(keys: &BTreeSet<String>, section: Option<&Section<'_>>) -> BTreeMap<Str
         let (names, unit) = lines::unit_block(block);
         blocks.extend(names.into_iter().map(|name| (name, unit.clone())));
     }
-    let unread = || Fact::Unreadable("systemctl did not answer".to_owned());
+    let unread = || Fact::Unreadable("systemctl returned no status for this unit".to_owned());
     keys.iter().map(|u| (u.clone(), blocks.get(u).cloned().map_or_else(unread, Fact::Present))).collect()
 }
 
@@ -218,7 +218,7 @@ fn confined(
     framed(&keys, section, nonce).map(|(key, item)| (key.clone(), fact(&key, item))).collect()
 }
 
-const CANNOT_CONFINE: &str = "this host cannot keep its guard from changing anything (that takes unshare, setpriv and \
-     lsns); --trust-guards runs it all the same";
-const MAY_NEED_MORE: &str = "its guard says no where it can ask no service: it may need one. --trust-guards lets it; \
-     `confined = true` in the step says that it needs none";
+const CANNOT_CONFINE: &str = "this host cannot run the guard in a sandbox (requires unshare, setpriv and \
+     lsns); pass --trust-guards to run it without the sandbox";
+const MAY_NEED_MORE: &str = "the guard failed in the sandbox, where it cannot reach any service; pass \
+     --trust-guards if it needs one, or set `confined = true` in the step if it does not";

@@ -21,5 +21,5 @@ impl<T> Fact<T> {
 
 /// Returns the fact for a requested value that is missing from the probe's output.
 pub(crate) fn missing<T>() -> Fact<T> {
-    Fact::Unreadable("the probe ended before this was answered".to_owned())
+    Fact::Unreadable("the probe ended before reporting this value".to_owned())
 }
