@@ -17,7 +17,7 @@ hac_apt_holder() {
                 # The very file: a container's has the same name. Every sh of Debian has -ef.
                 # shellcheck disable=SC3013
                 [ "$hac_open" -ef "$hac_file" ] || continue
-                read -r hac_name <"/proc/$hac_pid/comm" || hac_name=somebody
+                read -r hac_name <"/proc/$hac_pid/comm" || hac_name=unknown
                 printf '%s (pid %s)\n' "$hac_name" "$hac_pid"
                 return 0
             done
@@ -32,7 +32,7 @@ hac_apt_turn() {
     hac_waited=0
     while hac_holder=$(hac_apt_holder); do
         if [ "$hac_waited" -ge "$HAC_APT_SECONDS" ]; then
-            echo "apt was not free within $HAC_APT_SECONDS s: held by $hac_holder. It was left alone: wait until it has ended, or end it, then apply again" >&2
+            echo "timed out after $HAC_APT_SECONDS s waiting for the apt lock, held by $hac_holder; the process was left running: wait for it to finish or stop it, then apply again" >&2
             return 1
         fi
         if [ $((hac_waited % 5)) -eq 0 ]; then
@@ -48,7 +48,7 @@ hac_apt_turn() {
 # people changed stay, as when packages are installed: nobody is there to be asked.
 hac_apt_ready() {
     hac_apt_turn || return 1
-    [ -z "$(dpkg --audit)" ] || hac_apt --configure -a || echo "going on: it may be none of ours"
+    [ -z "$(dpkg --audit)" ] || hac_apt --configure -a || echo "dpkg could not configure all pending packages; continuing, because they may be unrelated"
 }
 
 # hac_apt_there NAME[=VERSION]...: these are installed, whatever else apt failed at.
@@ -60,7 +60,7 @@ hac_apt_there() {
         *) [ "${hac_has%%=*}" = installed ] || return 1 ;;
         esac
     done
-    echo "what failed is none of these: $*"
+    echo "apt reported an error, but the requested packages are installed: $*"
 }
 
 # hac_apt_lists PACKAGE...: what is to be had now. A source that fails stops only what comes
@@ -72,7 +72,7 @@ hac_apt_lists() {
     hac_place=$(hac_apt_place "$hac_why")
     # Older lists of a source that is not trusted any more would do, and must not.
     if [ ! -e "$HAC_TMP/untrusted" ] && apt-get -s -q --no-install-recommends install "$@" >/dev/null 2>&1; then
-        echo "apt: a source fails, and nothing needed here comes from it alone: $hac_place$hac_why"
+        echo "apt: a package source failed to update, but the required packages do not depend on it: $hac_place$hac_why"
         return 0
     fi
     printf '%s cause %s\n' "${hac_nonce:-}" "$hac_place$hac_why"
@@ -102,22 +102,22 @@ hac_apt_told() {
         case $hac_line in
         pmstatus:*:'Unpacking '*)
             hac_in=$((hac_in + 1))
-            hac_does "unpacks $hac_package" $hac_in
+            hac_does "unpacking $hac_package" $hac_in
             ;;
         pmstatus:*:'Configuring '*)
             hac_up=$((hac_up + 1))
-            hac_does "sets up $hac_package" $hac_up
+            hac_does "setting up $hac_package" $hac_up
             ;;
         pmstatus:*:'Removing '*)
             hac_off=$((hac_off + 1))
-            hac_does "removes $hac_package" $hac_off
+            hac_does "removing $hac_package" $hac_off
             ;;
         dlstatus:*:'Retrieving file '*)
             hac_file=${hac_line#*Retrieving file }
             hac_file=${hac_file%% (*}
             # Lists come before it is known how many packages there will be.
             if [ "$hac_of" -gt 0 ] && [ "$hac_file" != "$hac_seen" ]; then
-                printf '%s does downloads %s, %s\n' "${hac_nonce:-}" "$hac_got" "$hac_file"
+                printf '%s does downloading %s, %s\n' "${hac_nonce:-}" "$hac_got" "$hac_file"
             fi
             hac_seen=$hac_file
             ;;

@@ -61,11 +61,11 @@ impl Manage for Block {
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         let path = &self.path;
         match host.contents.get(path) {
-            None => Have::Unreadable(format!("{path} was not asked for")),
+            None => Have::Unreadable(format!("{path} was not probed")),
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
             Some(Fact::Absent) => Have::Absent,
             Some(Fact::Present(text)) if Self::is_torn(text) => Have::Unreadable(format!(
-                "{path} has `{BEGIN}` or `{END}` without the other: correct it there"
+                "{path} has an unmatched `{BEGIN}` or `{END}` marker: fix the file on the host"
             )),
             Some(Fact::Present(text)) => match Self::lines(text) {
                 Some(lines) => Have::Fields(fields([("content", &sha256(&lines))])),

@@ -144,7 +144,7 @@ impl Manage for Certificate {
 
     fn have(&self, host: &Facts, cluster: &View) -> Have {
         let text = match host.contents.get(&self.cert) {
-            None => return Have::Unreadable(format!("{} was not asked for", self.cert)),
+            None => return Have::Unreadable(format!("{} was not probed", self.cert)),
             Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
             Some(Fact::Absent) => return Have::Absent,
             Some(Fact::Present(text)) => text,
@@ -180,7 +180,7 @@ impl Manage for Certificate {
         }
         let issued = self.authority.as_ref().map(|authority| authority.issue(&self.leaf(), self.now));
         let Some(Ok((cert, key))) = issued else {
-            return Script::new("echo 'the certificate authority is not at hand' >&2; exit 1");
+            return Script::new("echo 'cannot issue the certificate: the CA is not available' >&2; exit 1");
         };
         Script::new(format!(
             "printf %s {} | hac_put {key_file}\nprintf %s {} | hac_put {cert_file}",

@@ -31,12 +31,10 @@ pub struct Command {
 /// unknown.
 pub(super) fn passed(check: &str, host: &Facts) -> Result<bool, String> {
     match host.checks.get(check) {
-        Some(Fact::Present(status)) if TIMED_OUT.contains(status) => {
-            Err("its guard ran out of time".to_owned())
-        }
+        Some(Fact::Present(status)) if TIMED_OUT.contains(status) => Err("the guard timed out".to_owned()),
         Some(Fact::Present(status)) => Ok(*status == 0),
         Some(Fact::Unreadable(why)) => Err(why.clone()),
-        _ => Err("its guard was not run: --trust-guards runs it".to_owned()),
+        _ => Err("the guard was not run: pass --trust-guards to run it".to_owned()),
     }
 }
 

@@ -101,7 +101,7 @@ hac_revert() {
         mv -fT "$hac_guard/armed" "$hac_guard/reverting"
     fi
     if [ -e "$hac_guard/reverting" ]; then
-        hac_return .guard || echo "not everything could be put back" >&2
+        hac_return .guard || echo "rollback incomplete: some files could not be restored" >&2
         for hac_for in "$hac_guard"/units/*; do
             [ -e "$hac_for" ] || continue
             [ -z "${1:-}" ] || systemctl reload-or-restart "${hac_for##*/}" || continue

@@ -73,7 +73,7 @@ impl Manage for Directory {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         match host.paths.get(&self.path) {
-            None => Have::Unreadable(format!("{} was not asked for", self.path)),
+            None => Have::Unreadable(format!("{} was not probed", self.path)),
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
             Some(Fact::Absent) => Have::Absent,
             Some(Fact::Present(path)) => {
@@ -96,7 +96,7 @@ impl Manage for Directory {
         }
         if change.to("type").is_some() && matches!(change, Change::Update(_)) {
             return Script::new(format!(
-                "echo {path} exists and is no directory: move it away first >&2\nexit 1"
+                "echo {path} exists and is not a directory: move or remove it first >&2\nexit 1"
             ));
         }
         // Use five digits, because with four `chmod` preserves a directory's setgid bit.
@@ -147,7 +147,7 @@ impl Retire for Directory {
             Some(Fact::Present(names)) => names,
             Some(Fact::Absent) => return Ok(None),
             Some(Fact::Unreadable(why)) => return Err(why.clone()),
-            None => return Err(format!("what lies in {} was not asked for", self.path)),
+            None => return Err(format!("the contents of {} were not probed", self.path)),
         };
         let left: Vec<&str> =
             names.lines().filter(|name| !name.is_empty() && !with.contains(*name)).collect();

@@ -86,10 +86,10 @@ impl Pinned {
         let wrong = |sha256: &&String| sha256.len() != 64 || !sha256.chars().all(hex);
         let mut all = iter::once(&self.sha256).chain(self.unpack.as_ref().map(|member| &member.sha256));
         if let Some(sha256) = all.find(wrong) {
-            return Some(format!("{sha256:?} is no SHA-256 of {}", self.url));
+            return Some(format!("{sha256:?} is not a valid SHA-256 checksum for {}", self.url));
         }
         let known = ["https://", "http://"].iter().any(|scheme| self.url.starts_with(scheme));
-        (!known).then(|| format!("{:?} is no address to fetch from", self.url))
+        (!known).then(|| format!("{:?} is not an http:// or https:// URL", self.url))
     }
 }
 

@@ -16,7 +16,7 @@ hac_fetch() {
         cp -- "$hac_brought" "$hac_new" && rm -f -- "$hac_brought" || return 1
     else
         curl -qfsSL ${hac_proxy:+--proxy "$hac_proxy"} --retry 3 --connect-timeout 10 --max-filesize "$6" -o "$hac_new" -- "$7" || {
-            echo "$7 could not be fetched from this host; $1 is as it was. Without a way out, \`hacluster bundle\` brings it" >&2
+            echo "cannot download $7 on this host; $1 is unchanged; if the host has no internet access, use \`hacluster bundle\`" >&2
             return 1
         }
     fi
@@ -56,7 +56,7 @@ hac_unpack() {
 hac_pinned() {
     hac_sum=$(sha256sum <"$hac_new") || return 1
     [ "${hac_sum%% *}" = "$3" ] || {
-        echo "$2 is not the file that was pinned: its SHA-256 is ${hac_sum%% *}, not $3; $1 is as it was" >&2
+        echo "checksum mismatch for $2: expected SHA-256 $3, got ${hac_sum%% *}; $1 is unchanged" >&2
         return 1
     }
 }

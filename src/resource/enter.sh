@@ -26,12 +26,12 @@ hac_linked() {
         [ -L "$hac_way" ] || continue
         hac_link=$hac_way
         if [ -n "$hac_others" ]; then
-            echo "$hac_way is a link, and others may change $hac_others: nothing is written through it; name the path it leads to" >&2
+            echo "refusing to write through symbolic link $hac_way, because other users can modify $hac_others; specify the target path instead" >&2
             return 1
         fi
     done
     [ -n "$hac_link" ] || [ "$PWD" = "${hac_way:-/}" ] || {
-        echo "$1 is $PWD by now: somebody changes it meanwhile" >&2
+        echo "$1 now resolves to $PWD: another process is modifying the path" >&2
         return 1
     }
 }
@@ -49,7 +49,7 @@ hac_desk() {
     case $(stat -c '%u %a %d:%i' . ..) in
     "$(id -u) 700 "*" $hac_id" | "$(id -u) 2700 "*" $hac_id") ;;
     *)
-        echo "$hac_dir$hac_tmp is not what was made there: somebody changes it meanwhile" >&2
+        echo "temporary directory $hac_dir$hac_tmp was modified or replaced by another process" >&2
         exit 1
         ;;
     esac
@@ -73,7 +73,7 @@ hac_folder() (
     hac_id=$(stat -c %d:%i .) && cd -P -- "$hac_name" || exit 1
     [ "$(stat -c %d:%i .. .)" = "$hac_id
 $(stat -c %d:%i "../$hac_to")" ] || {
-        echo "$1 is a link, or somebody changes it meanwhile: nothing was changed" >&2
+        echo "$1 is a symbolic link or is being modified by another process: nothing was changed" >&2
         exit 1
     }
     [ -z "$3" ] || chown -- "$3:$4" . || exit 1
@@ -90,7 +90,7 @@ hac_own() (
 hac_owned() {
     ln -P -- "$hac_name" "$hac_new" || return 1
     if [ -L "$hac_new" ] || [ ! -f "$hac_new" ] || [ "$(stat -c %h "$hac_new")" != 2 ]; then
-        echo "$1 is no file of its own, but a link or a second name: its owner and mode stay" >&2
+        echo "cannot change the owner and mode of $1: it is not a regular file, or it has other hard links" >&2
         return 1
     fi
     chown -- "$3:$4" "$hac_new" && chmod "$2" "$hac_new"
@@ -100,7 +100,7 @@ hac_owned() {
 hac_link() (
     hac_enter "$1" || exit 1
     if [ -e "$hac_name" ] && [ ! -L "$hac_name" ]; then
-        echo "$1 exists and is no link: move it away first" >&2
+        echo "$1 exists and is not a symbolic link: move or remove it first" >&2
         exit 1
     fi
     ln -sfnT -- "$2" "$hac_name" && sync .

@@ -101,7 +101,7 @@ pub(crate) fn sha256(text: &str) -> String {
 /// Returns the actual state of `path`, with the fields of a file.
 pub(super) fn found(path: &str, host: &Facts) -> Have {
     match host.paths.get(path) {
-        None => Have::Unreadable(format!("{path} was not asked for")),
+        None => Have::Unreadable(format!("{path} was not probed")),
         Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
         Some(Fact::Absent) => Have::Absent,
         Some(Fact::Present(there)) => {

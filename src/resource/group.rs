@@ -32,7 +32,7 @@ impl Manage for Group {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         match host.groups.get(&self.name) {
-            None => Have::Unreadable(format!("{} was not asked for", self.name)),
+            None => Have::Unreadable(format!("{} was not probed", self.name)),
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
             Some(Fact::Absent) => Have::Absent,
             Some(Fact::Present(_)) => Have::Fields(fields([("exists", "yes")])),

@@ -97,6 +97,6 @@ END
 # Python compiles that folder the same way. A module works without, and starts slower.
 hac_compile() {
     [ -e "$HAC_STATE/postpone/compile" ] || return 0
-    py3compile /usr/lib/python3/dist-packages || echo "going on: not all of Python's modules are compiled"
+    py3compile /usr/lib/python3/dist-packages || echo "some Python modules could not be byte-compiled; continuing"
     rm -f "$HAC_STATE/postpone/compile"
 }

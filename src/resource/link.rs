@@ -38,7 +38,7 @@ impl Manage for Link {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         match host.paths.get(&self.path) {
-            None => Have::Unreadable(format!("{} was not asked for", self.path)),
+            None => Have::Unreadable(format!("{} was not probed", self.path)),
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
             Some(Fact::Absent) => Have::Absent,
             Some(Fact::Present(path)) => {

@@ -48,8 +48,8 @@ pub enum Form {
 }
 
 /// The message for a query that was not run.
-const NOT_ASKED: &str =
-    "what it uses was not asked: `drift-check` runs those of your playbooks with --trust-guards only";
+const NOT_ASKED: &str = "the effective settings were not queried: `drift-check` runs queries from custom \
+     playbooks only with --trust-guards";
 /// The prefix of a line in a field value that already describes a difference.
 const CLAUSE: &str = "! ";
 /// The number of differences listed per service before the rest are only counted.
@@ -149,7 +149,7 @@ impl Live {
             Some(Fact::Unreadable(why)) => {
                 return Err(why.rsplit_once(" failed ").map_or_else(
                     || why.clone(),
-                    |(_, end)| format!("what it uses is not known: the question failed {end}"),
+                    |(_, end)| format!("the effective settings are unknown: the query failed {end}"),
                 ));
             }
             Some(Fact::Absent) | None => return Err(NOT_ASKED.to_owned()),
@@ -206,11 +206,11 @@ pub fn differences(have: &str, want: &str) -> Vec<String> {
         let other = lacking.get(key).and_then(|other| other.split_once(' ')).filter(|_| told.insert(key));
         clauses.push(match other {
             Some((_, other)) => format!("{key} is {value}, not {other}"),
-            None => format!("{line} is in force, and nothing asks for it"),
+            None => format!("{line} is in effect but not in the configuration"),
         });
     }
     let missing = want.difference(&have).filter(|line| !told.contains(&*name(line)));
-    clauses.extend(missing.map(|line| format!("{line} is not in force")));
+    clauses.extend(missing.map(|line| format!("{line} is not in effect")));
     let more = clauses.len().saturating_sub(TOLD);
     if more > 1 {
         clauses.truncate(TOLD);

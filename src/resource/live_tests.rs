@@ -38,7 +38,7 @@ fn one_clause_more_than_are_told_is_told_too() {
         differences("", &want.join("\n"))
     };
     assert_eq!(told(TOLD + 1).len(), TOLD + 1);
-    assert!(told(TOLD + 1).iter().all(|clause| clause.ends_with("is not in force")));
+    assert!(told(TOLD + 1).iter().all(|clause| clause.ends_with("is not in effect")));
     assert_eq!((told(TOLD + 2).len(), &*told(TOLD + 2)[TOLD]), (TOLD + 1, "and 2 more"));
 }
 
@@ -47,7 +47,7 @@ fn differences_are_said_once() {
     let clauses = differences("A 1\nB 2 (/etc/b:3)\nE 5", "A 1\nB 3\nD 4");
     assert_eq!(
         clauses,
-        ["B is 2 (/etc/b:3), not 3", "E 5 is in force, and nothing asks for it", "D 4 is not in force"]
+        ["B is 2 (/etc/b:3), not 3", "E 5 is in effect but not in the configuration", "D 4 is not in effect"]
     );
     assert_eq!(differences("server a\nserver b", "server a\nserver c"), ["server is b, not c"],);
 }

@@ -79,7 +79,7 @@ impl Manage for Package {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         match host.packages.get(&self.name) {
-            None => Have::Unreadable(format!("{} was not asked for", self.name)),
+            None => Have::Unreadable(format!("{} was not probed", self.name)),
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
             Some(Fact::Present(package)) if package.installed() => {
                 Have::Fields(fields([("installed", "yes"), (Self::VERSION, &package.version)]))
@@ -130,8 +130,8 @@ impl Retire for Package {
         let takes = match host.removals.get(&self.name) {
             Some(Fact::Present(takes)) => takes,
             Some(Fact::Unreadable(why)) => return Err(why.clone()),
-            Some(Fact::Absent) => return Err(format!("apt does not say what goes with {}", self.name)),
-            None => return Err(format!("what goes with {} was not asked for", self.name)),
+            Some(Fact::Absent) => return Err(format!("apt could not simulate removing {}", self.name)),
+            None => return Err(format!("the removal of {} was not simulated", self.name)),
         };
         let more = takes.iter().filter(|name| **name != self.name && !with.contains(*name));
         let more: Vec<&str> = more.map(String::as_str).collect();

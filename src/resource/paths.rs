@@ -20,17 +20,17 @@ pub(super) fn owners(owner: &str, group: &str) -> [Prerequisite; 2] {
 pub fn fault(path: &str, joined: bool) -> Option<&'static str> {
     let parts = || path.split('/').skip(1);
     if !path.starts_with('/') {
-        Some("a path on a host starts with /")
+        Some("the path must be absolute")
     } else if path.chars().any(char::is_control) {
-        Some("it has a control character")
+        Some("the path must not contain control characters")
     } else if parts().any(|part| part == "..") {
-        Some("a path may not go up with ..")
+        Some("the path must not contain a `..` component")
     } else if parts().any(|part| part == ".") {
-        Some("a path has no /./")
+        Some("the path must not contain a `.` component")
     } else if path.len() > 1 && !joined && parts().any(str::is_empty) {
-        Some("a path has no // and no / at its end")
+        Some("the path must not contain `//` or end with `/`")
     } else if path.trim_end_matches('/').is_empty() {
-        Some("it is the root of the host")
+        Some("the path must not be the root directory")
     } else {
         None
     }

@@ -34,7 +34,7 @@ hac_remove() {
         case " $* " in
         *" $hac_one "*) ;;
         *)
-            echo "$hac_package stays: its removal would also remove $hac_one" >&2
+            echo "$hac_package was not removed: its removal would also remove $hac_one" >&2
             return 1
             ;;
         esac
@@ -49,14 +49,14 @@ hac_offers() {
     case ", $hac_offered, " in
     *", $2, "*) ;;
     *)
-        echo "apt offers no $1 $2 here: it has ${hac_offered:-none at all}; correct [packages.versions], or the host's sources" >&2
+        echo "version $2 of $1 is not available from apt (available: ${hac_offered:-none}); correct [packages.versions] or the host's apt sources" >&2
         return 1
         ;;
     esac
     hac_now=$(dpkg-query -W -f='${Version}' "$1" 2>/dev/null) || return 0
     if [ -n "$hac_now" ] && dpkg --compare-versions "$2" lt "$hac_now"; then
-        echo "$1 $hac_now is installed, and $2 is older: hacluster takes nothing back, as older programs may not read what newer ones wrote." >&2
-        echo "Pin $hac_now, or go back by hand on each host: apt-get install --allow-downgrades $1=$2" >&2
+        echo "refusing to downgrade $1 from $hac_now to $2: the older version may not be able to read data written by the newer one" >&2
+        echo "pin version $hac_now, or downgrade manually on each host: apt-get install --allow-downgrades $1=$2" >&2
         return 1
     fi
 }

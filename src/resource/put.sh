@@ -85,12 +85,12 @@ hac_fill() {
         # shellcheck disable=SC2016
         hac_check=$(printf '%s' "$5" | sed 's|%s|"$1"|g')
         (cd / && exec sh -c "$hac_check" sh "$hac_shown") >&2 || {
-            echo "the service's own checker refused the new content: $5" >&2
+            echo "the validation command rejected the new content: $5" >&2
             return 1
         }
     fi
     if [ -d "$hac_name" ] && [ ! -L "$hac_name" ]; then
-        echo "$1 is a directory: it stays, move it away first" >&2
+        echo "$1 is a directory and was not replaced: move or remove it first" >&2
         return 1
     fi
     hac_coming "$1" && mv -fT "$hac_new" "$hac_name" || return 2
@@ -106,21 +106,21 @@ hac_coming() {
 
 # hac_why PATH, in its directory: what the file system says, in words.
 hac_why() {
-    hac_said="$1 was not written and is as it was"
+    hac_said="$1 was not written and is unchanged"
     for hac_in in "${hac_name%/*}" "$HAC_STATE"; do
         hac_mount=$(df -P "$hac_in" 2>/dev/null | sed -n '2s/.*% //p')
         hac_room=$(df -P -k "$hac_in" 2>/dev/null | sed -n '2s/.* \([0-9][0-9]*\)  *[0-9-]*% .*/\1/p')
         hac_inodes=$(df -P -i "$hac_in" 2>/dev/null | sed -n '2s/.* \([0-9][0-9]*\)  *[0-9-]*% .*/\1/p')
         hac_bits=$(cd -P "$hac_in" && lsattr -d . "./$hac_to" 2>/dev/null | sed 's/ .*//')
         if [ "${hac_room:-1}" -lt 4 ]; then
-            echo "$hac_said: the file system on $hac_mount is full ($hac_room KiB are free); make room there"
+            echo "$hac_said: the file system on $hac_mount is full ($hac_room KiB free); free up space on it"
         elif [ "${hac_inodes:-1}" = 0 ] && [ "$(df -P -i "$hac_in" | sed -n '2s/[^ ]*  *\([0-9][0-9]*\).*/\1/p')" != 0 ]; then
-            echo "$hac_said: the file system on $hac_mount has no inode left; remove files there"
+            echo "$hac_said: the file system on $hac_mount has no free inodes; remove files from it"
         elif [ "$(id -u)" = 0 ] && [ ! -w "$hac_in" ]; then
-            echo "$hac_said: the file system on $hac_mount is read-only; see dmesg for why, then mount it anew"
+            echo "$hac_said: the file system on $hac_mount is read-only; check dmesg for the cause, then remount it"
         else
             case $hac_bits in
-            *[ai]*) echo "$hac_said: it or its directory is immutable; lsattr shows it, chattr -i takes it away" ;;
+            *[ai]*) echo "$hac_said: the file or its directory is immutable; check with lsattr and clear the flag with chattr -i" ;;
             *) continue ;;
             esac
         fi

@@ -31,11 +31,11 @@ hac_return() {
             hac_enter "$hac_path" && hac_desk && cp -a "$HAC_STATE/undo/$1/kept$hac_path" "$hac_new" &&
                 sync "$hac_new" && mv -fT "$hac_new" "$hac_name" && hac_tidy
         ) || exit 1
-        echo "the old content of $hac_path was put back"
+        echo "restored the previous content of $hac_path"
     done || return 1
     hac_noted "$1" none | while IFS= read -r hac_path; do
         (hac_enter "$hac_path" && rm -f -- "$hac_name" && sync .) || exit 1
-        echo "$hac_path was new and is removed again"
+        echo "removed the newly created $hac_path"
     done || return 1
     case $(hac_noted "$1" kept && hac_noted "$1" none) in
     */etc/systemd/system/*) systemctl daemon-reload ;;
@@ -69,16 +69,16 @@ hac_act() {
     # Its last words may still be on their way.
     journalctl --sync || :
     journalctl -q --no-pager -o cat -u "$2" --since "-$(($(hac_uptime) - hac_since + 1))s" -n 12 || :
-    echo "$2 is not well after its $1"
+    echo "$2 is unhealthy after its $1"
     [ -n "$hac_ran" ] || return 1
     hac_return "$2" || return 1
     systemctl reset-failed "$2" || :
     if hac_again "$@"; then
         hac_paid "$2"
-        echo "$2 runs again with the old content"
+        echo "$2 is running again with its previous files"
     else
         rm -rf "$HAC_STATE/undo/$2"
-        echo "$2 is not well with the old content either: systemctl status $2 tells more"
+        echo "$2 is still unhealthy with its previous files: see systemctl status $2"
     fi
     return 1
 }
@@ -117,7 +117,7 @@ hac_well() {
         [ -n "$3" ] || continue
         timeout -k 1 5 sh -c "$3" </dev/null >/dev/null 2>&1 || hac_times=0
         if [ "$hac_times" = 0 ] && [ "$(hac_uptime)" -ge "$hac_end" ]; then
-            echo "the check of $1 does not pass within $2 s: $3"
+            echo "the health check of $1 did not pass within $2 s: $3"
             return 1
         fi
     done

@@ -30,6 +30,6 @@ pub enum ResolveError {
     Password(String, crate::scram::PasswordError),
     /// The secrets are unavailable, so the desired state is unknown. This does not indicate a
     /// fault.
-    #[error("needs the secrets, which are not at hand")]
+    #[error("requires the secrets, which are not available")]
     NoSecrets,
 }

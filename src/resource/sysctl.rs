@@ -47,9 +47,9 @@ impl Manage for Sysctl {
             _ if host.identity.container && !self.key.starts_with("net.") => {
                 Have::Fields(fields([("value", &self.plain())]))
             }
-            None => Have::Unreadable(format!("{} was not asked for", self.key)),
+            None => Have::Unreadable(format!("{} was not probed", self.key)),
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            Some(Fact::Absent) => Have::Unreadable(format!("this kernel has no setting {}", self.key)),
+            Some(Fact::Absent) => Have::Unreadable(format!("this kernel has no sysctl {}", self.key)),
             Some(Fact::Present(value)) => Have::Fields(fields([("value", value)])),
         }
     }

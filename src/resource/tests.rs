@@ -108,18 +108,18 @@ fn a_path_is_written_in_one_way() {
     let right = [("/a", false), ("/a/.b", false), ("/a//b", true), ("/a/", true)];
     assert_eq!(right.map(|(path, joined)| paths::fault(path, joined)), [None; 4]);
     let wrong = [
-        ("a", "a path on a host starts with /"),
-        ("/a\n", "it has a control character"),
-        ("/a/../b", "a path may not go up with .."),
-        ("/a/./b", "a path has no /./"),
-        ("/a//b", "a path has no // and no / at its end"),
-        ("/a/", "a path has no // and no / at its end"),
-        ("/", "it is the root of the host"),
+        ("a", "the path must be absolute"),
+        ("/a\n", "the path must not contain control characters"),
+        ("/a/../b", "the path must not contain a `..` component"),
+        ("/a/./b", "the path must not contain a `.` component"),
+        ("/a//b", "the path must not contain `//` or end with `/`"),
+        ("/a/", "the path must not contain `//` or end with `/`"),
+        ("/", "the path must not be the root directory"),
     ];
     for (path, says) in wrong {
         assert_eq!(paths::fault(path, false), Some(says), "{path}");
     }
-    assert_eq!(paths::fault("//", true), Some("it is the root of the host"));
+    assert_eq!(paths::fault("//", true), Some("the path must not be the root directory"));
 }
 
 #[test]
@@ -132,9 +132,12 @@ fn a_download_names_a_file_that_can_be_fetched() {
     };
     let (good, short) = ("0a".repeat(32), "0a".repeat(31));
     assert_eq!(fault(&good, "https://a/b", "1"), "");
-    assert_eq!(fault(&short, "https://a/b", "1"), format!("{short:?} is no SHA-256 of https://a/b"));
-    assert!(fault(&"0A".repeat(32), "https://a/b", "1").contains("is no SHA-256"));
-    assert_eq!(fault(&good, "file:///b", "1"), "\"file:///b\" is no address to fetch from");
+    assert_eq!(
+        fault(&short, "https://a/b", "1"),
+        format!("{short:?} is not a valid SHA-256 checksum for https://a/b")
+    );
+    assert!(fault(&"0A".repeat(32), "https://a/b", "1").contains("is not a valid SHA-256"));
+    assert_eq!(fault(&good, "file:///b", "1"), "\"file:///b\" is not an http:// or https:// URL");
     assert_eq!(fault(&good, "https://a/b", "2"), "no file is pinned for version \"2\"");
 }
 

@@ -86,7 +86,7 @@ impl Unit {
     pub(super) fn fact<'a>(&self, host: &'a Facts) -> Result<&'a UnitFact, Have> {
         let name = self.full_name();
         match host.units.get(&name) {
-            None => Err(Have::Unreadable(format!("{name} was not asked for"))),
+            None => Err(Have::Unreadable(format!("{name} was not probed"))),
             Some(Fact::Unreadable(why)) => Err(Have::Unreadable(why.clone())),
             Some(Fact::Absent) => Err(Have::Absent),
             Some(Fact::Present(unit)) => Ok(unit),

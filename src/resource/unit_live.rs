@@ -122,9 +122,9 @@ impl Unit {
         let path = places(&in_force.from).find(stays)?;
         let only = fields.iter().all(|field| matches!(field.name.as_str(), IN_FORCE | Unit::CONFIGURATION));
         let way = if self.may_drop(path) {
-            format!("`apply --adopt {path}` removes that file")
+            format!("run `apply --adopt {path}` to remove that file")
         } else {
-            format!("correct {path} by hand")
+            format!("edit {path} manually")
         };
         only.then(|| format!("{}: {way}", differences(&in_force.from, &in_force.to).join("; ")))
     }

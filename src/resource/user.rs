@@ -66,7 +66,7 @@ impl Manage for User {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         let user = match host.users.get(&self.name) {
-            None => return Have::Unreadable(format!("{} was not asked for", self.name)),
+            None => return Have::Unreadable(format!("{} was not probed", self.name)),
             Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
             Some(Fact::Absent) => return Have::Absent,
             Some(Fact::Present(user)) => user,
@@ -77,7 +77,7 @@ impl Manage for User {
                 Some(Fact::Present(members)) => members.contains(&self.name),
                 Some(Fact::Absent) => false,
                 Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
-                None => return Have::Unreadable(format!("group {group} was not asked for")),
+                None => return Have::Unreadable(format!("group {group} was not probed")),
             };
             have.insert(format!("in group {group}"), if inside { "yes" } else { "no" }.to_owned());
         }

@@ -76,7 +76,7 @@ impl Manage for Wait {
 
     fn have(&self, host: &Facts, _cluster: &View) -> Have {
         match host.checks.get(&self.run) {
-            None => Have::Unreadable("its check was not asked for".to_owned()),
+            None => Have::Unreadable("the health check was not run".to_owned()),
             Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
             Some(Fact::Present(0)) => Have::Fields(fields([("healthy", "yes")])),
             Some(Fact::Present(_) | Fact::Absent) => Have::Fields(fields([("healthy", "no")])),
