@@ -1,10 +1,10 @@
 # shellcheck shell=sh disable=SC2016
-# hac_confine SECONDS CHECK, in a namespace where nothing can be written: a guard
-# that nobody read before it runs. It has no capability, no network, no process but
-# its own, no socket that is known by its path and no device; /run is empty. Prints
-# `ready` when all of that is so and the guard begins. A process of it gets 1 GiB.
+# hac_confine SECONDS CHECK: runs an untrusted guard in a sandbox. The caller must already be in a
+# read-only mount namespace. The guard has no capabilities, no network and an empty /run. It cannot
+# reach other processes, named Unix sockets or hardware devices, and each of its processes is
+# limited to 1 GiB of memory. Prints `ready` once the sandbox is set up.
 hac_confine() {
-    # It gives up where a process ends while it looks.
+    # lsns fails if a process exits during its scan, so retry.
     hac_spaces=$(lsns -n -t net -o PID || lsns -n -t net -o PID || lsns -n -t net -o PID) || return 1
     hac_sockets=$(for hac_pid in $hac_spaces; do
         sed -n 's|^\([^ ]*  *\)\{7\}\(/.*\)|\2|p' "/proc/$hac_pid/net/unix" 2>/dev/null

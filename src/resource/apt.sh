@@ -1,20 +1,22 @@
 # shellcheck shell=sh
-# One at a time at apt and dpkg: whoever is at it is waited for, and named.
+# Runs apt and dpkg, waits for their locks, and reports progress and the cause of a failure.
 
-# Files that apt and dpkg lock; tests have others. None is ever touched here.
+# The lock files of apt and dpkg, which are never modified here. Tests override the list.
 HAC_APT_LOCKS=${HAC_APT_LOCKS:-/var/lib/dpkg/lock-frontend /var/lib/dpkg/lock /var/lib/apt/lists/lock /var/cache/apt/archives/lock}
-# How long somebody else is waited for; the lab waits less.
+# The number of seconds to wait for the locks. The lab uses a shorter timeout.
 HAC_APT_SECONDS=${HAC_APT_SECONDS:-300}
 
-# hac_apt_holder: who holds one of the locks, as `unattended-upgr (pid 812)`; fails
-# where nobody does. A file of its own left behind is no lock: the kernel knows.
+# hac_apt_holder: prints the process that holds one of the locks, such as `unattended-upgr (pid
+# 812)`, or fails if there is none. It reads /proc/locks because a lock file exists even when it is
+# not locked.
 hac_apt_holder() {
     while read -r _ hac_kind _ _ hac_pid _; do
-        # Of whoever waits for a lock the second word is `->`.
+        # Skip waiting processes, whose second field is `->`.
         [ "$hac_kind" = POSIX ] || continue
         for hac_open in "/proc/$hac_pid/fd/"*; do
             for hac_file in $HAC_APT_LOCKS; do
-                # The very file: a container's has the same name. Every sh of Debian has -ef.
+                # Compare inodes, because a container has files with the same paths. Every sh on
+                # Debian supports -ef.
                 # shellcheck disable=SC3013
                 [ "$hac_open" -ef "$hac_file" ] || continue
                 read -r hac_name <"/proc/$hac_pid/comm" || hac_name=unknown
@@ -26,8 +28,8 @@ hac_apt_holder() {
     return 1
 }
 
-# hac_apt_turn: returns once nobody else is at apt or dpkg. Says who is at once and
-# every 5 s after `waits`, and after `free` how long it took.
+# hac_apt_turn: waits until the apt and dpkg locks are free. Prints a `waits` line with the holder
+# at once and then every 5 s, and a `free` line with the total wait at the end.
 hac_apt_turn() {
     hac_waited=0
     while hac_holder=$(hac_apt_holder); do
@@ -44,14 +46,15 @@ hac_apt_turn() {
     [ "$hac_waited" -eq 0 ] || printf '%s free apt %s\n' "${hac_nonce:-}" "$hac_waited"
 }
 
-# hac_apt_ready: it is our turn, and what somebody left in the middle is ended. Files that
-# people changed stay, as when packages are installed: nobody is there to be asked.
+# hac_apt_ready: waits for the locks and completes any interrupted dpkg run. As during an install,
+# modified configuration files are kept because dpkg cannot prompt.
 hac_apt_ready() {
     hac_apt_turn || return 1
     [ -z "$(dpkg --audit)" ] || hac_apt --configure -a || echo "dpkg could not configure all pending packages; continuing, because they may be unrelated"
 }
 
-# hac_apt_there NAME[=VERSION]...: these are installed, whatever else apt failed at.
+# hac_apt_there NAME[=VERSION]...: succeeds if all these packages are installed, even though apt
+# reported an error.
 hac_apt_there() {
     for hac_one; do
         hac_has=$(dpkg-query -W -f='${db:Status-Status}=${Version}' "${hac_one%%=*}" 2>/dev/null) || return 1
@@ -63,14 +66,14 @@ hac_apt_there() {
     echo "apt reported an error, but the requested packages are installed: $*"
 }
 
-# hac_apt_lists PACKAGE...: what is to be had now. A source that fails stops only what comes
-# from it, and is named with its file and line.
+# hac_apt_lists PACKAGE...: updates the package lists. A failing source is reported with its file
+# and line, and is fatal only if it is untrusted or the packages cannot be installed without it.
 hac_apt_lists() {
     rm -f "$HAC_TMP/untrusted"
     if hac_apt -o APT::Update::Error-Mode=any update; then return 0; fi
     hac_why=$(cat "$HAC_TMP/cause") || return 1
     hac_place=$(hac_apt_place "$hac_why")
-    # Older lists of a source that is not trusted any more would do, and must not.
+    # The cached lists of a source that is no longer trusted would work, but must not be used.
     if [ ! -e "$HAC_TMP/untrusted" ] && apt-get -s -q --no-install-recommends install "$@" >/dev/null 2>&1; then
         echo "apt: a package source failed to update, but the required packages do not depend on it: $hac_place$hac_why"
         return 0
@@ -79,7 +82,7 @@ hac_apt_lists() {
     return 1
 }
 
-# hac_apt_place COMPLAINT: `FILE:LINE: ` of the source whose address stands in it.
+# hac_apt_place ERROR: prints `FILE:LINE: ` for the apt source whose URL appears in ERROR.
 hac_apt_place() {
     for hac_word in $1; do
         case $hac_word in *://*) break ;; esac
@@ -91,9 +94,9 @@ hac_apt_place() {
         sed -n '1s/^\([^:]*:[0-9]*:\).*/\1 /p'
 }
 
-# hac_apt_told: hands on what apt-get says, and says after `does` at which package it
-# is, of how many: apt names each on its status lines, and their number before. What went
-# wrong first comes once more at the end, after `cause`.
+# hac_apt_told: passes the output of apt-get through and turns its status lines into `does` progress
+# lines. The total number of packages comes from apt's summary line. The first error is repeated at
+# the end in a `cause` line.
 hac_apt_told() {
     hac_of=0 hac_in=0 hac_up=0 hac_off=0 hac_got=packages hac_seen='' hac_cause='' hac_before=''
     while IFS= read -r hac_line; do
@@ -115,7 +118,7 @@ hac_apt_told() {
         dlstatus:*:'Retrieving file '*)
             hac_file=${hac_line#*Retrieving file }
             hac_file=${hac_file%% (*}
-            # Lists come before it is known how many packages there will be.
+            # Package lists are downloaded before the number of packages is known.
             if [ "$hac_of" -gt 0 ] && [ "$hac_file" != "$hac_seen" ]; then
                 printf '%s does downloading %s, %s\n' "${hac_nonce:-}" "$hac_got" "$hac_file"
             fi
@@ -125,7 +128,7 @@ hac_apt_told() {
         Get:[0-9]*)
             # shellcheck disable=SC2086
             set -- $hac_line
-            # Its address, release, architecture (of a flat repository none), its name.
+            # The fields are the URL, release, architecture (not in a flat repository) and name.
             case ${3:-} in
             */) hac_got=${4:-packages} ;;
             *) hac_got=${5:-packages} ;;
@@ -149,8 +152,8 @@ hac_apt_told() {
     [ -z "${HAC_TMP:-}" ] || printf '%s\n' "$hac_cause" >"$HAC_TMP/cause"
 }
 
-# hac_apt_cause LINE: the first that says what went wrong. What the script of a package said
-# stands before dpkg's own words, which tell no more than that it failed.
+# hac_apt_cause LINE: records the first error in hac_cause. The line before a dpkg error is
+# included, because it comes from the maintainer script and dpkg reports only the failure.
 hac_apt_cause() {
     case $1 in
     'E: '*[Ss]ign* | 'E: '*expired* | 'E: '*'not valid'* | 'W: GPG error'*)
@@ -172,19 +175,19 @@ hac_apt_cause() {
         'E: '*) hac_cause=${1#E: } ;;
         esac
         ;;
-    # Its reason stands in the next line.
+    # The reason follows on the next line.
     *:) hac_cause="$hac_cause ${1# }" ;;
     esac
     hac_before=$1
 }
 
-# hac_does WORDS NUMBER
+# hac_does TEXT NUMBER: prints a progress line for package NUMBER of hac_of.
 hac_does() {
     printf '%s does %s, %s of %s\n' "${hac_nonce:-}" "$1" "$2" "$hac_of"
 }
 
-# hac_apt WORD...: apt-get in its turn. Whoever comes first in between is waited for
-# by apt itself. Its status lines come among what it says, how it ended beside them.
+# hac_apt ARG...: waits for the locks, runs apt-get and returns its exit status. If another process
+# takes a lock in the meantime, apt itself waits for it.
 hac_apt() {
     hac_apt_turn || return 1
     {
@@ -193,10 +196,9 @@ hac_apt() {
     return "$hac_apt_ended"
 }
 
-# hac_apt_run WORD...: apt-get; how it ended is the one line on descriptor 3. Status lines
-# have a descriptor of their own: apt closes it for the scripts of packages, and one that
-# prints with its standard output closed fails (adduser of Debian 12 does).
-# `--configure` is dpkg's.
+# hac_apt_run ARG...: runs apt-get, or dpkg for `--configure`, and writes the exit status to
+# descriptor 3. Status lines use their own descriptor because apt closes it for maintainer scripts,
+# which can fail if standard output is closed (as adduser does on Debian 12).
 hac_apt_run() {
     hac_ended=0
     if [ "$1" = --configure ]; then

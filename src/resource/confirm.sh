@@ -1,16 +1,16 @@
 # shellcheck shell=sh
-# A change that may lock everybody out goes back by itself unless it is confirmed.
+# Automatic rollback of a change that could cut off access to the host, unless it is confirmed.
 
-# Where a host's own units lie; tests put them elsewhere.
+# The directory for local systemd units. Tests override it.
 HAC_UNITS=${HAC_UNITS:-/etc/systemd/system}
 
 hac_systemd() {
     [ -d /run/systemd/system ]
 }
 
-# hac_arm ID SECONDS [UNIT] <revert script: from now on what is changed goes back
-# after SECONDS, and the units it is for read it again; or when the host starts
-# before that. Once for all of ID.
+# hac_arm ID SECONDS [UNIT] <revert script: arms a timer that rolls back the following changes after
+# SECONDS and reloads or restarts their units. A reboot before then also rolls them back. All calls
+# with the same ID share one timer.
 hac_arm() {
     hac_guard=$HAC_STATE/undo/.guard
     [ -e "$hac_guard/armed" ] || rm -rf "$hac_guard"
@@ -18,7 +18,7 @@ hac_arm() {
     for hac_for in ${hac_owing:-} ${3:-}; do
         : >"$hac_guard/units/$hac_for"
     done
-    # A unit's files were changed before it reads them.
+    # Include the unit's files, which earlier steps have already changed.
     for hac_half in kept none; do
         [ ! -d "$HAC_STATE/undo/${3:-.}/$hac_half" ] ||
             cp -al --no-clobber "$HAC_STATE/undo/$3/$hac_half" "$hac_guard/" || :
@@ -42,20 +42,20 @@ hac_arm() {
     fi
 }
 
-# hac_is STATE ID: what became of it is its file's name. armed ends as confirmed,
-# or by way of reverting as reverted.
+# hac_is STATE ID: succeeds if change ID is in STATE, which is recorded as the name of a file. The
+# state goes from `armed` either to `confirmed`, or through `reverting` to `reverted`.
 hac_is() {
     [ "$(cat "$hac_guard/$1" 2>/dev/null)" = "$2" ]
 }
 
-# hac_durable: what is noted for it is on the disk, before anything is changed.
+# hac_durable: flushes the rollback data to disk. It must run before anything is changed.
 hac_durable() {
     find "$HAC_STATE/undo/.guard" ! -type l -exec sync {} + && sync "$HAC_STATE/undo" "$HAC_STATE"
 }
 
-# hac_boot_on: the same script runs when the host starts, before anything reads
-# what it puts back. systemd need not know before; where it does, a start of any
-# other unit would pull this one in, and only a start of the host finds /run empty.
+# hac_boot_on: installs a unit that runs the revert script at boot, before anything reads the
+# restored files. No daemon-reload is needed. After one, starting any other unit would pull this
+# unit in, so it has a condition that holds only at boot, when /run is empty.
 hac_boot_on() {
     hac_systemd || return 0
     hac_boot=$HAC_UNITS/hacluster-revert.service
@@ -90,9 +90,9 @@ hac_boot_off() {
     rm -f "$HAC_UNITS/sysinit.target.wants/hacluster-revert.service" "$HAC_UNITS"/hacluster-revert.service*
 }
 
-# hac_revert [ID]: the timer's end. Renaming decides who comes first. Without ID
-# the host starts: whatever was not confirmed goes back, also where the power was
-# cut while it did, and units read it as they start.
+# hac_revert [ID]: rolls back change ID when its timer expires. An atomic rename settles a race with
+# hac_confirm. At boot there is no ID: any unconfirmed change is rolled back, including a rollback
+# that a power failure interrupted, and units read the restored files when they start.
 hac_revert() {
     hac_guard=$HAC_STATE/undo/.guard
     if [ -n "${1:-}" ]; then
@@ -113,7 +113,7 @@ hac_revert() {
     hac_boot_off
 }
 
-# hac_confirm ID: it stays. Says what became of it.
+# hac_confirm ID: makes the change permanent. Prints `confirmed`, `reverted` or `nothing`.
 hac_confirm() {
     hac_guard=$HAC_STATE/undo/.guard
     if hac_is armed "$1"; then

@@ -1,9 +1,9 @@
 # shellcheck shell=sh
 # shellcheck disable=SC2154 # hac_enter and hac_desk of enter.sh set hac_name and hac_new
-# How a pinned file gets to its place: whole and as it was pinned, or not at all.
+# Downloads a pinned file, verifies its checksum and installs it atomically.
 
-# hac_download PATH MODE OWNER GROUP SHA256 BYTES URL [MEMBER SHA256]: of an archive
-# only that member, whose SHA-256 is pinned too.
+# hac_download PATH MODE OWNER GROUP SHA256 BYTES URL [MEMBER SHA256]: installs the download at
+# PATH. If MEMBER is given, only that file is extracted from the archive and verified too.
 hac_download() (
     hac_enter "$1" || exit 1
     { hac_desk && hac_fetch "$@" && hac_status=0; } || hac_status=1
@@ -24,14 +24,14 @@ hac_fetch() {
     if [ -n "${8:-}" ]; then
         hac_unpack "$8" && hac_pinned "$1" "$8 in $7" "$9" || return 1
     fi
-    # Whole seconds: what reads it may remember it by them, as K3s does its images.
+    # Use an mtime in whole seconds, because programs may track files by it, as K3s does for images.
     chown -- "$3:$4" "$hac_new" && chmod "$2" "$hac_new" && touch -d "@$(date +%s)" "$hac_new" &&
         sync "$hac_new" || return 1
     hac_keep "$1" && mv -fT "$hac_new" "$hac_name" && hac_sums "$1" "${9:-$5}"
 }
 
-# hac_sums PATH SHA256: so that no probe reads all of it again. src/facts/host.pl believes
-# it while the file is as it is now.
+# hac_sums PATH SHA256: records the checksum so that probes need not read the file again.
+# src/facts/host.pl trusts the record while the inode, size and times are unchanged.
 hac_sums() {
     mkdir -p "$HAC_STATE" && {
         while read -r hac_stamp hac_sum hac_path; do
@@ -42,7 +42,7 @@ hac_sums() {
     mv -f "$HAC_STATE/sums.new" "$HAC_STATE/sums"
 }
 
-# hac_unpack MEMBER: it takes the place of its archive.
+# hac_unpack MEMBER: replaces the downloaded archive with one of its members.
 hac_unpack() {
     hac_archive=$HAC_STATE/downloads/archive
     mkdir -p "$HAC_STATE/downloads" && mv -fT "$hac_new" "$hac_archive" || return 1
@@ -52,7 +52,7 @@ hac_unpack() {
     return "$hac_got"
 }
 
-# hac_pinned PATH WHAT SHA256: the new content is what was pinned.
+# hac_pinned PATH SOURCE SHA256: verifies the checksum of the new content.
 hac_pinned() {
     hac_sum=$(sha256sum <"$hac_new") || return 1
     [ "${hac_sum%% *}" = "$3" ] || {

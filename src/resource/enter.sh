@@ -1,10 +1,10 @@
 # shellcheck shell=sh
-# How a name is acted on in a folder that may be somebody else's, who may put
-# another thing in its place at any moment: we go into the folder for good, and
-# what takes more than one call is made where nobody else can change it.
+# Race-free file operations in directories that other users may write to. Such a user can swap an
+# entry at any time, so these functions change into the directory first and perform multi-step
+# operations in a private location.
 
-# hac_enter PATH: into its directory, for good: whoever may write on the way
-# there cannot lead what follows elsewhere.
+# hac_enter PATH: changes into the parent directory of PATH, so that a later change to an ancestor
+# cannot redirect the operations that follow.
 hac_enter() {
     hac_dir=${1%/*}/ hac_to=${1##*/}
     hac_tmp=.$hac_to.hacluster hac_name=./$hac_to hac_ours=
@@ -12,15 +12,15 @@ hac_enter() {
     [ "${PWD%/}/" = "$hac_dir" ] || hac_linked "$hac_dir"
 }
 
-# hac_linked DIR, where we are: a link on the way counts only where nobody else
-# could have put it.
+# hac_linked DIR: checks the path to the current directory, DIR. A symbolic link in it is accepted
+# only if no other user could have created or replaced the link.
 hac_linked() {
     hac_way='' hac_rest=${1#/} hac_link='' hac_others=''
     while [ -n "$hac_rest" ]; do
         hac_part=${hac_rest%%/*} hac_rest=${hac_rest#*/}
         [ -n "$hac_part" ] || continue
         hac_way=$hac_way/$hac_part
-        # In a folder as /tmp nobody can put another thing in the place of ours.
+        # In a sticky directory such as /tmp, other users cannot replace this user's entries.
         [ -n "$(find "$hac_way" -maxdepth 0 -user "$(id -u)" \( -type l -o ! -perm /022 -o -perm -1000 \))" ] ||
             hac_others=${hac_others:-$hac_way}
         [ -L "$hac_way" ] || continue
@@ -36,10 +36,10 @@ hac_linked() {
     }
 }
 
-# hac_desk, in a directory that was entered: where new things are made. hac_new is
-# their path until they are whole, hac_name the one they get, hac_shown what a program
-# is told. Where others may write, it is a folder of ours: they can neither change
-# what lies in it, nor move it out of their own.
+# hac_desk: prepares a temporary location in the directory that hac_enter entered. Sets hac_new to
+# the temporary path, hac_name to the final path, and hac_shown to the absolute temporary path for
+# other programs. If other users can write to the directory, it uses a private subdirectory, which
+# they can neither modify nor move out of its parent.
 # shellcheck disable=SC2034 # hac_fill reads hac_shown
 hac_desk() {
     if [ -e "./$hac_tmp" ] || [ -L "./$hac_tmp" ]; then rm -rf -- "./$hac_tmp" || return 2; fi
@@ -56,15 +56,16 @@ hac_desk() {
     hac_new=./$hac_to hac_name=../$hac_to hac_shown=$hac_dir$hac_tmp/$hac_to hac_ours=yes
 }
 
-# hac_tidy: back in the directory, whose new names are on the disk.
+# hac_tidy: returns to the entered directory, removes the temporary location and syncs the
+# directory.
 hac_tidy() {
     [ -z "$hac_ours" ] || cd -P .. || return 1
     if [ -e "./$hac_tmp" ] || [ -L "./$hac_tmp" ]; then rm -rf -- "./$hac_tmp"; fi
     sync .
 }
 
-# hac_folder PATH MODE [OWNER GROUP]: a directory. Those above it that are missing
-# are made too, for us.
+# hac_folder PATH MODE [OWNER GROUP]: creates a directory if needed and sets its mode and owner.
+# Missing parents are created too, owned by the current user.
 hac_folder() (
     set -- "${1%/}" "$2" "${3:-}" "${4:-}"
     [ -d "${1%/*}/" ] || hac_folder "${1%/*}" 00755 || exit 1
@@ -80,7 +81,8 @@ $(stat -c %d:%i "../$hac_to")" ] || {
     chmod "$2" .
 )
 
-# hac_own PATH MODE OWNER GROUP: a file's, by a second name that only we can change.
+# hac_own PATH MODE OWNER GROUP: sets a file's owner and mode through a private hard link, so that
+# the file cannot be swapped in between.
 hac_own() (
     hac_enter "$1" || exit 1
     { hac_desk && hac_owned "$@" && hac_status=0; } || hac_status=1
@@ -96,7 +98,7 @@ hac_owned() {
     chown -- "$3:$4" "$hac_new" && chmod "$2" "$hac_new"
 }
 
-# hac_link PATH TARGET
+# hac_link PATH TARGET: creates or replaces a symbolic link.
 hac_link() (
     hac_enter "$1" || exit 1
     if [ -e "$hac_name" ] && [ ! -L "$hac_name" ]; then
@@ -119,7 +121,7 @@ hac_erase() (
     rm -rf --one-file-system -- "$hac_name" && sync .
 )
 
-# hac_rmdir PATH: only where nothing lies in it.
+# hac_rmdir PATH: removes an empty directory.
 hac_rmdir() (
     hac_enter "${1%/}" && rmdir -- "$hac_name" && sync .
 )

@@ -1,7 +1,7 @@
 # shellcheck shell=sh
-# One transaction of apt, and the programs that the scripts of its packages find meanwhile.
+# Installs packages in one apt transaction, with wrappers for tools that maintainer scripts call.
 
-# hac_install PACKAGE[=VERSION]...: files that people changed stay.
+# hac_install PACKAGE[=VERSION]...: installs the packages and keeps modified configuration files.
 hac_install() {
     hac_postpone
     hac_installed=0
@@ -13,10 +13,9 @@ hac_install() {
     return "$hac_installed"
 }
 
-# hac_hold UNIT...: packages' scripts neither stop nor restart these units; they
-# are restarted in their turn. What those scripts call is found first in a folder
-# that is in nobody else's PATH: left behind by a run that was killed, it does
-# nothing. Not in /run, which may be mounted noexec.
+# hac_hold UNIT...: prevents maintainer scripts from stopping or restarting these units, which
+# hacluster restarts later. The wrappers are in a directory that is in no other PATH, so they are
+# harmless if a killed run leaves them behind. It is not under /run, which may be mounted noexec.
 hac_hold() {
     HAC_HELD=$*
     mkdir -p "$HAC_STATE/hold"
@@ -48,10 +47,10 @@ END
     export HAC_HELD PATH
 }
 
-# hac_postpone: two chores that package after package asks for are only noted. The database's
-# packages ask 11 times that systemd reads its units, and 18 times that Python is compiled.
-# hac_settle and hac_compile do them. A new unit can start before: systemd reads it then. Ahead
-# of any other call that needs it, systemd reads its units at once.
+# hac_postpone: defers two tasks that maintainer scripts repeat. The database packages request
+# daemon-reload 11 times and Python byte-compilation 18 times; hac_settle and hac_compile run each
+# once. A new unit can start before then because systemd loads it on demand. Any other systemctl
+# call that needs the reload triggers it at once.
 hac_postpone() {
     mkdir -p "$HAC_STATE/postpone"
     cat >"$HAC_STATE/postpone/systemctl" <<'END'
@@ -88,13 +87,14 @@ if [ $# = 2 ] && [ "$1" = -p ]; then exec touch "${0%/*}/compile"; fi
 exec py3compile "$@"
 END
     chmod 0755 "$HAC_STATE/postpone/systemctl" "$HAC_STATE/postpone/py3compile"
-    # Scripts ask whether there is such a program.
+    # Maintainer scripts test whether systemctl exists, so the wrapper must not fake it.
     command -v systemctl >/dev/null || rm "$HAC_STATE/postpone/systemctl"
     export HAC_RUNTIME
 }
 
-# hac_compile: where that was noted, also by a run that was cut. Debian's own hook for a new
-# Python compiles that folder the same way. A module works without, and starts slower.
+# hac_compile: byte-compiles Python modules if this run or an interrupted one deferred that.
+# Debian's hook for a new Python version compiles the directory in the same way. Uncompiled modules
+# work, but load more slowly.
 hac_compile() {
     [ -e "$HAC_STATE/postpone/compile" ] || return 0
     py3compile /usr/lib/python3/dist-packages || echo "some Python modules could not be byte-compiled; continuing"

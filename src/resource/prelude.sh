@@ -1,12 +1,12 @@
 # shellcheck shell=sh
-# Functions that steps are made of. POSIX sh; every value arrives quoted.
+# POSIX sh functions for step scripts. Callers quote every argument.
 
-# Where a host keeps what hacluster remembers there; tests put it elsewhere.
+# The directory for persistent state on the host. Tests override it.
 HAC_STATE=${HAC_STATE:-/var/lib/hacluster}
-# What is gone after a boot.
+# The directory for runtime state, which is cleared at boot.
 HAC_RUNTIME=${HAC_RUNTIME:-/run/hacluster}
 
-# hac_owe UNIT ACTION: the unit owes a reload or restart until it had one.
+# hac_owe UNIT ACTION: records a pending reload or restart. A restart takes precedence.
 hac_owe() {
     mkdir -p "$HAC_STATE/debt"
     if [ "$2" = restart ] || [ ! -s "$HAC_STATE/debt/$1" ]; then
@@ -18,14 +18,14 @@ hac_owe() {
     hac_owing="${hac_owing:-} $1"
 }
 
-# hac_paid UNIT: it had its restart.
+# hac_paid UNIT: clears the unit's pending reload or restart and its rollback data.
 hac_paid() {
     [ -e "$HAC_STATE/debt/$1" ] || [ -e "$HAC_STATE/undo/$1" ] || return 0
     rm -rf "$HAC_STATE/debt/$1" "$HAC_STATE/undo/$1"
 }
 
-# hac_remove PACKAGE ALLOWED...: removes a package, configuration stays; refused
-# where others would go along that are not allowed to.
+# hac_remove PACKAGE ALLOWED...: removes a package but keeps its configuration files. Fails if apt
+# would also remove a package that is not in ALLOWED.
 hac_remove() {
     hac_package=$1
     hac_apt_turn || return 1
@@ -43,7 +43,7 @@ hac_remove() {
     hac_apt -y -o Dpkg::Use-Pty=0 remove "$hac_package"
 }
 
-# hac_offers PACKAGE VERSION: apt can install it, and it is no step back.
+# hac_offers PACKAGE VERSION: succeeds if apt can install VERSION and it is not a downgrade.
 hac_offers() {
     hac_offered=$(apt-cache madison "$1" | awk -F ' *[|] *' '!seen[$2]++ { printf "%s%s", sep, $2; sep = ", " }')
     case ", $hac_offered, " in
@@ -61,10 +61,10 @@ hac_offers() {
     fi
 }
 
-# hac_enable UNIT: starts at boot. systemd must read all units again for that, which takes
-# 0.15 s: so it waits until that is due anyway, or for the end of the batch.
+# hac_enable UNIT: queues the unit to be enabled at boot. Enabling needs a daemon-reload, which
+# takes 0.15 s, so it is deferred until the next reload or the end of the batch.
 hac_enable() {
-    # Its package may have done so since the plan was made.
+    # The unit's package may have enabled it since the plan was made.
     hac_ask "$1"
     for hac_one in $hac_answer; do
         [ "$hac_one" != UnitFileState=enabled ] || return 0
@@ -72,12 +72,12 @@ hac_enable() {
     printf '%s\n' "$1" >>"$HAC_RUNTIME/enable"
 }
 
-# hac_settle: systemd knows all that was put and enabled so far.
+# hac_settle: enables the queued units and runs any deferred daemon-reload.
 hac_settle() {
     if [ -s "$HAC_RUNTIME/enable" ]; then
         : >"$HAC_RUNTIME/reload"
-        # One that cannot be enabled keeps the others from it in a call for all; the
-        # second reading names it.
+        # One failing unit fails the whole call, so retry the units one by one. The probe after the
+        # apply reports the unit that failed.
         xargs -d '\n' systemctl --quiet --no-reload enable <"$HAC_RUNTIME/enable" ||
             xargs -d '\n' -n 1 systemctl --quiet --no-reload enable <"$HAC_RUNTIME/enable" || :
         : >"$HAC_RUNTIME/enable"
@@ -85,8 +85,8 @@ hac_settle() {
     [ ! -e "$HAC_RUNTIME/reload" ] || { systemctl daemon-reload && rm -f "$HAC_RUNTIME/reload"; }
 }
 
-# hac_ask UNIT...: hac_answer is what systemd says of them, which is asked once in a step. Where
-# it does not answer, what follows says so.
+# hac_ask UNIT...: sets hac_answer to the state of the units, and caches it within a step. Errors
+# are ignored because the commands that follow report them.
 # shellcheck disable=SC2154 # script.rs sets hac_units_pl
 hac_ask() {
     [ "${hac_asked:-}" != "$*" ] || return 0
@@ -96,8 +96,8 @@ hac_ask() {
         hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState,UnitFileState "$@") || :
 }
 
-# hac_reload_units UNIT...: systemd reads changed unit files where it must. Before 254
-# it does not see the first drop-in of a unit, so what was put is remembered.
+# hac_reload_units UNIT...: runs daemon-reload if needed. Before version 254, systemd does not
+# detect a unit's first drop-in, so writing a unit file also leaves a marker.
 hac_reload_units() {
     if [ -e "$HAC_RUNTIME/reload" ]; then
         hac_settle
@@ -109,8 +109,8 @@ hac_reload_units() {
     esac
 }
 
-# hac_start_all ENABLE UNIT...: starts them by one call, and prints a dot for each. ENABLE has a
-# line for each that is to start at boot. Where one is not as the plan saw it, nothing is done.
+# hac_start_all ENABLE UNIT...: starts the units in one call and prints a dot for each. ENABLE lists
+# the units to enable at boot, one per line. Does nothing if a unit's state differs from the plan.
 hac_start_all() {
     hac_boot=$1 hac_show=loaded
     shift
@@ -130,7 +130,7 @@ hac_start_all() {
         for hac_one; do hac_paid "$hac_one" && printf .; done
         return
     fi
-    # Their own steps follow. None may start again what ran just now.
+    # Each unit's own step runs next. Record the results so that no unit is started twice.
     for hac_one; do
         case $(systemctl show -p ActiveState --value "$hac_one") in
         active) hac_paid "$hac_one" ;;

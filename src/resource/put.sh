@@ -1,9 +1,9 @@
 # shellcheck shell=sh
 # shellcheck disable=SC2154 # hac_enter and hac_desk of enter.sh set hac_name, hac_to and hac_new
-# How a file gets to its place, and what was there before is kept.
+# Writes files atomically and backs up their previous content.
 
-# hac_trim: room for one more run among the ten whose previous contents are kept.
-# Names of runs begin with their time.
+# hac_trim: deletes the oldest backups so that ten runs remain, including the current run. Run names
+# start with a timestamp, so they sort by age.
 hac_trim() {
     for hac_old in "$HAC_STATE"/previous/*/; do
         [ -d "$hac_old" ] && printf '%s\n' "$hac_old"
@@ -12,8 +12,8 @@ hac_trim() {
     done
 }
 
-# hac_keep PATH, which was entered: keeps the previous content, once per run, and
-# notes for whom it may have to go back.
+# hac_keep PATH: backs up the previous content, once per run, and records it for rollback. Call
+# hac_enter first.
 hac_keep() {
     hac_kept=
     if [ -f "$hac_name" ] || [ -L "$hac_name" ]; then
@@ -27,15 +27,15 @@ hac_copy() {
     [ -e "$2" ] && return 0
     [ -d "$HAC_STATE/previous/${HAC_RUN:-manual}" ] || hac_trim
     mkdir -p "$HAC_STATE/previous" && chmod 0700 "$HAC_STATE/previous" && mkdir -p "${2%/*}" || return 1
-    # A folder that somebody put in its place meanwhile is not what was looked at.
+    # Fail if another process has replaced the file with a directory in the meantime.
     cp -a "$1" "$2.part" && { [ ! -d "$2.part" ] || [ -L "$2.part" ]; } && mv -fT "$2.part" "$2" && return 0
     rm -rf "$2.part"
     return 1
 }
 
-# hac_put PATH MODE OWNER GROUP [VALIDATE] <content: temp beside the target,
-# owner and mode before the name, validated, synced, renamed, directory synced.
-# What a killed run left there has the same name and is overwritten.
+# hac_put PATH MODE OWNER GROUP [VALIDATE] <content: writes a temporary file next to PATH with the
+# final owner and mode, syncs and validates it, renames it, and syncs the directory. A temporary
+# file from a killed run has the same name and is overwritten.
 hac_put() (
     hac_enter "$1" || exit 1
     hac_create "$@" && exit || hac_status=$?
@@ -44,9 +44,10 @@ hac_put() (
     hac_tidy && exit "$hac_status"
 )
 
-# hac_block PATH <lines: they stand between two marks at the top of a file, where the first
-# word counts. The rest of it stays. Without lines the marks go, too.
-# shellcheck disable=SC2153 # HAC_TMP is the batch's own folder
+# hac_block PATH <lines: writes the lines between two markers and preserves the rest of the file.
+# The block goes at the top, for formats in which the first value wins. Empty input removes the
+# block and its markers.
+# shellcheck disable=SC2153 # HAC_TMP is the batch's temporary directory
 hac_block() {
     cat >"$HAC_TMP/lines" || return 1
     {
@@ -54,34 +55,36 @@ hac_block() {
         [ ! -e "$1" ] || awk '$0 == "# BEGIN hacluster" { own = 1 } !own; $0 == "# END hacluster" { own = 0 }
             END { exit own }' "$1"
     } >"$HAC_TMP/whole" || return 1
-    # shellcheck disable=SC2046 # three words, none of them ours
+    # shellcheck disable=SC2046 # the output must split into mode, owner and group
     hac_put "$1" $(stat -c '%a %U %G' "$1" 2>/dev/null || echo 0644 root root) <"$HAC_TMP/whole"
 }
 
-# hac_drop PATH: the file or link goes, its content is kept.
+# hac_drop PATH: backs up and removes a file or symbolic link.
 hac_drop() (
     [ -d "${1%/*}/" ] || exit 0
     hac_enter "$1" && hac_keep "$1" && rm -f -- "./$hac_to" && sync .
 )
 
-# A first apply writes mostly new files without a checker. 3 where this is none of them.
+# The fast path for a new file without a validation command, which is the usual case in a first
+# apply. Returns 3 if it does not apply.
 hac_create() {
     if [ -n "${5:-}" ] || [ -e "$hac_name" ] || [ -L "$hac_name" ]; then return 3; fi
     hac_coming "$1" || return 2
     hac_create_all last "${PWD%/}/$hac_to" "$2" "$3" "$4" >/dev/null
 }
 
-# hac_create_all WORD... <contents: create.pl says which.
+# hac_create_all ARG... <contents: creates files and directories. See create.pl for the arguments.
 hac_create_all() { perl -e "$hac_create_pl" "$@"; }
 
-# 1 where the content was refused, 2 where it could not be written.
+# Writes, validates and renames the file. Returns 1 if the content or the target is rejected, and 2
+# if the write fails.
 hac_fill() {
-    # Makes a new file that only we can read until owner and mode are set, and
-    # is one process instead of four.
+    # `install` keeps the new file private until its owner and mode are set, and takes one process
+    # instead of four.
     install -m "$2" -o "$3" -g "$4" /dev/stdin "$hac_new" || return 2
     sync "$hac_new" || return 2
     if [ -n "${5:-}" ]; then
-        # The path goes in as an argument: it may hold spaces.
+        # Pass the path as an argument because it may contain spaces.
         # shellcheck disable=SC2016
         hac_check=$(printf '%s' "$5" | sed 's|%s|"$1"|g')
         (cd / && exec sh -c "$hac_check" sh "$hac_shown") >&2 || {
@@ -96,7 +99,7 @@ hac_fill() {
     hac_coming "$1" && mv -fT "$hac_new" "$hac_name" || return 2
 }
 
-# hac_coming PATH: the way back is kept, and systemd will read its units again.
+# hac_coming PATH: backs up the file before a write, and requests a daemon-reload for a unit file.
 hac_coming() {
     hac_keep "$1" || return 1
     case $1 in
@@ -104,7 +107,7 @@ hac_coming() {
     esac
 }
 
-# hac_why PATH, in its directory: what the file system says, in words.
+# hac_why PATH: prints the likely reason why a write failed. Call hac_enter first.
 hac_why() {
     hac_said="$1 was not written and is unchanged"
     for hac_in in "${hac_name%/*}" "$HAC_STATE"; do

@@ -1,9 +1,9 @@
 # shellcheck shell=sh
-# What goes back when a change does no good: files, and the process they are for.
+# Automatic rollback of a unit's files if the unit is unhealthy after a change.
 
-# hac_note PATH KEPT: PATH can go back for the sake of whom it is changed for.
-# KEPT holds its content, and is empty where it was not there. What was noted
-# first stays: with that all was well.
+# hac_note PATH BACKUP: records how to roll back PATH for each unit in hac_owing. BACKUP holds the
+# previous content, or is an empty string if PATH did not exist. An earlier record is kept, because
+# it is the last known good state.
 hac_note() {
     for hac_for in ${hac_owing:-}; do
         hac_notes=$HAC_STATE/undo/$hac_for
@@ -18,13 +18,14 @@ hac_note() {
     case " ${hac_owing:-} " in *" .guard "*) hac_durable ;; esac
 }
 
-# hac_noted NAME HALF: paths noted for it; HALF is kept or none.
+# hac_noted NAME KIND: lists the paths recorded for NAME. KIND is `kept` for files with a backup and
+# `none` for new files.
 hac_noted() {
     [ ! -d "$HAC_STATE/undo/$1/$2" ] || find "$HAC_STATE/undo/$1/$2" ! -type d -printf '/%P\n'
 }
 
-# hac_return NAME: what was noted for it is as it was.
-# shellcheck disable=SC2154 # hac_enter sets them
+# hac_return NAME: rolls back all files recorded for NAME.
+# shellcheck disable=SC2154 # hac_enter and hac_desk set hac_name and hac_new
 hac_return() {
     hac_noted "$1" kept | while IFS= read -r hac_path; do
         (
@@ -42,9 +43,9 @@ hac_return() {
     esac
 }
 
-# hac_act VERB UNIT [SECONDS CHECK]: starts, restarts or reloads it. One that ran
-# when its files were changed must be well afterwards, by its check within
-# SECONDS; else it has its old files back and runs with them.
+# hac_act VERB UNIT [SECONDS CHECK]: starts, restarts or reloads the unit. If it was running when
+# its files changed, it must stay up and pass CHECK within SECONDS. Otherwise its previous files are
+# restored and it is reloaded or restarted with them.
 # shellcheck disable=SC2154 # hac_ask sets hac_answer
 hac_act() {
     hac_since=$(hac_uptime) hac_ran=
@@ -52,7 +53,7 @@ hac_act() {
     case $hac_answer in
     *ActiveState=active* | *ActiveState=reloading* | *ActiveState=refreshing*)
         [ ! -d "$HAC_STATE/undo/$2" ] || hac_ran=yes
-        # Its package started it with files of the package: a start would leave it with those.
+        # The package started the unit with its default files, so `start` would have no effect.
         if [ "$1" = start ] && [ -e "$HAC_STATE/debt/$2" ]; then
             shift
             set -- restart "$@"
@@ -60,13 +61,13 @@ hac_act() {
         ;;
     esac
     if [ -e "${HAC_TMP:-}/$2.failed" ]; then
-        # hac_start_all tried it a moment ago.
+        # hac_start_all has just failed to start this unit.
         read -r hac_since <"$HAC_TMP/$2.failed"
     elif hac_do "$@" && { [ -z "$hac_ran" ] || hac_well "$2" "${3:-}" "${4:-}"; }; then
         hac_paid "$2"
         return
     fi
-    # Its last words may still be on their way.
+    # The last log messages may not have reached the journal yet.
     journalctl --sync || :
     journalctl -q --no-pager -o cat -u "$2" --since "-$(($(hac_uptime) - hac_since + 1))s" -n 12 || :
     echo "$2 is unhealthy after its $1"
@@ -83,8 +84,8 @@ hac_act() {
     return 1
 }
 
-# hac_do VERB UNIT [SECONDS CHECK]: one that ran before is given up 10 s after its check
-# would be. One that waits for others to be ready may otherwise take minutes.
+# hac_do VERB UNIT [SECONDS CHECK]: runs systemctl, with a timeout of SECONDS + 10 if the unit was
+# already running. A unit that waits for its peers could otherwise block for minutes.
 hac_do() {
     if [ -n "$hac_ran" ] && [ -n "${3:-}" ]; then
         timeout "$(($3 + 10))" systemctl "$1" "$2" || return 1
@@ -93,7 +94,8 @@ hac_do() {
     fi
 }
 
-# hac_again VERB UNIT [SECONDS CHECK]: with the old files a reload may be enough.
+# hac_again VERB UNIT [SECONDS CHECK]: recovers the unit after its files are restored. After a
+# failed reload, it tries another reload before a restart.
 hac_again() {
     if [ "$1" = reload ] && systemctl reload "$2" && hac_well "$2" "${3:-}" "${4:-}"; then
         return
@@ -101,10 +103,12 @@ hac_again() {
     systemctl restart "$2" && hac_well "$2" "${3:-}" "${4:-}"
 }
 
-# hac_min_healthy SECONDS: for the rest of the step, instead of 3. With 0 there is one look, at once.
+# hac_min_healthy SECONDS: sets how long a unit must stay healthy, for the rest of the step. The
+# default is 3, and 0 checks once without delay.
 hac_min_healthy() { hac_looks=$((2 * $1)); }
 
-# hac_well UNIT SECONDS CHECK: for those seconds the same process runs and the check passes.
+# hac_well UNIT SECONDS CHECK: succeeds if the unit keeps its main process and passes CHECK for the
+# minimum healthy time. A failing CHECK is retried for up to SECONDS.
 hac_well() {
     hac_end=$(($(hac_uptime) + ${2:-10})) hac_times=0 hac_pause=0.5
     [ "${hac_looks:=6}" != 0 ] || hac_pause=0
@@ -123,14 +127,14 @@ hac_well() {
     done
 }
 
-# Seconds since the host was booted: nobody sets that clock.
+# Prints the seconds since boot, which changes to the system clock do not affect.
 hac_uptime() {
     read -r hac_now _ </proc/uptime
     echo "${hac_now%.*}"
 }
 
-# hac_withdraw UNIT: what it was to read at its next restart is put back; it
-# goes on with what it read before.
+# hac_withdraw UNIT: rolls back the files that a running unit has not read yet and clears its
+# pending restart. The unit keeps running.
 hac_withdraw() {
     [ -d "$HAC_STATE/undo/$1" ] && systemctl is-active -q "$1" || return 0
     hac_return "$1" && hac_paid "$1"
