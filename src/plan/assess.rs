@@ -1,5 +1,4 @@
-//! Owns the judgement of one resource on one host: filled in, then compared.
-//! Must not know the order of resources.
+//! Assesses one resource on one host: resolves its content, then compares it with the host's facts.
 
 use arcstr::ArcStr;
 use data_encoding::HEXLOWER;
@@ -14,10 +13,11 @@ use crate::render::Renderer;
 use crate::resource::{Change, Field, Fields, Have, Kind, ResolveError, Unit, owed, owed_for};
 use crate::secrets::Secrets;
 
-/// What a debt becomes once what it comes from is done.
+/// The prefix of the target value of a pending restart or reload. The change that causes the
+/// restart or reload follows it.
 pub const AFTER: &str = "current, after ";
 
-/// Everything the judgement of a resource depends on.
+/// The inputs for assessing resources, apart from the observed state.
 #[derive(Debug, Clone, Copy)]
 pub struct Planner<'a> {
     pub resources: &'a [Resource],
@@ -26,43 +26,46 @@ pub struct Planner<'a> {
     pub secrets: Option<&'a Secrets>,
 }
 
-/// Whose the thing is that would be overwritten.
+/// Whether a change would overwrite an object that hacluster does not manage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Foreign {
-    /// Nothing is overwritten, or what is ours, or what a package brought.
+    /// Nothing is overwritten, or the object is managed by hacluster or was installed by a package.
     #[default]
     No,
-    /// Somebody else's, and its step or the user says that it may go.
+    /// The object is foreign, but the step or the user allows hacluster to take it over.
     TakenOver,
-    /// Somebody else's.
+    /// The object is foreign and must not be overwritten.
     InTheWay,
 }
 
-/// One resource on one host, judged.
+/// The result of comparing one resource with the facts of one host.
 #[derive(Debug, Clone)]
 pub struct Assessment {
-    /// Index into the resources.
+    /// The index of the resource in [`Planner::resources`].
     pub index: usize,
     pub id: ArcStr,
     pub host: ArcStr,
-    /// The kind with content filled in.
+    /// The resource's kind with its content resolved.
     pub kind: Kind,
     pub change: Change,
-    /// What was there, for drift.
+    /// The observed fields, which are used to detect drift.
     pub have: Option<Fields>,
-    /// It could not be filled in because the secrets are not at hand.
+    /// Whether the content could not be resolved because the secrets are unavailable.
     pub lacks_secrets: bool,
-    /// Whose the thing is that it would overwrite.
+    /// Whether the change would overwrite a foreign object.
     pub foreign: Foreign,
-    /// Why it stays although nothing asks for it any more.
+    /// The reason why the resource is kept although it is orphaned.
     pub stays: Option<ArcStr>,
-    /// Hash of a file's content where that stays: the text is nobody's business any more.
+    /// The content hash of an unchanged file, which [`Self::compact`] keeps instead of the text.
     pub(super) settled: Option<[u8; 32]>,
 }
 
 impl Planner<'_> {
-    /// Where a resource is judged and applied; `None` while no such host answers. What is for
-    /// the leader waits for it: another host could do nothing but wait too.
+    /// Returns the host on which `resource` is assessed and applied, or `None` if no suitable host
+    /// is reachable.
+    ///
+    /// A resource that runs on the leader is deferred while the leader is unreachable, because any
+    /// other host could only wait for the leader as well.
     pub fn host_of(&self, resource: &Resource, observed: &Observed) -> Option<String> {
         let answers = |host: &str| observed.facts.contains_key(host);
         let leader = resource.leader(&observed.view);
@@ -74,7 +77,7 @@ impl Planner<'_> {
         leader.or_else(first).map(str::to_owned)
     }
 
-    /// Judges resource `index` on `host`.
+    /// Assesses the resource at `index` on `host`.
     pub fn assess(&self, index: usize, host: &str, observed: &Observed) -> Result<Assessment, Problems> {
         let resource = &self.resources[index];
         let nothing = Facts::default();
@@ -127,8 +130,9 @@ impl Assessment {
         }
     }
 
-    /// Of a plain thing that is as it should be no more than a hash is kept: hundreds of hosts
-    /// with hundreds of files each must not all lie in memory.
+    /// Drops the resolved content and the observed fields of a simple resource that is unchanged,
+    /// and keeps only the content hash. This limits memory use with hundreds of hosts that have
+    /// hundreds of files each.
     pub(super) fn settle(&mut self, unfilled: &Kind) {
         use Kind::{Directory, File, Group, Package, User};
         let plain = matches!(self.kind, File(_) | Directory(_) | Package(_) | User(_) | Group(_));
@@ -139,25 +143,29 @@ impl Assessment {
         }
     }
 
-    /// What its host is to hold.
+    /// Returns the fields of the desired state.
     pub fn want(&self) -> Fields {
         let mut want = self.kind.manage().want().unwrap_or_default();
         want.extend(self.settled.as_ref().map(|hash| ("content".to_owned(), HEXLOWER.encode(hash))));
         want
     }
 
-    /// What it owes, or will owe once what comes before is done.
+    /// Returns the field that describes a restart or reload that is already pending, or that
+    /// earlier changes in the plan will require.
     pub fn debt(&self) -> Option<&Field> {
         self.change.fields().iter().find(|field| field.name == Unit::CONFIGURATION)
     }
 
-    /// A restart is what it owes.
+    /// Returns whether the pending action is a restart.
     pub(crate) fn restarts(&self) -> bool {
         self.debt().is_some_and(|field| owed(&field.from) == Some("restart"))
     }
 
-    /// Adds the restart or reload that a change elsewhere will make it owe. A
-    /// unit that is about to start anyway owes nothing, and a restart pays for all.
+    /// Adds the restart or reload (`action`) that the change `source` will require.
+    ///
+    /// Nothing is added if the unit is about to be started, is removed, or has a change that is on
+    /// hold. A pending restart also covers a reload, and a pending restart with a known reason
+    /// keeps that reason.
     pub(crate) fn owe(&mut self, word: &str, from: &str) {
         let starts = self.change.to("state").is_some() || self.change.to("masked").is_some();
         let more = |field: &Field| word == "reload" || owed_for(&field.from).is_some();

@@ -1,35 +1,35 @@
-//! Owns why something differs: the host moved (drift), or the configuration
-//! did (pending). Must not know how either is shown.
+//! Determines why a resource differs: the host changed (drift), or the configuration changed and
+//! has not been applied (pending).
 
 use super::Assessment;
 use crate::ledger::Ledger;
 use crate::resource::{Change, Field, Fields, Kind, LIVE, Unit, sealed};
 
-/// The reason of most changes of a first run.
+/// The reason given for a resource that has never been applied to its host.
 pub const FIRST: &str = "not applied here yet";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
-    /// The host moved away from what was last applied.
+    /// The host no longer matches what was last applied.
     Drift,
-    /// The configuration moved and was not applied.
+    /// The configuration changed and has not been applied.
     Pending,
     Both,
-    /// It cannot be told now.
+    /// There is no change, or the change cannot be determined yet.
     Unknown,
 }
 
-/// Compares a change with what was last applied on its host.
+/// Returns the cause of a change by comparing it with what was last applied to the host.
 pub fn cause(assessment: &Assessment, ledger: Option<&Ledger>) -> Cause {
     match &assessment.change {
         Change::None | Change::Late(_) | Change::Unreadable(_) => return Cause::Unknown,
         _ => {}
     }
-    // That nothing asks for it any more is the configuration's doing.
+    // A resource becomes orphaned only through a configuration change.
     if matches!(assessment.kind, Kind::Gone(_)) {
         return Cause::Pending;
     }
-    // No configuration ever asks for that.
+    // This kind detects objects that no configuration can declare.
     if assessment.kind.manage().is_unasked() {
         return Cause::Drift;
     }
@@ -38,19 +38,19 @@ pub fn cause(assessment: &Assessment, ledger: Option<&Ledger>) -> Cause {
     let want = ledger.protect(&assessment.want());
     let have = ledger.protect(&assessment.have.clone().unwrap_or_default());
     let moved = differs(last, &have);
-    // An older program did not look at how a unit runs.
+    // Ledgers from older versions lack the fields for a unit's runtime state.
     let unknown = |name: &String| !last.contains_key(name) && !LIVE.contains(&name.as_str());
     let edited = differs(last, &want) || want.keys().any(unknown);
     match (moved, edited) {
         (true, true) => Cause::Both,
         (false, true) => Cause::Pending,
-        // The last apply did not reach what it wanted, or the host moved.
+        // Either the host changed, or the last apply did not reach the desired state.
         _ => Cause::Drift,
     }
 }
 
-/// Some field of the last applied state reads otherwise on the other side. What
-/// a unit owes is a debt, not a difference.
+/// Returns whether `other` differs from the last applied fields, or has a sealed field that they
+/// lack. A pending restart or reload is not a difference.
 fn differs(last: &Fields, other: &Fields) -> bool {
     let debt = |name: &String| {
         name == Unit::CONFIGURATION && other.get(name).is_some_and(|value| value.starts_with("owes a "))
@@ -59,9 +59,11 @@ fn differs(last: &Fields, other: &Fields) -> bool {
         || other.keys().any(|name| sealed(name) && !last.contains_key(name))
 }
 
-/// How a host moved away from what was last applied there, from the ledger
-/// alone: `from` was applied, `to` is there. For resources whose content cannot
-/// be known without the secrets. Contents stand as words, never as hashes.
+/// Returns the fields in which the host differs from its ledger, with the applied value in `from`
+/// and the observed value in `to`.
+///
+/// This works for resources whose desired content is unknown without the secrets. Contents are
+/// reported as "as applied" and "edited", never as hashes.
 pub fn moved(assessment: &Assessment, ledger: &Ledger) -> Vec<Field> {
     let Some(last) = ledger.resources.get(&*assessment.id) else { return Vec::new() };
     let have = ledger.protect(&assessment.have.clone().unwrap_or_default());
@@ -75,7 +77,8 @@ pub fn moved(assessment: &Assessment, ledger: &Ledger) -> Vec<Field> {
     last.iter().filter(|(name, value)| have.get(*name) != Some(value)).map(field).collect()
 }
 
-/// One clause that says why, for people. `changed`: what of the configuration did it.
+/// Returns a clause that explains to the user why a resource changes. `changed` lists the
+/// configuration changes since the given ledger was written.
 pub fn reason(
     assessment: &Assessment,
     ledger: Option<&Ledger>,
@@ -115,7 +118,7 @@ mod tests {
     const NOW: u64 = 1_790_000_000;
     const ID: &str = "n1/certificate:/c.crt";
 
-    /// As it is asked for with `secrets`; without them where `blind`.
+    /// Returns the desired certificate, resolved with `secrets` unless `lacks_secrets` is set.
     fn asked(secrets: &Secrets, blind: bool) -> Kind {
         let spec =
             serde_json::json!({ "cert": "/c.crt", "key": "/c.key", "names": ["n1"], "usages": ["client"] });
@@ -128,7 +131,7 @@ mod tests {
         Kind::Certificate(asked.into())
     }
 
-    /// A host with a certificate that `authority` issued.
+    /// Returns the facts of a host that has a certificate issued by `ca`.
     fn host(authority: &Authority) -> Facts {
         let (names, usages) = (vec!["n1".into()], vec!["client".into()]);
         let (pem, _) =
@@ -153,7 +156,8 @@ mod tests {
         }
     }
 
-    /// What is said where `applied` was applied last and `secrets` are at hand.
+    /// Returns the verdict for a host that last received `applied` when the local secrets are
+    /// `secrets`.
     fn judged(applied: &Secrets, secrets: &Secrets, found: &Facts, blind: bool) -> Verdict {
         let mut ledger = Ledger::new("cold", "salt".into());
         let last = asked(applied, false).manage().want().unwrap();
@@ -177,7 +181,7 @@ mod tests {
         assert!(!differs(&current, &current) && differs(&current, &Fields::new()));
     }
 
-    /// Nobody touched a host while its next certificates wait for an operator.
+    /// A host that waits for the operator to apply the next stage of a CA rotation has not drifted.
     #[test]
     fn between_two_stages_of_a_succession_certificates_are_pending() {
         let first = Secrets::generate("cold", NOW).unwrap();
@@ -192,7 +196,7 @@ mod tests {
             let waits = next.stage() == Some(crate::secrets::Stage::Issue);
             let expected = if waits { Verdict::Pending } else { Verdict::Same };
             assert_eq!(judged(applied, next, &found, false), expected, "{:?}", next.stage());
-            // Somebody else's is drift all the same; without the secrets too.
+            // A certificate from an unrelated CA is drift at every stage, even without the secrets.
             let expected = if waits { Verdict::Both } else { Verdict::Drift };
             assert_eq!(judged(applied, next, &stranger, false), expected, "{:?}", next.stage());
             assert_eq!(judged(applied, next, &found, true), Verdict::Same);

@@ -1,5 +1,4 @@
-//! Owns what a plan does to the cluster as a whole, in sentences.
-//! Must not know what a reader's terminal looks like.
+//! Describes the effects of a plan on the cluster as a whole.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +9,8 @@ use crate::facts::View;
 use crate::group::{Formation, GroupId};
 use crate::resource::{Change, Kind, owed};
 
-/// Sentences about groups that are formed, restarted, left, or stay as they are.
+/// Returns sentences that describe the plan's effects, such as groups that are formed, restarted or
+/// lose members, package updates, and reloads.
 pub fn effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
     let mut by_group: BTreeMap<GroupId, Vec<&Assessment>> = BTreeMap::new();
     let mut reloads = 0;
@@ -43,12 +43,13 @@ pub fn effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> 
     said
 }
 
-/// One assessment for each step, so a host may stand there twice.
+/// Describes how the members of `group` are started or restarted. `assessed` has one entry per
+/// step, so a host may appear more than once.
 fn sentence(group: GroupId, assessed: &[&Assessment], resources: &[Resource], view: &View) -> String {
     let name = group.word();
     let count = assessed.len();
     let steps = if count == 1 { "step" } else { "steps" };
-    // A member that is down already costs no further vote.
+    // Restarting a member that is already down does not lose another vote.
     let costs = isize::from(assessed.iter().any(|a| group.member_healthy(&a.host, None, view)));
     if !group.formed(view) {
         let how = match group.formation() {

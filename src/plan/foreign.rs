@@ -1,5 +1,5 @@
-//! Owns whose a file is that is about to get another content, or a folder with data that
-//! is about to get another owner. Must not know how somebody allows that it is taken over.
+//! Detects changes that would overwrite a file, or change the owner of a data directory, that
+//! hacluster does not manage.
 
 use crate::facts::{Fact, Facts};
 use crate::ledger::Ledger;
@@ -7,7 +7,8 @@ use crate::resource::{Change, Field, Kind};
 
 use super::{Assessment, Foreign};
 
-/// Judges a change of a file, a link or a folder.
+/// Determines whether an update of a file, download, link or directory affects an object that
+/// hacluster does not manage.
 pub(super) fn foreign<'a>(
     assessment: &Assessment,
     ledger: impl Fn() -> Option<&'a Ledger>,
@@ -35,7 +36,7 @@ pub(super) fn foreign<'a>(
     }
 }
 
-/// Its path, and whether it may take over what is there.
+/// Returns the path that `kind` writes and whether it may replace an unmanaged file at that path.
 pub(super) fn target(kind: &Kind) -> Option<(&str, bool)> {
     match kind {
         Kind::File(file) if !file.absent => Some((&file.path, file.replaces)),

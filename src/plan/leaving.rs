@@ -1,5 +1,5 @@
-//! Owns the sentences about members that leave their group for good: who, and
-//! what is left. Must not know how they are made to leave.
+//! Describes the effect of permanently removing members from their groups: which members leave and
+//! how much redundancy remains.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use crate::facts::View;
 use crate::group::{GroupId, Left};
 use crate::resource::{Change, Kind};
 
-/// One for each group that somebody leaves, or that goes as a whole.
+/// Returns one sentence for each group that loses members or is removed entirely.
 pub(super) fn sentences(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
     let gone: Vec<(GroupId, &str, &Kind, bool)> = plan
         .changes()
@@ -52,7 +52,8 @@ mod tests {
     use crate::plan::Assessment;
     use crate::resource::{Fate, Field, Gone};
 
-    /// What goes from hosts: group, host, whether others stay, kind.
+    /// Describes the removal of `orphans`, each given as its group, its host, whether other members
+    /// remain, and its kind.
     fn said(gone: &[(GroupId, &str, bool, Value)]) -> String {
         let (mut plan, mut resources) = (Plan::default(), Vec::new());
         for (index, (group, host, rolling, kind)) in gone.iter().enumerate() {
@@ -74,7 +75,8 @@ mod tests {
         sentences(&plan, &resources, &view()).join("\n")
     }
 
-    /// Five voters, of which one is down; node1 leads and three stream.
+    /// Returns a cluster with five etcd voters, one of them down, and a Patroni leader on node1
+    /// with three streaming replicas.
     fn view() -> View {
         let mut view = View::default();
         for name in ["node1", "node2", "node3", "nas-a", "nas-b"] {
@@ -135,7 +137,7 @@ mod tests {
         assert_eq!(said(&[(patroni, "nas", true, file)]), "", "its member stays");
     }
 
-    /// Their hosts are not in the file any more.
+    /// The hosts of these members are no longer in the inventory.
     #[test]
     fn whom_the_others_take_out_is_counted() {
         let fields =

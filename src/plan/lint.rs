@@ -1,5 +1,5 @@
-//! Owns our own check of what is about to be sent: a file its format's rules refuse
-//! never leaves this machine. Must not know the rules.
+//! Lints rendered files during planning, so that a file that violates the rules of its format is
+//! never sent to a host.
 
 use crate::expand::Resource;
 use crate::lint::{Finding, Lint, Reach};
@@ -9,7 +9,7 @@ use crate::resource::Kind;
 use crate::secrets::Secrets;
 use crate::span::Place;
 
-/// Refuses a file whose content breaks a rule of its format.
+/// Fails if the content of a file or manifest violates a rule of its format.
 pub(super) fn lint(
     resource: &Resource,
     kind: &Kind,
@@ -38,7 +38,8 @@ pub(super) fn lint(
     Problems::check(found.iter().map(problem).collect()).map(drop)
 }
 
-/// At the template's line where that reads as what came of it, else at the step.
+/// Converts a finding to a problem that points at the template line that produced the offending
+/// line, or at the step if no template line matches.
 fn problem(
     resource: &Resource,
     (text, template): (&str, Option<&str>),

@@ -1,5 +1,20 @@
-//! Owns the plan: every difference between resources and facts, in order, with
-//! its reason. Pure. Must not know how anything is carried out.
+//! Planning: compares the desired resources with the observed facts and lists the differences.
+//!
+//! [`Planner::plan`] walks the dependency graph in topological order and compares each resource
+//! with the [`ObservedState`] of its host. Each comparison produces an [`Assessment`]. The
+//! resulting [`Plan`] holds the assessments, the resources that are deferred because their hosts
+//! are unreachable, and a description of the effects on the cluster.
+//!
+//! The order matters because an earlier change can affect a later assessment: a changed file gives
+//! the unit that it notifies a pending restart, and a resource whose facts depend on a planned
+//! change becomes `Change::Late`.
+//!
+//! A [`Selection`] narrows a finished plan to the changes that the user requested and their
+//! dependencies. A [`SavedPlan`] records reviewed changes so that they can be applied later.
+//! [`change_cause`] and [`drift_verdict`] compare an assessment with the host's ledger to
+//! distinguish drift from configuration that has not been applied yet.
+//!
+//! Planning never contacts a host. Probing and applying belong to `exec`.
 
 mod assess;
 mod unreachable;
@@ -34,30 +49,32 @@ pub use verdict::{Verdict, verdict};
 use crate::facts::Needs;
 use crate::resource::Change;
 
-/// What a run would do.
+/// The changes that a run would make.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// One per resource that could be judged, in the graph's order; converged
-    /// ones too, because the ledger records them.
+    /// One assessment for each resource that could be assessed, in graph order. Converged resources
+    /// are included because the ledger records them.
     pub assessments: Vec<Assessment>,
-    /// Resources on hosts that do not answer, with the reason.
+    /// The ids of the resources whose hosts are unreachable, each with the reason.
     pub deferred: BTreeMap<String, String>,
-    /// What it does to the cluster, a sentence each.
+    /// The effects of the plan on the cluster, one sentence each.
     pub effects: Vec<String>,
 }
 
 impl Plan {
-    /// The assessments that are no `Change::None`.
+    /// Returns the assessments whose change is not `Change::None`.
     pub fn changes(&self) -> impl Iterator<Item = &Assessment> {
         self.assessments.iter().filter(|a| !a.change.is_none())
     }
 
-    /// What lies in the way and is not hacluster's.
+    /// Returns the assessments that are blocked because they would overwrite an object that
+    /// hacluster does not manage.
     pub fn in_the_way(&self) -> impl Iterator<Item = &Assessment> {
         self.assessments.iter().filter(|a| a.foreign == Foreign::InTheWay)
     }
 
-    /// What must be asked about what lies in the way: a package may have brought it.
+    /// Returns, by host, the probes that determine whether the foreign files in this plan were
+    /// installed by a package, in which case they may be overwritten.
     pub fn whose(&self) -> BTreeMap<String, Needs> {
         let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
         for assessment in self.assessments.iter().filter(|a| a.foreign != Foreign::No) {
@@ -67,7 +84,8 @@ impl Plan {
         needs
     }
 
-    /// What nothing asks for and stays all the same: host, kind and name, why.
+    /// Returns the location, label and retention reason of each orphaned resource that is kept. The
+    /// location is the host or, for a shared resource, the service that stores it.
     pub fn stays(&self) -> impl Iterator<Item = (&str, String, &str)> {
         self.assessments.iter().filter_map(|a| {
             let place = a.kind.manage().shared_in().unwrap_or(&a.host);
@@ -79,13 +97,13 @@ impl Plan {
         self.changes().next().is_none()
     }
 
-    /// The changes but for those that are left out.
+    /// Returns the changes that are not in `excluded`.
     pub fn chosen<'a>(&'a self, left_out: &'a LeftOut) -> impl Iterator<Item = &'a Assessment> {
         self.changes().filter(|a| !left_out.contains_key(&a.index))
     }
 
-    /// A resource whose change is another one in `newer`. One whose host does not
-    /// answer any more is deferred there, and that is all.
+    /// Returns the id of a resource whose change differs between this plan and `newer`. Resources
+    /// that `newer` defers because their host has become unreachable are ignored.
     pub fn moved(&self, newer: &Self) -> Option<String> {
         let by_id = |plan: &Self| -> BTreeMap<String, Change> {
             plan.changes().map(|a| (a.id.to_string(), a.change.clone())).collect()
@@ -95,7 +113,8 @@ impl Plan {
         old.keys().chain(new.keys()).filter(known).find(|id| old.get(*id) != new.get(*id)).cloned()
     }
 
-    /// To add, to change, to remove, and known only later.
+    /// Returns the number of resources to add, to change and to remove, followed by the number
+    /// whose change is known only later.
     pub fn counts(&self) -> [usize; 4] {
         let mut counts = [0; 4];
         for assessment in self.changes() {

@@ -1,5 +1,4 @@
-//! Owns what all probes brought, and how newer readings are taken over.
-//! Must not know resources.
+//! The combined results of probing all hosts, and the merging of newer results into them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -9,16 +8,17 @@ use crate::facts::{Facts, View};
 use crate::format_version::NewerFormat;
 use crate::ledger::{Head, Ledger, VERSION};
 
-/// What the probes brought.
+/// The facts of all reachable hosts and the cluster view derived from them.
 #[derive(Debug, Default)]
 pub struct Observed {
     pub facts: BTreeMap<String, Facts>,
-    /// Hosts that take no part, and why.
+    /// The hosts that are excluded from the run, each with the reason.
     pub unreachable: BTreeMap<String, Unreachable>,
     pub view: View,
-    /// Hosts that did not answer when they were asked last.
+    /// The hosts that did not respond to the most recent probe.
     quiet: BTreeSet<String>,
-    /// Those ledgers that somebody asked for: where nothing is to be done, nobody does.
+    /// The parsed ledgers, by host. They are parsed on demand because a run without changes needs
+    /// none of them.
     read: BTreeMap<String, OnceLock<Option<Ledger>>>,
     heads: BTreeMap<String, OnceLock<Option<Head>>>,
 }
@@ -30,19 +30,20 @@ impl Observed {
         observed
     }
 
-    /// What a host says was applied there.
+    /// Returns the ledger of `host`, which records what was applied there.
     pub fn ledger(&self, host: &str) -> Option<&Ledger> {
         let facts = self.facts.get(host)?;
         self.read.get(host)?.get_or_init(|| Ledger::of(facts)).as_ref()
     }
 
-    /// The same of each host that answers. They are large: one is read when it is its turn,
-    /// and none is kept.
+    /// Returns the ledger of each reachable host. Ledgers are large, so the iterator parses them
+    /// one at a time and does not cache them.
     pub fn ledgers(&self) -> impl Iterator<Item = (&str, Ledger)> {
         self.facts.iter().filter_map(|(host, facts)| Some((&**host, Ledger::of(facts)?)))
     }
 
-    /// What is asked of every ledger.
+    /// Returns the header of each host's ledger, which is much cheaper to parse than the whole
+    /// ledger.
     pub fn heads(&self) -> impl Iterator<Item = (&str, &Head)> {
         self.facts.iter().filter_map(|(host, facts)| {
             Some((&**host, self.heads.get(host)?.get_or_init(|| Head::of(facts)).as_ref()?))
@@ -57,14 +58,14 @@ impl Observed {
         })
     }
 
-    /// Takes over that some hosts do not answer any more.
+    /// Records that `hosts` have become unreachable and discards their facts.
     pub fn lose(&mut self, hosts: BTreeMap<String, Unreachable>) {
         self.facts.retain(|host, _| !hosts.contains_key(host));
         self.unreachable.extend(hosts);
     }
 
-    /// Takes over newer readings, and that some hosts gave none: what their
-    /// members said before counts no more, only that they hold data.
+    /// Merges newer facts and records which hosts did not respond. The member state of those hosts
+    /// is discarded, except for whether each member holds data.
     pub fn renew(
         &mut self,
         newer: BTreeMap<String, Facts>,
@@ -78,7 +79,7 @@ impl Observed {
         self.update(newer, now);
     }
 
-    /// Takes over newer readings of some hosts.
+    /// Merges newer facts for some hosts and rebuilds the cluster view.
     pub fn update(&mut self, newer: BTreeMap<String, Facts>, now: u64) {
         for (host, facts) in newer {
             self.quiet.remove(&host);

@@ -1,17 +1,19 @@
-//! Owns whether secrets are the newest that hosts were given, or came of them.
-//! Must not know what is in them.
+//! Detects local secrets that are older than, or have diverged from, the secrets last applied to
+//! the hosts.
 
 use super::Observed;
 use crate::ledger::Head;
 use crate::secrets::{Secrets, number};
 
-/// A host was given others than these came of.
+/// The error for a host that has a generation of the secrets from which the local secrets do not
+/// descend.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.text())]
 pub struct Outdated {
     pub host: String,
-    /// Numbers of generations: of what the host was given, and of these.
+    /// The generation number of the secrets that were applied to the host.
     pub given: u64,
+    /// The generation number of the local secrets.
     pub own: u64,
 }
 
@@ -42,8 +44,9 @@ impl Outdated {
 }
 
 impl Observed {
-    /// With other secrets hosts would be given back what somebody replaced. Of several
-    /// hosts the one that was given the newest.
+    /// Checks that `secrets` equal or descend from the secrets applied to every host, because
+    /// applying any others would restore values that someone has replaced. If several hosts fail
+    /// the check, the result names the host with the newest generation.
     pub fn outdated(&self, secrets: &Secrets) -> Option<Outdated> {
         let given = |(host, ledger): (&str, &Head)| {
             let given = ledger.secrets.as_deref().filter(|given| !secrets.came_of(given))?;
@@ -102,7 +105,7 @@ mod tests {
         generation 1 of the secrets is here, and did not come of the generation 1 that n2 was given: two people changed the same ones; nothing was done
         take the newest secrets file: `git pull` where it is in git, else copy it from whoever applied last; then make your own change in it once more
         ");
-        // Ledgers of before tell nothing.
+        // A ledger that records no generation is ignored.
         assert_eq!(said(&[("n1", None), ("n2", Some(&first))], &first), None);
     }
 }

@@ -1,6 +1,8 @@
-//! Owns a plan as a file: which changes were reviewed, bound to what they were
-//! made of. Every digest is keyed by the cluster's secrets, so the file tells
-//! nothing. Must not know where it lies.
+//! The file format of a saved plan, which binds the reviewed changes to the inputs that produced
+//! them.
+//!
+//! Every digest is keyed with the cluster's secrets, so the digests reveal nothing about the values
+//! that they cover.
 
 use std::collections::BTreeMap;
 
@@ -12,43 +14,43 @@ use super::{Assessment, Plan};
 use crate::resource::{Change, Field, Fields, Unit};
 use crate::secrets::Secrets;
 
-/// Format of the file; another one is refused.
+/// The version of the file format. Files with any other version are rejected.
 const VERSION: u32 = 3;
 
-/// Names of what a plan is made of, and what each says: inventory values,
-/// playbooks, templates.
+/// The content of each configuration input of a plan (inventory values, playbooks and templates),
+/// by name.
 pub type Parts = BTreeMap<String, String>;
 
-/// What a plan does only where it is told to.
+/// The actions that a plan may perform only with the user's explicit permission.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Allowed {
-    /// Data may go where nothing asks for it any more.
+    /// Whether orphaned resources that hold data may be removed.
     pub destroy: bool,
-    /// Paths that are taken over; `all` for every one.
+    /// The foreign paths that may be taken over, or `all` for every path.
     pub adopt: Vec<String>,
 }
 
-/// A plan that was reviewed and may be carried out later.
+/// A plan that has been reviewed and can be applied later.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Saved {
-    /// Marks the file as ours.
+    /// The format version, which also identifies the file as a hacluster plan.
     pub hacluster_plan: u32,
     pub program: String,
     pub cluster: String,
-    /// RFC 3339, in UTC.
+    /// The creation time in UTC, in RFC 3339 format.
     pub made: String,
     pub allowed: Allowed,
     salt: String,
     secrets: String,
     config: BTreeMap<String, String>,
     pub changes: Vec<SavedChange>,
-    /// Digest of all the rest.
+    /// The digest of all other fields.
     seal: String,
 }
 
-/// One change: what it was, and a digest of it and of what was found.
+/// One change in a saved plan: its action, and a digest of the change and the observed state.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SavedChange {
@@ -57,7 +59,7 @@ pub struct SavedChange {
     digest: String,
 }
 
-/// Why a file cannot be carried out.
+/// The reason why a saved plan cannot be applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Stale {
     #[error("it was made for the cluster {0}")]
@@ -68,12 +70,12 @@ pub enum Stale {
     Secrets,
     #[error("it is not as it was saved: somebody changed the file, or it was damaged")]
     Tampered,
-    /// Names of parts.
+    /// The configuration inputs with these names have changed.
     #[error("the configuration changed since it was made: {}", .0.join(", "))]
     Configuration(Vec<String>),
 }
 
-/// What a plan is bound to, beside the hosts.
+/// The inputs to which a saved plan is bound, apart from the state of the hosts.
 #[derive(Debug, Clone, Copy)]
 pub struct Basis<'a> {
     pub cluster: &'a str,
@@ -82,7 +84,7 @@ pub struct Basis<'a> {
 }
 
 impl Saved {
-    /// `salt`: random; `made`: now.
+    /// Creates a sealed plan. `salt` must be random, and `created_at` is the current time.
     pub fn new<'a>(
         changes: impl Iterator<Item = &'a Assessment>,
         allowed: Allowed,
@@ -113,7 +115,7 @@ impl Saved {
         saved
     }
 
-    /// What the seal has to be.
+    /// Computes the expected value of `seal`.
     fn sealed(&self, key: &Key) -> String {
         key.digest("seal", &Self { seal: String::new(), ..self.clone() }.text())
     }
@@ -133,7 +135,7 @@ impl Saved {
     }
 
     pub fn text(&self) -> String {
-        // Our types always serialise.
+        // Serializing these types cannot fail.
         serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
     }
 
@@ -141,7 +143,8 @@ impl Saved {
         self.changes.iter().map(|change| change.id.clone())
     }
 
-    /// The same cluster, program, secrets and configuration.
+    /// Checks that the file is intact and was made for the same cluster, hacluster version, secrets
+    /// and configuration.
     pub fn check(&self, basis: Basis<'_>) -> Result<(), Stale> {
         if self.cluster != basis.cluster {
             return Err(Stale::Cluster(self.cluster.clone()));
@@ -164,15 +167,17 @@ impl Saved {
         if names.is_empty() { Ok(()) } else { Err(Stale::Configuration(names)) }
     }
 
-    /// Changes whose resource is otherwise than it was, by id. One that needs
-    /// nothing any more was done, one on a host that is away waits; neither moved.
+    /// Returns the ids of the saved changes that no longer match `plan`.
+    ///
+    /// A resource that needs no change any more has already been applied, and a resource on an
+    /// unreachable host is deferred. Neither counts as stale.
     pub fn moved(&self, plan: &Plan, secrets: &Secrets) -> Vec<String> {
         let key = Key::new(&self.salt, secrets);
         let now: BTreeMap<&str, &Assessment> = plan.assessments.iter().map(|a| (&*a.id, a)).collect();
         let moved = |change: &&SavedChange| match now.get(&*change.id) {
             None => !plan.deferred.contains_key(&change.id),
             Some(a) if a.change.is_none() => false,
-            // What it would be was left open when the plan was read.
+            // The change was still unknown when the plan was reviewed.
             Some(_) if change.action == "later" => false,
             Some(a) => change.digest != key.digest(&a.id, &told(a)),
         };
@@ -180,8 +185,8 @@ impl Saved {
     }
 }
 
-/// All that was found and would change, but for debts: a step of the same plan
-/// makes them.
+/// Serializes the change and the observed state for hashing. Pending restarts and reloads are
+/// omitted because steps of the same plan create them.
 fn told(assessment: &Assessment) -> String {
     let fields: Vec<&Field> =
         assessment.change.fields().iter().filter(|f| f.name != Unit::CONFIGURATION).collect();
@@ -217,7 +222,8 @@ impl Key {
         Self([salt.as_bytes(), secrets.authority.key_pem.expose().as_bytes()].concat())
     }
 
-    /// With its name, so that equal values do not look alike.
+    /// Returns the keyed digest of `text`. The name is included so that equal values get different
+    /// digests.
     fn digest(&self, name: &str, text: &str) -> String {
         let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(&self.0) else { return String::new() };
         mac.update(format!("{name}\n{text}").as_bytes());

@@ -1,5 +1,5 @@
-//! Owns what a run is for: the words of `--target`, `--exclude` and `--on`, found
-//! in the cluster. Must not know the order of changes, nor how one is shown.
+//! Resolves the patterns of `--target`, `--exclude` and `--on` against the cluster's hosts and
+//! resources.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use crate::expand::Resource;
 use crate::inventory::{Host, nearest};
 use crate::wildcard;
 
-/// What a user asked for; an empty list asks for everything.
+/// The selection patterns from the command line. An empty list imposes no restriction.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Wish {
     pub target: Vec<String>,
@@ -15,7 +15,7 @@ pub struct Wish {
     pub on: Vec<String>,
 }
 
-/// A word that nothing is called, and what may have been meant.
+/// The error for a pattern that matches nothing, with a suggested correction.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct Unknown {
@@ -23,18 +23,19 @@ pub struct Unknown {
     pub hint: String,
 }
 
-/// A wish that was found in the cluster.
+/// The scope of a run: a [`Selector`] with its hosts resolved, or the changes of a saved plan.
 #[derive(Debug, Clone, Default)]
 pub struct Selection {
     wish: Wish,
-    /// Hosts of `--on`; all where `None`.
+    /// The hosts selected with `--on`, or `None` for all hosts.
     hosts: Option<BTreeSet<String>>,
-    /// Ids of a saved plan: these, and nothing else.
+    /// The resource ids of a saved plan. If they are set, no other resource is selected.
     saved: Option<BTreeSet<String>>,
 }
 
 impl Selection {
-    /// Every host must be known; what else is meant is for `check` to say.
+    /// Resolves the `--on` patterns and fails if one matches no host. [`Self::check`] validates the
+    /// other patterns.
     pub fn new(wish: Wish, hosts: &[Host]) -> Result<Self, Unknown> {
         let mut on = BTreeSet::new();
         for pattern in &wish.on {
@@ -44,8 +45,8 @@ impl Selection {
         Ok(Self { wish, hosts, saved: None })
     }
 
-    /// Every word must mean something among `resources`: steps, and what ledgers
-    /// hold beyond them.
+    /// Checks that every `--target` and `--exclude` pattern matches one of `resources`, which must
+    /// include the orphaned resources from the ledgers.
     pub fn check(&self, resources: &[Resource]) -> Result<(), Unknown> {
         for (flag, patterns) in [("--target", &self.wish.target), ("--exclude", &self.wish.exclude)] {
             let means = |pattern: &&String| resources.iter().any(|resource| means(pattern, resource));
@@ -56,22 +57,22 @@ impl Selection {
         Ok(())
     }
 
-    /// The changes of a saved plan.
+    /// Selects exactly the changes of a saved plan.
     pub fn saved(ids: impl IntoIterator<Item = String>) -> Self {
         Self { saved: Some(ids.into_iter().collect()), ..Self::default() }
     }
 
-    /// Everything, as without any flag.
+    /// Returns whether everything is selected, as it is when no flag is given.
     pub fn is_whole(&self) -> bool {
         self.wish == Wish::default() && self.saved.is_none()
     }
 
-    /// Whether `--on` means this host.
+    /// Returns whether `--on` selects `host`.
     pub fn includes(&self, host: &str) -> bool {
         self.hosts.as_ref().is_none_or(|hosts| hosts.contains(host))
     }
 
-    /// As it stood on the command line.
+    /// Formats the selection as command-line flags, or as "the saved plan".
     pub fn words(&self) -> String {
         let wish = &self.wish;
         let flags = [("--target", &wish.target), ("--exclude", &wish.exclude), ("--on", &wish.on)];
@@ -81,13 +82,12 @@ impl Selection {
         if self.saved.is_some() { "the saved plan".to_owned() } else { said.join(" ") }
     }
 
-    /// Whether a resource on a host is among what was asked for, leaving aside
-    /// what it stands on.
+    /// Returns whether `resource` on `host` is selected directly, without considering dependencies.
     pub fn covers(&self, resource: &Resource, host: &str) -> bool {
         self.wants(resource) && self.refuses(resource, host).is_none()
     }
 
-    /// Whether anything that was asked for may be on this host.
+    /// Returns whether any selected resource may run on `host`.
     pub fn concerns(&self, host: &str, resources: &[Resource]) -> bool {
         let here = |resource: &&Resource| resource.hosts.iter().any(|other| other == host);
         self.is_whole() || resources.iter().filter(here).any(|resource| self.covers(resource, host))
@@ -97,7 +97,8 @@ impl Selection {
         self.wish.target.is_empty() || self.wish.target.iter().any(|pattern| means(pattern, resource))
     }
 
-    /// Why a resource stays as it is, whatever stands on it.
+    /// Returns the reason why `resource` must not change on `host`, even if a selected change
+    /// depends on it.
     pub fn refuses(&self, resource: &Resource, host: &str) -> Option<String> {
         if self.hosts.as_ref().is_some_and(|hosts| !hosts.contains(host)) {
             return Some(format!("{host} was not selected with --on"));
@@ -110,8 +111,8 @@ impl Selection {
     }
 }
 
-/// All a resource may be called: its id, the same without its host, its
-/// playbook, its step.
+/// Returns the names by which a pattern can match a resource: its id, its id without the host, its
+/// playbook, and `PLAYBOOK/STEP`.
 fn names(resource: &Resource) -> [String; 4] {
     let label = resource.id.split_once('/').map_or("", |(_, label)| label);
     let step = format!("{}/{}", resource.playbook, resource.step);
@@ -139,7 +140,7 @@ fn unknown(flag: &str, pattern: &str, resources: &[Resource]) -> Unknown {
     Unknown { message, hint }
 }
 
-/// The hosts that a word of `--on` means: a name, a pattern, `@role`.
+/// Returns the hosts that match an `--on` pattern: a host name, a wildcard pattern or `@role`.
 fn hosts_of(pattern: &str, hosts: &[Host]) -> Result<Vec<String>, Unknown> {
     let means = |host: &&Host| match pattern.strip_prefix('@') {
         Some(word) => host.belongs(word),

@@ -1,5 +1,5 @@
-//! Owns what a selection leaves out of a plan: what was not asked for, and what
-//! stands on that. Must not know how a selection was worded.
+//! Determines which changes a selection excludes from a plan: the changes that were not selected,
+//! and the changes that depend on an excluded change.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,11 +9,11 @@ use super::{Assessment, Plan, Planner, Selection, effects};
 use crate::facts::View;
 use crate::graph::Node;
 
-/// Changes that are left out, by resource, with the reason.
+/// The reason for excluding each excluded change, by resource index.
 pub type LeftOut = BTreeMap<usize, String>;
 
 impl Planner<'_> {
-    /// The changes of `plan` that `selection` leaves out.
+    /// Returns the changes of `plan` that `selection` excludes.
     pub fn left_out(&self, selection: &Selection, plan: &Plan, view: &View) -> LeftOut {
         if selection.is_whole() {
             return LeftOut::new();
@@ -36,7 +36,8 @@ impl Planner<'_> {
         left_out
     }
 
-    /// What must stay as it is, and everything that cannot be done without it.
+    /// Returns the nodes that the selection forbids and all nodes that require them, each with the
+    /// reason.
     fn blocked(
         &self,
         selection: &Selection,
@@ -57,7 +58,8 @@ impl Planner<'_> {
         blocked
     }
 
-    /// One hard predecessor is enough; a gate is blocked when all its members are.
+    /// Returns the reason why the predecessors of `node` block it. One blocked predecessor on a
+    /// hard edge is enough. A gate is also blocked if all its members are.
     fn inherited(
         &self,
         node: NodeIndex,
@@ -80,8 +82,8 @@ impl Planner<'_> {
         }
     }
 
-    /// What was asked for, with all it stands on. A gate stands on its members
-    /// only while there is no group: later their order is no need.
+    /// Returns the selected nodes and their transitive dependencies. A gate depends on its members
+    /// only until the group is formed; after that, those edges only define an order.
     fn needed(
         &self,
         selection: &Selection,
@@ -113,7 +115,7 @@ impl Planner<'_> {
         needed
     }
 
-    /// The changes without what is left out: what will be done, and its effects.
+    /// Returns a plan with only the changes that are not in `excluded`, and recomputes its effects.
     pub fn without(&self, plan: &Plan, left_out: &LeftOut, view: &View) -> Plan {
         let kept = plan.changes().filter(|a| !left_out.contains_key(&a.index));
         let mut rest =

@@ -1,5 +1,5 @@
-//! Owns the tests of single judgements: why something differs, whose it is, what of it is
-//! kept, and whether it is still as it was when a plan was saved.
+//! Tests of individual assessments: the cause of a change, ownership of existing files, compaction,
+//! and validation of saved plans.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +33,7 @@ fn nobody_can_say_why_what_is_not_known_yet_differs() {
     assert_eq!(cause(&judged(file(), update("content")), None), Cause::Pending);
 }
 
-/// Something else on its host was applied before.
+/// The host already has a ledger, but the ledger has no entry for this resource.
 #[test]
 fn the_first_time_of_a_resource_is_told_as_such() {
     let changed = |_: &Ledger| vec!["a changed".to_owned()];
@@ -120,7 +120,7 @@ fn of_a_file_that_stays_only_the_hash_is_kept() {
     assert!(kept(update("content"), false).0 && kept(Change::None, true).0);
 }
 
-/// Two changes, and a plan that was saved of them.
+/// Returns a late change, an update, and a saved plan that contains both.
 fn saved(secrets: &Secrets) -> (Assessment, Assessment, Saved) {
     let later = judged(json!({ "group": { "name": "a" } }), Change::Late("later".into()));
     let now = judged(json!({ "unit": { "name": "a" } }), update("enabled"));
@@ -142,7 +142,7 @@ fn a_saved_plan_names_what_moved_since() {
     assert_eq!(moved(vec![later.clone(), now.clone()], &[]), [""; 0]);
     assert_eq!(moved(vec![with(&later, update("members")), with(&now, Change::None)], &[]), [""; 0]);
     assert_eq!(moved(vec![later.clone(), with(&now, update("masked"))], &[]), ["a/unit:a"]);
-    // What it owes comes of steps of the same plan.
+    // A pending restart is caused by steps of the same plan, so it does not make the plan stale.
     let mut owes = now.clone();
     owes.owe("restart", "/a");
     assert_eq!(moved(vec![later, owes], &[]), [""; 0]);

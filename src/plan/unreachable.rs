@@ -1,25 +1,25 @@
-//! Owns why a host takes no part: it is silent, not trusted, or of no use to us.
-//! Must not know how hosts are reached.
+//! The reasons why a host cannot take part in a run.
 
 use serde::Serialize;
 
+/// The way in which connecting to or probing a host failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UnreachableKind {
-    /// No conversation came about, or it was lost.
+    /// The connection could not be established, or it was lost.
     Silent,
-    /// This machine has no route to it: of the host itself nothing is known.
+    /// This machine has no route to the host, so the host's state is unknown.
     NoRoute,
-    /// A jump host on the way to it is of no use: of the host itself nothing is known.
+    /// A jump host on the route is unusable, so the host's state is unknown.
     Behind,
-    /// It answers, with a host key that is not trusted: a host that was made
-    /// again, or somebody in between.
+    /// The host presented an untrusted host key, which indicates a reinstalled host or a
+    /// man-in-the-middle attack.
     Untrusted,
-    /// It answers, and takes none of our keys for our user.
+    /// The host responded but accepted none of the keys for the SSH user.
     Refused,
-    /// It lets our user in, who cannot become root.
+    /// The SSH user can log in but cannot become root.
     NoRoot,
-    /// It lets us in, and what it says cannot be read.
+    /// The login succeeded, but the host's response could not be parsed.
     Unreadable,
 }
 
@@ -34,7 +34,7 @@ impl UnreachableKind {
         Self::Unreadable,
     ];
 
-    /// After a host's name.
+    /// Returns the phrase that follows a host name in a message.
     pub fn words(self) -> &'static str {
         match self {
             Self::Silent => "does not answer",
@@ -47,7 +47,7 @@ impl UnreachableKind {
         }
     }
 
-    /// After a number of hosts.
+    /// Returns the phrase that follows a number of hosts in a message.
     pub fn of_many(self) -> &'static str {
         match self {
             Self::Silent => "do not answer",
@@ -64,7 +64,7 @@ impl UnreachableKind {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Unreachable {
     pub kind: UnreachableKind,
-    /// What happened, where, and what to do.
+    /// A message that states what failed, where it failed, and how to fix it.
     pub why: String,
 }
 

@@ -1,5 +1,4 @@
-//! Owns what updates of packages make servers owe, and the sentences about it.
-//! Must not know how a package is installed, nor how a server is restarted.
+//! Adds the pending restarts that package updates cause, and describes the updates and restarts.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +8,8 @@ use crate::facts::View;
 use crate::group::GroupId;
 use crate::resource::{Change, Field, Kind, Package, owed_for};
 
-/// A server whose package changes will owe a restart.
-/// `before` has changes that come first; those on its host count.
+/// Adds a pending restart to a server if one of its packages changes. `before` holds the earlier
+/// changes of the plan; only those on the same host count.
 pub(super) fn owe<'a>(assessment: &mut Assessment, before: impl Iterator<Item = &'a Assessment>) {
     let packages = assessment.kind.manage().packages();
     if packages.is_empty() {
@@ -27,14 +26,15 @@ pub(super) fn owe<'a>(assessment: &mut Assessment, before: impl Iterator<Item = 
     }
 }
 
-/// The package for whose update a server restarts.
+/// Returns the name of the package whose update causes the assessment's pending restart.
 pub(crate) fn update(assessment: &Assessment) -> Option<&str> {
     let field = assessment.debt()?;
     let planned = field.to.split_once("/package:").map(|(_, name)| name);
     planned.or_else(|| owed_for(&field.from)?.split(' ').next())
 }
 
-/// `for an update of etcd-server`, or nothing.
+/// Returns a suffix such as " for an update of etcd-server", or an empty string if no package
+/// update causes the restarts.
 pub(crate) fn cause<'a>(restarting: impl Iterator<Item = &'a Assessment>) -> String {
     let mut names: Vec<&str> = restarting.filter_map(update).collect();
     names.sort_unstable();
@@ -42,8 +42,8 @@ pub(crate) fn cause<'a>(restarting: impl Iterator<Item = &'a Assessment>) -> Str
     if names.is_empty() { String::new() } else { format!(" for an update of {}", names.join(", ")) }
 }
 
-/// What is unpacked under servers that run, and those that keep to a group's
-/// order without being its members.
+/// Describes the packages that are updated while their servers run, and the restarts of units that
+/// follow a group's rolling order without being members of the group.
 pub(super) fn sentences(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
     packages(plan).into_iter().chain(guests(plan, resources, view)).collect()
 }

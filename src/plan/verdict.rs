@@ -1,14 +1,13 @@
-//! Owns what `drift-check` makes of an assessment, with or without the secrets.
-//! Must not know how it is shown.
+//! Classifies assessments for `drift-check`, with or without access to the secrets.
 
 use super::{Assessment, Cause, cause, moved};
 use crate::ledger::Ledger;
 use crate::resource::{Change, Field, Unit};
 
-/// What `drift-check` makes of one assessment.
+/// The `drift-check` result for one assessment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict {
-    /// As applied, or waiting for something that is listed itself.
+    /// The resource is as it was applied, or it waits for a change that is reported separately.
     Same,
     Drift,
     Pending,
@@ -16,12 +15,12 @@ pub enum Verdict {
     Unreadable(String),
 }
 
-/// Judges one assessment. What a unit owes is left out: debts are a list of
-/// their own, and a debt that a change will make is that change's.
+/// Classifies one assessment. Pending restarts and reloads are ignored: existing ones are listed
+/// separately, and future ones are attributed to the change that causes them.
 pub fn verdict(assessment: &Assessment, ledger: Option<&Ledger>) -> Verdict {
     match &assessment.change {
         Change::Unreadable(why) => return Verdict::Unreadable(why.clone()),
-        // What it waits for is judged itself.
+        // The change that this resource waits for gets its own verdict.
         Change::Late(_) => return Verdict::Same,
         _ if assessment.lacks_secrets => return blind(assessment, ledger),
         _ => {}
@@ -39,8 +38,8 @@ pub fn verdict(assessment: &Assessment, ledger: Option<&Ledger>) -> Verdict {
     }
 }
 
-/// Without the secrets: the host against the ledger, and of the configuration
-/// what can be known.
+/// Classifies an assessment when the secrets are unavailable, by comparing the ledger with the host
+/// and with the fields of the configuration that need no secrets.
 fn blind(assessment: &Assessment, ledger: Option<&Ledger>) -> Verdict {
     let last = ledger.and_then(|ledger| Some((ledger, ledger.resources.get(&*assessment.id)?)));
     let Some((ledger, last)) = last else { return Verdict::Pending };
@@ -73,7 +72,8 @@ mod tests {
         ledger
     }
 
-    /// A file whose content needs secrets, as found on the host.
+    /// Returns the assessment of a file whose content needs secrets, with `have` as its observed
+    /// state.
     fn blind_file(have: Option<Fields>) -> Assessment {
         let kind = Kind::File(File::literal("/etc/a", "").into());
         Assessment { have, lacks_secrets: true, ..Assessment::new(0, ID.into(), "n1", kind, Change::None) }

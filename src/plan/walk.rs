@@ -1,5 +1,5 @@
-//! Owns the walk along the graph that makes a plan: each resource judged when all
-//! that comes before it was. Must not know how one is judged.
+//! Builds a plan by walking the dependency graph and assessing each resource after its
+//! predecessors.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,14 +19,14 @@ struct Walk<'a> {
     observed: &'a Observed,
     plan: Plan,
     problems: Vec<Problem>,
-    /// What has changes, and what only stands between others and waits for some.
+    /// The resources that have changes, and the synchronization nodes that wait for them.
     pending: BTreeSet<NodeIndex>,
-    /// Positions of each host's changes in the plan.
+    /// The positions in `plan.assessments` of each host's changes.
     changed: BTreeMap<ArcStr, Vec<usize>>,
 }
 
 impl Planner<'_> {
-    /// Judges every resource, predecessors first.
+    /// Assesses every resource in topological order and returns the plan.
     pub fn plan(&self, observed: &Observed) -> Result<Plan, Problems> {
         let mut walk = Walk {
             planner: self,
@@ -76,7 +76,7 @@ impl Walk<'_> {
         }
     }
 
-    /// The changes so far on one host, without a search through those of all hosts.
+    /// Returns the changes planned so far on `host`, without scanning those of other hosts.
     fn changes_on(&self, host: &str) -> impl Iterator<Item = &Assessment> + use<'_> {
         self.changed.get(host).into_iter().flatten().map(|position| &self.plan.assessments[*position])
     }
@@ -87,10 +87,11 @@ impl Walk<'_> {
         self.plan.deferred.insert(resource.id.to_string(), why);
     }
 
-    /// What is judged by facts that others make is known when those are done.
+    /// Marks the assessment as `Change::Late` if its facts depend on a planned change, because the
+    /// difference is known only after that change is applied.
     fn wait(&self, assessment: &mut Assessment, resource: &Resource, waits: &[NodeIndex]) {
         let graph = self.planner.graph;
-        // Another playbook's change is done before, and makes none of its facts.
+        // Changes in another playbook run earlier but do not produce this resource's facts.
         let makes_facts = |from: &&NodeIndex| !matches!(graph.dag[**from], Node::Done(..));
         let early = |facts: &Facts| assessment.kind.manage().is_early(facts);
         let late =
@@ -111,7 +112,7 @@ impl Walk<'_> {
     fn add(&mut self, node: NodeIndex, mut assessment: Assessment, resource: &Resource) {
         let holds = |host: &String| self.observed.ledger(host).is_some_and(|l| l.holds(&assessment.id));
         if matches!(assessment.kind, Kind::Gone(_)) && !resource.hosts.iter().any(holds) {
-            // Another run let go of it since the ledger was read.
+            // Another run has removed the ledger entry since the orphans were collected.
             assessment.change = Change::None;
         }
         let view = &self.observed.view;
@@ -128,15 +129,16 @@ impl Walk<'_> {
             self.pending.insert(node);
             self.changed.entry(assessment.host.clone()).or_default().push(self.plan.assessments.len());
         }
-        // The steps of a host come mostly in a row, and share its name.
+        // Consecutive steps are usually on the same host, so they can share one allocation of its
+        // name.
         if let Some(last) = self.plan.assessments.last().filter(|last| last.host == assessment.host) {
             assessment.host = last.host.clone();
         }
         self.plan.assessments.push(assessment);
     }
 
-    /// A unit whose notifiers change will owe a restart or reload, and a server
-    /// whose settings change a restart.
+    /// Adds a pending restart or reload to a unit that is notified by a planned change, and a
+    /// pending restart to a server whose settings change.
     fn owe(&self, assessment: &mut Assessment, view: &View) {
         foresight::foresee(assessment, &self.plan, view);
         let Kind::Unit(unit) = &assessment.kind else { return };
@@ -145,10 +147,11 @@ impl Walk<'_> {
             let notified = self.planner.resources[a.index].notifies.iter().find(|(n, _)| n == &name)?;
             Some((notified.1, a.id.clone()))
         });
-        // A restart pays for a reload too.
+        // A restart also covers a reload, so it takes precedence.
         let Some((action, from)) = notifiers.min_by_key(|(action, _)| *action as u8) else { return };
         let Some(word) = action.word() else { return };
-        // Which of several files counts is known once ours is there.
+        // Which of several configuration files takes effect is known only after the managed file is
+        // written, so the refusal is premature.
         if matches!(assessment.change, Change::Refused(_)) {
             assessment.change = Change::None;
         }
