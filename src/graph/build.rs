@@ -1,5 +1,4 @@
-//! Owns the edges: phases, gates, what playbooks need, what steps say.
-//! Must not know what is found to be a circle.
+//! Builds the graph's edges from phases, gates, playbook dependencies and step dependencies.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -12,7 +11,7 @@ use crate::playbook::{Phase, Playbook, Step, StepKind};
 use crate::resource::Kind;
 use crate::shared::Shared;
 
-/// All nodes and edges.
+/// Builds all nodes and edges. The result may contain cycles.
 pub(super) fn dag(resources: &[Resource], playbooks: &[Playbook]) -> Dag {
     let mut builder = Builder::new(resources, playbooks);
     builder.phases();
@@ -32,9 +31,9 @@ pub(super) struct Builder<'a> {
     others: BTreeMap<Node, NodeIndex>,
     edges: BTreeSet<(NodeIndex, NodeIndex)>,
     reasons: BTreeMap<(&'static str, bool), Shared<Edge>>,
-    /// Edges that each playbook's users get, found once.
+    /// A cache of the edges that each playbook's dependents receive, by playbook name.
     needed: BTreeMap<&'a str, Vec<(NodeIndex, Edge)>>,
-    /// Those that have members.
+    /// The groups that have members.
     groups: BTreeSet<GroupId>,
 }
 
@@ -48,7 +47,7 @@ impl<'a> Builder<'a> {
         Self { resources, playbooks, dag, nodes, others, edges, reasons: BTreeMap::new(), needed, groups }
     }
 
-    /// What steps ask for.
+    /// Returns the desired resources, that is, all but the orphaned ones, with their indices.
     pub(super) fn wanted(&self) -> impl Iterator<Item = (usize, &'a Resource)> + use<'a> {
         let resources = self.resources.iter().enumerate();
         resources.filter(|(_, resource)| !matches!(resource.kind, Kind::Gone(_)))
@@ -70,7 +69,7 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// prepare, then packages, then configure, on each host.
+    /// Orders the phases on each host: prepare, then packages, then configure.
     fn phases(&mut self) {
         for (index, resource) in self.wanted() {
             let Some(host) = resource.host() else { continue };
@@ -89,9 +88,11 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// A group's gate waits for every member to have been tried; what runs once
-    /// in the group's playbook waits for the gate, unless members wait for it; so does
-    /// what disturbs members. A group without members is waited for by nobody.
+    /// Adds a health gate for each group that has members.
+    ///
+    /// The gate waits until every member has been attempted. Rolling steps that are not members
+    /// wait for the gate. So do run-once steps of the group's playbook, unless a member depends on
+    /// them.
     fn gates(&mut self) {
         for (index, resource) in self.wanted() {
             let Some(group) = resource.group.filter(|group| self.groups.contains(group)) else { continue };
@@ -106,7 +107,7 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// A step of the group's members waits for this one.
+    /// Returns whether a step that creates members of the group depends on `resource`.
     fn precedes_members(&self, resource: &Resource) -> bool {
         let mut playbooks = self.playbooks.iter().filter(|playbook| playbook.name == resource.playbook);
         playbooks.any(|playbook| {
@@ -118,7 +119,8 @@ impl<'a> Builder<'a> {
         })
     }
 
-    /// `needs`: on the same host, and the health of the needed playbook's group.
+    /// Adds the edges for each playbook's `needs`: a step waits for the needed playbook on the same
+    /// host and for the health of that playbook's group.
     fn playbooks(&mut self) {
         let playbooks = self.playbooks;
         for (index, resource) in self.wanted() {
@@ -153,7 +155,8 @@ impl<'a> Builder<'a> {
         self.needed.insert(&needed.name, edges);
     }
 
-    /// Where a playbook as a whole is done: its group's gate, what runs once, its hosts.
+    /// Returns the nodes that mark a playbook as complete across the cluster: its group's gate, its
+    /// run-once steps and, if it sets `everywhere`, its completion on each host.
     fn ends_of(&mut self, needed: &Playbook) -> Vec<(NodeIndex, Edge)> {
         let mut edges = Vec::new();
         let present = self.resources.iter().any(|r| r.playbook == needed.name && r.rolling);
@@ -168,7 +171,7 @@ impl<'a> Builder<'a> {
             if other.once.is_some() {
                 edges.push((self.nodes[index], Edge { why: "its playbook needs that one", soft: false }));
             } else if needed.everywhere {
-                // A host that cannot be reached must not hold up the others.
+                // The edge is soft so that an unreachable host does not block the others.
                 for host in other.hosts.iter().filter(|host| hosts.insert(*host)) {
                     let done = self.node(Node::Done(host.into(), needed.name.clone()));
                     edges.push((done, Edge { why: "its playbook needs that one everywhere", soft: true }));
@@ -178,7 +181,7 @@ impl<'a> Builder<'a> {
         edges
     }
 
-    /// `needs`, `after` and `notify`, as the steps say.
+    /// Adds the edges for the `needs`, `after` and `notify` keys of each step.
     fn steps(&mut self) {
         let mut by_step: BTreeMap<(&str, &str), Vec<usize>> = BTreeMap::new();
         for (index, resource) in self.wanted() {
@@ -197,8 +200,9 @@ impl<'a> Builder<'a> {
                     if !together(resource, other) {
                         continue;
                     }
-                    // One member less does not stop what runs once: the gate decides. What runs
-                    // once and failed stops the members: they would miss what it was to make.
+                    // A failed member does not block a run-once step, because the gate decides
+                    // whether the group is healthy enough. A failed run-once step does block the
+                    // members, because they would lack its result.
                     let members = resource.once.is_some() && other.once.is_none();
                     let soft = why == AFTER && members && resource.group.is_some();
                     let (from, to) = if why == NOTIFY { (this, that) } else { (that, this) };
@@ -208,10 +212,11 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// A file after its directory, its owner and group; a unit after its file.
+    /// Adds the implicit edges: for example, a file comes after its directory, owner and group, and
+    /// a unit comes after its unit file.
     fn implied(&mut self) {
         let mut by_label: HashMap<(&str, String), usize> = HashMap::with_capacity(self.resources.len());
-        // No host is called so: what runs once is before and after its like only.
+        // No host can be named "cluster", so run-once resources are ordered only among themselves.
         let place = |resource: &'a Resource| resource.host().unwrap_or("cluster");
         for (index, resource) in self.wanted() {
             by_label.insert((place(resource), resource.kind.label()), index);
@@ -231,13 +236,14 @@ const NEEDS: &str = "it says `needs`";
 const AFTER: &str = "it says `after`";
 const NOTIFY: &str = "it says `notify`";
 
-/// The steps that a step names, with the word by which it does.
+/// Returns the steps that `step` refers to, each with the edge reason for the key that names it.
 fn said(step: &Step) -> impl Iterator<Item = (&str, &'static str)> {
     let lists = [(&step.needs, NEEDS), (&step.after, AFTER), (&step.notify, NOTIFY)];
     lists.into_iter().flat_map(|(list, why)| list.iter().map(move |(name, _)| (name.as_str(), why)))
 }
 
-/// Two resources of one playbook belong together: same host, same item.
+/// Returns whether two resources of one playbook have the same hosts and the same item. A run-once
+/// resource matches every host, and a resource without an item matches every item.
 fn together(one: &Resource, other: &Resource) -> bool {
     let host = one.once.is_some() || other.once.is_some() || one.hosts == other.hosts;
     let item = one.item.is_none() || other.item.is_none() || one.item == other.item;

@@ -1,5 +1,4 @@
-//! Owns the graph as people take it in: a dozen components, each with what it builds upon.
-//! Must not know the order of their steps.
+//! A summary of the dependency graph for display, with one entry per component.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,19 +7,20 @@ use serde::Serialize;
 use crate::expand::Resource;
 use crate::playbook::Playbook;
 
-/// A playbook, with all that it does somewhere.
+/// A playbook with its hosts, its number of steps and its direct dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Component {
     pub name: String,
     pub title: String,
     pub hosts: Vec<String>,
     pub steps: usize,
-    /// Those right below it: what they need themselves is not said again.
+    /// The direct dependencies. A dependency that another one already implies is omitted.
     pub needs: Vec<String>,
 }
 
 impl Component {
-    /// In the order of `playbooks`; those without a step have no host.
+    /// Summarizes each playbook, in the order of `playbooks`. A playbook without resources has no
+    /// hosts.
     pub fn all<'a>(playbooks: &[&Playbook], resources: impl IntoIterator<Item = &'a Resource>) -> Vec<Self> {
         let mut found: BTreeMap<&str, (usize, Vec<String>)> = BTreeMap::new();
         for resource in resources {
@@ -51,7 +51,8 @@ impl Component {
     }
 }
 
-/// What `name` needs and nothing else that it needs does.
+/// Returns the dependencies of `name` that none of its other dependencies implies (the transitive
+/// reduction).
 fn nearest(name: &str, needs: &BTreeMap<&str, Vec<&str>>) -> Vec<String> {
     let all = needs.get(name).map(Vec::as_slice).unwrap_or_default();
     let below = |other: &&str| {

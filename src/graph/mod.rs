@@ -1,5 +1,17 @@
-//! Owns the order: resources become a graph whose edges come from what steps
-//! say and from rules nobody should have to write. Must not know facts.
+//! The dependency graph that determines the order in which resources are applied.
+//!
+//! [`Graph::build`] creates one [`GraphNode`] for each resource, plus synchronization nodes for
+//! phases, completed playbooks, group health gates and removal stages. Edges come from the `needs`,
+//! `after` and `notify` keys of steps, from the `needs` of playbooks, and from implicit rules such
+//! as "a file comes after its directory". `build` adds the edges for desired resources and
+//! `removal` those for orphaned resources.
+//!
+//! A hard [`Edge`] requires its predecessor to succeed, while a soft edge only requires it to
+//! finish. A cycle is reported as a configuration error, so every [`Graph`] has a topological
+//! order. The graph is built from resources and playbooks alone and does not depend on facts.
+//!
+//! [`ComponentSummary`] is a coarse view of the same dependencies for display, with one entry per
+//! playbook.
 
 mod build;
 mod component;
@@ -23,34 +35,35 @@ use crate::shared::Shared;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Node {
-    /// Index into the resources.
+    /// The resource at this index.
     Resource(usize),
-    /// Everything of a host up to this phase is done.
+    /// The point at which a host has completed this phase and all earlier phases.
     Phase(ArcStr, Phase),
-    /// A playbook is done on a host.
+    /// The point at which a host (first field) has completed a playbook (second field).
     Done(ArcStr, ArcStr),
-    /// A group is healthy.
+    /// The point at which a group is healthy.
     Gate(GroupId),
-    /// On a host, what is no more asked for is gone up to this rank; with the first,
-    /// all that is asked for is done.
+    /// The point at which a host's orphaned resources up to this rank have been removed. At rank 0,
+    /// all desired resources of the host have been applied.
     Gone(ArcStr, u8),
 }
 
-/// Why one node waits for another.
+/// A dependency between two nodes, with its reason.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Edge {
     pub why: &'static str,
-    /// A soft edge waits for an end of any kind; a hard one for success.
+    /// Whether the successor may run after the predecessor ends with any outcome. A hard edge
+    /// requires success.
     pub soft: bool,
 }
 
-/// Its edges have a few reasons among them.
+/// The graph storage. There are only a few distinct edge values, so edges share them.
 type Dag = DiGraph<Node, Shared<Edge>>;
 
 #[derive(Debug)]
 pub struct Graph {
     pub dag: Dag,
-    /// Predecessors come before their successors; stable from run to run.
+    /// The nodes in topological order, which is the same in every run.
     pub order: Vec<NodeIndex>,
 }
 
@@ -64,14 +77,15 @@ impl Graph {
         }
     }
 
-    /// The resources in it, by their number.
+    /// Returns the indices of the resources in the graph.
     pub fn resources(&self) -> impl Iterator<Item = usize> {
         self.dag
             .node_weights()
             .filter_map(|node| if let Node::Resource(index) = node { Some(*index) } else { None })
     }
 
-    /// Gates that stand between nothing.
+    /// Returns the gates that need not be checked because none of their members change and no
+    /// change depends on them.
     pub fn idle_gates(&self, changes: impl Fn(usize) -> bool) -> BTreeSet<NodeIndex> {
         let changes = |node: NodeIndex| matches!(self.dag[node], Node::Resource(index) if changes(index));
         let idle = |gate: &NodeIndex| {
@@ -91,7 +105,8 @@ impl Graph {
             .collect()
     }
 
-    /// A resource, and all that wait for it by any way.
+    /// Returns the index `resource` and the indices of all resources that depend on it, directly or
+    /// indirectly.
     pub fn after(&self, resource: usize) -> impl Iterator<Item = usize> {
         let start = self.dag.node_indices().find(|node| self.dag[*node] == Node::Resource(resource));
         let reached = start.into_iter().flat_map(|start| Dfs::new(&self.dag, start).iter(&self.dag));
@@ -102,13 +117,13 @@ impl Graph {
         self.dag.edges_directed(node, Direction::Incoming).map(|e| (e.source(), **e.weight()))
     }
 
-    /// All of a host that is asked for comes before what goes there; neither needs
-    /// the other where only one of them is to be done.
+    /// Returns whether `node` only orders its neighbours. Removals run after a host's desired
+    /// resources, but selecting or excluding one does not affect the other.
     pub fn is_order_only(&self, node: NodeIndex) -> bool {
         matches!(self.dag[node], Node::Gone(..))
     }
 
-    /// The part that some resources stand on, with them.
+    /// Returns the subgraph of the selected resources and their transitive dependencies.
     #[must_use]
     pub fn below(&self, asked: impl Fn(usize) -> bool) -> Self {
         let mut kept = BTreeSet::new();
@@ -120,12 +135,12 @@ impl Graph {
         }
         let node = |index: NodeIndex, node: &Node| kept.contains(&index).then(|| node.clone());
         let dag = self.dag.filter_map(node, |_, edge| Some(edge.clone()));
-        // A part of what has an order has one too.
+        // A subgraph of an acyclic graph is acyclic, so the sort cannot fail.
         let order = toposort(&dag, None).unwrap_or_default();
         Self { dag, order }
     }
 
-    /// What a node is called where people read it.
+    /// Returns the name of `node` for display.
     pub fn label(&self, node: NodeIndex, resources: &[Resource]) -> String {
         match &self.dag[node] {
             Node::Resource(index) => resources[*index].id.to_string(),
@@ -137,7 +152,8 @@ impl Graph {
     }
 }
 
-/// Names a whole circle, in order, at the step it begins with.
+/// Builds the error for a dependency cycle. It lists the steps of the cycle and points at the first
+/// of them.
 fn cycle(dag: &Dag, resources: &[Resource]) -> Problem {
     let circle = tarjan_scc(dag).into_iter().find(|scc| scc.len() > 1).unwrap_or_default();
     let steps: Vec<&Resource> = circle

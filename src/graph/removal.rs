@@ -1,5 +1,5 @@
-//! Owns the order in which things go that nothing asks for any more: after all
-//! that is asked for, in the reverse of how they came. Must not know why they go.
+//! Orders the removal of orphaned resources. In general they are removed after all desired
+//! resources are applied, in the reverse order of their creation.
 
 use std::collections::BTreeMap;
 
@@ -11,12 +11,12 @@ use crate::expand::Resource;
 use crate::playbook::Phase;
 use crate::resource::{Kind, Removal, Turn};
 
-/// Up to here all that is asked for is done.
+/// The rank of the barrier at which all desired resources have been applied.
 const BEGIN: u8 = 0;
 const SERVICES: u8 = Turn::Services as u8;
 const LAST: u8 = Turn::Masks as u8;
 
-/// Lower ones go first.
+/// Returns the removal stage of `kind`. Lower ranks are removed first.
 fn rank(kind: &Kind) -> u8 {
     match kind.manage().removal() {
         Removal::In(turn) | Removal::WithData { turn, .. } => turn as u8,
@@ -58,8 +58,9 @@ impl<'a> Builder<'a> {
         self.services_first(&gone);
     }
 
-    /// What a group's members share, after all that is asked for there: what a new owner
-    /// has is not the old one's any more.
+    /// Orders the removal of objects that a group's members share. They are removed after all
+    /// desired run-once resources, so that ownership moves to a new owner before the old owner is
+    /// dropped.
     fn inside(&mut self, gone: &[(usize, &'a Resource, &'a Kind)]) {
         let begin = Node::Gone("cluster".into(), BEGIN);
         for (index, resource, _) in gone {
@@ -78,7 +79,8 @@ impl<'a> Builder<'a> {
         self.reversed(gone);
     }
 
-    /// A failed step leaves what it may have replaced.
+    /// Makes each host's removals depend on its desired resources, so that a failed step keeps the
+    /// resource that it may have been meant to replace.
     fn begin(&mut self) {
         let wanted: Vec<(usize, String)> =
             self.wanted().filter_map(|(index, r)| Some((index, r.host()?.to_owned()))).collect();
@@ -109,7 +111,7 @@ impl<'a> Builder<'a> {
             self.edge(self.nodes[index], node, "its vote is given back first", false);
         }
         if resource.rolling {
-            // The others must not speak to it any more.
+            // The other hosts must first be reconfigured to stop contacting this member.
             let hosts: Vec<String> =
                 self.wanted().filter_map(|(_, other)| other.host().map(str::to_owned)).collect();
             for other in hosts {
@@ -119,7 +121,8 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// The configuration of a unit that stays: it goes before that unit pays for it.
+    /// Returns whether an orphan is configuration of a unit that remains. Such an orphan is removed
+    /// early, so that the unit restarts or reloads after the removal.
     fn early(&self, gone: &[(usize, &Resource, &Kind)], resource: &Resource, kind: &Kind) -> bool {
         let label = kind.label();
         let stands_on = |(_, other, kind): &(usize, &Resource, &Kind)| {
@@ -141,7 +144,7 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// Units that a removal makes owe something.
+    /// Returns the indices of the units that must restart or reload when `resource` is removed.
     fn notified(&self, resource: &Resource) -> Vec<usize> {
         let owes = |other: &Resource| match &other.kind {
             Kind::Unit(unit) => resource.notifies.iter().any(|(name, _)| *name == unit.full_name()),
@@ -151,7 +154,8 @@ impl<'a> Builder<'a> {
         self.wanted().filter(|(_, other)| here(other) && owes(other)).map(|(index, _)| index).collect()
     }
 
-    /// What stands on another goes before it.
+    /// Reverses the implicit edges between orphans, so that a resource is removed before the
+    /// resources that it depends on.
     fn reversed(&mut self, gone: &[(usize, &'a Resource, &'a Kind)]) {
         let label =
             |(index, r, kind): &(usize, &'a Resource, &'a Kind)| ((&*r.hosts[0], kind.label()), *index);
@@ -165,8 +169,9 @@ impl<'a> Builder<'a> {
         }
     }
 
-    /// A member that did not leave keeps all that its host has; a unit that did
-    /// not stop keeps its data.
+    /// Adds hard edges from member and service removals to later removals. If a member fails to
+    /// leave its group, the later removals on its host are skipped. If a unit fails to stop, the
+    /// host's data directories are kept.
     fn services_first(&mut self, gone: &[(usize, &Resource, &Kind)]) {
         for (index, resource, kind) in gone.iter().filter(|(_, _, kind)| rank(kind) <= SERVICES) {
             for (other, later, what) in gone.iter().filter(|(_, _, what)| rank(what) > rank(kind)) {
