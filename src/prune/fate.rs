@@ -1,17 +1,20 @@
-//! Owns what becomes of each entry: removed, forgotten, or kept because data
-//! hangs on it. Must not know what can only be read on the host.
+//! Decides whether each orphaned ledger entry is removed, forgotten, or kept to protect data.
+//!
+//! The decision uses only the ledger and the configuration. Checks that need facts from the host
+//! happen during planning.
 
 use std::collections::BTreeSet;
 
 use super::{Entry, Wanted};
 use crate::resource::{Fate, Kind, Removal};
 
-/// Its data may go, too.
+/// Returns the hint that names the command that also removes data.
 fn how(wanted: &Wanted<'_>) -> &'static str {
     if wanted.whole { "`destroy --data` removes it" } else { "`apply --allow-destroy` removes it" }
 }
 
-/// One for each entry, in their order.
+/// Returns the action for each of `entries`, in the same order. If `destroy` is set, data may be
+/// removed.
 pub(super) fn fates(wanted: &Wanted<'_>, host: &str, entries: &[Entry<'_>], destroy: bool) -> Vec<Fate> {
     let kept = if destroy { Kept::default() } else { Kept::new(wanted, entries) };
     let first: Vec<Fate> = entries.iter().map(|entry| fate(wanted, host, entry, &kept)).collect();
@@ -29,19 +32,19 @@ pub(super) fn fates(wanted: &Wanted<'_>, host: &str, entries: &[Entry<'_>], dest
     entries.iter().zip(first).map(with).collect()
 }
 
-/// What must stay while data stays.
+/// The objects that must be kept as long as data is kept.
 #[derive(Default)]
 struct Kept<'a> {
-    /// Playbooks of a group that goes as a whole, and those they need.
+    /// The playbooks of groups that are removed entirely, and the playbooks that they need.
     playbooks: BTreeSet<&'a str>,
-    /// Users and groups to whom data belongs.
+    /// The users and groups that own data directories.
     owners: BTreeSet<&'a str>,
     data: bool,
 }
 
 impl<'a> Kept<'a> {
     fn new(wanted: &Wanted<'a>, entries: &'a [Entry<'a>]) -> Self {
-        // With the whole cluster its services go, and only data stays.
+        // When the whole cluster is destroyed, its services are removed and only the data is kept.
         let last = |entry: &&Entry<'a>| {
             entry.owned.and_then(|owned| owned.group).is_some_and(|group| !wanted.has(group)) && !wanted.whole
         };
@@ -70,8 +73,9 @@ fn fate(wanted: &Wanted<'_>, host: &str, entry: &Entry<'_>, kept: &Kept<'_>) -> 
     if kept.playbooks.contains(entry.playbook()) {
         return Fate::Kept(format!("data of a group that goes as a whole hangs on it; {}", how(wanted)));
     }
-    // Its data stays, or goes, with the directory that holds it. What members share is in
-    // servers that stay: where none does, nobody asks.
+    // An object inside a server that is being removed is kept or deleted with the server's data
+    // directory. Shared objects are exempt, because they are pruned only while some of their
+    // servers remain.
     let inside = entry.kind.manage().shared_in().is_some() && !entry.is_shared();
     if inside && !wanted.on(host).any(|resource| resource.playbook == entry.playbook()) {
         return Fate::Forgotten("the server that it is in goes too".to_owned());
@@ -100,13 +104,14 @@ fn owner(wanted: &Wanted<'_>) -> Fate {
     Fate::Kept(format!("data that stays belongs to it; {}", how(wanted)))
 }
 
-/// Something else that is asked for lies in `directory`.
+/// Returns whether `kind` manages a path inside `directory`.
 fn below(kind: &Kind, directory: &str) -> bool {
     let objects = super::object::objects(kind);
     objects.iter().any(|o| o.strip_prefix(&format!("path:{directory}/")).is_some_and(|rest| !rest.is_empty()))
 }
 
-/// Where each thing lies that goes with an entry, and its name there.
+/// Returns the container (such as the parent directory) and the name of each object that is removed
+/// with `kind`.
 fn names(kind: &Kind) -> Vec<(String, String)> {
     if let Some((place, name)) = kind.manage().within() {
         return vec![(place.to_owned(), name.to_owned())];

@@ -1,5 +1,16 @@
-//! Owns what nothing asks for any more: entries of ledgers become removals.
-//! Pure. Must not know facts, nor the order in which things go.
+//! Pruning: turns ledger entries that the configuration no longer declares into orphaned resources.
+//!
+//! [`orphaned_resources`] compares each host's ledger with the [`DesiredState`]. An entry is
+//! orphaned only if no desired resource manages the same object (see `object`), so renaming a host
+//! or a step removes nothing. `action` decides whether each orphan is removed, forgotten or kept,
+//! and `reason` explains why it is no longer declared. `shared` finds the orphans that belong to a
+//! whole group and not to one host.
+//!
+//! Data is removed only with explicit permission, and objects that existed before hacluster managed
+//! them are never removed. The ledger of another cluster is ignored.
+//!
+//! This module is pure and uses no facts. `graph` orders the removals, and `plan` assesses them
+//! like any other resource.
 
 mod fate;
 mod object;
@@ -14,15 +25,16 @@ use crate::ledger::{Ledger, Owned};
 use crate::playbook::{Once, Playbook};
 use crate::resource::{Fate, Gone, Kind};
 
-/// What the files ask for.
+/// The state that the inventory and the playbooks declare.
 #[derive(Debug, Clone, Copy)]
 pub struct Wanted<'a> {
     pub cluster: &'a str,
     pub resources: &'a [Resource],
     pub playbooks: &'a [Playbook],
-    /// Flat inventory values.
+    /// The inventory values, flattened to one entry per key.
     pub inventory: &'a BTreeMap<String, String>,
-    /// The cluster itself goes: its services do not stay for the sake of its data.
+    /// Whether the whole cluster is being destroyed. Its services are then removed even if its data
+    /// is kept.
     pub whole: bool,
 }
 
@@ -31,20 +43,20 @@ impl Wanted<'_> {
         self.resources.iter().filter(move |resource| resource.hosts.iter().any(|h| h == host))
     }
 
-    /// Members of this group are asked for on some host.
+    /// Returns whether any host is declared to have a member of `group`.
     fn has(&self, group: GroupId) -> bool {
         self.resources.iter().any(|resource| resource.rolling && resource.group == Some(group))
     }
 }
 
-/// How the ids begin of what all members of a group have together.
+/// The id prefix of resources that all members of a group share.
 const SHARED: &str = "cluster/";
 
-/// One entry of a ledger that nothing asks for.
+/// A ledger entry that no desired resource accounts for.
 struct Entry<'a> {
     id: &'a str,
-    /// `None` where an older hacluster wrote it, or a newer one that says it in words
-    /// that are not known here.
+    /// The ownership record. It is `None` if an older hacluster wrote the entry without one, or a
+    /// newer hacluster wrote it in a format that this version cannot parse.
     owned: Option<&'a Owned>,
     kind: Kind,
 }
@@ -54,14 +66,14 @@ impl Entry<'_> {
         self.owned.map_or("", |owned| &owned.playbook)
     }
 
-    /// By all members of a group, so that it has no host of its own.
+    /// Returns whether the entry is shared by all members of a group and so has no host of its own.
     fn is_shared(&self) -> bool {
         self.id.starts_with(SHARED)
     }
 }
 
-/// A resource for everything that hosts' ledgers hold and no step asks for.
-/// `destroy`: data may go too. A ledger of another cluster is left alone.
+/// Returns an orphaned resource for each ledger entry that no step declares. If `destroy` is set,
+/// data may be removed too. Ledgers of other clusters are ignored.
 pub fn removals<'a>(
     wanted: &Wanted<'_>,
     ledgers: impl Iterator<Item = (&'a str, Ledger)>,
@@ -82,7 +94,8 @@ pub fn removals<'a>(
     all
 }
 
-/// The same of what the members of `group` share, done where its leader is.
+/// Returns the orphaned resources that the members of `group` share. They are removed on the
+/// group's leader.
 fn shared_removals(
     wanted: &Wanted<'_>,
     group: GroupId,
@@ -116,7 +129,7 @@ fn unwanted<'a>(wanted: &Wanted<'_>, host: &str, ledger: &'a Ledger) -> Vec<Entr
     for id in ids {
         let Some((host, label)) = id.split_once('/') else { continue };
         let Some((owned, kind)) = object::read(label, ledger.owned.get(id)) else { continue };
-        // By what it is, not by its id: a host or a step of another name is no removal.
+        // Compare objects instead of ids, so that renaming a host or a step removes nothing.
         let objects = object::objects(&kind);
         if host == "cluster" || objects.iter().any(|object| taken.contains(object)) {
             continue;
@@ -129,7 +142,7 @@ fn unwanted<'a>(wanted: &Wanted<'_>, host: &str, ledger: &'a Ledger) -> Vec<Entr
 
 fn removal(wanted: &Wanted<'_>, host: &str, entry: Entry<'_>, fate: Fate, reason: String) -> Resource {
     let owned = entry.owned.cloned().unwrap_or_default();
-    // With the last member goes the group: there is nobody left to wait for.
+    // The group disappears with its last member, so there is no group health to wait for.
     let last = owned.group.is_some_and(|group| !wanted.has(group));
     let mut kind = entry.kind;
     if let Kind::Sysctl(sysctl) = &mut kind {

@@ -1,19 +1,19 @@
-//! Owns what a kind stands for on its host: two kinds may mean one thing, and an
-//! entry of a ledger means what it says. Must not know steps.
+//! Maps resource kinds and ledger entries to the objects that they manage on a host. Two different
+//! kinds can manage the same object, such as a file and a link with the same path.
 
 use serde_json::json;
 
 use crate::ledger::Owned;
 use crate::resource::Kind;
 
-/// A unit by the name systemd uses.
+/// Returns the object key of the unit with this full systemd name.
 pub(super) fn unit(full_name: &str) -> String {
     format!("unit:{full_name}")
 }
 
-/// What a resource takes up on its host.
+/// Returns the keys of the objects that `kind` manages on its host.
 pub(super) fn objects(kind: &Kind) -> Vec<String> {
-    // Older ledgers have data folders as they were written, with a slash at the end.
+    // Older ledgers store data directories as the user wrote them, including any trailing slash.
     let path = |path: &String| format!("path:{}", path.trim_end_matches('/'));
     match kind {
         Kind::File(file) => vec![path(&file.path)],
@@ -29,8 +29,10 @@ pub(super) fn objects(kind: &Kind) -> Vec<String> {
     }
 }
 
-/// The kind an entry stands for, and how it came, where that is known. `None`
-/// for what cannot be undone: what a command did, what was waited for.
+/// Reconstructs the kind of a ledger entry, together with its ownership record if the record can be
+/// parsed. Without a usable record, the kind is derived from `label`.
+///
+/// Returns `None` for entries that cannot be undone, such as commands and waits.
 pub(super) fn read<'a>(label: &str, owned: Option<&'a Owned>) -> Option<(Option<&'a Owned>, Kind)> {
     let written = owned.and_then(|owned| Some((owned, serde_json::from_value(owned.kind.clone()).ok()?)));
     if let Some((owned, kind)) = written {

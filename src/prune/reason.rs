@@ -1,5 +1,5 @@
-//! Owns why nothing asks for an entry any more: only what can be known.
-//! Must not know what becomes of it.
+//! Explains why a ledger entry is no longer declared, as far as the ledger and the configuration
+//! show it.
 
 use super::Wanted;
 use crate::ledger::Ledger;
@@ -26,7 +26,7 @@ pub(super) fn reason(wanted: &Wanted<'_>, host: &str, playbook: &str, ledger: &L
     format!("playbook {playbook} does not run here any more{why}")
 }
 
-/// Dotted names in an expression.
+/// Returns the dotted names that occur in an expression.
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !(c.is_alphanumeric() || c == '_' || c == '.'))
 }

@@ -1,5 +1,5 @@
-//! Owns what ledgers hold of things that a group's members share: they have no host of
-//! their own. Must not know what becomes of them.
+//! Finds orphaned ledger entries for objects that all members of a group share and that have no
+//! host of their own.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,19 +8,21 @@ use crate::group::GroupId;
 use crate::ledger::Owned;
 use crate::quorum::majority;
 
-/// What one host's ledger holds of them, by id.
+/// The entries for shared objects in one host's ledger, by id.
 pub(super) type Things = BTreeMap<String, Owned>;
 
-/// Hosts where its leader may be.
+/// Returns the hosts on which the leader of `group` can run.
 pub(super) fn hosts(wanted: &Wanted<'_>, group: GroupId) -> Vec<String> {
     let members = wanted.resources.iter().filter(|r| r.rolling && r.group == Some(group));
     let mut seen = BTreeSet::new();
     members.flat_map(|r| &r.hosts).filter(|host| seen.insert(*host)).cloned().collect()
 }
 
-/// What is declared no more. It stands in the ledger of every such host, whoever
-/// led; more than half of them must hold it, so that one that was away when it went
-/// brings nothing back.
+/// Returns the shared entries of `group` that are no longer declared.
+///
+/// A shared entry is written to the ledger of every member host, whichever was the leader. A
+/// majority of the ledgers must contain the entry, so that a host that was unreachable during the
+/// removal does not bring the entry back.
 pub(super) fn unwanted<'a>(
     wanted: &Wanted<'_>,
     group: GroupId,
@@ -33,7 +35,8 @@ pub(super) fn unwanted<'a>(
     let entry = |id: &'a String| {
         let label = id.strip_prefix(SHARED).filter(|_| !asked.contains(id.as_str()))?;
         let holders = || ledgers.iter().filter_map(|owned| owned.get(id));
-        // Who saw it made knows more than who found it there.
+        // Prefer the record of a host that saw hacluster create the object over the record of a
+        // host that found it already present.
         let owned = holders().find(|owned| !owned.before).or_else(|| holders().next());
         let owned = owned.filter(|owned| owned.group.is_none_or(|own| own == group))?;
         let (owned, kind) = object::read(label, Some(owned))?;
