@@ -1,5 +1,12 @@
-//! Owns the settings of PostgreSQL by major version, as its own servers list them:
-//! names, types, units, ranges, choices. Must not know who sets any of them.
+//! A catalog of PostgreSQL settings by major version, used to validate values without a server.
+//!
+//! `settings.tsv` is generated from the `pg_settings` view of real servers and lists each setting's
+//! name, type, unit, range and choices. A setting has several rows if its definition differs
+//! between major versions. [`find`] returns the [`PostgresSetting`] for one version, which
+//! validates a value and suggests corrections. `quantity` parses and formats numbers with units.
+//!
+//! Setting names are case-insensitive. A value is valid only if both PostgreSQL and Patroni read it
+//! in the same way, so some spellings that PostgreSQL accepts are rejected.
 
 mod quantity;
 mod setting;
@@ -11,25 +18,27 @@ use std::sync::LazyLock;
 static ALL: LazyLock<Vec<Setting>> =
     LazyLock::new(|| include_str!("settings.tsv").lines().filter_map(Setting::parse).collect());
 
-/// A setting's rows, one for each way it is or was.
+/// Returns the rows of a setting, one for each distinct definition across major versions.
 pub fn rows(name: &str) -> impl Iterator<Item = &'static Setting> {
     ALL.iter().filter(move |setting| setting.name.eq_ignore_ascii_case(name))
 }
 
-/// The setting as that major version has it. One that an older and a newer one
-/// have is in between too: it came there by a later update.
+/// Returns the definition of a setting in the given major version.
+///
+/// If only an older and a newer major version list the setting, the version in between is assumed
+/// to have it too, because a later minor release added it there.
 pub fn find(name: &str, major: u32) -> Option<&'static Setting> {
     let older = rows(name).any(|setting| setting.majors.iter().any(|other| *other < major));
     let newer = || rows(name).filter(|setting| setting.majors.iter().any(|other| *other > major)).last();
     rows(name).find(|setting| setting.majors.contains(&major)).or_else(|| newer().filter(|_| older))
 }
 
-/// Every name that this major version has.
+/// Returns the names of all settings in the given major version.
 pub fn names(major: u32) -> impl Iterator<Item = &'static str> {
     ALL.iter().filter(move |setting| setting.majors.contains(&major)).map(|setting| setting.name)
 }
 
-/// The major versions that have it.
+/// Returns the major versions that have the setting, in ascending order.
 pub fn majors(name: &str) -> Vec<u32> {
     let mut all: Vec<u32> = rows(name).flat_map(|setting| setting.majors.clone()).collect();
     all.sort_unstable();

@@ -1,27 +1,29 @@
-//! Owns numbers with units as PostgreSQL reads them: `4MB`, `1.5 GB`, `30s`.
-//! Must not know settings.
+//! Parses and formats numbers with PostgreSQL units, such as `4MB`, `1.5 GB` and `30s`.
 
-/// A number and its unit, which may be none.
+/// A number and its unit, which may be empty.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub(super) struct Quantity<'t> {
     number: f64,
     unit: &'t str,
 }
 
-/// In bytes; in milliseconds. Their case counts. From PostgreSQL's `guc.c`.
+/// The memory units with their sizes in bytes, from PostgreSQL's `guc.c`. Unit names are
+/// case-sensitive.
 const MEMORY: &[(&str, f64)] =
     &[("B", 1.0), ("kB", KB), ("MB", KB * KB), ("GB", KB * KB * KB), ("TB", KB * KB * KB * KB)];
+/// The time units with their sizes in milliseconds, from the same source.
 const TIME: &[(&str, f64)] =
     &[("us", 0.001), ("ms", 1.0), ("s", 1000.0), ("min", 60_000.0), ("h", 3_600_000.0), ("d", 86_400_000.0)];
 const KB: f64 = 1024.0;
 
-/// Rights of a file as they are written: `0777`.
+/// Parses a file mode written as a zero and three octal digits, such as `0777`.
 pub(super) fn mode(text: &str) -> Option<f64> {
     let octal = text.strip_prefix('0').filter(|digits| digits.len() == 3)?;
     u16::from_str_radix(octal, 8).ok().map(f64::from)
 }
 
-/// A decimal number. PostgreSQL reads 0x10 and 010 too, but Patroni reads them otherwise.
+/// Parses a decimal number. PostgreSQL also accepts `0x10` and `010`, but those forms are rejected
+/// because Patroni interprets them differently.
 pub(super) fn number(text: &str) -> Option<f64> {
     let digits = text.trim_start_matches(['-', '+']);
     let zeros = digits.len() > 1 && digits.starts_with('0') && digits.as_bytes()[1].is_ascii_digit();
@@ -29,7 +31,8 @@ pub(super) fn number(text: &str) -> Option<f64> {
     text.parse().ok().filter(|number: &f64| plain && !zeros && number.is_finite())
 }
 
-/// The units that a base unit may be written in, with their sizes; `8kB` has those of memory.
+/// Returns the units that are compatible with the unit `base`, with their sizes. The block unit
+/// `8kB` counts as a memory unit.
 fn table(base: &str) -> &'static [(&'static str, f64)] {
     [MEMORY, TIME]
         .into_iter()
@@ -57,7 +60,7 @@ impl<'t> Quantity<'t> {
         number(digits.trim_end()).map(|number| Self { number, unit })
     }
 
-    /// In the base unit, which a number without one has.
+    /// Converts the quantity to the unit `base`. A number without a unit is already in that unit.
     pub(super) fn in_unit(self, base: &str) -> Option<f64> {
         if self.unit.is_empty() {
             return Some(self.number);
@@ -66,12 +69,13 @@ impl<'t> Quantity<'t> {
         Some(self.number * own / size(base)?)
     }
 
-    /// The same with a unit as PostgreSQL writes it: `64mb`, `2G` and `5 sec` as people do.
+    /// Rewrites an informal unit, as in `64mb`, `2G` or `5 sec`, to the spelling that PostgreSQL
+    /// accepts.
     pub(super) fn respelled(text: &str, base: &str) -> Option<String> {
         let Quantity { number, unit } = Quantity::parse(text)?;
         let (own, table) = (unit.to_lowercase(), table(base));
         let alike = |known: &&(&str, f64)| known.0.to_lowercase() == own;
-        // "m" is short for minutes, and "k" for kilobytes.
+        // Accept abbreviations: "k" means kilobytes, and "m" means minutes, not milliseconds.
         let begins = |known: &&(&str, f64)| {
             let known = known.0.to_lowercase();
             (known.starts_with(&own) || own.starts_with(&known)) && known != "ms"
@@ -80,7 +84,8 @@ impl<'t> Quantity<'t> {
         (!own.is_empty()).then(|| format!("{number}{}", found.0))
     }
 
-    /// Nearly that much of the base unit, never more, in a number that one can read.
+    /// Formats an amount of the unit `base` readably. If the exact form has six or more digits, the
+    /// amount is rounded down to a larger unit.
     pub(super) fn about(written: &str, base: &str) -> String {
         let exact = Self::spell(written, base);
         let digits = exact.chars().filter(char::is_ascii_digit).count();
@@ -96,7 +101,7 @@ impl<'t> Quantity<'t> {
         table(base).iter().map(|(unit, _)| *unit).collect()
     }
 
-    /// A whole number of the base unit in the largest unit that keeps it whole.
+    /// Formats an amount of the unit `base` in the largest unit that gives a whole number.
     pub(super) fn spell(written: &str, base: &str) -> String {
         let largest = || {
             let all = number(written).filter(|number| *number > 0.0)? * size(base)?;

@@ -1,5 +1,4 @@
-//! Owns one setting of PostgreSQL and which values it takes.
-//! Must not know where the values come from.
+//! The definition of one PostgreSQL setting, and the validation of its values.
 
 use super::quantity::{Quantity, mode, number};
 use super::rows;
@@ -13,32 +12,33 @@ pub enum Kind {
     String,
 }
 
-/// A row of `settings.tsv`.
+/// The definition of a setting in some major versions, from one row of `settings.tsv`.
 #[derive(Debug, Clone)]
 pub struct Setting {
     pub name: &'static str,
     pub majors: Vec<u32>,
     pub kind: Kind,
-    /// When it counts: `postmaster` only at a start.
+    /// The context in which the setting can change. For example, `postmaster` requires a restart.
     pub context: &'static str,
     unit: &'static str,
     least: &'static str,
     most: &'static str,
     choices: &'static str,
-    /// What a server has that nobody told otherwise.
+    /// The value that a server uses if the setting is not configured.
     pub default: &'static str,
 }
 
-/// What a value should be; follows "it needs".
+/// The error for an invalid value. `expected` describes the valid values and follows "it needs" in
+/// a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Misfit {
     pub needs: String,
 }
 
-/// The largest of file modes, 0777: no other setting ends there.
+/// The largest file mode, 0777, in decimal. Only file mode settings have this maximum.
 const MODES: &str = "511";
 
-/// Full words only, as Patroni takes no shortened ones.
+/// The accepted Boolean values. Abbreviations are left out because Patroni rejects them.
 const TRUTHS: [&str; 8] = ["on", "off", "true", "false", "yes", "no", "1", "0"];
 
 impl Setting {
@@ -58,12 +58,13 @@ impl Setting {
         Some(Self { name, majors, kind, context, unit, least, most, choices, default })
     }
 
-    /// Some only tell what the server is, or belong to one transaction.
+    /// Returns whether a configuration file can set this setting. Read-only and per-transaction
+    /// settings cannot be set.
     pub fn settable(&self) -> bool {
         !["internal", "transaction"].contains(&self.context)
     }
 
-    /// Why this value is none of it, as PostgreSQL and Patroni both read values.
+    /// Returns an error unless both PostgreSQL and Patroni accept `value` for this setting.
     pub fn misfit(&self, value: &str) -> Option<Misfit> {
         let fits = match self.kind {
             Kind::Bool => TRUTHS.iter().any(|word| word.eq_ignore_ascii_case(value)),
@@ -74,7 +75,8 @@ impl Setting {
         (!fits).then(|| Misfit { needs: self.needs() })
     }
 
-    /// What another version's build knows counts too: some are compiled without lz4 and zstd.
+    /// Returns the values of an enum setting. Values from other major versions are included because
+    /// some of the cataloged servers were built without lz4 and zstd.
     fn choices(&self) -> Vec<&'static str> {
         let mut all: Vec<&str> = self.choices.split('|').collect();
         for more in rows(self.name).filter(|row| row.kind == Kind::Enum) {
@@ -90,7 +92,7 @@ impl Setting {
         among(&choices) || (choices.contains(&"on") && among(&TRUTHS))
     }
 
-    /// A number in the setting's own unit.
+    /// Parses `value` as a number in the setting's base unit.
     pub fn amount(&self, value: &str) -> Option<f64> {
         if let Some(rights) = mode(value).filter(|_| self.is_mode()) {
             return Some(rights);
@@ -99,7 +101,7 @@ impl Setting {
         Some(if self.kind == Kind::Integer { amount.round_ties_even() } else { amount })
     }
 
-    /// Rights of a file, which everybody writes in octal digits.
+    /// Returns whether the setting is a file mode, which is conventionally written in octal.
     fn is_mode(&self) -> bool {
         self.kind == Kind::Integer && self.most == MODES
     }
@@ -110,7 +112,7 @@ impl Setting {
         least.is_none_or(|least| found >= least) && most.is_none_or(|most| found <= most)
     }
 
-    /// The rule in words, with the range in the unit that a bare number has.
+    /// Describes the valid values, including the range and units of a numeric setting.
     fn needs(&self) -> String {
         let (unit, least, most) = (self.unit, self.least, self.most);
         let units = Quantity::units(unit);
@@ -132,7 +134,7 @@ impl Setting {
         }
     }
 
-    /// The words it takes, the plain ones only.
+    /// Returns the keywords that the setting accepts. For a Boolean these are only `on` and `off`.
     pub fn words(&self) -> Vec<&'static str> {
         match self.kind {
             Kind::Bool => TRUTHS[..2].to_vec(),
@@ -141,7 +143,8 @@ impl Setting {
         }
     }
 
-    /// What a number was meant to be: with its unit spelled right, or as near as it may be.
+    /// Suggests a correction for an invalid number: the right spelling of its unit, a decimal point
+    /// instead of a comma, or the nearest value in range.
     pub fn respelled(&self, value: &str) -> Option<String> {
         let decimal = value.replace(',', ".");
         let Some(found) = self.amount(value) else {
@@ -154,7 +157,7 @@ impl Setting {
         })
     }
 
-    /// Its default as one would write it: `4MB`, `30s`.
+    /// Returns the default value as a user would write it, such as `4MB` or `30s`.
     pub fn example(&self) -> String {
         let bare = self.default;
         match self.kind {
