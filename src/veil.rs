@@ -1,5 +1,9 @@
-//! Owns hiding what looks like a secret in a text of somebody else: hosts' output,
-//! files as they were. Must not know which secrets there are.
+//! Heuristic redaction of secrets in text that hacluster did not produce, such as command output
+//! and existing files.
+//!
+//! The heuristics use names and syntax only, so they also cover secrets whose values hacluster does
+//! not know. `name` recognizes names that suggest a secret, `line` finds a secret within one line,
+//! and [`Redactor`] tracks values that span several lines.
 
 mod line;
 mod name;
@@ -11,19 +15,22 @@ pub use name::sounds_secret;
 
 pub const HIDDEN: &str = "(hidden)";
 
-/// A text that is read line by line. What stands behind a name that promises a secret
-/// is hidden to the end of its line, however it is quoted, and with it what belongs to
-/// it below.
+/// A redactor that processes a text line by line.
+///
+/// The value after a secret-looking name is redacted to the end of its line, regardless of quoting,
+/// and so are its continuation lines.
 #[derive(Debug, Default)]
 pub struct Veil {
-    /// What is indented more belongs to it.
+    /// The indentation of a secret's key. The following lines with deeper indentation belong to its
+    /// value.
     below: Option<usize>,
-    /// All up to the line with this end does.
+    /// The delimiter that ends a multi-line secret. All lines up to the one that contains it belong
+    /// to the secret.
     until: Option<&'static str>,
 }
 
 impl Veil {
-    /// The next line, without its end.
+    /// Redacts the next line, which must not include its line ending.
     pub fn line(&mut self, line: &str) -> String {
         let hidden = self.span(line);
         hidden.map_or_else(
@@ -32,7 +39,7 @@ impl Veil {
         )
     }
 
-    /// Where in the next line stands what looks like a secret.
+    /// Consumes the next line and returns the byte range in it that looks like a secret.
     pub fn span(&mut self, line: &str) -> Option<Range<usize>> {
         let indent = line.len() - line.trim_start().len();
         if line.contains("-----BEGIN ") && line.contains("PRIVATE KEY") {
@@ -46,13 +53,13 @@ impl Veil {
         if self.below.is_some_and(|above| indent > above || (item && indent == above)) {
             return Some(indent..line.len()).filter(|span| !span.is_empty());
         }
-        // An empty line ends nothing.
+        // A blank line does not end an indented block.
         if !line.trim().is_empty() {
             self.below = None;
         }
         let span = line::span(line)?;
         let value = line[span.clone()].trim();
-        // YAML's `|2-` and the like.
+        // Recognize YAML block scalar headers such as `|2-`.
         let block = value
             .strip_prefix(['|', '>'])
             .map(|rest| rest.trim_matches(|c: char| "+-0123456789".contains(c)));
@@ -67,13 +74,13 @@ impl Veil {
         Some(span)
     }
 
-    /// What the next line holds belongs to a secret.
+    /// Returns whether the next line may continue a multi-line secret.
     pub fn is_open(&self) -> bool {
         self.below.is_some() || self.until.is_some()
     }
 }
 
-/// The text without what looks like a secret.
+/// Returns `text` with everything that looks like a secret redacted.
 pub fn veil(text: &str) -> String {
     let mut veil = Veil::default();
     let line = |line: &str| match line.strip_suffix('\n') {
@@ -83,7 +90,8 @@ pub fn veil(text: &str) -> String {
     text.split_inclusive('\n').map(line).collect()
 }
 
-/// A value that people know by this name, which may be a whole line.
+/// Redacts a named value: entirely if `name` suggests a secret, and otherwise as ordinary text. A
+/// `name` that contains a space or `=` is a whole line and is not treated as a name.
 pub fn value(name: &str, text: &str) -> String {
     let hidden =
         !name.contains([' ', '=']) && sounds_secret(name) && !text.is_empty() && !line::says_nothing(text);

@@ -1,20 +1,20 @@
-//! Owns where in one line stands what looks like a secret. Must not know the lines
-//! around it.
+//! Finds values that look like secrets within a single line.
 
 use std::ops::Range;
 
 use super::name::sounds_secret;
 
-/// Values that tell nothing.
+/// Values that reveal nothing and need no redaction.
 const EMPTY: &[&str] = &["", "true", "false", "null", "~", "none", "yes", "no", "[]", "{}"];
 
-/// Where in a line stands what looks like a secret.
+/// Returns the byte range of the first part of `line` that looks like a secret.
 pub fn span(line: &str) -> Option<Range<usize>> {
     let at = [assigned(line), spaced(line), quoted_after_password(line), login(line), bare(line)];
     at.into_iter().flatten().min().map(|(start, end)| start..end)
 }
 
-/// `name = value`, `"name": value`, `name=value` anywhere in the line: to its end.
+/// Finds a secret assigned as `name = value`, `name=value` or `"name": value` anywhere in the line.
+/// The range extends to the end of the line.
 fn assigned(line: &str) -> Option<(usize, usize)> {
     for (at, sign) in line.match_indices(['=', ':']) {
         let behind = &line[at + sign.len()..];
@@ -24,7 +24,8 @@ fn assigned(line: &str) -> Option<(usize, usize)> {
         if behind.starts_with("//") || !sounds_secret(name) || says_nothing(behind) {
             continue;
         }
-        // `>` belongs to `=>`; behind `:` it begins a text over several lines.
+        // After `=`, a `>` is part of `=>`. After `:`, it starts a YAML block scalar and must be
+        // kept.
         let behind = if sign == "=" { behind.trim_start_matches('>') } else { behind };
         let start = line.len() - behind.trim_start_matches(['=', ' ', '\t']).len();
         return Some((start, line.len()));
@@ -32,14 +33,14 @@ fn assigned(line: &str) -> Option<(usize, usize)> {
     None
 }
 
-/// What is masked already, names one, or is no value.
+/// Returns whether `value` is already masked, only refers to a secret by name, or is trivial.
 pub(super) fn says_nothing(value: &str) -> bool {
     let value = value.trim_matches([' ', '\t', '"', '\'', ',', ';', '=', '>']);
     let named =
         |text: &str| text.chars().all(|c| c.is_alphanumeric() || ['.', '_', '-', ' ', ','].contains(&c));
     let masked = value.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).is_some_and(named);
     let empty = EMPTY.contains(&value) && !value.is_empty();
-    // A template's expression names it: `{{ secret("redis") }}`.
+    // A template expression such as `{{ secret("redis") }}` only refers to the secret.
     let inside = value.strip_prefix("{{").and_then(|rest| rest.strip_suffix("}}")).map(str::trim);
     let called = inside
         .map(|text| text.strip_prefix("secret(").and_then(|text| text.strip_suffix(')')).unwrap_or(text));
@@ -47,7 +48,8 @@ pub(super) fn says_nothing(value: &str) -> bool {
     masked || empty || expression || (value.starts_with("secret://") && named(&value[9..]))
 }
 
-/// `auth_pass value`, and nothing else in the line but a comment's mark before it.
+/// Finds the value in a line that consists only of a name and a value, such as `auth_pass value`,
+/// optionally after a comment marker.
 fn spaced(line: &str) -> Option<(usize, usize)> {
     let start = line.len() - line.trim_start_matches(['#', ';', '/', ' ', '\t', '-', '+']).len();
     let (name, value) = line[start..].trim_end().split_once([' ', '\t'])?;
@@ -58,7 +60,7 @@ fn spaced(line: &str) -> Option<(usize, usize)> {
     alone.then_some((from, line.len()))
 }
 
-/// `PASSWORD 'value'`, as SQL has it.
+/// Finds the value in an SQL clause of the form `PASSWORD 'value'`.
 fn quoted_after_password(line: &str) -> Option<(usize, usize)> {
     let lower = line.to_ascii_lowercase();
     let mut at = lower.match_indices("password").map(|(at, word)| at + word.len());
@@ -72,7 +74,7 @@ fn quoted_after_password(line: &str) -> Option<(usize, usize)> {
     at.find_map(quoted)
 }
 
-/// `user:password@` in a URL.
+/// Finds the password in the `user:password@` part of a URL.
 fn login(line: &str) -> Option<(usize, usize)> {
     for (at, sign) in line.match_indices("://") {
         let start = at + sign.len();
@@ -84,7 +86,8 @@ fn login(line: &str) -> Option<(usize, usize)> {
     None
 }
 
-/// What is one wherever it stands: an age key, a verifier, a bearer's token.
+/// Finds a secret that has a recognizable prefix: an age key, a SCRAM verifier, or HTTP bearer or
+/// basic credentials.
 fn bare(line: &str) -> Option<(usize, usize)> {
     let marks = ["AGE-SECRET-KEY-1", "SCRAM-SHA-256$", "Bearer ", "Basic "];
     let found = marks.iter().filter_map(|mark| Some((line.find(mark)?, mark.len())));

@@ -1,24 +1,25 @@
-//! Owns which names promise that a secret stands behind them. Must not know texts.
+//! Recognizes setting and variable names that suggest a secret value.
 
-/// Parts of a name that promise a secret.
+/// Substrings that mark a name as secret.
 const PARTS: &[&str] =
     &["password", "passwd", "passphrase", "passwort", "secret", "token", "apikey", "credential"];
-/// The same as a whole word of a name or the end of one, or with digits behind.
+/// Abbreviations that mark a name as secret if one of its words ends with them, ignoring trailing
+/// digits.
 const WORDS: &[&str] = &["pass", "pw", "pwd", "psk"];
 const OTHER_WORDS: &[&str] = &["compass", "encompass", "bypass", "surpass", "trespass", "multipass"];
-/// What a service calls it in one word.
+/// The one-word names that particular services use for secrets.
 const OWN: &[&str] = &["requirepass", "masterauth"];
-/// Names that end so are keys; those that anybody may know are not.
+/// The suffix of names that denote keys. Keys are secret unless [`PUBLIC_KEY_SUFFIXES`] lists them.
 const KEY: &str = "_key";
 const OPEN_KEYS: &[&str] = &["public_key", "pub_key", "host_key", "primary_key", "foreign_key", "sort_key"];
-/// What is about a secret and none itself.
+/// The suffixes of names that describe a secret but do not hold one.
 const ABOUT: &[&str] =
     &["_file", "_path", "_dir", "_command", "_encryption", "_ttl", "_lifetime", "_type", "_length", "_id"];
 const HARMLESS: &[&str] = &["initial_cluster_token"];
-/// Whether what stands behind this name may be a secret.
+/// Returns whether a value with this name may be a secret.
 pub fn sounds_secret(name: &str) -> bool {
     let name = words(name);
-    // One of the two halves of a login, whatever else ends so.
+    // A `secret_id` is one half of a login, unlike other names that end in `_id`.
     if name.ends_with("secret_id") {
         return true;
     }
@@ -36,7 +37,7 @@ pub fn sounds_secret(name: &str) -> bool {
         || (name.ends_with(KEY) && !OPEN_KEYS.iter().any(|open| name.ends_with(open)))
 }
 
-/// `PrivateKey`, `private-key` and `private.key` are `private_key`.
+/// Converts names such as `PrivateKey`, `private-key` and `private.key` to `private_key`.
 fn words(name: &str) -> String {
     let mut words = String::with_capacity(name.len() + 4);
     let mut small = false;
