@@ -1,5 +1,5 @@
-//! Owns the picture of one problem: its sentence, the lines of the file that it is
-//! about, its fix. Small enough to read. Must not know rules or files.
+//! Draws one problem as a compact box with its message, the relevant source lines and the suggested
+//! fix.
 
 use std::ops::Range;
 
@@ -11,19 +11,19 @@ use super::cut::{Cut, cut};
 use super::ui::Paint;
 use crate::problem::{Problem, Severity};
 
-/// Most lines of a box, and columns; more are hard to read.
+/// The maximum height of a box. Larger boxes are hard to read.
 const LINES: usize = 12;
 const WIDTH: usize = 100;
-/// Fewer columns would leave nothing of a line.
+/// The minimum width of a box. A narrower box would leave no space for the source line.
 const LEAST: usize = 40;
 
-/// Where a place is and the line there: the least that is shown of it.
+/// The minimum height of a snippet: the location header and one source line.
 const PLACE: usize = 2;
 
-/// A place, and what is said of it.
+/// A span in the source and its annotation.
 type Label = (Range<usize>, String);
 
-/// A line of the file with what is said of it.
+/// A source line with the annotation lines below it.
 struct Shown {
     number: usize,
     text: String,
@@ -42,7 +42,7 @@ pub(super) fn draw(problem: &Problem, paint: Paint) -> String {
     let help = problem.help.iter().flat_map(|help| wrapped(&paint.cyan("help: "), 8, help, width));
     let help = beginning(help.collect(), (LINES + 1).saturating_sub(PLACE + head.len()), width);
     let rest = LINES.saturating_sub(head.len() + help.len());
-    // A place in an empty text (a file that cannot be read) is no place.
+    // There is no snippet to show if the source is empty, as it is for an unreadable file.
     let place =
         if problem.source.text.is_empty() { Vec::new() } else { fitting(problem, paint, width, rest) };
     if head.len() + place.len() + help.len() > LINES {
@@ -52,7 +52,8 @@ pub(super) fn draw(problem: &Problem, paint: Paint) -> String {
     lines.join("\n") + "\n\n"
 }
 
-/// Lines that begin with `lead`, or as far in; words stay whole where they fit.
+/// Wraps `text` to `width`. The first line starts with `lead`, and the others are indented by
+/// `indent`. A word is split only if it does not fit on a line.
 fn wrapped(lead: &str, indent: usize, text: &str, width: usize) -> Vec<String> {
     let room = width - indent;
     let mut lines = vec![String::new()];
@@ -68,7 +69,8 @@ fn wrapped(lead: &str, indent: usize, text: &str, width: usize) -> Vec<String> {
                 break;
             }
             if used == 0 {
-                // Longer than any line: as much as surely fits.
+                // The word is longer than a line. Take as many characters as fit even at double
+                // width.
                 line.extend(word.drain(..word.len().min(room / 2)));
             }
             lines.push(String::new());
@@ -78,8 +80,10 @@ fn wrapped(lead: &str, indent: usize, text: &str, width: usize) -> Vec<String> {
     lines.iter().enumerate().map(|(at, line)| start(at) + line).collect()
 }
 
-/// The picture, without what there is no room for: the lines around, then all places but
-/// the first, then what stands below its line. The empty line above it may go too.
+/// Draws the snippet within `max_lines`. To make it fit, the context lines are dropped first, then
+/// all labels but the first, then the lines below the source line.
+///
+/// The result may be one line longer, because the caller can drop the blank line above it.
 fn fitting(problem: &Problem, paint: Paint, width: usize, most: usize) -> Vec<String> {
     let all = picture(problem, &problem.labels, paint, width, most);
     if all.len() <= most + 1 {
@@ -90,7 +94,8 @@ fn fitting(problem: &Problem, paint: Paint, width: usize, most: usize) -> Vec<St
     first
 }
 
-/// At most `most` lines where that can be: those of the labels, then those around them.
+/// Draws the labeled source lines, and adds context lines as long as the result stays within
+/// `max_lines`.
 fn picture(problem: &Problem, labels: &[Label], paint: Paint, width: usize, most: usize) -> Vec<String> {
     let text = &problem.source.text;
     let (line, column) = problem.source.line_column(problem.place().span.start);
@@ -135,7 +140,7 @@ fn picture(problem: &Problem, labels: &[Label], paint: Paint, width: usize, most
     lines
 }
 
-/// The marks under a line, and what they say: beside them where it fits.
+/// Draws the underline for a span with its annotation, which goes on the same line if it fits.
 fn under(marks: &Range<usize>, said: &str, room: usize, paint: Paint) -> Vec<String> {
     let line = if marks.is_empty() { "▲".to_owned() } else { "─".repeat(marks.len()) };
     let mark = format!("{}{}", " ".repeat(marks.start), paint.red(&line));
@@ -150,8 +155,8 @@ fn under(marks: &Range<usize>, said: &str, room: usize, paint: Paint) -> Vec<Str
     vec![mark, format!("{}{said}", " ".repeat(marks.start.min(room - width_of(&said))))]
 }
 
-/// Number and beginning of each line from `before` lines before the one at `at` to
-/// `after` lines after it, as miette reads a source.
+/// Returns the number and start offset of each line from `before` lines before the offset `at` to
+/// `after` lines after it, as miette splits the source.
 fn lines_at(text: &str, at: usize, before: usize, after: usize) -> Vec<(usize, usize)> {
     let Ok(read) = text.read_span(&SourceSpan::from((at, 0)), before, after) else { return Vec::new() };
     let mut start = read.span().offset();
@@ -163,8 +168,8 @@ fn lines_at(text: &str, at: usize, before: usize, after: usize) -> Vec<(usize, u
     lines.map(line).collect()
 }
 
-/// The line after the last place and the line before the first, as far as there is room.
-/// `places` are where those begin.
+/// Adds the line before the first label and the line after the last label, using at most `spare`
+/// lines. `label_starts` holds the start offsets of those two labels.
 fn around(text: &str, places: (usize, usize), shown: &mut Vec<Shown>, room: usize, spare: usize) {
     let line = |(number, start): (usize, usize)| Shown {
         number,
@@ -184,7 +189,7 @@ fn around(text: &str, places: (usize, usize), shown: &mut Vec<Shown>, room: usiz
     }
 }
 
-/// The first `most` lines; the last of them says that there are more.
+/// Keeps the first `max_lines` lines and, if any were dropped, ends the last line with an ellipsis.
 fn beginning(mut lines: Vec<String>, most: usize, width: usize) -> Vec<String> {
     if lines.len() > most {
         lines.truncate(most.max(1));
@@ -195,7 +200,7 @@ fn beginning(mut lines: Vec<String>, most: usize, width: usize) -> Vec<String> {
     lines
 }
 
-/// The end of a text that is too long: of a path that is its name.
+/// Shortens `text` to `max_width` by dropping its start, which preserves the file name of a path.
 fn ending(text: &str, room: usize) -> String {
     let count = text.chars().count();
     if width_of(text) <= room {

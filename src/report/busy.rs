@@ -1,26 +1,25 @@
-//! Owns what each host does now, folded from events.
-//! Must not know how it is drawn.
+//! Tracks what each host is currently doing, based on the events of a run.
 
 use std::collections::BTreeMap;
 
 use super::lines::batch;
 use crate::exec::Event;
 
-/// What a host is at.
+/// The current activity of one host.
 #[derive(Debug, Default)]
 struct Work {
-    /// The steps it still has to end in its batch.
+    /// The unfinished steps of the host's batch.
     steps: Vec<String>,
-    /// How far it is, where it says so.
+    /// The host's latest progress message, if any.
     progress: Option<String>,
 }
 
-/// The work of each host.
+/// The current activity of each busy host.
 #[derive(Debug, Default)]
 pub(super) struct Busy(BTreeMap<String, Work>);
 
 impl Busy {
-    /// Takes an event in; the host it changed, where it changed one.
+    /// Processes an event and returns the host whose activity changed, if any.
     pub(super) fn take<'e>(&mut self, event: &'e Event) -> Option<&'e str> {
         match event {
             Event::BatchStarted { host, steps } => {
@@ -28,7 +27,7 @@ impl Busy {
                 Some(host)
             }
             Event::Progress { host, what } => {
-                // Files are brought before a batch begins.
+                // Files are uploaded before a batch starts, so the host may have no entry yet.
                 self.0.entry(host.clone()).or_default().progress = Some(what.clone());
                 Some(host)
             }
@@ -48,12 +47,12 @@ impl Busy {
         }
     }
 
-    /// What a host does, how far it is first.
+    /// Describes the activity of `host`, starting with its progress message.
     pub(super) fn of(&self, host: &str) -> Option<String> {
         self.0.get(host).map(words)
     }
 
-    /// `node1: packages`, a text a host.
+    /// Describes the activity of each busy host, such as `node1: packages`.
     pub(super) fn all(&self) -> impl Iterator<Item = String> {
         self.0.iter().map(|(host, work)| format!("{host}: {}", words(work)))
     }

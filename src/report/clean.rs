@@ -1,8 +1,7 @@
-//! Owns making foreign text harmless for a terminal.
-//! Must not know where a text comes from.
+//! Sanitizes untrusted text so that it cannot control a terminal.
 
-/// Drops escape sequences, control characters (but newline and tab) and the
-/// characters that reorder text. Everything a host printed goes through here.
+/// Removes escape sequences, bidirectional formatting characters, and all control characters except
+/// newline and tab. All output from a host must pass through this function.
 pub fn clean(text: &str) -> String {
     let mut clean = String::with_capacity(text.len());
     let mut chars = text.chars().peekable();
@@ -17,14 +16,14 @@ pub fn clean(text: &str) -> String {
     clean
 }
 
-/// As [`clean`], on one line.
+/// Sanitizes `text` like [`sanitize_text`] and joins it into a single line.
 pub fn clean_line(text: &str) -> String {
     let words: Vec<String> = text.lines().map(|line| clean(line).replace('\t', " ")).collect();
     words.join(" ").trim().to_owned()
 }
 
-/// As [`clean`], every character replaced by one of the same length in bytes,
-/// so that places in the text stay where they are.
+/// Replaces each unsafe character with a placeholder of the same byte length, so that offsets into
+/// the text remain valid.
 pub(super) fn clean_in_place(text: &str) -> String {
     let harmless = |c: char| match c {
         '\n' | '\t' => c,
@@ -36,8 +35,8 @@ pub(super) fn clean_in_place(text: &str) -> String {
     text.chars().map(harmless).collect()
 }
 
-/// The last look before a terminal: colours (SGR) stay, as all others were taken out
-/// of foreign text before; of other escape sequences and controls nothing does.
+/// Sanitizes `text` but keeps colour (SGR) sequences. This is the last filter before the terminal.
+/// Any remaining colours are hacluster's own, because untrusted text has already been sanitized.
 pub(super) fn coloured(text: &str) -> String {
     let mut pieces = text.split('\u{1b}');
     let mut shown = clean(pieces.next().unwrap_or_default());
@@ -54,15 +53,16 @@ pub(super) fn coloured(text: &str) -> String {
     shown
 }
 
-/// Length of `[31;1m` and its like, 0 of anything else.
+/// Returns the length of the SGR sequence, such as `[31;1m`, at the start of `piece`, or 0 if there
+/// is none.
 fn colour(piece: &str) -> usize {
     let Some(rest) = piece.strip_prefix('[') else { return 0 };
     let numbers = rest.find(|c: char| !c.is_ascii_digit() && c != ';').unwrap_or(rest.len());
     if rest[numbers..].starts_with('m') { numbers + 2 } else { 0 }
 }
 
-/// JSON may hold DEL, the C1 controls and marks that reorder text as they are; a
-/// terminal would obey them.
+/// Escapes DEL, the C1 controls and bidirectional formatting characters in serialized JSON. JSON
+/// allows them unescaped, but a terminal would interpret them.
 pub(super) fn escaped(json: &str) -> String {
     let mut text = String::with_capacity(json.len());
     for c in json.chars() {
@@ -75,9 +75,11 @@ pub(super) fn escaped(json: &str) -> String {
     text
 }
 
-/// Skips what follows ESC: CSI up to its final byte, OSC and its like up to BEL
-/// or ST, anything else one character (ECMA-48). Never past the line's end: what
-/// stands behind a sequence that was cut must not disappear with it.
+/// Skips the sequence that follows ESC, as defined by ECMA-48: CSI up to its final byte, OSC and
+/// similar strings up to BEL or ST, and otherwise one character.
+///
+/// Skipping stops at the end of the line, so that a truncated sequence does not swallow the
+/// following lines.
 fn escape(chars: &mut std::iter::Peekable<std::str::Chars<'_>>) {
     match chars.next_if(|c| *c != '\n') {
         Some('[') => {
@@ -95,7 +97,7 @@ fn escape(chars: &mut std::iter::Peekable<std::str::Chars<'_>>) {
     }
 }
 
-/// Bidirectional controls (Unicode 15, table 1 of UAX #9).
+/// Returns whether `c` is a bidirectional formatting character (Unicode 15, table 1 of UAX #9).
 fn reorders(c: char) -> bool {
     matches!(c, '\u{61c}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{200e}' | '\u{200f}')
 }

@@ -1,5 +1,4 @@
-//! Owns the piece of a long line that is shown, around a place in it.
-//! Must not know why the place is shown.
+//! Extracts the part of a long source line that surrounds a span.
 
 use std::ops::Range;
 
@@ -7,25 +6,28 @@ use console::measure_text_width as width_of;
 
 use super::clean::clean_in_place;
 
-/// Columns of a tab.
+/// The spaces that replace a tab.
 const TAB: &str = "    ";
-/// Part of the room that stands before the place, where the line is cut.
+/// The divisor for the leading context: in a truncated line, a quarter of the width precedes the
+/// span.
 const BEFORE: usize = 4;
 
-/// What fits, and the columns in it that are meant.
+/// The visible part of a line, and the columns in it that the span covers.
 pub(super) struct Cut {
     pub(super) text: String,
     pub(super) marks: Range<usize>,
 }
 
-/// The line of `span`'s start; a place over several lines ends with the first.
+/// Returns an excerpt, at most `max_width` columns wide, of the line on which `span` starts. A
+/// multi-line span is cut off at the end of that line.
 pub(super) fn cut(text: &str, span: &Range<usize>, room: usize) -> Cut {
     let start = boundary(text, span.start);
     let line = text[..start].rfind('\n').map_or(0, |at| at + 1);
     let end = text[start..].find('\n').map_or(text.len(), |at| start + at);
     let end = if text[..end].ends_with('\r') && end > start { end - 1 } else { end };
     let meant = boundary(text, span.end.clamp(start, end));
-    // No character has more than four bytes, and none is wider than two columns.
+    // Limit the text that is measured. A character has at most four bytes and is at most two
+    // columns wide.
     let near = 4 * room;
     let from = boundary(text, start.saturating_sub(near).max(line));
     let to = boundary(text, end.min(start + near));

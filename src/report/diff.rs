@@ -1,5 +1,4 @@
-//! Owns how the content of a file changes, as people read it.
-//! Must not know where either text comes from, nor any secret's value.
+//! Formats changes to a file's content for display.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -12,15 +11,16 @@ use super::clean::clean;
 use super::key_diff::by_key;
 use crate::facts::LARGEST_SHOWN;
 
-/// Lines of one diff that are shown; a whole new file of more helps nobody.
+/// The maximum number of lines that are displayed for one diff or new file.
 const SHOWN: usize = 120;
-/// Lines around a change that are shown too.
+/// The number of context lines around a change.
 const CONTEXT: usize = 3;
-/// A minimal diff of two long texts can take for ever; a rough one does.
+/// The time limit for finding a minimal diff, which can be very slow for long texts. After the
+/// limit, an approximate diff is used.
 const PATIENCE: Duration = Duration::from_millis(300);
 
-/// How a file changes: by its settings' names where that says everything, else by line.
-/// Both texts have their secrets hidden.
+/// Describes how a file changes: by setting name if that shows the whole change, and otherwise as a
+/// unified diff. The caller must already have masked the secrets in both texts.
 pub fn changes(path: &str, old: &str, new: &str) -> String {
     if old == new {
         return "only what is hidden here differs".to_owned();
@@ -30,10 +30,10 @@ pub fn changes(path: &str, old: &str, new: &str) -> String {
     named.map_or_else(|| unified(old, new), |lines| shorten(&lines))
 }
 
-/// A unified diff without a header.
+/// Returns a unified diff without the file header.
 pub fn unified(old: &str, new: &str) -> String {
     if old.len() > LARGEST_SHOWN || new.len() > LARGEST_SHOWN {
-        // Of a larger one no more was read.
+        // Larger files are read only up to the limit, so their exact size is unknown.
         let size = |text: &str| match text.len() {
             length if length > LARGEST_SHOWN => format!("more than {LARGEST_SHOWN}"),
             length => length.to_string(),
@@ -48,7 +48,8 @@ pub fn unified(old: &str, new: &str) -> String {
     shorten(&text)
 }
 
-/// `TextDiff` would bring every algorithm there is: 500 kB for one of them.
+/// Computes the hunks with the Myers algorithm directly, because `TextDiff` would link every diff
+/// algorithm and add 500 kB to the binary.
 fn hunks(old: &str, new: &str) -> String {
     let [old, new] = [old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
     let mut found = Compact::new(Replace::new(Capture::new()), &old, &new);
@@ -67,13 +68,13 @@ fn hunks(old: &str, new: &str) -> String {
     text
 }
 
-/// A whole new file, each line marked as added.
+/// Formats a new file with every line marked as added.
 pub fn added(new: &str) -> String {
     let lines: Vec<String> = clean(new).lines().map(|line| format!("+{line}")).collect();
     shorten(&lines.join("\n"))
 }
 
-/// Its first lines, and how many more there are.
+/// Truncates `text` to `MAX_DIFF_LINES` lines and appends the number of omitted lines.
 pub fn shorten(text: &str) -> String {
     let lines: Vec<&str> = text.lines().collect();
     let mut shown = lines[..lines.len().min(SHOWN)].join("\n");
@@ -83,12 +84,14 @@ pub fn shorten(text: &str) -> String {
     shown
 }
 
-/// What stands for the rest of a line that may hold an earlier secret.
+/// The placeholder for the rest of a line that may contain a previous secret.
 const EARLIER: &str = "(earlier value)";
 
-/// Hides in `old` what may be an earlier value of a secret; today's are masked
-/// in it already. `masked` is `new` with the secrets masked: where that holds any,
-/// every old line that is not in it loses all but how a new line begins.
+/// Redacts the parts of `old` that may be previous values of a secret. Current secrets must already
+/// be masked in `old`, and `masked` is `new` with its secrets masked.
+///
+/// If `new` contains any secret, each old line that does not occur in `masked` is cut down to the
+/// longest safe prefix that it shares with a new line.
 pub fn hide_alike(old: &str, new: &str, masked: &str) -> String {
     if new == masked {
         return old.to_owned();
@@ -101,7 +104,8 @@ pub fn hide_alike(old: &str, new: &str, masked: &str) -> String {
         }
         let start = (0..=line.len()).rev().find_map(|at| starts.get(line.get(..at)?));
         let start = start.copied().unwrap_or_default();
-        // A quote that it opens is closed: the file can still be read by its names.
+        // Close a quote that the prefix opens, so that the file can still be parsed and compared by
+        // key.
         let quote = ['"', '\''].into_iter().find(|quote| start.matches(*quote).count() % 2 == 1);
         format!("{start}{EARLIER}{}", quote.map(String::from).unwrap_or_default())
     };
@@ -112,8 +116,8 @@ pub fn hide_alike(old: &str, new: &str, masked: &str) -> String {
     hidden
 }
 
-/// How lines of the new text begin: up to the secret in them, or to what parts a
-/// name from its value. Nothing of it is secret.
+/// Returns a prefix of each new line that is safe to show: the text before its secret or, if it has
+/// no secret, its name and separator.
 fn starts<'a>(new: &'a str, masked: &str) -> BTreeSet<&'a str> {
     let start = |(new, masked): (&'a str, &str)| {
         let same = new.char_indices().zip(masked.chars()).take_while(|((_, a), b)| a == b);
@@ -143,7 +147,7 @@ mod tests {
         assert!(added(&"x\n".repeat(130)).ends_with("+x\n... 10 more lines"));
     }
 
-    /// A rotated password must not be shown by the diff that replaces it.
+    /// The diff that replaces a rotated password must not reveal the old password.
     #[test]
     fn earlier_secrets_are_hidden_too() {
         let new = "user: a\npassword: NEW\nport: 1\n";
@@ -154,7 +158,7 @@ mod tests {
         assert_eq!(hide_alike("a\n", "a\n", "a\n"), "a\n");
         assert_eq!(hide_alike(masked, new, masked), masked);
         assert_eq!(hide_alike("pw: \"OLD\"", "pw: \"NEW\"", "pw: \"(db)\""), "pw: \"(earlier value)\"");
-        // Quoted or indented otherwise, commented out, under another name.
+        // The old line may be quoted or indented differently, commented out, or use another name.
         for line in [
             "  password: 'OLD'",
             "# password: OLD",

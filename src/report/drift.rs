@@ -1,5 +1,5 @@
-//! Owns the text and the JSON of `drift-check`: what moved on the hosts, and
-//! what was never applied, apart. Must not know how either is found.
+//! Renders the result of `drift-check` as text and JSON. Drift on the hosts is listed separately
+//! from configuration that has not been applied.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -11,34 +11,34 @@ use super::plan_entry::diff_line;
 use super::ui::Paint;
 use crate::plan::Unreachable;
 
-/// One resource that is not as it was applied, or not as it is configured.
+/// A resource that differs from what was applied or from what is configured.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
     pub id: String,
     pub host: String,
-    /// A clause each: `mode is 0600, was applied as 0640`.
+    /// The differences, one clause each, such as `mode is 0600, was applied as 0640`.
     pub what: Vec<String>,
-    /// Why, where more than the clauses is known.
+    /// The cause of the differences, or an empty string if it is unknown.
     pub why: String,
-    /// How `apply` would change a file back.
+    /// The diff with which `apply` would restore a file.
     pub diff: Option<String>,
 }
 
 #[derive(Debug, Clone, Default)]
 pub struct DriftReport {
     pub cluster: String,
-    /// The hosts moved away from what was last applied.
+    /// The resources that no longer match what was last applied.
     pub drift: Vec<Finding>,
-    /// Drift that may stay for a while, and until when: it does not count.
+    /// The drift that is accepted until a given date and is not counted.
     pub known: Vec<Finding>,
-    /// The configuration moved and was not applied; restarts that are owed.
+    /// The configuration changes that have not been applied, and the pending restarts.
     pub pending: Vec<Finding>,
     pub unreadable: Vec<Finding>,
-    /// What is wrong in the running cluster, a sentence each.
+    /// The health problems of the running cluster, one sentence each.
     pub unwell: Vec<String>,
-    /// Host and reason.
+    /// The unreachable hosts, each with the reason.
     pub unreachable: Vec<(String, Unreachable)>,
-    /// What a reader must know to judge the result, a sentence each.
+    /// Notes that are needed to interpret the result, one sentence each.
     pub remarks: Vec<String>,
     pub hosts: usize,
     pub resources: usize,
@@ -131,7 +131,7 @@ impl DriftReport {
     }
 }
 
-/// What reads the same on several hosts is said once.
+/// Renders the findings, merging those that are identical on several hosts.
 fn grouped(findings: &[Finding], paint: Paint) -> String {
     let mut groups: Vec<(&Finding, Vec<&str>)> = Vec::new();
     for finding in findings {
@@ -154,7 +154,7 @@ fn grouped(findings: &[Finding], paint: Paint) -> String {
 }
 
 impl Finding {
-    /// Kind and name: the id without its host.
+    /// Returns the resource's kind and name, which is its id without the host.
     pub fn label(&self) -> &str {
         self.id.split_once('/').map_or(&self.id, |(_, label)| label)
     }

@@ -1,5 +1,4 @@
-//! Owns the text and the JSON of `explain faults`.
-//! Must not know any component.
+//! Renders `explain faults` as text and JSON.
 
 use serde_json::{Value, json};
 
@@ -7,25 +6,26 @@ use super::table::aligned;
 use super::ui::Paint;
 use crate::inventory::{Loss, Votes};
 
-/// What losses of hosts do to one component that decides by votes.
+/// The effects of host losses on one component that depends on a quorum.
 #[derive(Debug, Clone)]
 pub struct Losses {
-    /// Its table in the file.
+    /// The name of the component's table in the inventory.
     pub component: &'static str,
     pub title: &'static str,
     pub votes: Votes,
-    /// Each loss of some votes, and what follows.
+    /// Each partial loss of votes, with its outcome.
     pub rows: Vec<(Loss, &'static str)>,
-    /// How long it takes, a line or several.
+    /// A description of how long a failover takes, in one or more lines.
     pub times: String,
-    /// The same for programs.
+    /// The same timings for the JSON output.
     pub seconds: Value,
     /// For each row, the number of remaining hosts that could become the leader.
     pub candidates: Vec<usize>,
 }
 
 impl Losses {
-    /// `then` is told what is lost, and whether the others still decide.
+    /// Builds the table of losses. `outcome` receives each loss and whether the remaining votes
+    /// form a quorum.
     pub fn new(
         component: &'static str,
         title: &'static str,
@@ -95,19 +95,19 @@ pub struct Outcome {
     pub then: String,
 }
 
-/// A service without a quorum of its own.
+/// The placement of a service that has no quorum of its own.
 #[derive(Debug, Clone)]
 pub struct Place {
     pub component: String,
-    /// None where pods of Kubernetes have it.
+    /// The hosts that run the service. The list is empty if the service runs in Kubernetes pods.
     pub hosts: Vec<String>,
     pub is_in_pods: bool,
-    /// When one of them is lost.
+    /// The outcome if one of the hosts is lost.
     pub then: String,
 }
 
 impl Place {
-    /// Where it runs, in words.
+    /// Describes where the service runs.
     pub(super) fn on(&self) -> String {
         if self.is_in_pods { "Kubernetes".to_owned() } else { self.hosts.join(", ") }
     }

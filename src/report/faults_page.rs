@@ -1,4 +1,4 @@
-//! Owns `explain faults` as a page for a browser. Must not know where it is kept.
+//! Renders `explain faults` as an HTML page.
 
 use minijinja::Error;
 use serde::Serialize;
@@ -39,7 +39,7 @@ struct Row {
 }
 
 impl Faults {
-    /// `made`: when.
+    /// Renders the HTML page. `created_at` is the timestamp shown on it.
     pub fn page(&self, made: &str) -> Result<String, Error> {
         let page = Page {
             cluster: &self.cluster,

@@ -1,4 +1,4 @@
-//! Owns how the settings of a file change, by name. Must not know how a file is read.
+//! Compares two versions of a configuration file by setting name instead of by line.
 
 use std::collections::BTreeSet;
 
@@ -6,13 +6,14 @@ use console::measure_text_width as width_of;
 
 use crate::lint::Config;
 
-/// Columns of `name: old -> new`; what is longer is told on two lines.
+/// The maximum width of a `name: old -> new` line. A longer change is printed on two lines.
 const WIDTH: usize = 80;
-/// A list or table of more is read with more ease as it stands in the file.
+/// The maximum length of a list or table value. A longer value is easier to read in a line diff.
 const NESTED: usize = 60;
 
-/// `None` where lines of text say more: the file has no names, a text of several lines
-/// changes in it, or something new stands amid a list.
+/// Returns the changed settings, or `None` if a line diff is clearer: the file cannot be parsed
+/// into named settings, a multi-line or long nested value changes, or a value is inserted in the
+/// middle of a list.
 pub(super) fn by_key(path: &str, old: &str, new: &str) -> Option<String> {
     let (old, new) = Some((old, new)).filter(|(old, new)| old != new)?;
     let (old, new) = (Config::read(path, old)?, Config::read(path, new)?);

@@ -1,14 +1,14 @@
-//! Owns where the boxes of a small picture stand: each below what it builds upon, few
-//! lines crossing. Pure. Must not know what the boxes are.
+//! A layered layout for small dependency diagrams. Each box is placed below its dependencies, and
+//! rows are ordered to reduce edge crossings.
 
-/// Most boxes beside each other: a telephone shows three.
+/// The maximum number of boxes in a row. Three fit on a phone screen.
 const ACROSS: usize = 3;
-/// How often rows are put into order by those around them.
+/// The number of passes that reorder each row according to its neighbouring rows.
 const SWEEPS: usize = 12;
 
 pub(super) const BOX: (f64, f64) = (136.0, 44.0);
 const GAP: (f64, f64) = (14.0, 36.0);
-/// Room for a line that passes a row.
+/// The width reserved for an edge that passes through a row.
 const LINE: f64 = 10.0;
 pub(super) const MARGIN: f64 = 4.0;
 
@@ -16,19 +16,19 @@ pub(super) type Point = (f64, f64);
 
 #[derive(Debug)]
 pub(super) struct Layout {
-    /// The middle of each box's upper edge.
+    /// The midpoint of each box's top edge.
     pub(super) boxes: Vec<Point>,
-    /// A line from each box to each that builds upon it: where it passes rows.
+    /// The points of each edge from a box to a dependent box, with one point per row.
     pub(super) lines: Vec<Vec<Point>>,
     pub(super) size: Point,
 }
 
-/// A box, or a line that passes a row.
+/// A box, or a placeholder for an edge that passes through a row.
 struct Item {
     x: f64,
     width: f64,
     row: usize,
-    /// In the rows right above and below.
+    /// The connected items in the row above and in the row below.
     beside: [Vec<usize>; 2],
 }
 
@@ -38,7 +38,7 @@ struct Rows {
     rows: Vec<Vec<usize>>,
 }
 
-/// `needs`: of each box those it builds upon.
+/// Lays out a diagram. `needs` lists the dependencies of each box by index.
 pub(super) fn layout(needs: &[Vec<usize>]) -> Layout {
     let mut all = Rows::default();
     for (number, row) in rows(needs).into_iter().enumerate() {
@@ -56,8 +56,8 @@ pub(super) fn layout(needs: &[Vec<usize>]) -> Layout {
     all.drawn(needs.len(), &lines)
 }
 
-/// Boxes by row: each below all it needs, those first on which most builds. A circle is
-/// cut where it is met.
+/// Assigns the boxes to rows, each below all its dependencies. Boxes with the longest chain of
+/// dependents come first. A cycle is broken where it is encountered.
 fn rows(needs: &[Vec<usize>]) -> Vec<Vec<usize>> {
     let mut height = vec![0; needs.len()];
     for _ in needs {
@@ -89,7 +89,8 @@ impl Item {
 }
 
 impl Rows {
-    /// A line between two boxes, with an item in each row that it passes.
+    /// Adds an edge between two boxes, with a placeholder in each row that it passes through, and
+    /// returns the items along it.
     fn connect(&mut self, from: usize, to: usize) -> Vec<usize> {
         let mut line = vec![from];
         for row in self.items[from].row + 1..self.items[to].row {
@@ -105,7 +106,8 @@ impl Rows {
         line
     }
 
-    /// Each item as near as there is room to the middle of those on one side of it.
+    /// Moves each item as close as possible to the mean position of its neighbours on one side: 0
+    /// for the row above, 1 for the row below.
     fn arrange(&mut self, side: usize) {
         let count = self.rows.len();
         for step in 0..count {
@@ -118,7 +120,7 @@ impl Rows {
             let mut row: Vec<(f64, usize)> = self.rows[at].iter().map(|item| (wish(item), *item)).collect();
             let (mut row, free): (Vec<_>, Vec<_>) =
                 row.drain(..).partition(|(_, item)| !self.is_alone(*item));
-            // What nothing holds stands right beside the others.
+            // Unconnected items go directly to the right of the others.
             let end = row.iter().map(|(wish, _)| *wish).fold(f64::NEG_INFINITY, f64::max);
             row.sort_by(|one, two| one.0.total_cmp(&two.0));
             row.extend(free.into_iter().map(|(wish, item)| (if end.is_finite() { end } else { wish }, item)));
@@ -131,8 +133,8 @@ impl Rows {
         self.items[item].beside.iter().all(Vec::is_empty)
     }
 
-    /// Puts a row's items where they want to be, pushed apart where they would overlap:
-    /// those that touch share the way (isotonic regression).
+    /// Places the items of a row at their preferred positions and pushes overlapping items apart.
+    /// Adjacent items share the displacement (isotonic regression).
     fn place(&mut self, row: &[(f64, usize)]) {
         let mut end = 0.0;
         let mut groups: Vec<Group> = Vec::new();
@@ -173,9 +175,10 @@ impl Rows {
     }
 }
 
-/// Items that touch, each with its middle, were the row to begin at 0.
+/// A run of adjacent items, each with its centre relative to a row that starts at 0.
 struct Group {
-    /// Where the row would begin for each of them to stand where it wants to.
+    /// The sum, over all items, of the row offset that would put the item at its preferred
+    /// position.
     sum: f64,
     count: f64,
     items: Vec<(usize, f64)>,

@@ -1,21 +1,20 @@
-//! Owns the words for an event, the same in every reporter.
-//! Must not know where they are drawn.
+//! Formats run events as the log lines that the terminal and plain reporters share.
 
 use super::clean::clean_line;
 use super::ui::Paint;
 use crate::exec::{Deed, Event, Outcome};
 
-/// Steps of a batch that are named.
+/// The maximum number of steps of a batch that are listed by name.
 const NAMED: usize = 3;
 
-/// How much is told.
+/// The level of detail of progress output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Detail {
-    /// Reading hosts is told too, and each output line.
+    /// Whether to also report probes and each line of a step's output.
     pub(super) verbose: bool,
 }
 
-/// One lasting line for an event; `None` where it is worth none.
+/// Returns the permanent log line for `event`, or `None` if the event is not logged.
 pub(super) fn lasting(event: &Event, detail: Detail, paint: Paint) -> Option<String> {
     let line = match event {
         // The command prints the summary itself.
@@ -73,7 +72,7 @@ fn ended(
     })
 }
 
-/// What a batch is about, without its host: `file:/etc/a, unit:b and 3 more`.
+/// Lists the steps of a batch without their host, as in `file:/etc/a, unit:b and 3 more`.
 pub(super) fn batch(steps: &[String]) -> String {
     let label = |id: &String| clean_line(id.split_once('/').map_or(id.as_str(), |(_, label)| label));
     let named: Vec<String> = steps.iter().take(NAMED).map(label).collect();
@@ -82,7 +81,7 @@ pub(super) fn batch(steps: &[String]) -> String {
     format!("{}{more}", named.join(", "))
 }
 
-/// `0.4 s`, `12 s`.
+/// Formats a duration as `0.4 s` or, from ten seconds, as `12 s`.
 pub(super) fn seconds(millis: u64) -> String {
     if millis < 10_000 {
         format!("{}.{} s", millis / 1000, millis % 1000 / 100)

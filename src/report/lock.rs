@@ -1,4 +1,4 @@
-//! Owns what is said of a host's lock. Must not know how it was read.
+//! Renders the state of a host's lock as text and JSON.
 
 use serde_json::{Value, json};
 
@@ -6,7 +6,8 @@ use super::clean::clean_line;
 use crate::facts::Identity;
 use crate::plan::UnreachableKind;
 
-/// One line a host; without an identity it is away in this way.
+/// Returns the line for one host. If `identity` is `None`, the host is unreachable for the reason
+/// `failure`.
 pub fn text(host: &str, identity: Option<&Identity>, away: UnreachableKind) -> String {
     let said = match identity {
         None => format!("{}: who holds it is not known", away.words()),

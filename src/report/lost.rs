@@ -1,5 +1,4 @@
-//! Owns what becomes of everything while hosts are away that somebody names. Must not know any
-//! component.
+//! Reports what happens to each component if a given set of hosts is lost.
 
 use serde_json::{Value, json};
 
@@ -11,7 +10,7 @@ use crate::inventory::Loss;
 pub struct Lost<'f> {
     pub faults: &'f Faults,
     pub hosts: Vec<&'f str>,
-    /// These replace what votes and placement suggest.
+    /// Component-specific outcomes, which override those derived from votes and placement.
     pub outcomes: Vec<Outcome>,
 }
 
@@ -20,7 +19,7 @@ impl Lost<'_> {
         self.hosts.contains(&host)
     }
 
-    /// What becomes of one that decides by votes.
+    /// Returns the outcome for a component that depends on a quorum.
     fn voted(&self, losses: &Losses) -> &'static str {
         let away = || losses.votes.hosts.iter().filter(|host| self.is(&host.host));
         let loss =

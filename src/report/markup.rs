@@ -1,5 +1,4 @@
-//! Owns filling our own pages and pictures: foreign text stays text in them. Must not know
-//! what they show.
+//! Renders the built-in HTML and SVG templates, escaping all untrusted text.
 
 use data_encoding::BASE64;
 use minijinja::syntax::SyntaxConfig;
@@ -10,17 +9,17 @@ use sha2::{Digest as _, Sha256};
 
 use super::clean::clean;
 
-/// How each page begins; no other file does.
+/// The first lines of every generated page, which identify a file as written by hacluster.
 pub const START: &str = "<!doctype html>\n<!-- A page of hacluster. -->\n";
 
-/// As a page's policy names what it may hold: a browser runs and obeys nothing else, should a
-/// text ever get past [`filled`].
+/// Returns the Content Security Policy hash of an inline style or script. The policy stops the
+/// browser from running anything else, even if text escapes the protection of [`render_markup`].
 pub(super) fn hash(text: &str) -> String {
     format!("sha256-{}", BASE64.encode(&Sha256::digest(text.as_bytes())))
 }
 
-/// `template` with the values filled in: no tag and no entity of theirs is one, and
-/// nothing in them controls or reorders what follows.
+/// Renders `template` with `values`. The values are HTML-escaped and stripped of control and
+/// bidirectional formatting characters.
 pub(super) fn filled(template: &str, values: &impl Serialize) -> Result<String, Error> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);

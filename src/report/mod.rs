@@ -1,5 +1,15 @@
-//! Owns what people and programs read: the reporters of a run, and the texts
-//! of plans, drift, status and problems. Must see data only, never a host.
+//! Output for users and programs: progress during a run, and reports as text, JSON and HTML.
+//!
+//! [`Ui`] wraps standard output and standard error and applies the output options. A [`Reporter`]
+//! receives the events of a run and displays them as spinners on a terminal, as log lines, or as
+//! JSON lines.
+//!
+//! The other modules render finished results. A command fills in a data type such as
+//! [`plan::PlanReport`], [`drift::DriftReport`] or [`status::ClusterStatus`] and then calls the
+//! method for the requested format. This module works only on data and never contacts a host.
+//!
+//! Text from hosts and user files is untrusted. It must pass through [`sanitize`] before it reaches
+//! a terminal, and HTML and SVG are rendered through [`markup`], which escapes every value.
 
 pub mod clean;
 pub mod diff;
@@ -43,25 +53,26 @@ use plain::Plain;
 use tty::Tty;
 use ui::Ui;
 
-/// Where the events of a run go.
+/// The destination of a run's events.
 #[derive(Debug)]
 pub enum Reporter {
-    /// Lines that are drawn over, on standard error.
+    /// Progress lines that are redrawn in place on standard error.
     Tty(Tty),
-    /// Lines that stay, on standard error.
+    /// Log lines on standard error.
     Plain(Arc<Plain>),
-    /// JSON lines on standard output, one an event.
+    /// One JSON line per event on standard output.
     Json(Ui),
     Silent,
 }
 
 impl Reporter {
-    /// For commands that only read: off a terminal they say nothing meanwhile.
+    /// Creates the reporter for a read-only command, which reports progress only on a terminal or
+    /// in verbose mode.
     pub fn reading(ui: &Ui) -> Self {
         if ui.draws_progress() || ui.is_verbose() { Self::new(ui) } else { Self::Silent }
     }
 
-    /// For `apply`.
+    /// Creates the reporter for a command that makes changes, such as `apply`.
     pub fn new(ui: &Ui) -> Self {
         let detail = Detail { verbose: ui.is_verbose() };
         if ui.is_json() {
@@ -75,14 +86,14 @@ impl Reporter {
         }
     }
 
-    /// Starts the signs of life. Needs a tokio runtime.
+    /// Starts the periodic heartbeat of the plain reporter. Requires a tokio runtime.
     pub fn live(&self) {
         if let Self::Plain(plain) = self {
             Plain::beat(plain);
         }
     }
 
-    /// Takes the lines away that were drawn over.
+    /// Clears the progress lines from the terminal.
     pub fn finish(&self) {
         if let Self::Tty(tty) = self {
             tty.finish();
@@ -100,7 +111,7 @@ impl Sink for Reporter {
                 if let Some(map) = line.as_object_mut() {
                     map.insert("type".to_owned(), "event".into());
                 }
-                // A reader that went away must not stop a run half-way.
+                // A closed pipe must not abort a run halfway.
                 let _ = ui.json(&line);
             }
             Self::Silent => {}

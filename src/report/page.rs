@@ -1,15 +1,14 @@
-//! Owns putting lines together: appended, indented, counted.
-//! Must not know what they say.
+//! Helpers for building text output: appending lines, indenting and pluralizing.
 
 use super::clean::clean;
 
-/// Appends a line.
+/// Appends `line` and a newline to `into`.
 pub(crate) fn put(into: &mut String, line: &str) {
     into.push_str(line);
     into.push('\n');
 }
 
-/// A foreign text, made harmless, each line behind four spaces.
+/// Sanitizes untrusted text and indents each line by four spaces.
 pub(super) fn indented(text: &str) -> String {
     let mut lines = String::new();
     for line in clean(text).lines() {
@@ -18,7 +17,7 @@ pub(super) fn indented(text: &str) -> String {
     lines
 }
 
-/// `1 line`, `2 lines`.
+/// Formats a number with a singular or plural noun, such as `1 line` or `2 lines`.
 pub(crate) fn count(number: usize, what: &str) -> String {
     if number == 1 { format!("1 {what}") } else { format!("{number} {what}s") }
 }

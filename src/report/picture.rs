@@ -1,5 +1,4 @@
-//! Owns the picture of a cluster's components: boxes, and lines to those that build upon
-//! them, in three languages. Must not know where they stand.
+//! Draws the dependency diagram of a cluster's components in DOT, Mermaid or SVG format.
 
 use std::fmt::Write as _;
 
@@ -12,34 +11,34 @@ use super::markup::filled;
 use super::page::count;
 use crate::graph::Component;
 
-/// Looks of the boxes, by day and by night; a page that holds the picture holds it too.
+/// The light and dark styles of the boxes. A page that embeds the diagram must include them.
 pub(super) const STYLE: &str = include_str!("markup/picture.css");
 const TEMPLATE: &str = include_str!("markup/picture.svg");
-/// Most characters that fit into a box.
+/// The maximum number of characters that fit in a box.
 const NAME: usize = 17;
 
-/// What stands in a box.
+/// The content of one box in the diagram.
 #[derive(Debug, Clone, Serialize)]
 pub(super) struct Shape {
     pub(super) name: String,
     pub(super) note: String,
-    /// Said to who points at it.
+    /// The tooltip text.
     pub(super) hint: String,
-    /// How it looks: a class of the style.
+    /// The CSS class of the box.
     pub(super) look: &'static str,
-    /// Where it leads within its page.
+    /// The anchor on the same page to which the box links.
     pub(super) link: Option<String>,
 }
 
 #[derive(Debug)]
 pub struct Picture {
     shapes: Vec<Shape>,
-    /// Of each box those it builds upon.
+    /// The dependencies of each box, by index.
     needs: Vec<Vec<usize>>,
 }
 
 impl Picture {
-    /// The components that do something.
+    /// Creates the diagram of the components that have steps.
     pub fn new(components: &[Component]) -> Self {
         Self::of(components, |component| Shape {
             name: component.name.clone(),
@@ -59,7 +58,7 @@ impl Picture {
         }
     }
 
-    /// From, to.
+    /// Returns each edge as the index of a dependency and the index of its dependent.
     fn lines(&self) -> impl Iterator<Item = (usize, usize)> {
         self.needs.iter().enumerate().flat_map(|(to, needs)| needs.iter().map(move |from| (*from, to)))
     }
@@ -88,12 +87,13 @@ impl Picture {
         text
     }
 
-    /// A file of its own.
+    /// Renders the diagram as a standalone SVG file.
     pub fn svg(&self) -> Result<String, Error> {
         self.drawn(STYLE)
     }
 
-    /// The element, with a style where its page has none.
+    /// Renders the SVG element. `style` is embedded in it and may be empty if the enclosing page
+    /// provides the styles.
     pub(super) fn drawn(&self, style: &str) -> Result<String, Error> {
         let Layout { boxes, lines, size: (width, height) } = layout(&self.needs);
         let boxes = self.shapes.iter().zip(boxes).map(|(shape, (x, y))| Drawn {
@@ -118,7 +118,7 @@ struct Svg<'a> {
     boxes: Vec<Drawn>,
 }
 
-/// A box where it stands.
+/// A box with its position and size.
 #[derive(Serialize)]
 struct Drawn {
     #[serde(flatten)]
@@ -130,12 +130,12 @@ struct Drawn {
     height: f64,
 }
 
-/// What a component is, and where.
+/// Returns the tooltip of a component: its title and its hosts.
 pub(super) fn hint(component: &Component) -> String {
     format!("{}, on {}", component.title, component.hosts.join(", "))
 }
 
-/// From the lower edge of a box to the upper one of another; upright where it passes a row.
+/// Returns the SVG path of an edge, which curves between rows and runs vertically through them.
 fn path(line: &[Point]) -> String {
     let mut text = String::new();
     for pair in line.windows(2) {

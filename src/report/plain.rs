@@ -1,5 +1,4 @@
-//! Owns the reporter for logs: lines that stay, and a sign of life every 10 s.
-//! Must not know terminals.
+//! The reporter for non-terminal output, which prints log lines and a heartbeat every 10 seconds.
 
 use std::io::Write as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -10,7 +9,7 @@ use super::lines::{self, Detail};
 use super::ui::Paint;
 use crate::exec::Event;
 
-/// As Terraform's `Still creating... [10s elapsed]`.
+/// The interval between heartbeats, as in Terraform's `Still creating... [10s elapsed]`.
 const BEAT: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
@@ -25,7 +24,7 @@ struct State {
     start: Instant,
     busy: Busy,
     waits: Option<String>,
-    /// What was done last, for the time in which nobody is at anything.
+    /// The most recently completed action, which the heartbeat shows while no host is busy.
     last: String,
     running: bool,
 }
@@ -53,7 +52,7 @@ impl Plain {
         }
     }
 
-    /// Speaks every 10 s until the reporter is gone. Needs a tokio runtime.
+    /// Prints a heartbeat every 10 seconds until the reporter is dropped. Requires a tokio runtime.
     pub(super) fn beat(plain: &Arc<Self>) {
         let weak: Weak<Self> = Arc::downgrade(plain);
         tokio::spawn(async move {
@@ -76,10 +75,10 @@ impl State {
             Event::RunStarted { .. } => {
                 self.start = Instant::now();
                 self.running = true;
-                // The plan's own waits are over.
+                // Any wait from the planning phase has ended.
                 self.waits = None;
             }
-            // Whoever still waits says so again.
+            // A wait that is still in progress will be reported again.
             Event::StepEnded { id, .. } => (self.last, self.waits) = (format!("{id} ended"), None),
             Event::RunEnded { .. } => self.running = false,
             Event::Waiting { what, seen, .. } => self.waits = Some(format!("waiting for {what} ({seen})")),
@@ -88,7 +87,8 @@ impl State {
         }
     }
 
-    /// `Still applying... [10s elapsed] node1: packages`
+    /// Returns a line such as `Still applying... [10s elapsed] node1: packages`, or `None` outside
+    /// a run.
     fn still(&self) -> Option<String> {
         if !self.running {
             return None;
@@ -102,7 +102,8 @@ impl State {
     }
 }
 
-/// A closed standard error is no error of the run.
+/// Writes a line to standard error. Errors are ignored, because a closed stream must not fail the
+/// run.
 fn write(line: &str) {
     let _ = writeln!(std::io::stderr().lock(), "{line}");
 }

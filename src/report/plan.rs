@@ -1,5 +1,4 @@
-//! Owns the plan as people and programs read it: data, and its JSON lines.
-//! Must not know hosts, playbooks or how a plan is made.
+//! The data of a plan report, and its JSON output.
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -8,7 +7,7 @@ use crate::graph::Component;
 use crate::plan::{FIRST, UnreachableKind};
 use crate::resource::Field;
 
-/// What happens to one resource.
+/// The kind of action that a plan performs on one resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Sign {
@@ -16,17 +15,17 @@ pub enum Sign {
     Change,
     Replace,
     Remove,
-    /// It stays on its host, and is hacluster's no more.
+    /// The resource remains on its host, but hacluster stops managing it.
     Forget,
-    /// Somebody else's thing that would be overwritten.
+    /// The change would overwrite an object that hacluster does not manage.
     InTheWay,
-    /// A unit pays what it owes.
+    /// A unit performs its pending restart.
     Restart,
     Reload,
-    /// Known only when its predecessors are done.
+    /// The change is known only after its predecessors are applied.
     Later,
     Unreadable,
-    /// It would do harm now.
+    /// The change is refused because it would currently be harmful.
     Refused,
 }
 
@@ -34,33 +33,34 @@ pub enum Sign {
 pub struct Action {
     pub id: String,
     pub host: String,
-    /// Kind and name: the id without its host.
+    /// The resource's kind and name, which is its id without the host.
     pub label: String,
     pub playbook: String,
     #[serde(rename = "action")]
     pub sign: Sign,
     pub reason: String,
-    /// What changes, by name. Never a secret, never a file's content.
+    /// The fields that change. They never contain a secret or a file's content.
     pub fields: Vec<Field>,
-    /// Lines of a file that is added.
+    /// The number of lines of a new file.
     pub lines: Option<usize>,
-    /// How a file's content changes, secrets masked.
+    /// The diff of a file's content, with secrets masked.
     pub diff: Option<String>,
 }
 
 impl Action {
-    /// It never was applied on its host, and there is no more to say about why.
+    /// Returns whether the only reason for the action is that it has never been applied to its
+    /// host.
     pub(super) fn is_first(&self) -> bool {
         self.reason == FIRST
     }
 
-    /// It is done for the whole cluster, on some host.
+    /// Returns whether the action runs once for the whole cluster, on one of its hosts.
     pub(super) fn is_once(&self) -> bool {
         self.id.starts_with("cluster/")
     }
 }
 
-/// A host that takes no part, and what has to wait for it.
+/// An unreachable host and the steps that are deferred because of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Deferred {
     pub host: String,
@@ -69,17 +69,17 @@ pub struct Deferred {
     pub steps: Vec<String>,
 }
 
-/// A change that was not selected, and why not.
+/// A change that was not selected, with the reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Waiting {
     pub id: String,
     pub why: String,
 }
 
-/// What a run is for, where that is not everything.
+/// The scope of a run that covers only part of the plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Selected {
-    /// As on the command line.
+    /// The selection as it was given on the command line.
     pub words: String,
     pub waiting: Vec<Waiting>,
 }
@@ -87,24 +87,24 @@ pub struct Selected {
 #[derive(Debug, Clone, Default)]
 pub struct PlanReport {
     pub cluster: String,
-    /// In the order in which they are carried out.
+    /// The actions in execution order.
     pub actions: Vec<Action>,
-    /// All playbooks, in the order in which they build upon each other.
+    /// All playbooks in dependency order.
     pub components: Vec<Component>,
     pub effects: Vec<String>,
-    /// What a reader should know before anything else, a sentence each.
+    /// Important notes for the reader, one sentence each.
     pub remarks: Vec<String>,
     pub selection: Option<Selected>,
     pub deferred: Vec<Deferred>,
-    /// Names of the hosts that answered.
+    /// The names of the reachable hosts.
     pub hosts: Vec<String>,
-    /// Why `apply` would do none of it now, a sentence each.
+    /// The reasons why `apply` would currently refuse the whole plan, one sentence each.
     pub refusals: Vec<String>,
     pub seconds: f64,
 }
 
 impl PlanReport {
-    /// One line for everything, the summary last.
+    /// Returns one JSON line for each item of the report, followed by the summary.
     pub fn json(&self) -> Vec<Value> {
         let actions = self.actions.iter().map(|a| tagged("planned_change", a));
         let deferred = self.deferred.iter().map(|d| tagged("deferred", d));
@@ -127,7 +127,8 @@ impl PlanReport {
     }
 }
 
-/// To add, to change, to remove, known only later, to forget.
+/// Returns the number of actions that add, change, remove, are known only later, and forget, in
+/// that order.
 pub(super) fn counts<'a>(actions: impl IntoIterator<Item = &'a Action>) -> [usize; 5] {
     let mut counts = [0; 5];
     for action in actions {
@@ -148,7 +149,8 @@ pub(super) fn counts<'a>(actions: impl IntoIterator<Item = &'a Action>) -> [usiz
     counts
 }
 
-/// Our types always serialise; the type's name is added.
+/// Serializes `value` and adds a `type` field with the value `kind`. Serializing the report types
+/// cannot fail.
 pub(crate) fn tagged<T: Serialize>(kind: &str, value: &T) -> Value {
     let mut value = serde_json::to_value(value).unwrap_or_default();
     if let Some(map) = value.as_object_mut() {

@@ -1,5 +1,4 @@
-//! Owns one entry of a plan: equal actions of several hosts, told once. Must not know the
-//! rest of the plan.
+//! One entry in a rendered plan, which combines identical actions on several hosts.
 
 use super::clean::{clean, clean_line};
 use super::page::{count, put};
@@ -7,19 +6,19 @@ use super::plan::{Action, Sign};
 use super::ui::Paint;
 use crate::resource::{Field, IN_FORCE, differences};
 
-/// What stands for the name of each host, where several have one named after them.
+/// The placeholder for the host name in an entry that covers several hosts.
 pub(super) const HOST: &str = "<host>";
 
-/// Equal actions, with all hosts they are for.
+/// An action together with all hosts on which it is identical.
 pub(super) struct Entry<'a> {
     pub(super) action: &'a Action,
     pub(super) hosts: Vec<&'a str>,
-    /// The label, with `HOST` for the host's own name.
+    /// The label, with the host name replaced by [`HOST_PLACEHOLDER`].
     label: String,
     reason: String,
-    /// Each field that is shown, in words.
+    /// The formatted text of each field that is displayed.
     pub(super) fields: Vec<String>,
-    /// Of a new file, where everything is told.
+    /// The number of lines of a new file, in verbose mode only.
     lines: Option<usize>,
 }
 
@@ -36,7 +35,7 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// What reads the same on several hosts becomes one.
+    /// Merges actions that look the same on several hosts into one entry each.
     pub(super) fn all(actions: impl Iterator<Item = &'a Action>, verbose: bool) -> Vec<Self> {
         let mut entries: Vec<Self> = Vec::new();
         for action in actions {
@@ -51,7 +50,7 @@ impl<'a> Entry<'a> {
 
     fn is_like(&self, other: &Self) -> bool {
         let (one, two) = (self.action, other.action);
-        // The label first: it tells most of them apart.
+        // Compare the labels first, because they distinguish most entries.
         self.label == other.label
             && self.reason == other.reason
             && (one.sign, self.lines) == (two.sign, other.lines)
@@ -59,12 +58,12 @@ impl<'a> Entry<'a> {
             && self.fields == other.fields
     }
 
-    /// As it is named: by its own name where it is for one host.
+    /// Returns the label to display. It contains the real host name if the entry has only one host.
     pub(super) fn label(&self) -> String {
         clean_line(if self.hosts.len() > 1 { &self.label } else { &self.action.label })
     }
 
-    /// Why; nothing where there is no more to say than that it is new.
+    /// Returns the reason to display, or an empty string if the resource is simply new.
     pub(super) fn reason(&self) -> String {
         match self.action {
             action if action.is_first() => String::new(),
@@ -72,7 +71,7 @@ impl<'a> Entry<'a> {
         }
     }
 
-    /// `on`: its hosts, in words.
+    /// Renders the entry. `hosts` is the formatted list of its hosts.
     pub(super) fn text(&self, on: &str, paint: Paint) -> String {
         let action = self.action;
         let once = if action.is_once() { "once, " } else { "" };
@@ -98,7 +97,7 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// A text with `HOST` in place of the host's own name.
+/// Replaces each whole-word occurrence of `host` in `text` with [`HOST_PLACEHOLDER`].
 pub(super) fn general(text: &str, host: &str) -> String {
     let mut general = String::new();
     let mut rest = text;
@@ -137,7 +136,8 @@ pub(super) fn verb(sign: Sign) -> &'static str {
     }
 }
 
-/// What is shown without being asked: changed values, and how a member starts.
+/// Returns whether a field is displayed without verbose mode. Changed values are, as are the
+/// `start` and `replaces` fields of a new resource.
 fn notable(sign: Sign, field: &Field) -> bool {
     match sign {
         Sign::Change | Sign::Replace | Sign::Remove | Sign::InTheWay => true,

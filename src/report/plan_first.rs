@@ -1,5 +1,4 @@
-//! Owns how a plan tells of things that are new on their hosts: by name, in rows. Must not
-//! know what they are.
+//! Renders the new resources of a plan compactly, as rows of names.
 
 use super::clean::clean_line;
 use super::page::put;
@@ -7,10 +6,10 @@ use super::plan::Sign;
 use super::plan_entry::{Entry, sign};
 use super::ui::Paint;
 
-/// Columns where there is no terminal.
+/// The line width to use if the output is not a terminal.
 const COLUMNS: usize = 100;
 
-/// New things of one kind, on the same hosts.
+/// The new resources of one kind on one set of hosts.
 struct Row<'a> {
     hosts: Vec<&'a str>,
     sign: Sign,
@@ -24,7 +23,8 @@ pub(super) struct First<'a> {
 }
 
 impl<'a> First<'a> {
-    /// Takes the entries that a name says enough of; one alone stays with the rest.
+    /// Splits `entries` into those that can be listed by name alone and the rest. A new resource
+    /// that would be alone in the list for its hosts stays with the rest.
     pub(super) fn split(entries: Vec<Entry<'a>>) -> (Self, Vec<Entry<'a>>) {
         let new: Vec<Vec<&str>> =
             entries.iter().filter(|entry| is_plain(entry)).map(|entry| entry.hosts.clone()).collect();
@@ -53,7 +53,8 @@ impl<'a> First<'a> {
         }
     }
 
-    /// Rows below the hosts they are for. `on`: hosts in words.
+    /// Renders the rows under a heading for each set of hosts. `format_hosts` formats a list of
+    /// host names.
     pub(super) fn text(&self, on: impl Fn(&[&str]) -> String, paint: Paint) -> String {
         let width = self.rows.iter().map(|row| row.kind.len()).max().unwrap_or_default();
         let room = paint.columns.unwrap_or(COLUMNS).saturating_sub(8 + width);
@@ -73,12 +74,12 @@ impl<'a> First<'a> {
     }
 }
 
-/// Its name says it all.
+/// Returns whether the entry is a new resource that its name describes sufficiently.
 fn is_plain(entry: &Entry<'_>) -> bool {
     entry.action.is_first() && entry.action.diff.is_none() && !matches!(entry.action.sign, Sign::Unreadable)
 }
 
-/// Names with commas between them, as many in a line as there is room for.
+/// Joins `names` with commas and wraps them into lines of at most `width` characters.
 fn filled(names: &[String], room: usize) -> Vec<String> {
     let mut lines = vec![String::new()];
     for (index, name) in names.iter().enumerate() {

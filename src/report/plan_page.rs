@@ -1,5 +1,4 @@
-//! Owns a plan as a page that needs nothing else: no network, no program but a browser.
-//! Must not know where it is kept.
+//! Renders a plan as a self-contained HTML page that needs no network access.
 
 use minijinja::Error;
 use serde::Serialize;
@@ -32,7 +31,7 @@ struct Page<'a> {
     shares: Vec<Vec<String>>,
     picture: String,
     hosts: &'a [String],
-    /// Some text has `HOST` in it.
+    /// Whether any entry contains [`HOST_PLACEHOLDER`].
     general: bool,
     parts: Vec<Part<'a>>,
     style: &'static str,
@@ -47,7 +46,7 @@ struct Away<'a> {
     why: &'a str,
 }
 
-/// A component with its changes.
+/// The section of the page that lists one component's changes.
 #[derive(Serialize)]
 struct Part<'a> {
     id: String,
@@ -56,7 +55,7 @@ struct Part<'a> {
     entries: Vec<Row<'a>>,
 }
 
-/// What reads the same on several hosts.
+/// One change, with all hosts on which it is identical.
 #[derive(Serialize)]
 struct Row<'a> {
     sign: String,
@@ -71,7 +70,7 @@ struct Row<'a> {
 }
 
 impl PlanReport {
-    /// `made`: when.
+    /// Renders the HTML page. `created_at` is the timestamp shown on it.
     pub fn page(&self, made: &str, verbose: bool) -> Result<String, Error> {
         let playbooks = self.by_playbook().into_iter();
         let parts: Vec<Part<'_>> =
@@ -129,13 +128,14 @@ impl PlanReport {
         }
     }
 
-    /// What a component is called in links: its place, as a name may be anything.
+    /// Returns the HTML anchor of a component. The anchor uses the component's index, because a
+    /// name may contain any character.
     fn id(&self, name: &str) -> String {
         let place = self.components.iter().position(|component| component.name == name);
         place.map_or_else(String::new, |place| format!("component-{place}"))
     }
 
-    /// All components, those that change in colour.
+    /// Returns the diagram of all components, with the changing ones highlighted.
     fn picture(&self) -> Picture {
         Picture::of(&self.components, |component: &Component| {
             let of = |action: &&Action| action.playbook == component.name;

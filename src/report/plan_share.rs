@@ -1,5 +1,5 @@
-//! Owns the short answer of a plan: one line for each component and the hosts that get the
-//! same of it. Must not know contents of files.
+//! The short form of a plan: one row for each component and each set of hosts with identical
+//! changes.
 
 use super::clean::clean_line;
 use super::plan::{Action, PlanReport, Sign, counts};
@@ -8,11 +8,11 @@ use super::table::aligned;
 use super::ui::Paint;
 use crate::resource::owed;
 
-/// So few changes are named; more are counted.
+/// The maximum number of changes that a row lists by name. More changes are only counted.
 const NAMED: usize = 2;
 const UNIT: &str = "unit:";
 
-/// What one component does on the hosts that get the same of it.
+/// The changes of one component on a set of hosts that all get the same changes.
 pub(super) struct Share<'a> {
     component: &'a str,
     hosts: Vec<&'a str>,
@@ -20,8 +20,10 @@ pub(super) struct Share<'a> {
 }
 
 impl<'a> Share<'a> {
-    /// Those of one component, each host in one of them. What is done once counts where it
-    /// is done, and makes no host another one than its like.
+    /// Groups the actions of one component into rows, so that each host is in exactly one row.
+    ///
+    /// A run-once action is added to the row of the host that runs it, and does not separate that
+    /// host from otherwise identical hosts.
     fn all(component: &'a str, actions: &[&'a Action]) -> Vec<Self> {
         let (once, each): (Vec<&Action>, Vec<&Action>) =
             actions.iter().copied().partition(|action| action.is_once());
@@ -51,7 +53,7 @@ impl<'a> Share<'a> {
         shares
     }
 
-    /// Each change once, however many hosts have it.
+    /// Returns the distinct changes, with host names replaced by a placeholder.
     fn names(&self) -> Vec<(Sign, String)> {
         let mut names: Vec<(Sign, String)> =
             self.actions.iter().map(|action| (action.sign, general(&action.label, &action.host))).collect();
@@ -60,7 +62,7 @@ impl<'a> Share<'a> {
         names
     }
 
-    /// What changes: by name where that is short, else how much.
+    /// Lists the changes by name if there are few, and counts them otherwise.
     fn changes(&self) -> String {
         let mut names = self.names();
         names.retain(|(sign, _)| !matches!(sign, Sign::Restart | Sign::Reload));
@@ -74,7 +76,7 @@ impl<'a> Share<'a> {
         said.collect::<Vec<_>>().join(", ")
     }
 
-    /// What stops for a moment, and what reads its files again.
+    /// Lists the services that restart, reload or stop.
     fn services(&self) -> String {
         let mut said: Vec<String> = self.actions.iter().filter_map(|action| action.interruption()).collect();
         said.sort();
@@ -84,7 +86,7 @@ impl<'a> Share<'a> {
 }
 
 impl Action {
-    /// What its service does meanwhile.
+    /// Returns the verb for the action's effect on its service: "restarts", "reloads" or "stops".
     fn meanwhile(&self) -> Option<&'static str> {
         let owes = |word: &str| self.fields.iter().any(|field| owed(&field.from) == Some(word));
         match self.sign {
@@ -97,12 +99,13 @@ impl Action {
         }
     }
 
-    /// For a moment, or for good, it serves nobody.
+    /// Returns whether the action takes its service down, briefly or permanently.
     pub(super) fn halts(&self) -> bool {
         self.meanwhile().is_some_and(|word| word != "reloads")
     }
 
-    /// `a.service restarts`; of what is no unit its name says it: `restart for settings`.
+    /// Describes the effect on the service, such as `a.service restarts`. A resource that is not a
+    /// unit is described by its name alone, such as `restart for settings`.
     fn interruption(&self) -> Option<String> {
         let word = self.meanwhile()?;
         match self.label.strip_prefix(UNIT) {
@@ -113,7 +116,8 @@ impl Action {
 }
 
 impl PlanReport {
-    /// Component, hosts, services, changes.
+    /// Returns the overview table's rows, with cells for the component, hosts, services and
+    /// changes.
     pub(super) fn shares(&self) -> Vec<Vec<String>> {
         let shares = self.by_playbook().into_iter().flat_map(|(name, actions)| Share::all(name, &actions));
         let row = |share: Share<'_>| {
@@ -122,8 +126,8 @@ impl PlanReport {
         shares.map(row).collect()
     }
 
-    /// The short answer: a line for each component and its hosts, who does not answer, what
-    /// it does to the cluster, how much it is.
+    /// Renders the short form of the plan: the overview table, the unreachable hosts, the effects
+    /// on the cluster and the summary.
     pub fn short(&self, paint: Paint) -> String {
         let rows = self.shares();
         let mut text = String::new();

@@ -1,5 +1,4 @@
-//! Owns the text of a plan: what looks the same on several hosts is said once.
-//! Must not know how a plan is made.
+//! Renders a plan as text. A change that is identical on several hosts is printed once.
 
 use super::clean::clean_line;
 use super::page::{count, indented, put};
@@ -8,11 +7,11 @@ use super::plan_entry::{Entry, HOST};
 use super::plan_first::First;
 use super::ui::Paint;
 
-/// Most hosts that are named; more are counted.
+/// The maximum number of hosts that are listed by name. The rest are counted.
 const NAMED: usize = 6;
 
 impl PlanReport {
-    /// The whole plan.
+    /// Renders the full plan.
     pub fn text(&self, paint: Paint, verbose: bool) -> String {
         let mut text = String::new();
         for (playbook, actions) in self.by_playbook() {
@@ -48,7 +47,7 @@ impl PlanReport {
         format!("\n{}\n{said}", paint.bold("What this does to the cluster:"))
     }
 
-    /// Changes that were not selected, each with its reason.
+    /// Lists the changes that were not selected, each with its reason.
     fn waiting(&self) -> String {
         let waiting: Vec<_> = self.selection.iter().flat_map(|selection| &selection.waiting).collect();
         let lines: String =
@@ -56,7 +55,8 @@ impl PlanReport {
         if lines.is_empty() { lines } else { format!("\nDeferred, because not selected:\n{lines}") }
     }
 
-    /// `3 of 9 changes selected (--on node1), 6 deferred.`
+    /// Returns a line such as `3 of 9 changes selected (--on node1), 6 deferred.`, or an empty
+    /// string if there is no selection.
     fn selected(&self) -> String {
         let Some(selection) = &self.selection else { return String::new() };
         let (chosen, waiting) = (self.actions.len(), selection.waiting.len());
@@ -68,7 +68,7 @@ impl PlanReport {
         )
     }
 
-    /// The last line alone; where not everything was selected, how much was.
+    /// Renders the end of the plan: how much was selected, the totals, and any refusals.
     pub fn summary(&self, paint: Paint) -> String {
         self.counted(paint) + &self.refused(paint)
     }
@@ -77,7 +77,7 @@ impl PlanReport {
         self.selected() + &self.last(paint)
     }
 
-    /// The very last word of a plan that cannot be applied.
+    /// Lists the reasons why `apply` will refuse the plan. They are printed last.
     fn refused(&self, paint: Paint) -> String {
         let line = |why: &String| format!("{} {}\n", paint.red("Apply will refuse:"), clean_line(why));
         self.refusals.iter().map(line).collect()
@@ -102,13 +102,13 @@ impl PlanReport {
         format!("{plan} {add} to add, {change} to change, {remove} to remove.{later} {}\n", paint.dim(&took))
     }
 
-    /// What a playbook is about.
+    /// Returns the title of `playbook`, or an empty string if the playbook is unknown.
     pub(super) fn title(&self, playbook: &str) -> &str {
         let known = self.components.iter().find(|component| component.name == playbook);
         known.map_or("", |component| &component.title)
     }
 
-    /// Playbooks in the order in which they build upon each other.
+    /// Groups the actions by playbook, in dependency order.
     pub(super) fn by_playbook(&self) -> Vec<(&str, Vec<&Action>)> {
         let mut playbooks: Vec<(&str, Vec<&Action>)> = Vec::new();
         for action in &self.actions {
@@ -122,7 +122,8 @@ impl PlanReport {
         playbooks
     }
 
-    /// The changes of one playbook: those that need no words of their own first.
+    /// Renders the changes of one playbook, starting with the new resources that need no
+    /// explanation.
     fn playbook(&self, actions: &[&Action], paint: Paint, verbose: bool) -> String {
         let entries = Entry::all(actions.iter().copied(), verbose);
         let (first, rest) = if verbose { (First::default(), entries) } else { First::split(entries) };
@@ -153,7 +154,7 @@ impl PlanReport {
 }
 
 impl Deferred {
-    /// `node1 does not answer: 4 steps deferred`.
+    /// Returns a heading such as `node1 does not answer: 4 steps deferred`.
     pub(super) fn head(&self) -> String {
         let steps = count(self.steps.len(), "step");
         format!("{} {}: {steps} deferred", clean_line(&self.host), self.kind.words())

@@ -1,5 +1,4 @@
-//! Owns how problems in a user's text are told: a box each, or JSON.
-//! Must not know which rule found them.
+//! Renders problems in the user's files as annotated source snippets or as JSON.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -13,13 +12,13 @@ use crate::inventory::redacted;
 use crate::problem::{self, Problem};
 use crate::span::{Place, Source};
 
-/// More than this many at once help nobody.
+/// The maximum number of problems that are displayed at once.
 const SHOWN: usize = 20;
 
-/// All problems, errors and warnings as they come, and how many were left out.
+/// Renders errors and warnings in the given order, followed by the number that were omitted.
 pub fn text(problems: &[Problem], paint: Paint) -> String {
     let mut text = String::new();
-    // Problems of one file follow each other.
+    // Problems in the same file are adjacent, so the last redacted source can be reused.
     let mut previous: Option<(Arc<Source>, Arc<Source>)> = None;
     for problem in problems.iter().take(SHOWN) {
         let known = previous.take().filter(|(source, _)| Arc::ptr_eq(source, &problem.source));
@@ -37,7 +36,7 @@ pub fn text(problems: &[Problem], paint: Paint) -> String {
     text
 }
 
-/// The same as data: file, line and column of every place.
+/// Converts a problem to JSON, with the file, line and column of every label.
 pub fn json(problem: &Problem) -> Value {
     let severity = match problem.severity {
         problem::Severity::Error => "error",
@@ -57,15 +56,16 @@ pub fn json(problem: &Problem) -> Value {
     })
 }
 
-/// `cluster.toml:23`
+/// Formats a location as `cluster.toml:23`.
 pub fn line_of(place: &Place) -> String {
     format!("{}:{}", place.source.name, place.source.line_column(place.span.start).0)
 }
 
-/// Characters of a line that are shown beside its place.
+/// The maximum number of characters that are quoted from a source line.
 const QUOTED: usize = 80;
 
-/// `cluster.toml:23: address = "192.168.15.101"`
+/// Formats a location with its redacted source line, as in `cluster.toml:23: address =
+/// "192.168.15.101"`.
 pub fn quote_of(place: &Place) -> String {
     let text = &place.source.text;
     let start = text[..place.span.start.min(text.len())].rfind('\n').map_or(0, |at| at + 1);
@@ -91,7 +91,7 @@ mod tests {
         assert_eq!(quote(19), format!("cluster.toml:3: jump = [{}...", "x".repeat(72)));
     }
 
-    /// Playbooks and templates are read as they are: the inventory is redacted before.
+    /// Unlike the inventory, playbooks and templates are not redacted when they are loaded.
     #[test]
     fn a_box_shows_no_secret_of_its_file() {
         let text = "[step.file]\ncontent = \"password=hunter2\"\nmood = \"0640\"\ntoken = \"hunter2\"\n";

@@ -1,5 +1,5 @@
-//! Owns the text of a run's end: what changed, what failed with its last lines,
-//! what was skipped because of it. Must not know how a run goes.
+//! Renders the summary at the end of a run: what changed, what failed with its last output lines,
+//! and what was skipped as a result.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use super::page::{indented, put};
 use super::ui::Paint;
 use crate::exec::Summary;
 
-/// Ids that are named under one reason; more are counted.
+/// The maximum number of ids that are listed under one reason. The rest are counted.
 const NAMED: usize = 8;
 
 pub fn json(summary: &Summary) -> Value {
@@ -88,7 +88,8 @@ fn last(summary: &Summary, paint: Paint) -> String {
     format!("{} {counted}. {took}\n", paint.bold(&word))
 }
 
-/// What failed of one cause, such as all packages of one transaction, in the order of the run.
+/// Groups failures with the same error, such as all packages of one transaction, in the order of
+/// the run.
 fn together(failed: &[(String, String)]) -> Vec<(Vec<&str>, &str)> {
     let mut groups: Vec<(Vec<&str>, &str)> = Vec::new();
     for (id, why) in failed {

@@ -1,5 +1,5 @@
-//! Owns how a component tells in `status` how it is: cells of the table, lines below it,
-//! sentences on what is wrong. Must not know any component.
+//! The types through which a component contributes to `status`: table cells, summary lines and
+//! problems.
 
 use std::collections::BTreeMap;
 
@@ -9,31 +9,31 @@ use super::ui::Paint;
 use crate::facts::{Facts, Health, Known, View};
 use crate::inventory::{Host, Inventory, VirtualRouter};
 
-/// What a component tells from.
+/// The cluster state from which a component builds its section.
 #[derive(Debug, Clone, Copy)]
 pub struct Cluster<'a> {
     pub inventory: &'a Inventory,
     pub hosts: &'a [Host],
-    /// Addresses that some host may carry.
+    /// The virtual routers, whose VIPs the hosts may hold.
     pub routers: &'a [VirtualRouter],
     pub view: &'a View,
-    /// Of each host that answers.
+    /// The facts of each reachable host.
     pub facts: &'a BTreeMap<String, Facts>,
 }
 
 impl<'a> Cluster<'a> {
-    /// Hosts that have this role.
+    /// Returns the hosts that have `role`.
     pub fn with(&self, role: &'static str) -> impl Iterator<Item = &'a Host> + Clone {
         self.hosts.iter().filter(move |host| host.has(role))
     }
 
-    /// Some host with this role does not answer.
+    /// Returns whether any host with `role` is unreachable.
     pub fn misses(&self, role: &'static str) -> bool {
         self.with(role).any(|host| self.view.unreachable.contains(&host.name))
     }
 }
 
-/// What was found, a sentence each. Something unknown is not wrong.
+/// The findings of a health check, one sentence each. An unknown state does not count as a problem.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Condition {
     pub wrong: Vec<String>,
@@ -55,7 +55,7 @@ impl Condition {
     }
 }
 
-/// How much a line below the table matters.
+/// The severity of a summary line below the status table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Tone {
     #[default]
@@ -74,28 +74,29 @@ impl Tone {
     }
 }
 
-/// One component in `status`.
+/// One component's part of the `status` output.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Section {
-    /// Heads of its columns, and what programs call them.
+    /// The heading and the JSON key of each column.
     pub columns: &'static [(&'static str, &'static str)],
-    /// A cell for each column, by host: a text, or whether the host has something.
+    /// The cells of each host, one per column. A cell is a string, or a Boolean for whether the
+    /// host holds something such as a VIP.
     pub cells: BTreeMap<String, Vec<Value>>,
-    /// How its members are, by host.
+    /// The health of each member, with its host.
     pub health: Vec<(String, Health)>,
-    /// Who says how a host is that could not be asked itself.
+    /// For each host that could not be queried directly, the host that reported its health.
     pub by: BTreeMap<String, String>,
-    /// Title and words of each line below the table.
+    /// The title, text and severity of each summary line below the table.
     pub lines: Vec<(&'static str, String, Tone)>,
-    /// What waits for somebody, a sentence each.
+    /// The actions that are still pending, one sentence each.
     pub owes: Vec<String>,
-    /// What programs read.
+    /// Additional fields for the JSON output.
     pub values: BTreeMap<&'static str, Value>,
     pub condition: Condition,
 }
 
 impl Section {
-    /// Takes over how a member on `host` is, and who said so.
+    /// Records the health of a member on `host`, and which host reported it.
     pub fn member(&mut self, host: &str, known: &Known<'_>) {
         self.health.push((host.to_owned(), known.health));
         if let Some(by) = known.by {

@@ -1,30 +1,30 @@
-//! Owns what `status` says of components without a quorum: a line each. Must not know how
-//! their services are looked at.
+//! Renders the `status` lines of components that have no quorum of their own, one line per
+//! component.
 
 use serde::Serialize;
 
 use crate::facts::Health;
 
-/// Of a terminal.
+/// The maximum line width, which is that of a standard terminal.
 const WIDTH: usize = 80;
 
-/// A service of a component that needs no quorum, on one host.
+/// The status on one host of a service that needs no quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Service {
     pub component: String,
     pub host: String,
-    /// systemd's name of it.
+    /// The name of the systemd unit.
     pub unit: String,
     pub health: Health,
-    /// What follows its name in a sentence: `is failed`.
+    /// The phrase that follows the service's name in a sentence, such as `is failed`.
     pub state: String,
 }
 
 impl Service {
-    /// A component each, with the hosts on which it is not well.
+    /// Returns one line per component, which names the hosts on which its service is not healthy.
     pub(super) fn lines(all: &[Self]) -> Vec<String> {
         let longest = all.iter().map(|service| service.component.len()).max().unwrap_or(0);
-        // As wide as the words above them.
+        // Align with the titles of the summary lines above.
         let width = longest.max(15);
         let mut lines = Vec::new();
         for same in all.chunk_by(|one, next| one.component == next.component) {
@@ -36,7 +36,8 @@ impl Service {
             let more = if other.is_empty() { String::new() } else { format!(": {}", other.join(", ")) };
             let well = same.len() - other.len();
             let line = format!("{:<width$} {well} of {} well", same[0].component, same.len());
-            // Sentences below say the same, a line each.
+            // The details can be dropped if they do not fit, because the problem list below repeats
+            // them.
             let fits = line.chars().count() + more.chars().count() <= WIDTH;
             lines.push(if fits { line + &more } else { line });
         }

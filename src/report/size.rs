@@ -1,6 +1,6 @@
-//! Owns how a number of bytes is told to people.
+//! Formats byte counts for display.
 
-/// `0 B`, `16.0 MiB`.
+/// Formats a byte count with a binary unit, such as `0 B` or `16.0 MiB`.
 pub(crate) fn bytes(count: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut tenths = u128::from(count) * 10;

@@ -1,5 +1,5 @@
-//! Owns the text and the JSON of `status`: a table of hosts, what components tell below it,
-//! debts, and whether all is well. Must not know any component.
+//! Renders `status` as text and JSON: the host table, the components' summary lines, pending
+//! restarts and the overall health.
 
 use std::collections::BTreeMap;
 
@@ -16,16 +16,17 @@ use super::ui::Paint;
 use crate::facts::Health;
 use crate::plan::UnreachableKind;
 
-/// One host.
+/// The status of one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Member {
     pub host: String,
     pub answers: bool,
-    /// Of all that is on it, the worst.
+    /// The worst health of anything that runs on the host.
     pub health: Health,
-    /// The host that said how it is, where it could not be asked itself.
+    /// The host that reported this host's health, if this host could not be queried directly.
     pub by: Option<String>,
-    /// What components tell of it, by their columns; an empty text where it has no such part.
+    /// The components' cells by column key. A cell is an empty string if the component does not run
+    /// on the host.
     #[serde(flatten)]
     pub cells: BTreeMap<&'static str, Value>,
 }
@@ -34,33 +35,33 @@ pub struct Member {
 pub struct Status {
     pub cluster: String,
     pub members: Vec<Member>,
-    /// Heads of the table, and the names of their cells.
+    /// The heading and the cell key of each table column.
     #[serde(skip)]
     pub columns: Vec<(&'static str, &'static str)>,
-    /// What components tell programs.
+    /// The additional JSON fields that the components provide.
     #[serde(flatten)]
     pub values: BTreeMap<&'static str, Value>,
-    /// What they tell people below the table.
+    /// The summary lines that the components print below the table.
     #[serde(skip)]
     pub lines: Vec<(&'static str, String, Tone)>,
-    /// Of components without a quorum.
+    /// The services of the components that have no quorum of their own.
     pub services: Vec<Service>,
-    /// Host, unit, and what it owes.
+    /// The pending restarts and reloads, each as host, unit and action.
     pub debts: Vec<(String, String, String)>,
-    /// What else waits for somebody, a sentence each.
+    /// Other pending actions, one sentence each.
     #[serde(skip)]
     pub owes: Vec<String>,
-    /// What is wrong, a sentence each; none: nothing that is known of.
+    /// The known problems, one sentence each.
     pub troubles: Vec<String>,
-    /// What nobody could say, a sentence each.
+    /// The states that could not be determined, one sentence each.
     pub unknown: Vec<String>,
     pub unreachable: Vec<(String, String)>,
-    /// In which way each of them is away.
+    /// The kind of failure for each unreachable host.
     pub absence: BTreeMap<String, UnreachableKind>,
 }
 
 impl Status {
-    /// Adds what a component tells, behind what others told.
+    /// Appends a component's section after the sections already added.
     pub fn add(&mut self, section: Section) {
         self.columns.extend(section.columns);
         for member in &mut self.members {

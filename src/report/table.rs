@@ -1,8 +1,8 @@
-//! Owns plain aligned columns. Must not know what stands in them.
+//! Formats plain text tables with aligned columns.
 
 use super::clean::clean_line;
 
-/// Rows below their heads, two spaces between columns, nothing behind the last.
+/// Formats `rows` below `headings`, with two spaces between columns and no trailing whitespace.
 pub fn aligned(heads: &[&str], rows: &[Vec<String>]) -> String {
     let heads: Vec<String> = heads.iter().map(|head| (*head).to_owned()).collect();
     let all: Vec<Vec<String>> = std::iter::once(&heads)

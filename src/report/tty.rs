@@ -1,6 +1,5 @@
-//! Owns the reporter for terminals: one line a host with what it does and for
-//! how long, one line for what is waited for, and lines that stay above.
-//! Must not know what a step means.
+//! The reporter for terminals. It shows one spinner per host with the current activity and elapsed
+//! time, one spinner for the current wait, and permanent log lines above them.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -75,7 +74,8 @@ impl Tty {
         let _ = self.multi.clear();
     }
 
-    /// A batch begins, a step of it goes on or ends, or its host is gone.
+    /// Updates a host's spinner when a batch starts, a step progresses or ends, or the host becomes
+    /// unreachable.
     fn turn(&self, event: &Event) {
         let (host, what) = {
             let mut state = self.state();
@@ -102,7 +102,7 @@ impl Tty {
         state.hosts.insert(host.to_owned(), bar);
     }
 
-    /// The last line a step printed, beside what it is.
+    /// Shows the latest output line of a step next to the host's activity.
     fn busy_still(&self, host: &str, line: &str) {
         if let Some(bar) = self.state().hosts.get(host) {
             let message = bar.message();
@@ -117,7 +117,7 @@ impl Tty {
         }
     }
 
-    /// Whoever is waited for stands in front, where nothing is cut off.
+    /// Shows the current wait. Its subject goes in the spinner's prefix, which is never truncated.
     fn waits(&self, what: &str, seen: &str) {
         let mut state = self.state();
         let prefix = format!("waiting for {what}:");
@@ -160,7 +160,7 @@ mod tests {
     use crate::component::patroni::facts::PatroniRow;
     use crate::facts::View;
 
-    /// A terminal of 80 columns that remembers what was written.
+    /// A fake terminal with 80 columns that records everything written to it.
     #[derive(Debug, Clone, Default)]
     struct Screen(Arc<Mutex<String>>);
 

@@ -1,5 +1,5 @@
-//! Owns the two streams: what is written to them, in colour or not, as text or
-//! as JSON lines. Must not know what is said.
+//! Access to standard output and standard error that respects the colour, JSON and verbosity
+//! options.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::sync::Arc;
@@ -10,20 +10,21 @@ use serde_json::{Value, json};
 
 use super::clean::{coloured, escaped};
 
-/// Version of the JSON lines: the same number means that fields are only added.
+/// The version of the JSON output. Within one version, fields are only ever added.
 pub const JSON_VERSION: u32 = 1;
 
-/// What the user asked of the output.
+/// The output options that the user selected.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Wishes {
-    /// `None`: wherever there is a terminal.
+    /// Whether to use colour. With `None`, a stream is coloured if it is a terminal.
     pub color: Option<bool>,
     pub json: bool,
     pub verbose: bool,
     pub quiet: bool,
 }
 
-/// Clones share the streams.
+/// A handle to the output streams. Clones share their state, so the JSON version line is written
+/// only once.
 #[derive(Debug, Clone)]
 pub struct Ui {
     out: Paint,
@@ -45,7 +46,7 @@ impl Ui {
         }
     }
 
-    /// How standard output is coloured.
+    /// Returns the colour and width settings of standard output.
     pub fn paint(&self) -> Paint {
         self.out
     }
@@ -66,12 +67,12 @@ impl Ui {
         self.wishes.quiet
     }
 
-    /// Standard error is a terminal where lines may be drawn over.
+    /// Returns whether progress lines may be redrawn in place on standard error.
     pub fn draws_progress(&self) -> bool {
         self.progress
     }
 
-    /// Writes to standard output; nothing in JSON mode.
+    /// Writes `text` to standard output, except in JSON mode.
     pub fn say(&self, text: &str) -> io::Result<()> {
         if self.wishes.json {
             return Ok(());
@@ -79,13 +80,13 @@ impl Ui {
         self.write(text)
     }
 
-    /// Says what was done, unless it is to be quiet.
+    /// Prints a confirmation of completed work, except in quiet or JSON mode.
     pub fn done(&self, text: &str) -> io::Result<()> {
         if self.wishes.quiet { Ok(()) } else { self.say(text) }
     }
 
-    /// Writes to standard output, whatever the mode: scripts, graphs. Of what is no
-    /// text only colours get there.
+    /// Writes `text`, such as a script or a graph, to standard output in every mode. Control
+    /// characters and all escape sequences except colours are removed.
     pub fn write(&self, text: &str) -> io::Result<()> {
         let text = coloured(text);
         let mut out = io::stdout().lock();
@@ -96,8 +97,7 @@ impl Ui {
         out.flush()
     }
 
-    /// Writes a line of JSON; nothing in text mode. The first line of all
-    /// carries the version.
+    /// Writes one line of JSON, in JSON mode only. The first call writes a version line before it.
     pub fn json(&self, value: &Value) -> io::Result<()> {
         if !self.wishes.json {
             return Ok(());
@@ -111,25 +111,25 @@ impl Ui {
         self.write(&escaped(&format!("{text}{value}\n")))
     }
 
-    /// A remark on standard error, unless it is to be quiet. That nobody reads
-    /// it is no error.
+    /// Prints a note to standard error, except in quiet or JSON mode. Write errors are ignored.
     pub fn note(&self, text: &str) {
         if !self.wishes.quiet && !self.wishes.json {
             self.complain(text);
         }
     }
 
-    /// Writes to standard error whatever the mode.
+    /// Writes `text` to standard error in every mode.
     pub fn complain(&self, text: &str) {
         let _ = writeln!(io::stderr().lock(), "{}", coloured(text.trim_end()));
     }
 
-    /// Whether a person can both see a question and answer it.
+    /// Returns whether a user can both see a prompt and answer it.
     pub fn is_interactive(&self) -> bool {
         io::stdin().is_terminal() && io::stdout().is_terminal() && !self.wishes.json
     }
 
-    /// Asks on standard output; `None` where nobody can answer.
+    /// Prints `question` to standard output and reads one line. Returns `None` in JSON mode or if
+    /// standard input is not a terminal.
     pub fn ask(&self, question: &str) -> io::Result<Option<String>> {
         if !io::stdin().is_terminal() || self.wishes.json {
             return Ok(None);
@@ -147,11 +147,11 @@ fn columns(terminal: &Term) -> Option<usize> {
     terminal.size_checked().map(|(_, columns)| columns.into())
 }
 
-/// Colours, or none; and how much fits into a line.
+/// The colour setting and the line width of an output stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Paint {
     pub on: bool,
-    /// How wide the terminal is, where there is one.
+    /// The width of the terminal, or `None` if the stream is not a terminal.
     pub columns: Option<usize>,
 }
 

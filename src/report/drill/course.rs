@@ -1,5 +1,5 @@
-//! Owns what members did during a drill, as their witnesses told it line by line: who led when,
-//! and which rows were acknowledged. Must not know which fault there was.
+//! Reconstructs the timeline of a drill from the lines that each host's monitor printed: which
+//! member was the leader at each time, and which writes were acknowledged.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -7,9 +7,9 @@ use serde::Serialize;
 
 use crate::exec::Said;
 
-/// Longer apart, two lines of a host say nothing of the time between them.
+/// The longest interval between two lines of a host, in seconds, that counts as continuous.
 const APART: f64 = 1.0;
-/// Shorter states are noise.
+/// The minimum duration of a reported state, in seconds. Shorter states are noise.
 const SHORT: f64 = 0.5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -17,13 +17,13 @@ const SHORT: f64 = 0.5;
 pub enum State {
     Leads,
     Follows,
-    /// It runs, and has nobody to follow.
+    /// The member is running but has no leader to replicate from.
     Waits,
-    /// The host answers, and PostgreSQL does not.
+    /// The host responds, but PostgreSQL does not.
     Stopped,
-    /// Nothing comes from the host.
+    /// The host sends no output.
     Silent,
-    /// Rows are acknowledged.
+    /// Writes are being acknowledged.
     Writes,
 }
 
@@ -38,7 +38,7 @@ impl State {
         })
     }
 
-    /// `node2 leads`.
+    /// Returns the phrase that follows a host name, as in `node2 leads`.
     pub(super) fn words(self) -> &'static str {
         match self {
             Self::Leads => "leads",
@@ -51,7 +51,7 @@ impl State {
     }
 }
 
-/// Seconds in which a member stayed the same.
+/// An interval, in seconds, during which a state did not change.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Span {
     pub from: f64,
@@ -73,7 +73,7 @@ pub struct Course {
 }
 
 impl Course {
-    /// Until `now`, in seconds of the listener.
+    /// Builds the timeline up to `now`, which is in seconds on the listener's clock.
     pub fn of(said: &[Said], now: f64) -> Self {
         let mut course = Self::default();
         for said in said {
@@ -94,18 +94,21 @@ impl Course {
         self.writes.len()
     }
 
-    /// Rows that were acknowledged between these two moments.
+    /// Returns the numbers of the rows that were acknowledged between the times `from` and `to`.
     pub fn numbers(&self, from: f64, to: f64) -> impl Iterator<Item = u64> {
         self.writes.iter().filter(move |write| (from..to).contains(&write.at)).map(|write| write.number)
     }
 
-    /// Rows that were acknowledged and are not among those that are `there`.
+    /// Counts the acknowledged rows that are missing from `present`.
     pub fn lost(&self, there: &HashSet<u64>) -> usize {
         self.writes.iter().filter(|write| !there.contains(&write.number)).count()
     }
 
-    /// The longest time without an acknowledged row that ended after `since`, from and to. Hosts
-    /// in `without` may write to a leader that nobody else reaches.
+    /// Returns the start and end of the longest interval without an acknowledged write that ended
+    /// after `since`.
+    ///
+    /// Writes from `ignored_hosts` do not count, because those hosts may write to a leader that no
+    /// other host can reach.
     pub fn gap(&self, since: f64, without: &[String]) -> Option<(f64, f64)> {
         let writes = self.writes.iter().filter(|write| !without.contains(&write.host));
         let writes: Vec<f64> = writes.map(|write| write.at).collect();
@@ -115,7 +118,7 @@ impl Course {
             .max_by(|one, other| (one.1 - one.0).total_cmp(&(other.1 - other.0)))
     }
 
-    /// When rows were acknowledged.
+    /// Returns the intervals during which writes were acknowledged.
     pub(super) fn written(&self) -> Vec<Span> {
         let mut spans: Vec<Span> = Vec::new();
         for write in &self.writes {
@@ -127,7 +130,7 @@ impl Course {
         spans
     }
 
-    /// Seconds in which two members led at once.
+    /// Returns the number of seconds during which two members were leaders at the same time.
     pub fn two_leaders(&self) -> f64 {
         let leads = |spans: &Vec<Span>| {
             spans.iter().copied().filter(|span| span.state == State::Leads).collect::<Vec<_>>()
@@ -140,8 +143,8 @@ impl Course {
         pairs.sum()
     }
 
-    /// Whether for some seconds now one member leads, all others follow, and rows are
-    /// acknowledged.
+    /// Returns whether writes are being acknowledged and, for at least `seconds`, one member has
+    /// been the leader and all others have been replicas.
     pub fn well(&self, now: f64, seconds: f64) -> bool {
         let long = |span: &Span| now - span.from >= seconds;
         let last = |state: State| {
@@ -155,7 +158,7 @@ impl Course {
         written && last(State::Leads) == 1 && last(State::Follows) + 1 == self.members.len()
     }
 
-    /// What became of members after `since`, in order.
+    /// Returns the members' state changes after `since`, in chronological order.
     pub fn changes(&self, since: f64) -> Vec<(f64, &str, State)> {
         let mut all = Vec::new();
         for (host, spans) in &self.members {
@@ -175,7 +178,7 @@ fn extend(spans: &mut Vec<Span>, at: f64, state: State) {
     match spans.last_mut() {
         Some(last) if last.state == state => last.to = at,
         last => {
-            // The state before lasted until now, as far as anybody knows.
+            // Assume that the previous state lasted until this line.
             if let Some(last) = last {
                 last.to = at;
             }
@@ -184,7 +187,7 @@ fn extend(spans: &mut Vec<Span>, at: f64, state: State) {
     }
 }
 
-/// Nothing was heard since the last line, if that was long ago.
+/// Appends a `Silent` interval if the host's last line is more than [`MAX_SAMPLE_GAP_SECONDS`] old.
 fn silent(spans: &mut Vec<Span>, now: f64) {
     if let Some(last) = spans.last().copied().filter(|last| now - last.to > APART) {
         spans.push(Span { from: last.to, to: now, state: State::Silent });
@@ -195,7 +198,8 @@ fn silent(spans: &mut Vec<Span>, now: f64) {
 mod tests {
     use super::*;
 
-    /// Ten lines a second of a host, and a row in each.
+    /// Simulates a host that prints `line` and acknowledges a write ten times per second. `from`
+    /// and `to` are in tenths of a second.
     fn told(host: &str, from: u32, to: u32, line: &str) -> Vec<Said> {
         let said =
             |line: String, tenth: u32| Said { host: host.to_owned(), at: f64::from(tenth) / 10.0, line };
@@ -233,7 +237,7 @@ mod tests {
         assert_eq!((course.acknowledged(), course.lost(&there)), (450, 250));
     }
 
-    /// Rows that a host wrote to itself, behind the others' back, end no gap.
+    /// Writes that an isolated host makes to its own server do not end the downtime.
     #[test]
     fn a_host_that_is_cut_off_does_not_count() {
         let mut said = told("node1", 0, 200, "L");

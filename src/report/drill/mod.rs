@@ -1,5 +1,11 @@
-//! Owns how a drill went: the text, the JSON, the page with its chart. Must not know how the
-//! fault was made.
+//! Evaluates a drill and reports the result as text, JSON or an HTML page.
+//!
+//! A [`DrillTimeline`] reconstructs the members' states and the acknowledged writes from the hosts'
+//! output. A [`DrillReport`] combines the timeline with the injected fault and the rows that
+//! survived, and derives the downtime, the lost rows and the duration of any split brain. `page`
+//! draws the timeline as a chart.
+//!
+//! All times are in seconds on the listener's clock. The output shows them relative to the fault.
 
 mod course;
 mod page;
@@ -14,42 +20,45 @@ use serde_json::{Value, json};
 use super::page::count;
 use super::ui::Paint;
 
-/// Seconds in which a server that was frozen learns that another leads.
+/// The time that a frozen leader may take, after it resumes, to notice the new leader. A split
+/// brain of this length or longer fails the drill.
 const WAKES: f64 = 5.0;
 
-/// What a drill found out beside how writes went.
+/// The result of an additional check that a drill makes besides measuring writes.
 #[derive(Debug, Clone)]
 pub struct Proof {
     pub holds: bool,
-    /// A sentence.
+    /// A sentence that describes the result.
     pub says: String,
 }
 
 #[derive(Debug)]
 pub struct Drill {
     pub cluster: String,
-    /// As on the command line.
+    /// The name of the fault, as given on the command line.
     pub fault: String,
-    /// Hosts that had it.
+    /// The hosts on which the fault was injected.
     pub hit: Vec<String>,
-    /// When, in seconds of the course.
+    /// The time of the fault, in seconds on the timeline.
     pub at: f64,
-    /// All members were well again in the end.
+    /// Whether all members were healthy again at the end.
     pub whole: bool,
     pub course: Course,
-    /// Rows that are there in the end.
+    /// The numbers of the rows that exist at the end.
     pub rows: HashSet<u64>,
-    /// Seconds without a write that are expected; none where nobody can know.
+    /// The maximum expected downtime in seconds, or `None` if it cannot be predicted.
     pub expected: Option<u32>,
-    /// An acknowledged row is on two members.
+    /// Whether replication is synchronous, so that every acknowledged row is on two members.
     pub synchronous: bool,
     pub proof: Option<Proof>,
 }
 
 impl Drill {
-    /// Seconds in which nobody could write.
+    /// Returns the longest time without an acknowledged write, in seconds, or `None` if writes
+    /// never resumed.
     pub fn without_a_write(&self) -> Option<f64> {
-        // Machines without PostgreSQL may be hit, too.
+        // Check every member instead of comparing counts, because the fault may also affect hosts
+        // without PostgreSQL.
         let all = self.course.members.keys().all(|member| self.hit.contains(member));
         self.course.gap(self.at, if all { &[] } else { &self.hit }).map(|(from, to)| to - from)
     }
@@ -58,7 +67,7 @@ impl Drill {
         self.course.lost(&self.rows)
     }
 
-    /// Whether it went as the inventory promises.
+    /// Returns whether the cluster behaved as its inventory promises.
     pub fn passed(&self) -> bool {
         let soon = |gap: f64| self.expected.is_none_or(|expected| gap <= f64::from(expected));
         self.whole
@@ -91,7 +100,7 @@ impl Drill {
         format!("{changes}\n{}\n{verdict}\n", self.findings().join("\n"))
     }
 
-    /// A sentence each.
+    /// Returns the results of the drill, one sentence each.
     fn findings(&self) -> Vec<String> {
         let expected =
             self.expected.map_or_else(String::new, |most| format!("; at most {most} s are expected"));
@@ -125,7 +134,8 @@ mod tests {
     use super::*;
     use crate::exec::Said;
 
-    /// node1 leads until 10 s, and node2 from 30 s on; one row a second.
+    /// Returns a drill in which node1 is the leader until 10 s and node2 from 30 s, with one write
+    /// per second.
     fn drill(synchronous: bool, expected: Option<u32>) -> Drill {
         let mut said = Vec::new();
         for tick in (0..100_u32).chain(300..400) {

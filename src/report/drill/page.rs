@@ -1,5 +1,5 @@
-//! Owns drills as a page for a browser: a bar for each member, and one for the rows that were
-//! written. Must not know where it is kept.
+//! Renders drills as an HTML page, with a timeline bar for each member and one for the acknowledged
+//! writes.
 
 use minijinja::Error;
 use serde::Serialize;
@@ -11,11 +11,11 @@ use crate::report::markup::{filled, hash};
 const TEMPLATE: &str = include_str!("../markup/drill.html");
 const STYLE: &str = concat!(include_str!("../markup/page.css"), include_str!("../markup/drill.css"));
 
-/// Points of the chart.
+/// The width of the chart in SVG units, which the next two constants also use.
 const WIDTH: f64 = 1000.0;
 const NAMES: f64 = 110.0;
 const ROW: usize = 34;
-/// Seconds before the fault that are shown.
+/// The number of seconds before the fault that the chart shows.
 const BEFORE: f64 = 3.0;
 
 #[derive(Serialize)]
@@ -54,7 +54,7 @@ struct Bar {
     hint: String,
 }
 
-/// Seconds of the course as points of the chart.
+/// The mapping from timeline seconds to horizontal positions in the chart.
 struct Scale {
     from: f64,
     to: f64,
@@ -73,7 +73,8 @@ impl Scale {
     }
 }
 
-/// All of one cluster, in their order. `made`: when.
+/// Renders the drills of one cluster in the given order. `created_at` is the timestamp shown on the
+/// page.
 pub fn page(drills: &[Drill], made: &str) -> Result<String, Error> {
     let page = Page {
         cluster: drills.first().map_or("", |drill| &drill.cluster),
@@ -115,7 +116,7 @@ impl Drill {
     }
 }
 
-/// Round seconds, a dozen at most.
+/// Returns at most twelve evenly spaced axis ticks at round numbers of seconds.
 fn ticks(seconds: f64) -> impl Iterator<Item = u32> {
     let steps = [5, 10, 30, 60, 120, 300, 600];
     let step = steps.into_iter().find(|step| seconds / f64::from(*step) < 12.0).unwrap_or(3600);
