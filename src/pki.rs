@@ -1,5 +1,4 @@
-//! Owns certificates: the cluster's own authority, leaves, and what a PEM text
-//! says. Must not know where certificates lie on a host.
+//! Creates the cluster's CA, issues leaf certificates and parses PEM certificates.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -14,12 +13,12 @@ use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificat
 
 use crate::secret::Secret;
 
-/// Ten years: the authority outlives the machines it serves.
+/// The validity of the CA: ten years, so that it outlives the machines that it serves.
 const AUTHORITY_DAYS: u64 = 3650;
-/// Clocks of fresh machines may be behind by this much.
+/// How far certificates are backdated, because the clock of a new machine may be behind.
 const BACKDATE: Duration = Duration::from_hours(1);
 const DAY: u64 = 86_400;
-/// Bytes of a key's identifier that are shown.
+/// The number of bytes of a key identifier that are displayed.
 const ID: usize = 4;
 
 #[derive(Debug, thiserror::Error)]
@@ -30,37 +29,39 @@ pub enum PkiError {
     Leaf(rcgen::Error),
 }
 
-/// The cluster's certificate authority. Its key never leaves the control side.
+/// The cluster's CA. Its private key is never sent to a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Authority {
     pub cert_pem: String,
     pub key_pem: Secret,
 }
 
-/// What a leaf must say.
+/// The parameters of a leaf certificate to issue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LeafSpec {
-    /// No common name where `None`: etcd's gateway takes one for a user name.
+    /// The common name, if any. It is optional because etcd's gateway treats a common name as a
+    /// user name.
     pub common_name: Option<String>,
-    /// DNS names and addresses.
+    /// The subject alternative names: DNS names and IP addresses.
     pub names: Vec<String>,
-    /// `server`, `client`.
+    /// The extended key usages: `server`, `client` or both.
     pub usages: Vec<String>,
     pub days: u64,
 }
 
-/// What a certificate found on a host says.
+/// The attributes of a parsed certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Described {
     pub common_name: Option<String>,
-    /// Sorted, as in [`LeafSpec::names`].
+    /// The subject alternative names, sorted, in the format of [`LeafSpec::names`].
     pub names: Vec<String>,
     pub usages: Vec<String>,
-    /// Seconds since 1970.
+    /// The expiry time, in seconds since the Unix epoch.
     pub not_after: u64,
-    /// SHA-256 of the public key (DER), lower-case hex.
+    /// The SHA-256 hash of the DER-encoded public key, in lower-case hexadecimal.
     pub public_key: String,
-    /// Which key it says to be signed with, as [`Authority::id`].
+    /// The key identifier of the CA that the certificate claims as its issuer, in the format of
+    /// [`CertificateAuthority::id`].
     pub authority: Option<String>,
     der: Vec<u8>,
 }
@@ -79,7 +80,7 @@ fn params(now: u64, days: u64, common_name: Option<&str>) -> CertificateParams {
 }
 
 impl Authority {
-    /// Makes a new authority for the cluster `name`. `now` in seconds since 1970.
+    /// Generates a CA for the cluster `name`. `now` is in seconds since the Unix epoch.
     pub fn generate(name: &str, now: u64) -> Result<Self, PkiError> {
         let key = KeyPair::generate().map_err(PkiError::Authority)?;
         let mut params = params(now, AUTHORITY_DAYS, Some(&format!("{name} cluster authority")));
@@ -89,7 +90,7 @@ impl Authority {
         Ok(Self { cert_pem: cert.pem(), key_pem: Secret::new(key.serialize_pem()) })
     }
 
-    /// Issues a leaf; returns certificate and key as PEM.
+    /// Issues a leaf certificate and returns the certificate and its private key as PEM.
     pub fn issue(&self, leaf: &LeafSpec, now: u64) -> Result<(String, Secret), PkiError> {
         let key = KeyPair::from_pem(self.key_pem.expose()).map_err(PkiError::Authority)?;
         let issuer = Issuer::from_ca_cert_pem(&self.cert_pem, key).map_err(PkiError::Authority)?;
@@ -104,7 +105,8 @@ impl Authority {
         Ok((cert.pem(), Secret::new(key.serialize_pem())))
     }
 
-    /// Tells authorities of one cluster apart: the start of its key's identifier, hex.
+    /// Returns the start of the CA's key identifier in hexadecimal, which distinguishes the CAs of
+    /// one cluster.
     pub fn id(&self) -> Option<String> {
         let (_, pem) = x509_parser::pem::parse_x509_pem(self.cert_pem.as_bytes()).ok()?;
         let own = pem.parse_x509().ok()?;
@@ -114,8 +116,8 @@ impl Authority {
         })
     }
 
-    /// Whether this CA signed `leaf`. A CA that was recovered from the hosts without its key may
-    /// consist of several certificates.
+    /// Returns whether this CA signed `leaf`. A CA that was recovered from the hosts without its
+    /// key may consist of several certificates.
     pub fn signed(&self, leaf: &Described) -> bool {
         let Ok((_, leaf)) = X509Certificate::from_der(&leaf.der) else { return false };
         let mut own = Pem::iter_from_buffer(self.cert_pem.as_bytes()).map_while(Result::ok);
@@ -142,7 +144,7 @@ fn usage(word: &str) -> Option<ExtendedKeyUsagePurpose> {
     }
 }
 
-/// Reads a PEM certificate; `None` when it is none.
+/// Parses a PEM certificate, or returns `None` if the text is not a valid certificate.
 pub fn describe(pem: &str) -> Option<Described> {
     let (_, pem) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).ok()?;
     let cert = pem.parse_x509().ok()?;

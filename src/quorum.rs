@@ -1,16 +1,18 @@
-//! Owns what a majority is. Must not know whose votes are counted.
+//! Majority quorum arithmetic.
 
-/// Fewest of `all` votes that can decide.
+/// Returns the smallest number of votes out of `all` that forms a quorum.
 pub fn majority(all: usize) -> usize {
     all / 2 + 1
 }
 
-/// Votes that can be lost before nothing can be decided; negative when nothing can.
+/// Returns how many more votes can be lost without losing quorum. The result is negative if quorum
+/// is already lost.
 pub fn margin(alive: usize, all: usize) -> isize {
     alive.cast_signed() - majority(all).cast_signed()
 }
 
-/// Whether `alive` of `all` votes could lose more if the others were taken out.
+/// Returns whether removing the dead voters would let the cluster tolerate more failures. This is
+/// false without a quorum, because no voter can be removed then.
 pub fn gains(alive: usize, all: usize) -> bool {
     (0..margin(alive, alive)).contains(&margin(alive, all))
 }

@@ -1,5 +1,5 @@
-//! Owns what operating systems bring along: which versions their own packages
-//! have, and what such a version lacks. Must not know how any of it is installed.
+//! The package versions that each supported operating system release provides, and the features
+//! that older versions lack.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,44 +8,46 @@ use serde::{Deserialize, Serialize};
 use crate::facts::{Fact, Facts, Identity};
 use crate::inventory::{Host, Packages};
 
-/// Major and minor; what comes after never decides.
+/// A major and a minor version. The patch level never affects a decision.
 pub type Version = (u32, u32);
 
-/// What one release of an operating system has in its own archive.
+/// The contents of an operating system release's own package archive.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Release {
-    /// As [`Identity::system`] says it, and as playbooks name it.
+    /// The name of the release, as [`Identity::system`] returns it and playbooks use it.
     pub system: &'static str,
-    /// The one major version of `PostgreSQL`.
+    /// The only major version of PostgreSQL in the archive.
     pub postgres: u32,
     pub patroni: Version,
-    /// Roles whose packages it is known not to have.
+    /// The roles whose packages are known to be missing from the archive.
     pub lacks: &'static [&'static str],
 }
 
-/// From the archives' own lists: Debian's on 2026-11-21, Ubuntu's for 24.04.
+/// The known releases, from the package lists of Debian (as of 2026-11-21) and Ubuntu 24.04.
 pub const RELEASES: &[Release] = &[
     Release { system: "debian12", postgres: 15, patroni: (3, 0), lacks: &["timescaledb"] },
     Release { system: "debian13", postgres: 17, patroni: (4, 0), lacks: &[] },
     Release { system: "ubuntu2404", postgres: 16, patroni: (3, 2), lacks: &[] },
 ];
 
-/// What the `PostgreSQL` project's repository had on 2026-08-17, the same everywhere.
+/// The Patroni version in the PostgreSQL project's repository (PGDG) as of 2026-08-17, which is the
+/// same for every release.
 const PGDG_PATRONI: Version = (4, 1);
 
-/// Something that older versions of Patroni do not have.
+/// A feature that older versions of Patroni lack.
 #[derive(Debug)]
 pub struct Feature {
-    /// Patroni's own word for it, and how templates ask: `host.facts.services.patroni.NAME`.
+    /// Patroni's name for the feature. Templates test for it with
+    /// `host.facts.services.patroni.NAME`.
     pub name: &'static str,
     pub since: Version,
-    /// What follows where it is lacking.
+    /// The consequence of running without the feature.
     pub without: &'static str,
-    /// Whether that makes a difference for these hosts.
+    /// Returns whether the feature makes a difference for the given hosts.
     pub matters: fn(&[Host]) -> bool,
 }
 
-/// Patroni's release notes, by version.
+/// The version-dependent features, from Patroni's release notes.
 pub const FEATURES: &[Feature] = &[
     Feature {
         name: "failover_priority",
@@ -61,14 +63,15 @@ pub const FEATURES: &[Feature] = &[
     },
 ];
 
-/// Among those that may lead at all: 0 is known to every version.
+/// Returns whether the hosts that may become leader have different failover priorities. Priority 0
+/// is ignored because every Patroni version can exclude a member from failover.
 fn priorities_differ(hosts: &[Host]) -> bool {
     let mut priorities = hosts.iter().map(|host| host.failover_priority).filter(|priority| *priority > 0);
     let first = priorities.next();
     priorities.any(|priority| Some(priority) != first)
 }
 
-/// The systems that something is for: a list of them, or all but a list.
+/// A set of operating systems, given either as a list or as all except a list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Systems {
@@ -90,7 +93,7 @@ impl Systems {
         }
     }
 
-    /// Those of either.
+    /// Returns the systems that are in either set.
     #[must_use]
     pub fn or(&self, other: &Self) -> Self {
         match (self, other) {
@@ -104,15 +107,15 @@ impl Systems {
 }
 
 impl Release {
-    /// `None` for a system whose archive is not known here.
+    /// Returns the release that a host runs, or `None` if the release is not in [`RELEASES`].
     pub fn of(identity: &Identity) -> Option<&'static Self> {
         let system = identity.system();
         RELEASES.iter().find(|release| release.system == system)
     }
 }
 
-/// The Patroni that runs or will run on a host: the one installed, else the one
-/// that its archive has. `None` where neither is known.
+/// Returns the Patroni version that runs or will run on a host: the installed version, or else the
+/// version in its package source. Returns `None` if neither is known.
 pub fn patroni(facts: &Facts, packages: Packages) -> Option<Version> {
     let installed = facts.packages.get("patroni").and_then(Fact::present);
     let installed = installed.filter(|package| package.installed());
@@ -123,13 +126,14 @@ pub fn patroni(facts: &Facts, packages: Packages) -> Option<Version> {
     }
 }
 
-/// Features that this Patroni lacks; one that is not known counts as new.
+/// Returns the features that this Patroni version lacks. An unknown version is assumed to have all
+/// features.
 pub fn lacking(patroni: Option<Version>) -> impl Iterator<Item = &'static Feature> {
     FEATURES.iter().filter(move |feature| patroni.is_some_and(|version| version < feature.since))
 }
 
-/// What templates know of a host's programs, by their names. `setting` gives a text of the
-/// inventory by table and key.
+/// Returns the feature flags of a host's programs for use in templates, by program and feature
+/// name. `setting` looks up an inventory value by table and key.
 pub fn programs(
     facts: &Facts,
     setting: impl Fn(&str, &str) -> Option<String>,
@@ -139,13 +143,13 @@ pub fn programs(
     [("patroni", features(patroni(facts, packages)))].into()
 }
 
-/// Every feature by name, and whether this Patroni has it.
+/// Returns whether this Patroni version has each feature, by feature name.
 fn features(patroni: Option<Version>) -> BTreeMap<&'static str, bool> {
     let lacks = |feature: &Feature| lacking(patroni).any(|other| other.name == feature.name);
     FEATURES.iter().map(|feature| (feature.name, !lacks(feature))).collect()
 }
 
-/// The first two numbers of a Debian version: `1:3.0.2-1` is 3.0.
+/// Parses the first two numbers of a Debian package version. For example, `1:3.0.2-1` is 3.0.
 fn version(text: &str) -> Option<Version> {
     let upstream = text.split_once(':').map_or(text, |(_, rest)| rest);
     let mut numbers = upstream.split(|c: char| !c.is_ascii_digit()).map(str::parse);

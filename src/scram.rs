@@ -1,5 +1,5 @@
-//! Owns SCRAM-SHA-256 verifiers (RFC 5802, RFC 7677): what `PostgreSQL` keeps in
-//! place of a password. Must not know whose password it is.
+//! Creates and checks SCRAM-SHA-256 verifiers (RFC 5802, RFC 7677), which PostgreSQL stores instead
+//! of passwords.
 
 use data_encoding::{BASE64, HEXLOWER};
 use hmac::{Hmac, KeyInit as _, Mac as _};
@@ -8,20 +8,21 @@ use sha2::{Digest as _, Sha256};
 
 use crate::secret::Secret;
 
-/// `PostgreSQL`'s own default; every login pays for it on the client.
+/// PostgreSQL's default iteration count. The client repeats this work at every login.
 const ITERATIONS: u32 = 4096;
-/// More than this is no verifier anybody made for use: it would only cost time.
+/// The largest iteration count that is checked. A verifier with a higher count is not practical,
+/// and checking it would only waste time.
 const MOST_ITERATIONS: u32 = 1_000_000;
-/// Bytes of a salt, as `PostgreSQL` takes.
+/// The salt length in bytes, which is the length that PostgreSQL uses.
 const SALT: usize = 16;
 const PREFIX: &str = "SCRAM-SHA-256$";
 
-/// Why a password cannot be used.
+/// The reason why a password cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PasswordError {
     #[error("is empty")]
     Empty,
-    /// Others would have to be normalised as each client does (`SASLprep`).
+    /// Other characters would have to be normalized with `SASLprep` exactly as each client does.
     #[error("has other characters than printable ASCII ones")]
     NotAscii,
 }
@@ -32,7 +33,7 @@ fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
     mac.finalize().into_bytes().into()
 }
 
-/// A text that only whoever has the key could have made, in hexadecimal.
+/// Returns the HMAC-SHA-256 of `message` in hexadecimal.
 pub fn keyed(key: &Secret, message: &str) -> String {
     HEXLOWER.encode(&hmac(key.expose().as_bytes(), message.as_bytes()))
 }
@@ -49,7 +50,7 @@ fn make(password: &str, salt: &[u8], iterations: u32) -> Secret {
     ))
 }
 
-/// Refuses what would not mean the same to every client.
+/// Rejects a password that is empty or that clients might interpret differently.
 pub fn check(password: &str) -> Result<(), PasswordError> {
     if password.is_empty() {
         return Err(PasswordError::Empty);
@@ -58,9 +59,11 @@ pub fn check(password: &str) -> Result<(), PasswordError> {
     if plain { Ok(()) } else { Err(PasswordError::NotAscii) }
 }
 
-/// The verifier that `found` should be: `found` itself where it was made from
-/// `password`, else a new one. Its salt follows from `key`, which no host has,
-/// so the same question has the same answer and tells nothing of the password.
+/// Returns the desired verifier for `password`: `existing` if it matches the password, and
+/// otherwise a new verifier.
+///
+/// The salt of a new verifier is derived from `key`, which no host has. The result is therefore
+/// deterministic, and the salt reveals nothing about the password.
 pub fn verifier(
     password: &Secret,
     user: &str,
@@ -76,7 +79,8 @@ pub fn verifier(
     Ok(make(password.expose(), &salt[..SALT], ITERATIONS))
 }
 
-/// Whether `found` was made from `password`, by the salt and iterations in it.
+/// Returns whether `verifier` was derived from `password`, using the salt and iteration count that
+/// it contains.
 fn proves(found: &Secret, password: &Secret) -> bool {
     let parts = || -> Option<(u32, Vec<u8>)> {
         let (head, _) = found.expose().strip_prefix(PREFIX)?.split_once('$')?;
@@ -91,7 +95,7 @@ fn proves(found: &Secret, password: &Secret) -> bool {
 mod tests {
     use super::*;
 
-    /// The example of RFC 7677, as `PostgreSQL` would keep it.
+    /// The example from RFC 7677, in the format in which PostgreSQL stores it.
     const PENCIL: &str = "SCRAM-SHA-256$4096:W22ZaJ0SNY7soEsUEjb6gQ==$WG5d8oPm3OtcPnkdi4Uo7BkeZkBFzpcXkuLmtbsT4qY=:wfPLwcE6nTWhTAmQ7tl2KeoiWGPlZqQxSrmfPwDl2dU=";
 
     fn secret(text: &str) -> Secret {

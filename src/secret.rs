@@ -1,12 +1,11 @@
-//! Owns the type of a value that nobody may see.
-//! Must not know where secrets are kept nor which ones exist.
+//! A string type that keeps secret values out of logs and messages.
 
 use std::fmt;
 
 use zeroize::Zeroizing;
 
-/// A secret text. It has no `Display`, its `Debug` shows nothing, and its
-/// memory is wiped when it is dropped.
+/// A secret string. It does not implement `Display`, its `Debug` output omits the value, and its
+/// memory is zeroed on drop.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(Zeroizing<String>);
 
@@ -15,7 +14,7 @@ impl Secret {
         Self(Zeroizing::new(value.into()))
     }
 
-    /// The value itself. Each call is a place to look at in review.
+    /// Returns the secret value. Every call deserves attention in code review.
     pub fn expose(&self) -> &str {
         &self.0
     }

@@ -1,17 +1,17 @@
-//! Owns that equal things of many hosts lie in memory once. Must not know what they are.
+//! A copy-on-write pointer that lets many hosts share one allocation of an equal value.
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-/// One of many equal ones. Who changes it gets a copy of his own first.
+/// A reference-counted value that is cloned on mutation if it is shared.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Shared<T>(Arc<T>);
 
 impl<T: PartialEq> Shared<T> {
-    /// Gives up its own copy where one of `others` is equal.
+    /// Replaces this allocation with that of an equal value in `others`, if there is one.
     pub fn share<'a>(&mut self, mut others: impl Iterator<Item = &'a Self>)
     where
         T: 'a,

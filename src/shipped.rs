@@ -1,4 +1,4 @@
-//! Owns the files that come with the program. Must not know what they say.
+//! The built-in playbooks and templates that are embedded in the binary.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use crate::span::Source;
 static PLAYBOOKS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/playbooks");
 static TEMPLATES: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/templates");
 
-/// Texts by their path in the folder.
+/// Source files by their path relative to the playbook or template directory.
 pub type Files = BTreeMap<String, Arc<Source>>;
 
 pub fn playbooks() -> Files {

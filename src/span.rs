@@ -1,16 +1,16 @@
-//! Owns source files and places in them.
-//! Knows lines and columns; must not know what the text means.
+//! Source files and locations within them, for use in diagnostics.
 
 use std::ops::Range;
 use std::sync::Arc;
 
-/// A text the user wrote (or a built-in one), with the name to show for it.
+/// The text of a user-written or built-in file, with its display name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Source {
-    /// Path as the user typed it, or `built-in playbooks/etcd.toml`.
+    /// The path as the user typed it, or a name such as `built-in playbooks/etcd.toml`.
     pub name: String,
     pub text: String,
-    /// It came with the program, whatever it is called.
+    /// Whether the file is embedded in the binary. This flag is reliable, while a user's file could
+    /// imitate the name.
     pub built_in: bool,
 }
 
@@ -19,12 +19,12 @@ impl Source {
         Arc::new(Self { name: name.into(), text: text.into(), built_in: false })
     }
 
-    /// One of those in `folder` that came with the program.
+    /// Creates the source for the built-in file `name` in the directory `dir`.
     pub fn built_in(folder: &str, name: &str, text: &str) -> Arc<Self> {
         Arc::new(Self { name: format!("built-in {folder}/{name}"), text: text.to_owned(), built_in: true })
     }
 
-    /// Line and column of a byte offset, both from 1, the column in characters.
+    /// Returns the 1-based line and column of a byte offset. The column counts characters.
     pub fn line_column(&self, offset: usize) -> (usize, usize) {
         let mut end = offset.min(self.text.len());
         while !self.text.is_char_boundary(end) {
@@ -37,7 +37,7 @@ impl Source {
     }
 }
 
-/// A byte range in one source.
+/// A byte range in a source file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Place {
     pub source: Arc<Source>,
@@ -45,7 +45,7 @@ pub struct Place {
 }
 
 impl std::fmt::Display for Place {
-    /// `cluster.toml:23:7`
+    /// Formats the location as `cluster.toml:23:7`.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (line, column) = self.source.line_column(self.span.start);
         write!(f, "{}:{line}:{column}", self.source.name)

@@ -1,7 +1,7 @@
-//! Owns patterns with `*` and `?`, as known-hosts files and our flags have them.
-//! Must not know what is matched.
+//! Matches patterns with `*` and `?`, as used in known-hosts files and command-line flags.
 
-/// `*` is any text, `?` any one byte. Linear but for the last star.
+/// Returns whether `text` matches `pattern`, in which `*` matches any text and `?` matches any
+/// single byte. The search backtracks only to the most recent `*`.
 pub fn matches(pattern: &str, text: &str) -> bool {
     let (pattern, text) = (pattern.as_bytes(), text.as_bytes());
     let (mut p, mut t, mut star) = (0, 0, None);
@@ -31,7 +31,7 @@ mod tests {
 
     #[test]
     fn stars_and_question_marks() {
-        // pattern, text, matches
+        // Each case is a pattern, a text and the expected result.
         let cases = [
             ("*", "", true),
             ("", "", true),
