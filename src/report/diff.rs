@@ -9,6 +9,7 @@ use similar::udiff::UnifiedHunkHeader;
 
 use super::clean::clean;
 use super::key_diff::by_key;
+use super::page::count;
 use crate::facts::LARGEST_SHOWN;
 
 /// The maximum number of lines that are displayed for one diff or new file.
@@ -23,7 +24,7 @@ const PATIENCE: Duration = Duration::from_millis(300);
 /// unified diff. The caller must already have masked the secrets in both texts.
 pub fn changes(path: &str, old: &str, new: &str) -> String {
     if old == new {
-        return "only what is hidden here differs".to_owned();
+        return "only redacted values differ".to_owned();
     }
     let small = old.len().max(new.len()) <= LARGEST_SHOWN;
     let named = small.then(|| by_key(path, &clean(old), &clean(new))).flatten();
@@ -38,7 +39,7 @@ pub fn unified(old: &str, new: &str) -> String {
             length if length > LARGEST_SHOWN => format!("more than {LARGEST_SHOWN}"),
             length => length.to_string(),
         };
-        return format!("{} bytes become {} bytes", size(old), size(new));
+        return format!("too large to diff: {} bytes before, {} bytes after", size(old), size(new));
     }
     let (old, new) = (clean(old), clean(new));
     let text = hunks(&old, &new);
@@ -79,7 +80,7 @@ pub fn shorten(text: &str) -> String {
     let lines: Vec<&str> = text.lines().collect();
     let mut shown = lines[..lines.len().min(SHOWN)].join("\n");
     if lines.len() > SHOWN {
-        let _ = write!(shown, "\n... {} more lines", lines.len() - SHOWN);
+        let _ = write!(shown, "\n... {}", count(lines.len() - SHOWN, "more line"));
     }
     shown
 }

@@ -80,18 +80,18 @@ impl DriftReport {
     pub fn text(&self, paint: Paint) -> String {
         let mut text = String::new();
         let lists = [
-            (paint.red("Drift: the hosts moved away from what was last applied"), &self.drift),
+            (paint.red("Drift: changed outside hacluster since the last apply"), &self.drift),
             (paint.yellow("Pending: not applied yet"), &self.pending),
-            (paint.red("Not readable: nobody knows how these are"), &self.unreadable),
+            (paint.red("Unreadable: the current state could not be determined"), &self.unreadable),
         ];
-        let known = (paint.dim("Known: not counted until a day"), &self.known);
+        let known = (paint.dim("Known drift: ignored until its expiry date"), &self.known);
         for (title, findings) in lists.iter().chain([&known]).filter(|(_, findings)| !findings.is_empty()) {
             put(&mut text, title);
             text.push_str(&grouped(findings, paint));
             text.push('\n');
         }
         if !self.unwell.is_empty() {
-            put(&mut text, &paint.red("Unhealthy: `hacluster status` shows more"));
+            put(&mut text, &paint.red("Unhealthy: run `hacluster status` for details"));
             self.unwell.iter().for_each(|trouble| put(&mut text, &format!("  {}", clean_line(trouble))));
             text.push('\n');
         }
@@ -110,7 +110,7 @@ impl DriftReport {
         let counted = [
             (self.drift.len(), "drifted"),
             (self.pending.len(), "pending"),
-            (self.unreadable.len(), "not readable"),
+            (self.unreadable.len(), "unreadable"),
             (self.unwell.len(), "unhealthy"),
         ];
         let counted: Vec<String> =
@@ -118,13 +118,13 @@ impl DriftReport {
         let known = self.known.len();
         let known = if known > 0 { format!(", {known} known") } else { String::new() };
         let took = paint.dim(&format!(
-            "({:.1} s, {}, {} resources)",
+            "({:.1} s, {}, {})",
             self.seconds,
-            count(self.hosts, "host"),
-            self.resources
+            count(self.hosts, "node"),
+            count(self.resources, "resource")
         ));
         if counted.is_empty() {
-            let partial = if self.unreachable.is_empty() { "" } else { " on the hosts that answered" };
+            let partial = if self.unreachable.is_empty() { "" } else { " on the reachable nodes" };
             return format!("{}: {}{known}{partial}. {took}\n", self.cluster, paint.green("no drift"));
         }
         format!("{}: {}{known}. {took}\n", self.cluster, counted.join(", "))
@@ -207,20 +207,20 @@ mod tests {
             ..DriftReport::default()
         };
         insta::assert_snapshot!(report.text(Paint::default()), @"
-        Drift: the hosts moved away from what was last applied
+        Drift: changed outside hacluster since the last apply
           file:/etc/a on n1, n2: its content was edited
 
         Pending: not applied yet
           unit:b.service on n1: owes a restart (an apply was cut)
 
-        Not readable: nobody knows how these are
+        Unreadable: the current state could not be determined
           unit:c.service on n1 (systemctl did not answer)
 
-        ! n3 does not answer
+        ! n3 is unreachable
             n3: no route
             look at it
 
-        cold: 2 drifted, 1 pending, 1 not readable. (0.4 s, 2 hosts, 7 resources)
+        cold: 2 drifted, 1 pending, 1 unreadable. (0.4 s, 2 nodes, 7 resources)
         ");
         let types: Vec<String> = report.json().iter().map(|line| line["type"].to_string()).collect();
         assert_eq!(
@@ -230,12 +230,12 @@ mod tests {
         let known = vec![finding("n1", "file:/etc/a", "its content was edited", "until 2026-12-31: a trial")];
         let quiet = DriftReport { cluster: "cold".into(), known, hosts: 4, ..DriftReport::default() };
         insta::assert_snapshot!(quiet.text(Paint::default()), @"
-        Known: not counted until a day
+        Known drift: ignored until its expiry date
           file:/etc/a on n1: its content was edited (until 2026-12-31: a trial)
 
-        cold: no drift, 1 known. (0.0 s, 4 hosts, 0 resources)
+        cold: no drift, 1 known. (0.0 s, 4 nodes, 0 resources)
         ");
         let clean = DriftReport { cluster: "cold".into(), hosts: 4, ..DriftReport::default() };
-        assert_eq!(clean.text(Paint::default()), "cold: no drift. (0.0 s, 4 hosts, 0 resources)\n");
+        assert_eq!(clean.text(Paint::default()), "cold: no drift. (0.0 s, 4 nodes, 0 resources)\n");
     }
 }

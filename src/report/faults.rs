@@ -65,16 +65,16 @@ impl Losses {
         };
         let rows: Vec<Vec<String>> = self.rows.iter().map(row).collect();
         format!(
-            "\n{} votes {}: {} of {} decide, {} can be lost.\n{}{}\n",
+            "\n{} quorum is {} of {} (votes per host: {}); {} can be lost.\n{}{}\n",
             paint.bold(&format!("{}:", self.title)),
-            votes.layout(),
             votes.quorum(),
             votes.total(),
+            votes.layout(),
             votes.margin(),
             if rows.is_empty() {
                 String::new()
             } else {
-                aligned(&["LOST AT ONCE", "VOTES LEFT", "THEN"], &rows)
+                aligned(&["HOSTS LOST", "VOTES LEFT", "IMPACT"], &rows)
             },
             self.times,
         )
@@ -138,19 +138,19 @@ impl Faults {
         if rows.is_empty() {
             return String::new();
         }
-        format!("\n{}", aligned(&["SERVICE", "ON", "WHEN ONE HOST IS LOST"], &rows))
+        format!("\n{}", aligned(&["SERVICE", "RUNS ON", "IF ONE HOST IS LOST"], &rows))
     }
 
     pub fn text(&self, paint: Paint) -> String {
         if self.components.is_empty() {
-            return format!("{}: nothing votes here, so nothing fails over.\n", self.cluster);
+            return format!("{}: no component uses a quorum, so there is no failover.\n", self.cluster);
         }
         let components: String = self.components.iter().map(|losses| losses.text(paint)).collect();
         let services = self.services();
         format!(
-            "{}: what follows when hosts are lost\n{components}{services}\n\
-             A plain majority of the votes decides, nothing else. Hosts lost one after another\n\
-             count together: a dead member keeps its vote until somebody removes it.\n",
+            "{}: impact of host failures\n{components}{services}\n\
+             Quorum is always a simple majority of the votes. Successive failures add up,\n\
+             because a failed member still counts as a voter until it is removed.\n",
             self.cluster,
         )
     }

@@ -21,7 +21,7 @@ pub(super) fn by_key(path: &str, old: &str, new: &str) -> Option<String> {
     let changed = names.into_iter().map(|name| changed(name, old.values(name), new.values(name)));
     let lines: Vec<String> = changed.collect::<Option<Vec<_>>>()?.concat();
     if lines.is_empty() {
-        return Some("only comments, order or spaces differ".to_owned());
+        return Some("only comments, order or whitespace differ".to_owned());
     }
     Some(lines.join("\n"))
 }

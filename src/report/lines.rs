@@ -1,6 +1,7 @@
 //! Formats run events as the log lines that the terminal and plain reporters share.
 
 use super::clean::clean_line;
+use super::page::count;
 use super::ui::Paint;
 use crate::exec::{Deed, Event, Outcome};
 
@@ -20,15 +21,15 @@ pub(super) fn lasting(event: &Event, detail: Detail, paint: Paint) -> Option<Str
         // The command prints the summary itself.
         Event::Connecting { .. } | Event::Progress { .. } | Event::RunEnded { .. } => return None,
         Event::Connected { host, millis } | Event::Probed { host, millis } => {
-            let what = if matches!(event, Event::Connected { .. }) { "connected" } else { "read" };
+            let what = if matches!(event, Event::Connected { .. }) { "connected" } else { "gathered facts" };
             return detail.verbose.then(|| format!("{}: {what} in {millis} ms", clean_line(host)));
         }
         Event::Unreachable { host, kind, .. } => {
-            format!("{}: {}", clean_line(host), paint.yellow(kind.words()))
+            format!("{} {}", clean_line(host), paint.yellow(kind.words()))
         }
-        Event::RunStarted { run, total } => format!("Run {}: {total} steps", clean_line(run)),
+        Event::RunStarted { run, total } => format!("Run {}: {}", clean_line(run), count(*total, "step")),
         Event::Resumed { run, step } => {
-            format!("Run {} was cut at {}; going on there", clean_line(run), clean_line(step))
+            format!("Run {} was interrupted at {}; resuming from there", clean_line(run), clean_line(step))
         }
         Event::Locked { hosts } => format!("Locked {}", clean_line(&hosts.join(", "))),
         Event::BatchStarted { host, steps } => {
@@ -47,7 +48,7 @@ pub(super) fn lasting(event: &Event, detail: Detail, paint: Paint) -> Option<Str
         Event::Healthy { what, millis } => {
             format!("{}: {} after {}", clean_line(what), paint.green("healthy"), seconds(*millis))
         }
-        Event::Free { what, millis } => format!("{}: free after {}", clean_line(what), seconds(*millis)),
+        Event::Free { what, millis } => format!("{}: available after {}", clean_line(what), seconds(*millis)),
         Event::Note { text } => clean_line(text),
     };
     Some(line)
@@ -63,7 +64,7 @@ fn ended(
     let id = clean_line(id);
     Some(match outcome {
         Outcome::Changed => format!("{id}: {} after {}", paint.green(deed), seconds(millis)),
-        Outcome::Unchanged => return detail.verbose.then(|| format!("{id}: as it should be")),
+        Outcome::Unchanged => return detail.verbose.then(|| format!("{id}: unchanged")),
         Outcome::Failed { why } => format!("{id}: {} {}", paint.red("failed:"), clean_line(why)),
         Outcome::Skipped { because } => format!("{id}: {} {}", paint.yellow("skipped:"), clean_line(because)),
         Outcome::Deferred { because } => {

@@ -10,10 +10,10 @@ use crate::plan::UnreachableKind;
 /// `failure`.
 pub fn text(host: &str, identity: Option<&Identity>, away: UnreachableKind) -> String {
     let said = match identity {
-        None => format!("{}: who holds it is not known", away.words()),
+        None => format!("lock state unknown: the node {}", away.words()),
         Some(Identity { holder: Some(holder), .. }) => format!("held by {holder}"),
         Some(Identity { running: Some(left), .. }) => {
-            format!("free, but run {} was cut and left {left} running: the next run waits for it", left.run)
+            format!("free, but interrupted run {} left {left} running; the next run will wait for it", left.run)
         }
         Some(_) => "free".to_owned(),
     };
@@ -53,9 +53,9 @@ mod tests {
         let said = [None, Some(&held), Some(&left), Some(&Identity::default())]
             .map(|who| text("n1", who, UnreachableKind::Untrusted));
         insta::assert_snapshot!(said.concat(), @r"
-        n1: shows a host key that is not trusted: who holds it is not known
+        n1: lock state unknown: the node presents an untrusted host key
         n1: held by eve on laptop, hacluster apply, for 4 s, now at n1/package:a
-        n1: free, but run r1 was cut and left n1/package:a running: the next run waits for it
+        n1: free, but interrupted run r1 left n1/package:a running; the next run will wait for it
         n1: free
         ");
         assert_eq!(json("n1", Some(&held), UnreachableKind::Silent)["held_seconds"], 4);

@@ -27,7 +27,7 @@ impl Lost<'_> {
         match losses.rows.iter().find(|(row, _)| *row == loss) {
             Some((_, then)) => then,
             None if away().next().is_none() => "nothing changes",
-            None => "away until hosts return; where their disks are gone, restore a backup",
+            None => "unavailable until the hosts return; if their disks are lost, restore a backup",
         }
     }
 
@@ -40,7 +40,7 @@ impl Lost<'_> {
                 pods.map_or("nothing changes", |pods| self.voted(pods)).to_owned()
             }
             0 => "nothing changes".to_owned(),
-            _ if left.is_empty() => format!("away until {} returns", away.join(" or ")),
+            _ if left.is_empty() => format!("unavailable until {} returns", away.join(" or ")),
             _ => format!("runs on {}", left.join(", ")),
         }
     }
@@ -68,7 +68,7 @@ impl Lost<'_> {
             "{} without {}:\n\n{}",
             self.faults.cluster,
             self.hosts.join(", "),
-            aligned(&["WHAT", "THEN"], &rows)
+            aligned(&["COMPONENT", "IMPACT"], &rows)
         )
     }
 }

@@ -42,7 +42,7 @@ impl Picture {
     pub fn new(components: &[Component]) -> Self {
         Self::of(components, |component| Shape {
             name: component.name.clone(),
-            note: format!("{}, {}", count(component.hosts.len(), "host"), count(component.steps, "step")),
+            note: format!("{}, {}", count(component.hosts.len(), "node"), count(component.steps, "step")),
             hint: hint(component),
             look: "plain",
             link: None,

@@ -35,7 +35,7 @@ impl Plain {
             start: Instant::now(),
             busy: Busy::default(),
             waits: None,
-            last: "the lock was taken".to_owned(),
+            last: "the lock was acquired".to_owned(),
             running: false,
         };
         Arc::new(Self { detail, paint, state: Mutex::new(state) })
@@ -79,7 +79,7 @@ impl State {
                 self.waits = None;
             }
             // A wait that is still in progress will be reported again.
-            Event::StepEnded { id, .. } => (self.last, self.waits) = (format!("{id} ended"), None),
+            Event::StepEnded { id, .. } => (self.last, self.waits) = (format!("{id} finished"), None),
             Event::RunEnded { .. } => self.running = false,
             Event::Waiting { what, seen, .. } => self.waits = Some(format!("waiting for {what} ({seen})")),
             Event::Healthy { .. } | Event::Free { .. } => self.waits = None,
@@ -95,7 +95,7 @@ impl State {
         }
         let mut what: Vec<String> = self.busy.all().chain(self.waits.clone()).collect();
         if what.is_empty() {
-            what.push(format!("hosts are read again after {}", self.last));
+            what.push(format!("refreshing facts after {}", self.last));
         }
         let what = super::clean::clean_line(&what.join("; "));
         Some(format!("Still applying... [{}s elapsed] {what}", self.start.elapsed().as_secs()))
@@ -118,7 +118,7 @@ mod tests {
         assert_eq!(plain.state().still(), None);
         plain.state().take(&Event::waiting("the network", "who has 10.0.0.9?"));
         plain.state().take(&Event::RunStarted { run: "r1".into(), total: 2 });
-        let line = "Still applying... [0s elapsed] hosts are read again after the lock was taken";
+        let line = "Still applying... [0s elapsed] refreshing facts after the lock was acquired";
         assert_eq!(plain.state().still().as_deref(), Some(line));
         let batch =
             |host: &str| Event::BatchStarted { host: host.into(), steps: vec![format!("{host}/package:a")] };

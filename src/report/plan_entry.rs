@@ -7,7 +7,7 @@ use super::ui::Paint;
 use crate::resource::{Field, IN_FORCE, differences};
 
 /// The placeholder for the host name in an entry that covers several hosts.
-pub(super) const HOST: &str = "<host>";
+pub(super) const HOST: &str = "<node>";
 
 /// An action together with all hosts on which it is identical.
 pub(super) struct Entry<'a> {
@@ -129,9 +129,9 @@ pub(super) fn verb(sign: Sign) -> &'static str {
         Sign::Reload => " will reload",
         Sign::Replace => " must be replaced",
         Sign::Unreadable => " could not be read",
-        Sign::Refused => " is refused",
-        Sign::InTheWay => " is in the way",
-        Sign::Forget => " is only forgotten",
+        Sign::Refused => " is blocked",
+        Sign::InTheWay => " already exists and is unmanaged",
+        Sign::Forget => " will be left in place and no longer managed",
         _ => "",
     }
 }
@@ -151,12 +151,13 @@ fn field_text(sign: Sign, field: &Field) -> String {
     if field.name == IN_FORCE {
         let clauses: Vec<String> =
             differences(&field.from, &field.to).iter().map(|clause| clean_line(clause)).collect();
-        return format!("in force: {}", clauses.join("\n                "));
+        return format!("effective settings: {}", clauses.join("\n                          "));
     }
     if sign == Sign::Add || field.from.is_empty() {
         return format!("{} = {}", field.name, shown(&field.to));
     }
-    format!("{}: {} -> {}", field.name, shown(&field.from), shown(&field.to))
+    let pending = field.from.strip_prefix("owes a ").map(|action| format!("pending {action}"));
+    format!("{}: {} -> {}", field.name, shown(pending.as_ref().unwrap_or(&field.from)), shown(&field.to))
 }
 
 pub(super) fn diff_line(line: &str, paint: Paint) -> String {
@@ -173,6 +174,6 @@ mod tests {
     #[test]
     fn a_host_is_named_only_by_whole_words() {
         let general = |text| super::general(text, "node1");
-        assert_eq!(general("etcd-node1.env, node11/x:node1"), "etcd-<host>.env, node11/x:<host>");
+        assert_eq!(general("etcd-node1.env, node11/x:node1"), "etcd-<node>.env, node11/x:<node>");
     }
 }

@@ -70,7 +70,7 @@ impl<'a> Share<'a> {
             let name = |(of, name): &(Sign, String)| format!("{} {name}", sign(*of, Paint::default()));
             return names.iter().map(name).collect::<Vec<_>>().join(", ");
         }
-        let words = ["to add", "to change", "to remove", "known only later", "to forget"];
+        let words = ["to add", "to change", "to remove", "known after apply", "to forget"];
         let counted = counts(self.actions.iter().copied()).into_iter().zip(words);
         let said = counted.filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
         said.collect::<Vec<_>>().join(", ")
@@ -132,7 +132,7 @@ impl PlanReport {
         let rows = self.shares();
         let mut text = String::new();
         if !rows.is_empty() {
-            text = format!("\n{}", aligned(&["COMPONENT", "HOSTS", "SERVICES", "CHANGES"], &rows));
+            text = format!("\n{}", aligned(&["COMPONENT", "NODES", "SERVICES", "CHANGES"], &rows));
         }
         for away in &self.deferred {
             text += &format!("\n{} {} {}\n", paint.yellow("!"), clean_line(&away.host), away.kind.words());

@@ -20,7 +20,7 @@ impl PlanReport {
             text.push_str(&self.playbook(&actions, paint, verbose));
         }
         if text.contains(HOST) {
-            put(&mut text, &format!("\n{HOST} stands for each host's own name."));
+            put(&mut text, &format!("\n{HOST} stands for the name of each node."));
         }
         text.push_str(&self.deferred_text(paint));
         text.push_str(&self.effects_text(paint));
@@ -44,7 +44,7 @@ impl PlanReport {
             return String::new();
         }
         let said: String = self.effects.iter().map(|effect| format!("  {}.\n", clean_line(effect))).collect();
-        format!("\n{}\n{said}", paint.bold("What this does to the cluster:"))
+        format!("\n{}\n{said}", paint.bold("Impact on the cluster:"))
     }
 
     /// Lists the changes that were not selected, each with its reason.
@@ -52,7 +52,7 @@ impl PlanReport {
         let waiting: Vec<_> = self.selection.iter().flat_map(|selection| &selection.waiting).collect();
         let lines: String =
             waiting.iter().map(|w| format!("  {} ({})\n", clean_line(&w.id), clean_line(&w.why))).collect();
-        if lines.is_empty() { lines } else { format!("\nDeferred, because not selected:\n{lines}") }
+        if lines.is_empty() { lines } else { format!("\nDeferred (not selected):\n{lines}") }
     }
 
     /// Returns a line such as `3 of 9 changes selected (--on node1), 6 deferred.`, or an empty
@@ -79,25 +79,25 @@ impl PlanReport {
 
     /// Lists the reasons why `apply` will refuse the plan. They are printed last.
     fn refused(&self, paint: Paint) -> String {
-        let line = |why: &String| format!("{} {}\n", paint.red("Apply will refuse:"), clean_line(why));
+        let line = |why: &String| format!("{} {}\n", paint.red("Apply is blocked:"), clean_line(why));
         self.refusals.iter().map(line).collect()
     }
 
     fn last(&self, paint: Paint) -> String {
-        let took = format!("({:.1} s, {})", self.seconds, count(self.hosts.len(), "host"));
+        let took = format!("({:.1} s, {})", self.seconds, count(self.hosts.len(), "node"));
         if self.actions.is_empty() {
             let waiting = self.selection.as_ref().is_some_and(|selection| !selection.waiting.is_empty());
             let what = match (waiting, self.deferred.is_empty()) {
-                (true, _) => "Nothing to do in what was selected.",
+                (true, _) => "Nothing to do for the selected resources.",
                 (false, true) => "The cluster matches the configuration.",
-                (false, false) => "Nothing to do on the hosts that answered.",
+                (false, false) => "Nothing to do on the reachable nodes.",
             };
             return format!("{} {what} {}\n", paint.bold(&paint.green("No changes.")), paint.dim(&took));
         }
         let [add, change, remove, later, forget] = counts(&self.actions);
         let more =
             |count: usize, what: &str| if count > 0 { format!(" {count} {what}.") } else { String::new() };
-        let later = more(later, "known only later") + &more(forget, "to forget");
+        let later = more(later, "known after apply") + &more(forget, "to forget");
         let plan = paint.bold("Plan:");
         format!("{plan} {add} to add, {change} to change, {remove} to remove.{later} {}\n", paint.dim(&took))
     }
@@ -135,7 +135,7 @@ impl PlanReport {
         let mut hosts = hosts.to_vec();
         hosts.sort_by_key(|name| self.hosts.iter().position(|host| host == name));
         if hosts.len() > 2 && hosts.len() == self.hosts.len() {
-            return format!("all {} hosts", hosts.len());
+            return format!("all {} nodes", hosts.len());
         }
         if hosts.len() > NAMED {
             return format!("{} and {} more", hosts[..NAMED].join(", "), hosts.len() - NAMED);

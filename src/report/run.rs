@@ -41,15 +41,16 @@ pub fn text(summary: &Summary, paint: Paint) -> String {
     }
     let many = summary.skipped.len() > NAMED;
     if many {
-        let counted = summary.skipped_of.iter().map(|(playbook, number)| format!("{number} of {playbook}"));
+        let counted = summary.skipped_of.iter().map(|(playbook, number)| format!("{number} in {playbook}"));
         let counted = clean_line(&counted.collect::<Vec<_>>().join(", "));
-        put(&mut text, &format!("\n{}, as they need what failed: {counted}", paint.yellow("Skipped")));
+        put(&mut text, &format!("\n{} because a dependency failed: {counted}", paint.yellow("Skipped")));
     }
     let skipped = if many { &[][..] } else { &summary.skipped };
     for (title, list) in [("Skipped", skipped), ("Deferred", &summary.deferred)] {
         for (why, ids) in by_reason(list) {
             let why = why.lines().next().unwrap_or_default();
-            put(&mut text, &format!("\n{}: {}\n    {}", paint.yellow(title), clean_line(why), named(&ids)));
+            put(&mut text, &format!("\n{} (cause: {}):", paint.yellow(title), clean_line(why)));
+            put(&mut text, &format!("    {}", named(&ids)));
         }
     }
     if !summary.left.is_empty() {
@@ -57,7 +58,7 @@ pub fn text(summary: &Summary, paint: Paint) -> String {
         put(
             &mut text,
             &format!(
-                "\n{} these still differ after the run; their steps are not idempotent, please report it:\n    {}",
+                "\n{} these resources still differ after the run, so their steps are not idempotent; please report this:\n    {}",
                 paint.red("bug:"),
                 named(&ids)
             ),
@@ -80,7 +81,7 @@ fn last(summary: &Summary, paint: Paint) -> String {
     }
     let whole = summary.failed.is_empty() && summary.skipped.is_empty() && summary.left.is_empty();
     let word = match (summary.interrupted, whole) {
-        (true, _) => paint.yellow("Apply interrupted: the next run goes on here."),
+        (true, _) => paint.yellow("Apply interrupted: the next run resumes from here."),
         (false, true) => paint.green("Apply complete!"),
         (false, false) => paint.red("Apply incomplete."),
     };
@@ -137,7 +138,7 @@ mod tests {
         error: n1/package:0, n1/package:1, n1/package:2, n1/package:3, n1/package:4, n1/package:5, n1/package:6, n1/package:7 and 2 more failed:
             odd: no port is free
 
-        Skipped, as they need what failed: 3 of etcd, 6 of patroni
+        Skipped because a dependency failed: 3 in etcd, 6 in patroni
 
         Apply incomplete. 0 added, 0 changed, 0 removed, 10 failed, 9 skipped. (0.0 s, run r1)
         ");
@@ -165,7 +166,7 @@ mod tests {
             Job failed
             exit 1
 
-        Skipped: n1/unit:a
+        Skipped (cause: n1/unit:a):
             n1/unit:b, n1/unit:c
 
         Apply incomplete. 1 added, 1 changed, 1 removed, 1 failed, 2 skipped. (12 s, run r1)

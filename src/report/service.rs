@@ -35,7 +35,7 @@ impl Service {
                 .collect();
             let more = if other.is_empty() { String::new() } else { format!(": {}", other.join(", ")) };
             let well = same.len() - other.len();
-            let line = format!("{:<width$} {well} of {} well", same[0].component, same.len());
+            let line = format!("{:<width$} {well} of {} healthy", same[0].component, same.len());
             // The details can be dropped if they do not fit, because the problem list below repeats
             // them.
             let fits = line.chars().count() + more.chars().count() <= WIDTH;

@@ -92,11 +92,11 @@ impl Status {
             put(&mut text, &clean_line(&line));
         }
         for (host, unit, word) in &self.debts {
-            let line = format!("owes            {host}: {unit} owes a {word}");
+            let line = format!("action needed   {host}: {unit} has a pending {word}");
             put(&mut text, &paint.yellow(&clean_line(&line)));
         }
         for sentence in &self.owes {
-            put(&mut text, &format!("owes            {}", clean_line(sentence)));
+            put(&mut text, &format!("action needed   {}", clean_line(sentence)));
         }
         text + &self.verdict(paint)
     }
@@ -104,20 +104,20 @@ impl Status {
     fn table(&self) -> String {
         let cell = |value: Option<&Value>| match value {
             Some(Value::String(text)) if !text.is_empty() => text.clone(),
-            Some(Value::Bool(true)) => "holds".to_owned(),
+            Some(Value::Bool(true)) => "yes".to_owned(),
             _ => "-".to_owned(),
         };
         let row = |member: &Member| {
             let host = match &member.by {
-                Some(by) => format!("{} (by {by}'s word)", member.host),
-                None if !member.answers => format!("{} (away)", member.host),
+                Some(by) => format!("{} (reported by {by})", member.host),
+                None if !member.answers => format!("{} (unreachable)", member.host),
                 None => member.host.clone(),
             };
             let cells = self.columns.iter().map(|(_, key)| cell(member.cells.get(key)));
             std::iter::once(host).chain(cells).collect()
         };
         let heads: Vec<&str> =
-            std::iter::once("HOST").chain(self.columns.iter().map(|(head, _)| *head)).collect();
+            std::iter::once("NODE").chain(self.columns.iter().map(|(head, _)| *head)).collect();
         aligned(&heads, &self.members.iter().map(row).collect::<Vec<_>>())
     }
 
@@ -130,9 +130,9 @@ impl Status {
         }
         let (word, more) = match (self.troubles.is_empty(), self.unknown.is_empty()) {
             (false, _) => (paint.red("unhealthy"), ""),
-            (true, false) => (paint.yellow("not known whether it is healthy"), ""),
+            (true, false) => (paint.yellow("health unknown"), ""),
             (true, true) if self.unreachable.is_empty() => (paint.green("healthy"), "."),
-            (true, true) => (paint.green("healthy"), ", as far as hosts answered."),
+            (true, true) => (paint.green("healthy"), ", but some nodes could not be checked."),
         };
         put(&mut text, &format!("\n{}: {word}{more}", self.cluster));
         for trouble in self.troubles.iter().chain(&self.unknown) {
@@ -163,12 +163,12 @@ mod tests {
             ..Section::default()
         });
         insta::assert_snapshot!(status.text(Paint::default()), @"
-        HOST   PART    VIP
-        node1  leader  holds
+        NODE   PART    VIP
+        node1  leader  yes
         node2  -       -
 
         leader          node1
-        owes            node2: patroni.service owes a restart
+        action needed   node2: patroni.service has a pending restart
 
         cold: healthy.
         ");

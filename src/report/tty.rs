@@ -47,7 +47,7 @@ impl Tty {
     pub(super) fn event(&self, event: &Event) {
         match event {
             Event::Connecting { host } => self.busy(host, "connecting"),
-            Event::Connected { host, .. } => self.busy(host, "reading"),
+            Event::Connected { host, .. } => self.busy(host, "gathering facts"),
             Event::Probed { host, .. } => self.idle(host),
             Event::BatchStarted { .. }
             | Event::Progress { .. }

@@ -41,12 +41,12 @@ impl State {
     /// Returns the phrase that follows a host name, as in `node2 leads`.
     pub(super) fn words(self) -> &'static str {
         match self {
-            Self::Leads => "leads",
-            Self::Follows => "follows",
-            Self::Waits => "waits for a leader",
-            Self::Stopped => "has no PostgreSQL that answers",
-            Self::Silent => "does not answer",
-            Self::Writes => "acknowledged",
+            Self::Leads => "is the primary",
+            Self::Follows => "is a replica",
+            Self::Waits => "is waiting for a primary",
+            Self::Stopped => "is up, but PostgreSQL is not responding",
+            Self::Silent => "is unreachable",
+            Self::Writes => "writes acknowledged",
         }
     }
 }
@@ -227,7 +227,12 @@ mod tests {
                 .iter()
                 .map(|(at, host, state)| format!("{at:.0} {host} {}", state.words()))
                 .collect::<Vec<_>>(),
-            ["10 node1 does not answer", "10 node2 waits for a leader", "25 node2 leads", "30 node1 follows"]
+            [
+                "10 node1 is unreachable",
+                "10 node2 is waiting for a primary",
+                "25 node2 is the primary",
+                "30 node1 is a replica"
+            ]
         );
         let (from, to) = course.gap(10.0, &[]).unwrap();
         assert_eq!(((from * 10.0).round(), (to * 10.0).round()), (99.0, 250.0));

@@ -96,30 +96,29 @@ impl Drill {
             .into_iter()
             .map(|(at, host, state)| line(at, format!("{host} {}", state.words())))
             .collect();
-        let verdict = if self.passed() { paint.green("As expected.") } else { paint.red("Not as expected.") };
+        let verdict = if self.passed() { paint.green("Drill passed.") } else { paint.red("Drill failed.") };
         format!("{changes}\n{}\n{verdict}\n", self.findings().join("\n"))
     }
 
     /// Returns the results of the drill, one sentence each.
     fn findings(&self) -> Vec<String> {
         let expected =
-            self.expected.map_or_else(String::new, |most| format!("; at most {most} s are expected"));
+            self.expected.map_or_else(String::new, |most| format!(" (expected: at most {most} s)"));
         let gap = self.without_a_write().map_or_else(
-            || "Nobody could write again.".to_owned(),
-            |gap| format!("Nobody could write for {gap:.1} s{expected}."),
+            || "Writes never resumed.".to_owned(),
+            |gap| format!("Write downtime: {gap:.1} s{expected}."),
         );
         let lost = match (self.lost(), self.synchronous) {
             (0, _) => "none".to_owned(),
-            (lost, true) => format!("{lost}, in spite of synchronous = true"),
+            (lost, true) => format!("{lost}, despite synchronous = true"),
             (lost, false) => {
-                format!("{lost}. Synchronous replication prevents this while a standby is available")
+                format!("{lost}. Synchronous replication prevents this while a replica is available")
             }
         };
-        let rows =
-            format!("{} were acknowledged. Lost of them: {lost}.", count(self.course.acknowledged(), "row"));
+        let rows = format!("{} acknowledged, lost: {lost}.", count(self.course.acknowledged(), "row"));
         let two = self.course.two_leaders();
-        let two = (two >= 0.1).then(|| format!("For {two:.1} s two servers took themselves for the leader."));
-        let ill = "Not all members are well again: `hacluster status` shows them.";
+        let two = (two >= 0.1).then(|| format!("Split brain: two servers acted as primary for {two:.1} s."));
+        let ill = "Not all members have recovered. Run `hacluster status` for details.";
         let proof = self.proof.iter().map(|proof| proof.says.clone());
         proof.chain([gap, rows]).chain(two).chain((!self.whole).then(|| ill.to_owned())).collect()
     }
@@ -166,13 +165,13 @@ mod tests {
     #[test]
     fn it_says_how_long_nobody_could_write_and_what_is_lost() {
         insta::assert_snapshot!(drill(false, Some(31)).text(Paint::default()), @r"
-           0.1 s  node1 does not answer
-           0.1 s  node2 does not answer
-          20.2 s  node2 leads
+           0.1 s  node1 is unreachable
+           0.1 s  node2 is unreachable
+          20.2 s  node2 is the primary
 
-        Nobody could write for 21.0 s; at most 31 s are expected.
-        20 rows were acknowledged. Lost of them: 1. Synchronous replication prevents this while a standby is available.
-        As expected.
+        Write downtime: 21.0 s (expected: at most 31 s).
+        20 rows acknowledged, lost: 1. Synchronous replication prevents this while a replica is available.
+        Drill passed.
         ");
         assert!(drill(false, Some(31)).passed() && drill(false, None).passed());
         assert!(!drill(false, Some(20)).passed(), "it took 21 s");

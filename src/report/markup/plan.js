@@ -17,7 +17,8 @@ const sift = () => {
     }
     part.hidden = !some;
   }
-  field("count").textContent = shown === all ? `${all} entries` : `${shown} of ${all} entries`;
+  const total = all === 1 ? "1 entry" : `${all} entries`;
+  field("count").textContent = shown === all ? total : `${shown} of ${total}`;
 };
 for (const input of [host, component, text]) input.addEventListener("input", sift);
 document.forms[0].addEventListener("submit", (event) => event.preventDefault());
