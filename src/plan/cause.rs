@@ -88,9 +88,7 @@ pub fn reason(
         return gone.reason.clone();
     }
     match (cause(assessment, ledger), ledger) {
-        (Cause::Drift, _) | (Cause::Both, None) => {
-            "the host moved away from what was last applied".to_owned()
-        }
+        (Cause::Drift, _) | (Cause::Both, None) => "drift: changed outside hacluster".to_owned(),
         (Cause::Unknown, _) | (Cause::Pending, None) => FIRST.to_owned(),
         (Cause::Pending, Some(ledger)) if !ledger.resources.contains_key(&*assessment.id) => FIRST.to_owned(),
         (cause, Some(ledger)) => {
@@ -100,7 +98,7 @@ pub fn reason(
             } else {
                 format!("because {}", changed.join(", "))
             };
-            if cause == Cause::Both { format!("{why}; the host moved too") } else { why }
+            if cause == Cause::Both { format!("{why}; also changed outside hacluster") } else { why }
         }
     }
 }

@@ -53,14 +53,14 @@ fn sentence(group: GroupId, assessed: &[&Assessment], resources: &[Resource], vi
     let costs = isize::from(assessed.iter().any(|a| group.member_healthy(&a.host, None, view)));
     if !group.formed(view) {
         let how = match group.formation() {
-            Formation::Together => "together, then one gate",
-            Formation::Seeded => "the preferred member first, then the others",
-            Formation::InTurn => "one after the other",
+            Formation::Together => "together, followed by one health check",
+            Formation::Seeded => "with the preferred member, followed by the others",
+            Formation::InTurn => "one at a time",
         };
-        return format!("{name} is formed: its members start {how}");
+        return format!("{name} is bootstrapped: its members start {how}");
     }
     if !group.healthy(view) && assessed.iter().all(|a| a.change.to("state") == Some("active")) {
-        return format!("{name}: its members are off, and start together");
+        return format!("{name}: its members are stopped and will be started together");
     }
     let restarts = || assessed.iter().copied().filter(|a| a.restarts());
     let member = |a: &Assessment| resources[a.index].item.clone();
@@ -69,10 +69,10 @@ fn sentence(group: GroupId, assessed: &[&Assessment], resources: &[Resource], vi
     let last = last.map(|h| format!(", {} last, after a {} to {}", h.from, h.word, h.to)).unwrap_or_default();
     match group.tally(view) {
         Some(votes) => format!(
-            "{name}: {count} {steps}{why}, one at a time behind its health{last}; votes that may be lost: {} before, {} during",
+            "{name}: {count} {steps}{why}, one at a time with a health check after each{last}; member failures tolerated: {} before, {} during",
             votes.spare(0),
             votes.spare(costs)
         ),
-        None => format!("{name}: {count} {steps}, one at a time behind its health, the leader last"),
+        None => format!("{name}: {count} {steps}, one at a time with a health check after each, leader last"),
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn sentences(plan: &Plan, resources: &[Resource], view: &View) -> Vec
     let whole: BTreeSet<GroupId> =
         gone.iter().filter(|(.., rolling)| !rolling).map(|(group, ..)| *group).collect();
     let mut said: Vec<String> =
-        whole.iter().map(|group| format!("{} goes as a whole, with all its members", group.word())).collect();
+        whole.iter().map(|group| format!("{} is removed entirely, with all its members", group.word())).collect();
     let taken = plan.changes().filter(|a| a.kind.manage().takes_members_out());
     let taken: Vec<&str> =
         taken.filter_map(|a| a.change.to("removes")).flat_map(str::split_whitespace).collect();
@@ -130,7 +130,7 @@ mod tests {
         patroni does without nas; standbys that stream: 3 before, 2 after
         etcd does without node1; votes: 5 before, 4 after; votes that may be lost: 1 before, 0 after
         patroni does without node1; node1 leads: another takes over, some seconds without writes; standbys that stream: 3 before, 2 after
-        patroni goes as a whole, with all its members
+        patroni is removed entirely, with all its members
         ");
         assert_eq!(said(&[]), "");
         let file = json!({ "file": { "path": "/etc/patroni.yml", "content": "" } });

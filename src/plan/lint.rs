@@ -50,8 +50,8 @@ fn problem(
     let line = finding.line.checked_sub(1).and_then(|at| text.lines().nth(at));
     let place = template.and_then(|name| renderer.place(name, line?));
     let place = place.unwrap_or_else(|| Place::clone(&resource.place));
-    let at = if finding.line > 0 { format!(", line {}", finding.line) } else { String::new() };
-    let said = format!("{}{at}, would be wrong: {}", resource.id, finding.what);
+    let at = if finding.line > 0 { format!(" at line {}", finding.line) } else { String::new() };
+    let said = format!("{} would be invalid{at}: {}", resource.id, finding.what);
     let said = secrets.map_or_else(|| said.clone(), |secrets| secrets.mask().hide(&said));
     Problem::error(&place.source, "HAC-E096", place.span, said).help(finding.fix.clone())
 }

@@ -22,23 +22,23 @@ impl Outdated {
         let Self { host, given, own } = self;
         if given > own {
             format!(
-                "generation {own} of the secrets is here, and {host} was given generation {given}: \
-                 somebody changed them since; nothing was done"
+                "the local secrets (generation {own}) are older than those applied to {host} \
+                 (generation {given}); nothing was changed"
             )
         } else {
             format!(
-                "generation {own} of the secrets is here, and did not come of the generation {given} that {host} was given: \
-                 two people changed the same ones; nothing was done"
+                "the local secrets (generation {own}) have diverged from those applied to {host} \
+                 (generation {given}): two copies were edited independently; nothing was changed"
             )
         }
     }
 
     pub fn hint(&self) -> String {
-        let newest = "take the newest secrets file: `git pull` where it is in git, else copy it from whoever applied last";
+        let newest = "get the latest secrets file with `git pull`, or copy it from the machine that ran the last apply";
         if self.given > self.own {
             newest.to_owned()
         } else {
-            format!("{newest}; then make your own change in it once more")
+            format!("{newest}; then repeat your change")
         }
     }
 }
@@ -94,16 +94,16 @@ mod tests {
             assert_eq!(said(&hosts, own), None);
         }
         insta::assert_snapshot!(said(&hosts, &first).unwrap(), @"
-        generation 0 of the secrets is here, and n2 was given generation 1: somebody changed them since; nothing was done
-        take the newest secrets file: `git pull` where it is in git, else copy it from whoever applied last
+        the local secrets (generation 0) are older than those applied to n2 (generation 1); nothing was changed
+        get the latest secrets file with `git pull`, or copy it from the machine that ran the last apply
         ");
         let more = [("n1", Some(&settled)), ("n2", Some(&turned))];
-        assert!(said(&more, &first).unwrap().contains("n1 was given generation 2"));
-        assert!(said(&more, &turned).unwrap().contains("and n1 was given generation 2"));
+        assert!(said(&more, &first).unwrap().contains("applied to n1 (generation 2)"));
+        assert!(said(&more, &turned).unwrap().contains("applied to n1 (generation 2)"));
         let other = first.rotated(&["postgres.replication"]);
         insta::assert_snapshot!(said(&hosts, &other).unwrap(), @"
-        generation 1 of the secrets is here, and did not come of the generation 1 that n2 was given: two people changed the same ones; nothing was done
-        take the newest secrets file: `git pull` where it is in git, else copy it from whoever applied last; then make your own change in it once more
+        the local secrets (generation 1) have diverged from those applied to n2 (generation 1): two copies were edited independently; nothing was changed
+        get the latest secrets file with `git pull`, or copy it from the machine that ran the last apply; then repeat your change
         ");
         // A ledger that records no generation is ignored.
         assert_eq!(said(&[("n1", None), ("n2", Some(&first))], &first), None);

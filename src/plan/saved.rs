@@ -62,16 +62,16 @@ pub struct SavedChange {
 /// The reason why a saved plan cannot be applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Stale {
-    #[error("it was made for the cluster {0}")]
+    #[error("it was created for cluster {0}")]
     Cluster(String),
-    #[error("hacluster {0} made it, and this is {this}", this = env!("CARGO_PKG_VERSION"))]
+    #[error("it was created by hacluster {0}, but this is version {this}", this = env!("CARGO_PKG_VERSION"))]
     Program(String),
-    #[error("it was made with other secrets")]
+    #[error("it was created with different secrets")]
     Secrets,
-    #[error("it is not as it was saved: somebody changed the file, or it was damaged")]
+    #[error("the file was modified or corrupted after it was saved")]
     Tampered,
     /// The configuration inputs with these names have changed.
-    #[error("the configuration changed since it was made: {}", .0.join(", "))]
+    #[error("the configuration has changed since it was created: {}", .0.join(", "))]
     Configuration(Vec<String>),
 }
 
@@ -122,14 +122,14 @@ impl Saved {
 
     pub fn read(text: &str) -> Result<Self, String> {
         let value: serde_json::Value =
-            serde_json::from_str(text).map_err(|_| "it is no saved plan".to_owned())?;
+            serde_json::from_str(text).map_err(|_| "not a saved plan".to_owned())?;
         match value["hacluster_plan"].as_u64() {
-            None => Err("it is no saved plan".to_owned()),
+            None => Err("not a saved plan".to_owned()),
             Some(version) if version != u64::from(VERSION) => {
-                Err(format!("it is a saved plan of version {version}; this hacluster reads {VERSION}"))
+                Err(format!("unsupported saved plan format version {version} (expected {VERSION})"))
             }
             Some(_) => {
-                serde_json::from_value(value).map_err(|error| format!("it is a damaged plan: {error}"))
+                serde_json::from_value(value).map_err(|error| format!("corrupt saved plan: {error}"))
             }
         }
     }

@@ -104,10 +104,10 @@ impl Selection {
             return Some(format!("{host} was not selected with --on"));
         }
         if self.saved.as_ref().is_some_and(|saved| !saved.contains(&*resource.id)) {
-            return Some("it is not in the saved plan".to_owned());
+            return Some("not in the saved plan".to_owned());
         }
         let pattern = self.wish.exclude.iter().find(|pattern| means(pattern, resource))?;
-        Some(format!("left out with --exclude {pattern}"))
+        Some(format!("excluded by --exclude {pattern}"))
     }
 }
 
@@ -124,15 +124,15 @@ fn means(pattern: &str, resource: &Resource) -> bool {
 }
 
 fn unknown(flag: &str, pattern: &str, resources: &[Resource]) -> Unknown {
-    let message = format!("{flag} {pattern}: nothing in this cluster is called so");
+    let message = format!("{flag} {pattern}: no resource, step or playbook matches");
     let known: BTreeSet<String> = resources.iter().flat_map(names).collect();
     let playbooks: BTreeSet<&str> =
         resources.iter().map(|r| r.playbook.as_str()).filter(|name| !name.is_empty()).collect();
     let playbooks = playbooks.into_iter().collect::<Vec<_>>().join(", ");
     let forms = || {
         format!(
-            "it takes an id as plan prints it (NODE/KIND:NAME), KIND:NAME, PLAYBOOK/STEP, or a playbook \
-             ({playbooks}); * and ? stand for any text"
+            "use a resource id as shown by plan (NODE/KIND:NAME), KIND:NAME, PLAYBOOK/STEP, or a playbook \
+             ({playbooks}); * and ? are wildcards"
         )
     };
     let near = nearest(pattern, known.iter().map(String::as_str));
@@ -156,13 +156,13 @@ fn hosts_of(pattern: &str, hosts: &[Host]) -> Result<Vec<String>, Unknown> {
             for role in hosts.iter().flat_map(|host| &host.roles) {
                 known.extend(Some(*role).filter(|role| !known.contains(role)));
             }
-            (format!("no host has the role {role}"), known)
+            (format!("no node has the role {role}"), known)
         }
-        None => (format!("there is no host {pattern}"), hosts.iter().map(|h| h.name.as_str()).collect()),
+        None => (format!("no node matches {pattern}"), hosts.iter().map(|h| h.name.as_str()).collect()),
     };
     let hint = match nearest(pattern.trim_start_matches('@'), known.iter().copied()) {
-        Some(near) => format!("did you mean {near}? Known here: {}", known.join(", ")),
-        None => format!("known here: {}", known.join(", ")),
+        Some(near) => format!("did you mean {near}? Valid values: {}", known.join(", ")),
+        None => format!("valid values: {}", known.join(", ")),
     };
     Err(Unknown { message: format!("--on {pattern}: {what}"), hint })
 }

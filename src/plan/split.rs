@@ -76,7 +76,7 @@ impl Planner<'_> {
         let (from, _) = hard.or_else(|| before.first().filter(|_| gate && all))?;
         match self.graph.dag[*from] {
             Node::Resource(index) if changes.contains_key(&index) => {
-                Some(format!("it stands on {}, which is left out", self.resources[index].id))
+                Some(format!("depends on {}, which is excluded", self.resources[index].id))
             }
             _ => blocked.get(from).cloned(),
         }

@@ -41,7 +41,7 @@ fn the_first_time_of_a_resource_is_told_as_such() {
     assert_eq!(reason(&file, Some(&ledger), &changed), FIRST);
     let last = Fields::from([("content".to_owned(), "c".to_owned())]);
     ledger.resources.insert(file.id.to_string(), last);
-    assert_eq!(reason(&file, Some(&ledger), &changed), "because a changed; the host moved too");
+    assert_eq!(reason(&file, Some(&ledger), &changed), "because a changed; also changed outside hacluster");
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn a_package_is_updated_where_a_version_was_there() {
         let plan = Plan { assessments: vec![package], ..Plan::default() };
         updates::sentences(&plan, &[], &crate::facts::View::default()).join("")
     };
-    assert!(said("version", "1").ends_with("none restarts by itself: b 1 -> 2 on 1 host"));
+    assert!(said("version", "1").ends_with("no automatic restart: b 1 -> 2 on 1 node"));
     assert_eq!((said("version", "").as_str(), said("installed", "1").as_str()), ("", ""));
 }
 

@@ -37,26 +37,26 @@ impl UnreachableKind {
     /// Returns the phrase that follows a host name in a message.
     pub fn words(self) -> &'static str {
         match self {
-            Self::Silent => "does not answer",
+            Self::Silent => "is unreachable",
             Self::NoRoute => "cannot be reached from this machine",
             Self::Behind => "cannot be reached through its jump host",
-            Self::Untrusted => "shows a host key that is not trusted",
-            Self::Refused => "accepts none of our keys",
-            Self::NoRoot => "does not let us become root",
-            Self::Unreadable => "cannot be read",
+            Self::Untrusted => "presents an untrusted host key",
+            Self::Refused => "rejects every SSH key offered",
+            Self::NoRoot => "denies root access",
+            Self::Unreadable => "returns output that cannot be parsed",
         }
     }
 
     /// Returns the phrase that follows a number of hosts in a message.
     pub fn of_many(self) -> &'static str {
         match self {
-            Self::Silent => "do not answer",
+            Self::Silent => "are unreachable",
             Self::NoRoute => "cannot be reached from this machine",
             Self::Behind => "cannot be reached through their jump host",
-            Self::Untrusted => "show a host key that is not trusted",
-            Self::Refused => "accept none of our keys",
-            Self::NoRoot => "do not let us become root",
-            Self::Unreadable => "cannot be read",
+            Self::Untrusted => "present an untrusted host key",
+            Self::Refused => "reject every SSH key offered",
+            Self::NoRoot => "deny root access",
+            Self::Unreadable => "return output that cannot be parsed",
         }
     }
 }

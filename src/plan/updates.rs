@@ -58,12 +58,12 @@ fn packages(plan: &Plan) -> Option<String> {
         }
     }
     let say = |(what, hosts): (String, usize)| {
-        format!("{what} on {hosts} {}", if hosts == 1 { "host" } else { "hosts" })
+        format!("{what} on {hosts} {}", if hosts == 1 { "node" } else { "nodes" })
     };
     let said: Vec<String> = moves.into_iter().map(say).collect();
     (!said.is_empty()).then(|| {
         format!(
-            "packages are updated while their servers run on, and none restarts by itself: {}",
+            "packages are updated while their services keep running, with no automatic restart: {}",
             said.join(", ")
         )
     })
@@ -82,9 +82,9 @@ fn guests(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
     let say = |((unit, group), found): ((String, GroupId), Vec<&Assessment>)| {
         let hosts = group.order(found.iter().map(|a| a.host.to_string()).collect(), view);
         let leads = group.leader_host(view).filter(|leader| hosts.contains(leader));
-        let last = leads.map(|leader| format!(" ({leader} leads now)")).unwrap_or_default();
+        let last = leads.map(|leader| format!(" ({leader} is the current leader)")).unwrap_or_default();
         format!(
-            "{unit} restarts{}, one host at a time: {}{last}",
+            "{unit} restarts{}, one node at a time: {}{last}",
             cause(found.into_iter()),
             hosts.join(", then ")
         )
