@@ -78,10 +78,10 @@ impl<'a> Builder<'a> {
             let node = self.nodes[index];
             self.edge(prepared, installed, "packages come after prepare", false);
             match resource.phase {
-                Phase::Prepare => self.edge(node, prepared, "its phase is prepare", false),
+                Phase::Prepare => self.edge(node, prepared, "part of the prepare phase", false),
                 Phase::Packages => {
                     self.edge(prepared, node, "packages come after prepare", false);
-                    self.edge(node, installed, "its phase is packages", false);
+                    self.edge(node, installed, "part of the packages phase", false);
                 }
                 Phase::Configure => self.edge(installed, node, "packages come first", false),
             }
@@ -102,7 +102,7 @@ impl<'a> Builder<'a> {
                 self.edge(node, gate, "the group's members start first", true);
             } else if resource.rolling || (resource.once.is_some() && !self.precedes_members(resource)) {
                 let gate = self.node(Node::Gate(group));
-                self.edge(gate, node, "it runs once the group is healthy", false);
+                self.edge(gate, node, "requires a healthy group", false);
             }
         }
     }
@@ -134,11 +134,11 @@ impl<'a> Builder<'a> {
             for host in &resource.hosts {
                 let done = self.node(Node::Done(host.into(), playbook.name.clone()));
                 if resource.once.is_none() {
-                    self.edge(node, done, "it is part of the playbook", false);
+                    self.edge(node, done, "part of the playbook", false);
                 }
                 for needed in &playbook.needs {
                     let needed_done = self.node(Node::Done(host.into(), needed.into()));
-                    self.edge(needed_done, node, "its playbook needs that one", resource.once.is_some());
+                    self.edge(needed_done, node, "playbook dependency", resource.once.is_some());
                 }
             }
             for needed in playbooks.iter().filter(|p| playbook.needs.iter().any(|name| *name == p.name)) {
@@ -163,18 +163,18 @@ impl<'a> Builder<'a> {
         if let Some(group) = needed.group.filter(|group| present && self.groups.contains(group)) {
             edges.push((
                 self.node(Node::Gate(group)),
-                Edge { why: "its playbook needs that group", soft: false },
+                Edge { why: "playbook requires the group", soft: false },
             ));
         }
         let mut hosts = BTreeSet::new();
         for (index, other) in self.wanted().filter(|(_, other)| other.playbook == needed.name) {
             if other.once.is_some() {
-                edges.push((self.nodes[index], Edge { why: "its playbook needs that one", soft: false }));
+                edges.push((self.nodes[index], Edge { why: "playbook dependency", soft: false }));
             } else if needed.everywhere {
                 // The edge is soft so that an unreachable host does not block the others.
                 for host in other.hosts.iter().filter(|host| hosts.insert(*host)) {
                     let done = self.node(Node::Done(host.into(), needed.name.clone()));
-                    edges.push((done, Edge { why: "its playbook needs that one everywhere", soft: true }));
+                    edges.push((done, Edge { why: "playbook dependency on all nodes", soft: true }));
                 }
             }
         }
@@ -232,9 +232,9 @@ impl<'a> Builder<'a> {
     }
 }
 
-const NEEDS: &str = "it says `needs`";
-const AFTER: &str = "it says `after`";
-const NOTIFY: &str = "it says `notify`";
+const NEEDS: &str = "declared with `needs`";
+const AFTER: &str = "declared with `after`";
+const NOTIFY: &str = "declared with `notify`";
 
 /// Returns the steps that `step` refers to, each with the edge reason for the key that names it.
 fn said(step: &Step) -> impl Iterator<Item = (&str, &'static str)> {

@@ -168,14 +168,14 @@ fn cycle(dag: &Dag, resources: &[Resource]) -> Problem {
             &crate::span::Source::new("playbooks", ""),
             "HAC-E088",
             0..0,
-            "playbooks need each other in a circle",
+            "dependency cycle between playbooks",
         );
     };
     Problem::error(
         &first.place.source,
         "HAC-E088",
         first.place.span.clone(),
-        format!("these steps wait for each other: {names}"),
+        format!("dependency cycle between steps: {names}"),
     )
-    .help("take one `after`, `notify` or `needs` out of the circle")
+    .help("remove one `after`, `notify` or `needs` entry to break the cycle")
 }

@@ -65,16 +65,16 @@ impl<'a> Builder<'a> {
         let begin = Node::Gone("cluster".into(), BEGIN);
         for (index, resource, _) in gone {
             let begin = self.node(begin.clone());
-            self.edge(begin, self.nodes[*index], "what is asked for comes first", false);
+            self.edge(begin, self.nodes[*index], "declared resources before removals", false);
             if let Some(group) = resource.group {
                 let gate = self.node(Node::Gate(group));
-                self.edge(gate, self.nodes[*index], "it runs once the group is healthy", false);
+                self.edge(gate, self.nodes[*index], "requires a healthy group", false);
             }
         }
         let once = |(_, other): &(usize, &Resource)| other.once.is_some() && !gone.is_empty();
         for (index, _) in self.wanted().filter(once) {
             let begin = self.node(begin.clone());
-            self.edge(self.nodes[index], begin, "what is asked for comes first", false);
+            self.edge(self.nodes[index], begin, "declared resources before removals", false);
         }
         self.reversed(gone);
     }
@@ -86,20 +86,20 @@ impl<'a> Builder<'a> {
             self.wanted().filter_map(|(index, r)| Some((index, r.host()?.to_owned()))).collect();
         for (index, host) in wanted {
             let begin = self.node(Node::Gone(host.into(), BEGIN));
-            self.edge(self.nodes[index], begin, "what is asked for comes first", false);
+            self.edge(self.nodes[index], begin, "declared resources before removals", false);
         }
     }
 
     fn ranked(&mut self, node: NodeIndex, resource: &Resource, rank: u8) {
         let host = &resource.hosts[0];
         let begin = self.node(Node::Gone(host.into(), BEGIN));
-        self.edge(begin, node, "what is asked for comes first", false);
+        self.edge(begin, node, "declared resources before removals", false);
         for earlier in 1..=LAST {
             let passed = self.node(Node::Gone(host.into(), earlier));
             if earlier < rank {
-                self.edge(passed, node, "the reverse of how they came", true);
+                self.edge(passed, node, "reverse order of creation", true);
             } else if earlier == rank {
-                self.edge(node, passed, "the reverse of how they came", true);
+                self.edge(node, passed, "reverse order of creation", true);
             }
         }
         let votes: Vec<usize> = self
@@ -108,7 +108,7 @@ impl<'a> Builder<'a> {
             .map(|(index, _)| index)
             .collect();
         for index in votes {
-            self.edge(self.nodes[index], node, "its vote is given back first", false);
+            self.edge(self.nodes[index], node, "member leaves the quorum first", false);
         }
         if resource.rolling {
             // The other hosts must first be reconfigured to stop contacting this member.
@@ -116,7 +116,7 @@ impl<'a> Builder<'a> {
                 self.wanted().filter_map(|(_, other)| other.host().map(str::to_owned)).collect();
             for other in hosts {
                 let begin = self.node(Node::Gone(other.into(), BEGIN));
-                self.edge(begin, node, "what is asked for comes first", true);
+                self.edge(begin, node, "declared resources before removals", true);
             }
         }
     }
@@ -140,7 +140,7 @@ impl<'a> Builder<'a> {
         let installed = self.node(Node::Phase(resource.hosts[0].as_str().into(), Phase::Packages));
         self.edge(installed, node, "packages come first", false);
         for index in self.notified(resource) {
-            self.edge(node, self.nodes[index], "it was its configuration", true);
+            self.edge(node, self.nodes[index], "removal notifies the unit", true);
         }
     }
 
@@ -163,7 +163,7 @@ impl<'a> Builder<'a> {
         for (index, resource, kind) in gone.iter().filter(|(_, _, kind)| rank(kind) < LAST) {
             for (needed, _) in kind.manage().after() {
                 if let Some(other) = by_label.get(&(&*resource.hosts[0], needed)) {
-                    self.edge(self.nodes[*index], self.nodes[*other], "what stands on it goes first", false);
+                    self.edge(self.nodes[*index], self.nodes[*other], "dependents are removed first", false);
                 }
             }
         }
@@ -177,7 +177,7 @@ impl<'a> Builder<'a> {
             for (other, later, what) in gone.iter().filter(|(_, _, what)| rank(what) > rank(kind)) {
                 let data = matches!(what, Kind::Directory(directory) if directory.data);
                 if later.hosts == resource.hosts && (data || resource.group.is_some()) {
-                    self.edge(self.nodes[*index], self.nodes[*other], "it is stopped first", false);
+                    self.edge(self.nodes[*index], self.nodes[*other], "service is stopped first", false);
                 }
             }
         }

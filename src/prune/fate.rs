@@ -67,21 +67,21 @@ impl<'a> Kept<'a> {
 
 fn fate(wanted: &Wanted<'_>, host: &str, entry: &Entry<'_>, kept: &Kept<'_>) -> Fate {
     let Some(owned) = entry.owned else {
-        let why = "how it came and how to undo it is not written down there";
+        let why = "the ledger does not record how it was created or how to remove it";
         return Fate::Forgotten(why.to_owned());
     };
     if kept.playbooks.contains(entry.playbook()) {
-        return Fate::Kept(format!("data of a group that goes as a whole hangs on it; {}", how(wanted)));
+        return Fate::Kept(format!("the data of a removed group depends on it; {}", how(wanted)));
     }
     // An object inside a server that is being removed is kept or deleted with the server's data
     // directory. Shared objects are exempt, because they are pruned only while some of their
     // servers remain.
     let inside = entry.kind.manage().shared_in().is_some() && !entry.is_shared();
     if inside && !wanted.on(host).any(|resource| resource.playbook == entry.playbook()) {
-        return Fate::Forgotten("the server that it is in goes too".to_owned());
+        return Fate::Forgotten("the server that contains it is also being removed".to_owned());
     }
     if owned.before {
-        return Fate::Forgotten("it was there before hacluster".to_owned());
+        return Fate::Forgotten("it existed before hacluster managed it".to_owned());
     }
     match entry.kind.manage().removal() {
         Removal::WithData { why, .. } if kept.data => return Fate::Kept(format!("{why}; {}", how(wanted))),
@@ -94,14 +94,14 @@ fn fate(wanted: &Wanted<'_>, host: &str, entry: &Entry<'_>, kept: &Kept<'_>) -> 
         Kind::User(user) if kept.owners.contains(user.name.as_str()) => owner(wanted),
         Kind::Group(group) if kept.owners.contains(group.name.as_str()) => owner(wanted),
         Kind::Sysctl(_) if owned.was.is_none() => {
-            Fate::Forgotten("its value stays until the host is started again".to_owned())
+            Fate::Forgotten("its value stays in effect until the next reboot".to_owned())
         }
         _ => Fate::Removed { with: BTreeSet::new() },
     }
 }
 
 fn owner(wanted: &Wanted<'_>) -> Fate {
-    Fate::Kept(format!("data that stays belongs to it; {}", how(wanted)))
+    Fate::Kept(format!("it owns data that is being kept; {}", how(wanted)))
 }
 
 /// Returns whether `kind` manages a path inside `directory`.

@@ -107,7 +107,7 @@ fn shared_removals(
     let entries = shared::unwanted(wanted, group, &hosts, owned);
     let fates = fate::fates(wanted, first, &entries, destroy);
     let removal = |(entry, fate)| {
-        let reason = "it is not declared any more".to_owned();
+        let reason = "no longer declared".to_owned();
         let mut resource = removal(wanted, first, entry, fate, reason);
         resource.hosts = hosts.clone().into();
         (resource.once, resource.group) = (Some(Once::Leader), Some(group));

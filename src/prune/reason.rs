@@ -6,16 +6,16 @@ use crate::ledger::Ledger;
 
 pub(super) fn reason(wanted: &Wanted<'_>, host: &str, playbook: &str, ledger: &Ledger) -> String {
     if wanted.whole {
-        return "the whole cluster goes".to_owned();
+        return "the cluster is being destroyed".to_owned();
     }
     if playbook.is_empty() {
-        return "nothing asks for it any more".to_owned();
+        return "no longer declared".to_owned();
     }
     let Some(found) = wanted.playbooks.iter().find(|p| p.name == playbook) else {
-        return format!("there is no playbook {playbook} any more");
+        return format!("playbook {playbook} no longer exists");
     };
     if wanted.on(host).any(|resource| resource.playbook == playbook) {
-        return format!("playbook {playbook} does not ask for it any more");
+        return format!("playbook {playbook} no longer declares it");
     }
     let when = found.when.as_ref().map_or("", |(text, _)| text);
     let moved = |key: &&String| {
@@ -23,7 +23,7 @@ pub(super) fn reason(wanted: &Wanted<'_>, host: &str, playbook: &str, ledger: &L
     };
     let keys: Vec<&str> = ledger.inventory.keys().filter(moved).map(String::as_str).collect();
     let why = if keys.is_empty() { String::new() } else { format!(": {} changed", keys.join(", ")) };
-    format!("playbook {playbook} does not run here any more{why}")
+    format!("playbook {playbook} no longer applies to this node{why}")
 }
 
 /// Returns the dotted names that occur in an expression.
