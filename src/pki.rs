@@ -23,9 +23,9 @@ const ID: usize = 4;
 
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
-    #[error("the certificate authority in the secrets file cannot be used: {0}")]
+    #[error("cannot use the CA in the secrets file: {0}")]
     Authority(rcgen::Error),
-    #[error("a certificate could not be made: {0}")]
+    #[error("cannot issue a certificate: {0}")]
     Leaf(rcgen::Error),
 }
 

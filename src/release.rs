@@ -52,13 +52,13 @@ pub const FEATURES: &[Feature] = &[
     Feature {
         name: "failover_priority",
         since: (3, 2),
-        without: "at equal data any member may lead, the NAS as well as a node",
+        without: "any of the most up-to-date replicas can be promoted, including the NAS",
         matters: priorities_differ,
     },
     Feature {
         name: "member_slots_ttl",
         since: (4, 0),
-        without: "the slot of a member that is away is dropped, so one that missed more than wal_keep_size is copied anew",
+        without: "the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized",
         matters: |hosts| hosts.len() > 1,
     },
 ];

@@ -23,7 +23,7 @@ pub enum PasswordError {
     #[error("is empty")]
     Empty,
     /// Other characters would have to be normalized with `SASLprep` exactly as each client does.
-    #[error("has other characters than printable ASCII ones")]
+    #[error("contains characters other than printable ASCII")]
     NotAscii,
 }
 

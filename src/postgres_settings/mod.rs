@@ -67,7 +67,7 @@ mod tests {
         assert_eq!([rights.amount("0640"), rights.amount("416")], [Some(416.0), Some(416.0)]);
         assert_eq!((rights.misfit("0640"), rights.example().as_str()), (None, "0600"));
         let needs = rights.misfit("01777").map(|misfit| misfit.needs);
-        assert_eq!(needs.as_deref(), Some("rights of a file, from 0000 to 0777"));
+        assert_eq!(needs.as_deref(), Some("a file mode, from 0000 to 0777"));
         assert_eq!(find("max_connections", 17).unwrap().amount("0100"), None);
     }
 

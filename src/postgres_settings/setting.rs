@@ -119,9 +119,9 @@ impl Setting {
         let written = match (self.kind, units.is_empty()) {
             (Kind::Bool, _) => return "on or off".to_owned(),
             (Kind::Enum, _) => return format!("one of {}", self.choices().join(", ")),
-            (Kind::String, _) => return "a text".to_owned(),
-            (Kind::Integer, _) if self.is_mode() => return "rights of a file, from 0000 to 0777".to_owned(),
-            (Kind::Integer, true) => "a whole number".to_owned(),
+            (Kind::String, _) => return "a string".to_owned(),
+            (Kind::Integer, _) if self.is_mode() => return "a file mode, from 0000 to 0777".to_owned(),
+            (Kind::Integer, true) => "an integer".to_owned(),
             (Kind::Real, true) => "a number".to_owned(),
             (_, false) => format!("a number with one of the units {}", units.join(", ")),
         };
