@@ -1,5 +1,7 @@
-//! Owns programs that no registry has, brought along in a folder: `HACLUSTER_LAB_ARTIFACTS`
-//! with an `index.toml` of names, versions and SHA-256. Must not know what they do.
+//! Provides programs and container images that no package registry offers.
+//!
+//! `HACLUSTER_LAB_ARTIFACTS` names a directory whose `index.toml` lists the name, version and
+//! SHA-256 checksum of each artifact.
 
 use std::fs;
 use std::path::PathBuf;
@@ -9,13 +11,14 @@ use serde::Deserialize;
 use crate::command::Result;
 use crate::product::{Folder, read};
 
+/// An entry of the artifact index.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Program {
     pub name: String,
     #[serde(default)]
     pub version: String,
-    /// Its file in the folder, or anywhere by a whole path.
+    /// The path of the file, either absolute or relative to the artifacts directory.
     pub file: String,
     pub sha256: String,
 }
@@ -26,13 +29,14 @@ struct Index {
     program: Vec<Program>,
 }
 
-/// The folder, where one was named.
+/// Returns the artifacts directory, or `None` if `HACLUSTER_LAB_ARTIFACTS` is not set.
 pub fn folder() -> Option<PathBuf> {
     std::env::var_os("HACLUSTER_LAB_ARTIFACTS").map(PathBuf::from)
 }
 
 impl Program {
-    /// All of one name, the oldest first, as they stand in the index.
+    /// Returns all artifacts with this name in index order, which is oldest first. Fails if there
+    /// are none.
     pub fn all(name: &str) -> Result<Vec<Self>> {
         let index = folder().ok_or("HACLUSTER_LAB_ARTIFACTS names no folder")?.join("index.toml");
         let index: Index = toml::from_str(&read(&index)?).map_err(|e| format!("{}: {e}", index.display()))?;
@@ -40,13 +44,14 @@ impl Program {
         if found.is_empty() { Err(format!("the index has no program {name}")) } else { Ok(found) }
     }
 
-    /// The image of containers that is called so.
+    /// Returns the container image with this reference.
     pub fn image(reference: &str) -> Result<Self> {
         let mut images = Self::all("image")?.into_iter();
         images.find(|image| image.version == reference).ok_or(format!("the index has no image {reference}"))
     }
 
-    /// Puts it where `apply` looks for what hosts cannot fetch.
+    /// Copies the artifact into the operator's bundle directory, where `apply` looks for files that
+    /// hosts cannot download.
     pub fn bundle(&self, operator: &Folder) -> Result {
         let from = folder().unwrap_or_default().join(&self.file);
         let bundle = operator.path("bundle");
@@ -54,7 +59,7 @@ impl Program {
         copied.map(drop).map_err(|e| format!("{}: {e}", from.display()))
     }
 
-    /// A line of `files` in a step that downloads it.
+    /// Returns the entry for this artifact in the `files` list of a download step.
     pub fn pin(&self) -> String {
         let Self { version, sha256, file, .. } = self;
         format!(

@@ -1,5 +1,5 @@
-//! Owns a browser on the LAN: it has names from the cluster's own DNS, and asks for one page once
-//! or all the time. Must not know why it had to wait.
+//! Simulates a browser on the LAN. The browser resolves names through the cluster's DNS servers and
+//! requests a page over HTTPS, either once or continuously.
 
 use std::fs;
 use std::path::PathBuf;
@@ -10,13 +10,13 @@ use crate::lab::{address, root, seconds};
 use crate::product::read;
 use crate::stage::Stage;
 
-/// Seconds a drill may ask at most.
+/// The maximum time for which a drill can poll a page, in seconds.
 const MOST: u64 = 900;
 
-/// Runs the words after it with the resolvers of the file before them.
+/// A shell script that mounts the file `$0` over `/etc/resolv.conf` and then runs its arguments.
 const RESOLVED: &str = "mount --bind \"$0\" /etc/resolv.conf && exec \"$@\"";
 
-/// A page, by the name that people type.
+/// The host name and path of a web page.
 #[derive(Debug, Clone, Copy)]
 pub struct Page<'a> {
     pub name: &'a str,
@@ -25,19 +25,19 @@ pub struct Page<'a> {
 
 #[derive(Debug)]
 pub struct Browser {
-    /// The certificate that all others come from.
+    /// The file that holds the only CA certificate that the browser trusts.
     authority: PathBuf,
     resolvers: PathBuf,
 }
 
 impl Browser {
-    /// `resolvers` are hosts of the lab.
+    /// Creates a browser that trusts the cluster's CA and uses the lab hosts `resolvers` for DNS.
     pub fn new(stage: &Stage, resolvers: &[&str]) -> Result<Self> {
         let authority = stage.lab.sh(resolvers[0], "cat /etc/hacluster/pki/ca.crt")?;
         Self::trusting(stage, resolvers, &authority)
     }
 
-    /// Takes certificates of that authority alone.
+    /// Creates a browser that trusts only the given CA certificate.
     pub fn trusting(stage: &Stage, resolvers: &[&str], authority: &str) -> Result<Self> {
         let lines = resolvers.iter().map(|host| format!("nameserver {}\n", address(host)));
         let lines = lines.chain(["options timeout:1 attempts:2\n".to_owned()]).collect::<String>();
@@ -49,7 +49,7 @@ impl Browser {
         [&["unshare", "-m", "sh", "-c", RESOLVED, resolvers], words].concat()
     }
 
-    /// What the page says now.
+    /// Requests the page once and returns its body.
     pub fn fetch(&self, stage: &Stage, page: Page<'_>) -> Result<String> {
         let (authority, resolvers) = (self.authority.to_string_lossy(), self.resolvers.to_string_lossy());
         let url = format!("https://{}{}", page.name, page.path);
@@ -57,7 +57,7 @@ impl Browser {
         Ok(stage.lab.inside(seconds(10), &Self::words(&resolvers, &ask)).run()?.ok()?.stdout)
     }
 
-    /// Asks until it is told to end.
+    /// Starts requesting the page every 200 ms, until the returned poller is finished or dropped.
     pub fn ask(&self, stage: &Stage, page: Page<'_>) -> Result<Asker> {
         let (stop, said) = (stage.folder.path("asked-enough"), stage.folder.path("answers"));
         let _ = fs::remove_file(&stop);
@@ -76,6 +76,7 @@ impl Browser {
     }
 }
 
+/// A background process that requests one page repeatedly.
 #[derive(Debug)]
 pub struct Asker {
     running: Running,
@@ -83,12 +84,12 @@ pub struct Asker {
     said: PathBuf,
 }
 
-/// What it was told.
+/// The failures and downtime that a `PagePoller` observed.
 #[derive(Debug)]
 pub struct Answers {
-    /// Requests that did not get the page.
+    /// The number of requests that did not return HTTP 200.
     pub failed: usize,
-    /// Longest time between two pages, in seconds.
+    /// The longest time between two successful requests, in seconds.
     pub gap: f64,
 }
 

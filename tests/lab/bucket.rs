@@ -1,5 +1,5 @@
-//! Owns a service that speaks S3 in the lab's network: `SeaweedFS`, from conda-forge.
-//! Must not know who keeps what in it.
+//! Runs an S3 server (`SeaweedFS`, from conda-forge) in the lab's network and injects faults into
+//! it.
 
 use std::fs;
 use std::path::Path;
@@ -11,13 +11,14 @@ use crate::stage::Stage;
 
 const VERSION: &str = "4.18";
 const SHA256: &str = "9267bfd6eaa3b3c0fd8278f28cca98b8f63c8593b1ab02b309aad26043445288";
-/// The lab's bridge, which all hosts reach.
+/// The address of the lab's bridge, which all hosts can reach.
 const ADDRESS: &str = "192.168.15.1";
 const ENDPOINT: &str = "192.168.15.1:8333";
-/// Where another one or another way is, while a drill wants that.
+/// The endpoint of the overloaded server or of the slow proxy, while a drill runs either.
 pub const OTHER: &str = "192.168.15.1:8334";
 const KEY: [&str; 2] = ["lab-access-key", "lab-secret-key"];
 
+/// A running S3 server, which is stopped when this value is dropped.
 #[derive(Debug)]
 pub struct Bucket {
     running: Option<Running>,
@@ -25,11 +26,11 @@ pub struct Bucket {
 }
 
 impl Bucket {
-    /// Every name is a bucket there as soon as something is put into it.
+    /// Starts an empty server. The server creates a bucket when the first object is written to it.
     pub fn start(stage: &Stage) -> Result<Self> {
         let weed = install(&stage.lab.cache)?;
         let folder = stage.folder.path("bucket");
-        // What an earlier drill put there are backups of another cluster.
+        // Data from an earlier drill would be the backups of another cluster.
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(folder.join("data")).map_err(|e| e.to_string())?;
         let signed = Signed::new(&folder, "bucket", &format!("IP:{ADDRESS}"))?;
@@ -63,7 +64,7 @@ impl Bucket {
         Ok(Self { running, authority })
     }
 
-    /// One that has nothing yet.
+    /// Creates an empty bucket.
     pub fn make(stage: &Stage, name: &str) -> Result {
         let (authority, url) =
             (stage.folder.path("bucket/bucket-ca.crt"), format!("https://{ENDPOINT}/{name}"));
@@ -73,26 +74,27 @@ impl Bucket {
         stage.lab.inside(seconds(15), &[&put[..], &sign].concat()).run()?.ok().map(drop)
     }
 
-    /// It takes connections, and says nothing until it goes on.
+    /// Freezes or resumes the server. A frozen server accepts connections but does not respond.
     pub fn hang(stage: &Stage, hangs: bool) -> Result {
-        // With the brackets it does not find itself, nor who started it.
+        // The brackets keep the pattern from matching the command line of `pkill` or of its parent.
         let data = format!("[w]eed server .*{}", stage.folder.path("bucket").display());
         let signal = if hangs { "-STOP" } else { "-CONT" };
         Call::new(seconds(5), ["pkill", signal, "-f", &data]).run()?.ok().map(drop)
     }
 
-    /// Another one at `OTHER` with its certificate, which answers 503 to everybody.
+    /// Starts a server at `FAULTY_ENDPOINT` that uses the same certificate and responds to every
+    /// request with HTTP 503.
     pub fn busy(stage: &Stage) -> Result<Running> {
         let file = |name: &str| stage.folder.path(&format!("bucket/{name}")).to_string_lossy().into_owned();
         other(stage, "busy.py", &[&file("bucket.crt"), &file("bucket.key")])
     }
 
-    /// A way to it at `OTHER` that carries 40 kB a second.
+    /// Starts a proxy to the server at `FAULTY_ENDPOINT` that is limited to 40 kB per second.
     pub fn slow(stage: &Stage) -> Result<Running> {
         other(stage, "slow.py", &["8333", "40000"])
     }
 
-    /// Hosts take its certificate.
+    /// Installs the server's CA certificate in the trust store of every host.
     pub fn introduce(&self, stage: &Stage) -> Result {
         let text = format!(
             "cat >/usr/local/share/ca-certificates/bucket.crt <<'END'\n{}END\nupdate-ca-certificates",
@@ -101,7 +103,7 @@ impl Bucket {
         stage.lab.on_all(&HOSTS, &text).map(drop)
     }
 
-    /// cluster.toml names it, and the secrets have its key.
+    /// Adds the endpoint to `cluster.toml` and the credentials to the secrets.
     pub fn declare(stage: &Stage) -> Result {
         let named = format!("[s3]\nendpoint = \"{ENDPOINT}\"");
         stage.folder.edit("[s3]\nenabled  = false\nendpoint = \"s3.example.org\"", &named)?;
@@ -115,7 +117,7 @@ impl Bucket {
 
 impl Drop for Bucket {
     fn drop(&mut self) {
-        // It has nothing that anybody needs now.
+        // Errors are ignored because the server's data is no longer needed.
         let _ = self.running.take().map(Running::end);
     }
 }
@@ -126,7 +128,7 @@ fn other(stage: &Stage, program: &str, more: &[&str]) -> Result<Running> {
     stage.lab.inside(seconds(600), &[&["python3", &program, address, port], more].concat()).start()
 }
 
-/// The program's path, after its first use from the cache.
+/// Installs `SeaweedFS` in the cache on first use and returns the path of its binary.
 fn install(cache: &Path) -> Result<String> {
     let folder = cache.join(format!("seaweedfs-{VERSION}")).to_string_lossy().into_owned();
     let installer = root().join("tests/program").to_string_lossy().into_owned();

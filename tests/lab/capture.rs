@@ -1,5 +1,4 @@
-//! Owns a record of every packet on the lab's bridge, and the search in it.
-//! Must not know what is looked for, nor why.
+//! Captures every packet on the lab's bridge and searches the capture for secrets.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,7 +12,7 @@ use crate::command::{Call, Result, Running, ensure, wait_for};
 use crate::forms::Needles;
 use crate::lab::{Lab, seconds};
 
-/// Longer than any drill that makes one.
+/// The timeout of `tcpdump`, which is longer than any drill that captures packets.
 const LIMIT: Duration = Duration::from_mins(20);
 
 #[derive(Debug)]
@@ -22,7 +21,7 @@ pub struct Capture {
     dir: TempDir,
 }
 
-/// One that ended.
+/// A packet capture that has been stopped and can be searched.
 #[derive(Debug)]
 pub struct Captured {
     pub packets: u64,
@@ -34,7 +33,8 @@ fn record(dir: &TempDir) -> PathBuf {
 }
 
 impl Capture {
-    /// What hosts say to each other passes the bridge, and so does what they and we say.
+    /// Starts capturing on the bridge, which carries all traffic between hosts, and between hosts
+    /// and this machine.
     pub fn start(lab: &Lab) -> Result<Self> {
         let dir =
             tempfile::Builder::new().prefix("hacluster-capture-").tempdir().map_err(|e| e.to_string())?;
@@ -42,7 +42,7 @@ impl Capture {
         let words = ["tcpdump", "-n", "-i", "br0", "-s", "0", "-B", "65536", "-U", "-Z", "root", "-w"];
         let running = lab.inside(LIMIT, &[&words[..], &[&file.to_string_lossy()]].concat()).start()?;
         let capture = Self { running, dir };
-        // Its head is written as soon as it listens.
+        // `tcpdump` writes the 24-byte file header as soon as it is listening.
         let begun = || match fs::metadata(&file) {
             Ok(data) if data.len() >= 24 => Ok(()),
             _ => Err("nothing yet".to_owned()),
@@ -51,9 +51,10 @@ impl Capture {
         Ok(capture)
     }
 
-    /// A packet that the kernel had no room for could have been the one.
+    /// Stops the capture. Fails if the kernel dropped a packet, because that packet could have
+    /// contained a secret.
     pub fn stop(self) -> Result<Captured> {
-        // It is handed packets once a second.
+        // The kernel passes packets to `tcpdump` only once per second.
         thread::sleep(seconds(3));
         let said = self.running.end()?;
         let count = |what: &str| {
@@ -69,7 +70,7 @@ impl Capture {
 }
 
 impl Captured {
-    /// Names of the secrets that passed in clear.
+    /// Returns the names of the secrets that were sent unencrypted.
     pub fn within(&self, needles: &Needles) -> Result<BTreeSet<String>> {
         let file = record(&self.dir);
         let call = Call::new(seconds(300), ["grep", "-aoFf", "-", &file.to_string_lossy()]);

@@ -1,5 +1,5 @@
-//! Owns reading the database cluster with its own tools: patronictl, Patroni's
-//! REST API, etcdctl. Must not know the product's commands.
+//! Inspects the database cluster independently of hacluster, with `patronictl`, Patroni's REST API
+//! and `etcdctl`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, Lab, Os, VIP, address, seconds};
 
-/// The five voters: the NAS has two.
+/// The names of the five voting etcd members. Two of them run on the NAS.
 pub const VOTERS: [&str; 5] = ["nas-a", "nas-b", "node1", "node2", "node3"];
 
 #[derive(Debug, Clone)]
@@ -19,18 +19,18 @@ pub struct Cluster {
     etcd_root: String,
 }
 
-/// A row of Patroni's table of members.
+/// An entry of Patroni's member list.
 #[derive(Debug, Clone)]
 pub struct Member {
     pub name: String,
     pub leads: bool,
-    /// `running` of a leader, `streaming` of a replica that is well; before
-    /// Patroni 3.0.4 also `running` of that.
+    /// The member's state: `running` for a leader and `streaming` for a healthy replica. Before
+    /// Patroni 3.0.4, a healthy replica is also `running`.
     pub state: String,
     pub timeline: Option<u64>,
 }
 
-/// An etcd member as the others list it.
+/// An entry of etcd's member list.
 #[derive(Debug, Clone)]
 pub struct Voter {
     pub name: String,
@@ -40,7 +40,7 @@ pub struct Voter {
 }
 
 impl Voter {
-    /// `nas` of `nas-a`.
+    /// Returns the host that runs this member, such as `nas` for `nas-a`.
     pub fn host(&self) -> &str {
         self.name.split('-').next().unwrap_or(&self.name)
     }
@@ -51,7 +51,8 @@ impl Cluster {
         Self { lab, ca, etcd_root }
     }
 
-    /// The body of a page of Patroni's REST API; a status that is no 200 is an error.
+    /// Sends a GET request to Patroni's REST API and returns the body. Fails on an HTTP error
+    /// status.
     fn page(&self, address: &str, path: &str) -> Result<String> {
         let (url, ca) = (format!("https://{address}:8008{path}"), self.ca.to_string_lossy());
         let words = ["curl", "-sf", "-m", "2", "--cacert", &ca, &url];
@@ -60,7 +61,7 @@ impl Cluster {
         Ok(output.stdout)
     }
 
-    /// Members as `host`'s Patroni sees them.
+    /// Returns the members that Patroni reports on `host`.
     pub fn members(&self, host: &str) -> Result<Vec<Member>> {
         let page: Value = json(&self.page(address(host), "/cluster")?)?;
         let member = |row: &Value| Member {
@@ -72,7 +73,8 @@ impl Cluster {
         Ok(page["members"].as_array().into_iter().flatten().map(member).collect())
     }
 
-    /// What never changes in the life of a cluster: etcd's id, and PostgreSQL's.
+    /// Returns etcd's cluster ID and PostgreSQL's system identifier, which never change during the
+    /// life of a cluster.
     pub fn marks(&self, host: &str) -> Result<(u64, String)> {
         let status: Value = json(&self.etcdctl(host, "endpoint status -w json")?)?;
         let etcd = status[0]["Status"]["header"]["cluster_id"].as_u64().ok_or("etcd tells no cluster id")?;
@@ -80,18 +82,19 @@ impl Cluster {
         Ok((etcd, text(&page, "database_system_identifier")))
     }
 
-    /// The one leader `host` knows of.
+    /// Returns the name of the running leader that Patroni reports on `host`.
     pub fn leader(&self, host: &str) -> Result<String> {
         let leader = self.members(host)?.into_iter().find(|m| m.leads && m.state == "running");
         leader.map(|m| m.name).ok_or_else(|| format!("{host} knows no running leader"))
     }
 
-    /// `patronictl list` on `host`.
+    /// Runs `patronictl list` on `host` and returns its JSON output.
     pub fn patronictl(&self, host: &str) -> Result<Value> {
         json(&self.lab.sh(host, "patronictl -c /etc/patroni/config.yml list -f json")?)
     }
 
-    /// Who takes over without losing anything.
+    /// Waits until there is a synchronous standby, which can take over without data loss, and
+    /// returns its name.
     pub fn synchronous(&self, host: &str) -> Result<String> {
         wait_for("a synchronous standby", seconds(30), seconds(1), || {
             let rows = self.patronictl(host)?;
@@ -101,7 +104,7 @@ impl Cluster {
         })
     }
 
-    /// etcdctl on `host` as etcd's root; whatever its exit status.
+    /// Runs `etcdctl` on `host` as etcd's root user and returns its stdout for any exit status.
     pub fn etcdctl(&self, host: &str, words: &str) -> Result<String> {
         self.etcdctl_at(host, "https://127.0.0.1:2479", words)
     }
@@ -114,7 +117,8 @@ impl Cluster {
         Ok(self.lab.script(host, seconds(20), &script)?.stdout)
     }
 
-    /// The same with the certificate alone: exit status and all that was said.
+    /// Runs `etcdctl` on `host` with only the client certificate, and returns its exit status and
+    /// combined output.
     pub fn etcdctl_without_user(&self, host: &str, words: &str) -> Result<(i32, String)> {
         let output =
             self.lab.script(host, seconds(20), &format!("{CLIENT}\netcdctl --command-timeout=4s {words}"))?;
@@ -132,7 +136,7 @@ impl Cluster {
         Ok(list["members"].as_array().into_iter().flatten().map(voter).collect())
     }
 
-    /// Names of the members that answer and of the one that leads.
+    /// Returns the sorted names of the etcd members that respond, and the name of the etcd leader.
     pub fn etcd_health(&self, host: &str) -> Result<(Vec<String>, String)> {
         let voters = self.voters(host)?;
         let status: Value = json(&self.etcdctl(host, "endpoint status --cluster -w json")?)?;
@@ -145,13 +149,14 @@ impl Cluster {
         Ok((healthy, leader))
     }
 
-    /// Hosts that have the database's address now.
+    /// Returns the hosts among `hosts` that currently hold the database VIP.
     pub fn vip_holders(&self, hosts: &[&str]) -> Result<Vec<String>> {
         let said = self.lab.on_all(hosts, &format!("ip -o addr show | grep -cF ' {VIP}/' || :"))?;
         Ok(hosts.iter().zip(said).filter(|(_, n)| n.trim() != "0").map(|(h, _)| (*h).to_owned()).collect())
     }
 
-    /// All of `hosts` are well and the address answers; else what is missing.
+    /// Returns the leader's name if Patroni and etcd are healthy on all `hosts`, and the primary
+    /// alone holds the VIP and responds on it. Otherwise the error names the failed check.
     fn look(&self, hosts: &[&str]) -> Result<String> {
         let first = hosts.first().ok_or("no hosts")?;
         let members = self.members(first)?;
@@ -172,12 +177,13 @@ impl Cluster {
         Ok(leaders[0].name.clone())
     }
 
-    /// Waits until all of `hosts` are well; the leader's name.
+    /// Waits until all `hosts` are healthy and returns the leader's name.
     pub fn wait_healthy(&self, hosts: &[&str], limit: Duration) -> Result<String> {
         wait_for("a healthy cluster", limit, Duration::from_millis(300), || self.look(hosts))
     }
 
-    /// Moves etcd's leadership onto a member for which `wanted` holds.
+    /// Moves etcd's leadership to a member that satisfies the predicate, and returns that member's
+    /// name.
     pub fn move_etcd_leader(&self, wanted: impl Fn(&Voter) -> bool) -> Result<String> {
         let host = HOSTS[0];
         let (_, leader) = self.etcd_health(host)?;
@@ -187,7 +193,7 @@ impl Cluster {
             return Ok(leader);
         }
         let target = voters.iter().find(|v| wanted(v)).ok_or("no etcd member is where it is wanted")?;
-        // Only the leader itself hands over.
+        // Only the current leader accepts `move-leader`.
         let said = self.etcdctl_at(host, &now.client_url, &format!("move-leader {:x} 2>&1", target.id))?;
         wait_for("etcd's leader", seconds(10), Duration::from_millis(200), || {
             let (_, leader) = self.etcd_health(host)?;
@@ -196,12 +202,12 @@ impl Cluster {
     }
 }
 
-/// How a host's own tools reach its etcd.
+/// Shell commands that configure `etcdctl` to connect to the host's local etcd member.
 const CLIENT: &str = "export ETCDCTL_API=3 ETCDCTL_CACERT=/etc/hacluster/pki/ca.crt
 export ETCDCTL_CERT=/etc/hacluster/pki/client.crt ETCDCTL_KEY=/etc/hacluster/pki/client.key
 export ETCDCTL_ENDPOINTS=https://127.0.0.1:2479";
 
-/// One line for people.
+/// Formats the name, role and state of each member on one line.
 pub fn show(members: &[Member]) -> String {
     let role = |m: &Member| if m.leads { "leader" } else { "replica" };
     members.iter().map(|m| format!("{} {} {}", m.name, role(m), m.state)).collect::<Vec<_>>().join(", ")

@@ -1,5 +1,5 @@
-//! Owns running one command with a time limit, and what it said.
-//! Must not know the lab nor the product.
+//! Runs commands with a timeout and captures their output. Also provides `wait_for` and `ensure!`,
+//! which drills use for polling and assertions.
 
 use std::collections::BTreeSet;
 use std::env;
@@ -12,10 +12,11 @@ use std::sync::{LazyLock, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// Why a drill cannot go on, for people.
+/// A result whose error is a human-readable reason why a drill cannot continue.
 pub type Result<T = ()> = std::result::Result<T, String>;
 
-/// By how many times the hosts are slower than real ones: `HACLUSTER_LAB_SLOWER`, else 1.
+/// Returns how many times slower the lab's hosts are than real ones: `HACLUSTER_LAB_SLOWER`, or 1
+/// by default.
 pub fn slower() -> u32 {
     static SLOWER: LazyLock<u32> =
         LazyLock::new(|| env::var("HACLUSTER_LAB_SLOWER").map_or(Ok(1), |times| times.parse()).unwrap_or(1));
@@ -26,15 +27,15 @@ fn patient(limit: Duration) -> Duration {
     limit * slower()
 }
 
-/// Processes to end when the suite is interrupted.
+/// The IDs of the child processes to terminate if the suite is interrupted.
 static LIVE: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 
-/// What a command said.
+/// The exit status, output and duration of a finished command.
 #[derive(Debug, Clone, Default)]
 pub struct Output {
-    /// The command as one would type it.
+    /// The command line, for error messages.
     pub line: String,
-    /// -1 if a signal ended it, 124 or 137 if its time ran out.
+    /// The exit status: -1 if a signal killed the command, and 124 or 137 if it timed out.
     pub status: i32,
     pub stdout: String,
     pub stderr: String,
@@ -46,7 +47,7 @@ impl Output {
         if self.status == 0 { Ok(self) } else { Err(self.describe()) }
     }
 
-    /// Both streams, the last 60 lines of each.
+    /// Formats the command line, exit status, duration and the last 60 lines of stdout and stderr.
     pub fn describe(&self) -> String {
         let seconds = self.took.as_secs_f64();
         let mut text = format!("`{}`: exit {} after {seconds:.1} s", self.line, self.status);
@@ -60,19 +61,21 @@ impl Output {
         text
     }
 
-    /// No panic, and nothing that draws on a terminal, as there is none.
+    /// Fails if the output contains a panic or a terminal escape sequence. Escape sequences are
+    /// wrong because the output is not a terminal.
     pub fn calm(&self) -> Result {
         let loud =
             ["panicked at", "stack backtrace", "\u{1b}"].iter().find(|word| self.both().contains(**word));
         loud.map_or(Ok(()), |word| Err(format!("{word:?} in what was said: {}", self.describe())))
     }
 
+    /// Returns stdout followed by stderr.
     pub fn both(&self) -> String {
         format!("{}{}", self.stdout, self.stderr)
     }
 }
 
-/// A command that will not run longer than its limit.
+/// A command with a timeout that has not been started yet.
 #[derive(Debug)]
 pub struct Call {
     command: Command,
@@ -82,7 +85,8 @@ pub struct Call {
 }
 
 impl Call {
-    /// `timeout` makes a process group of it and ends the whole group.
+    /// Wraps the command in `timeout`, which creates a process group and kills the whole group when
+    /// the limit expires.
     pub fn new<S: AsRef<OsStr>>(limit: Duration, words: impl IntoIterator<Item = S>) -> Self {
         let limit = patient(limit);
         let words: Vec<OsString> = words.into_iter().map(|w| w.as_ref().to_owned()).collect();
@@ -120,14 +124,15 @@ impl Call {
         let stdout = collect(child.stdout.take());
         let stderr = collect(child.stderr.take());
         if let (Some(text), Some(mut pipe)) = (self.stdin, child.stdin.take()) {
-            // Nobody may read it to its end: then the exit status says so.
+            // The command may exit without reading all of its input; its exit status reports any
+            // failure.
             thread::spawn(move || drop(pipe.write_all(text.as_bytes())));
         }
         Ok(Running { child, line: self.line, limit: self.limit, start: Instant::now(), stdout, stderr })
     }
 }
 
-/// A command that was started and not waited for.
+/// A command that has been started and not yet waited for.
 #[derive(Debug)]
 pub struct Running {
     child: Child,
@@ -147,7 +152,7 @@ impl Running {
         matches!(self.child.try_wait(), Ok(None))
     }
 
-    /// Ends it before its time.
+    /// Sends SIGTERM to the command and waits for it to exit.
     pub fn end(self) -> Result<Output> {
         signal("TERM", self.child.id())?;
         self.wait()
@@ -189,7 +194,8 @@ pub fn signal(name: &str, pid: u32) -> Result {
     Call::new(Duration::from_secs(5), ["kill", &format!("-{name}"), &pid.to_string()]).run()?.ok().map(drop)
 }
 
-/// Ends what still runs; `timeout` hands the signal on to its command.
+/// Sends SIGTERM to every running command. `timeout` forwards the signal to the command that it
+/// wraps.
 pub fn end_all() {
     alter(|live| {
         for pid in live.iter() {
@@ -198,7 +204,8 @@ pub fn end_all() {
     });
 }
 
-/// Looks every `pause` until `look` finds something; its last words if it never does.
+/// Calls `poll` every `interval` until it succeeds. After `limit`, fails with the most recent
+/// error.
 pub fn wait_for<T>(
     what: &str,
     limit: Duration,
@@ -217,7 +224,7 @@ pub fn wait_for<T>(
     }
 }
 
-/// Fails a drill with what was seen where a condition does not hold.
+/// Returns a formatted error from the enclosing function if the condition is false.
 macro_rules! ensure {
     ($holds:expr, $($said:tt)*) => {
         let holds: bool = $holds;

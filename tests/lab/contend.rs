@@ -1,6 +1,5 @@
-//! Three contenders for the hosts' lock, in one process inside the lab's network,
-//! each over connections of its own that it keeps. Owns the races and what was
-//! seen; must not know how the lock works.
+//! Tests mutual exclusion of the host lock. Three contenders race for the lock from one process
+//! inside the lab's network, each over its own persistent SSH connections.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,20 +14,22 @@ use hacluster::transport::{Connection, Keyring, Target};
 
 use crate::lab::{HOSTS, address};
 
-/// What the whole of it may take.
+/// The timeout of the whole test.
 const LIMIT: Duration = Duration::from_mins(6);
 
+/// Counters that all contenders share.
 #[derive(Debug, Default)]
 struct Seen {
     inside: AtomicU64,
     taken: AtomicU64,
     busy: AtomicU64,
     double: AtomicU64,
-    /// Milliseconds the slowest taking took.
+    /// The duration of the slowest successful acquisition, in milliseconds.
     slowest: AtomicU64,
 }
 
-/// `contend CACHE TIMES`: prints what was seen; an error says why it could not.
+/// Implements `contend CACHE TIMES`. Prints the number of acquisitions, of attempts that found the
+/// lock busy and of exclusion violations, and the slowest acquisition in milliseconds.
 pub fn main(cache: &str, times: u64) -> Result<(), String> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     runtime.map_err(|e| e.to_string())?.block_on(async {
@@ -73,8 +74,8 @@ async fn links(cache: &Path) -> Result<BTreeMap<String, Arc<Connection>>, String
     if reached.failed.is_empty() { Ok(reached.ok) } else { Err(format!("{:?}", reached.failed)) }
 }
 
-/// Takes the lock again and again. Whoever has it leaves a mark on a host, which
-/// must not be there already.
+/// Acquires the lock repeatedly. While it holds the lock, the contender creates and removes a
+/// marker directory on a host; the marker must not exist already.
 async fn contend(
     name: &str,
     links: BTreeMap<String, Arc<Connection>>,

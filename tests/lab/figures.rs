@@ -1,5 +1,5 @@
-//! Owns the seconds that drills measured, over many runs: `figures.toml`, of which
-//! docs/promises.md is made. Must not know what was measured.
+//! Records the durations that drills measure in `figures.toml`, from which `docs/promises.md` is
+//! generated.
 
 use std::env;
 use std::fs::{self, File, OpenOptions};
@@ -10,24 +10,27 @@ use crate::runner::{Row, Verdict};
 use crate::seen::Figures;
 use crate::stage::Stage;
 
-/// Runs that count. Those before them were of another hacluster.
+/// The number of runs that are kept for each measurement. Older runs measured an older version of
+/// hacluster.
 const MOST: usize = 9;
 
 impl Stage {
-    /// Seconds that a promise is about. `tests/promises.toml` asks for them by this name.
+    /// Records a measurement in seconds under the name that `tests/promises.toml` uses for it.
+    ///
+    /// `tests/promises.rs` searches the source text for calls of this method by name.
     pub fn figure(&mut self, name: &'static str, seconds: f64) {
         self.figures.push((name, seconds));
     }
 }
 
-/// Adds what a drill measured, where `HACLUSTER_LAB_RECORD=1` asks for it.
+/// Appends the measurements of a passed drill to `figures.toml` if `HACLUSTER_LAB_RECORD=1` is set.
 pub fn record(row: &Row) -> Result {
     if row.verdict != Verdict::Passed || !env::var("HACLUSTER_LAB_RECORD").is_ok_and(|v| v == "1") {
         return Ok(());
     }
     let path = root().join("tests/lab/figures.toml");
     let failed = |error: std::io::Error| format!("{}: {error}", path.display());
-    // Another lab may write at the same moment.
+    // Another lab may write to the file at the same time.
     let lock = OpenOptions::new().create(true).append(true).open(&path).map_err(failed)?;
     File::lock(&lock).map_err(failed)?;
     let text = fs::read_to_string(&path).map_err(failed)?;
@@ -37,7 +40,7 @@ pub fn record(row: &Row) -> Result {
     today.trim().clone_into(&mut seen.last);
     for (name, measured) in [&[("took", row.took.as_secs_f64())][..], &row.figures].concat() {
         let runs = seen.seconds.entry(name.to_owned()).or_default();
-        // One digit behind the point: two runs differ by more.
+        // One decimal place is enough because runs differ by more than that.
         runs.push((measured * 10.0).round() / 10.0);
         runs.drain(..runs.len().saturating_sub(MOST));
     }

@@ -1,14 +1,15 @@
-//! Owns how a secret looks where somebody wrote it down: as it is, quoted, escaped,
-//! in base64. Must not know where it is looked for.
+//! Builds search patterns for secrets in each encoding in which they could leak: plain, quoted for
+//! JSON, the shell or SQL, URL-encoded, and base64.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use data_encoding::BASE64;
 
-/// Enough to know a value by; `contains` is fast up to here.
+/// The maximum length of a pattern. It is long enough to identify a value, and `contains` is fast
+/// up to this length.
 const LENGTH: usize = 32;
 
-/// What to look for, each with the name of its secret.
+/// A map from each search pattern to the name of its secret.
 #[derive(Debug, Clone, Default)]
 pub struct Needles(BTreeMap<String, String>);
 
@@ -19,13 +20,13 @@ impl Needles {
         }
     }
 
-    /// Names of the secrets that stand in a text.
+    /// Returns the names of the secrets that occur in `text`.
     pub fn within(&self, text: &str) -> BTreeSet<&str> {
         let found = self.0.iter().filter(|(form, _)| text.contains(form.as_str()));
         found.map(|(_, name)| name.as_str()).collect()
     }
 
-    /// All of them, one a line.
+    /// Returns all patterns, one per line.
     pub fn lines(&self) -> String {
         self.0.keys().map(String::as_str).collect::<Vec<_>>().join("\n")
     }
@@ -35,7 +36,8 @@ impl Needles {
     }
 }
 
-/// Keys of one kind all begin alike.
+/// Returns the last `MAX_PATTERN_LEN` bytes of a value. The end is used because all keys of one
+/// type start with the same bytes.
 fn tail(form: &str) -> &str {
     let from = form.len().saturating_sub(LENGTH);
     form.get(from..).unwrap_or(form)
@@ -55,8 +57,8 @@ fn forms(value: &str) -> Vec<String> {
         value.replace('\'', "''"),
         url.collect(),
     ];
-    // Where it is part of something longer, as a password is after `user:`, it may begin
-    // at any of three places; only what follows from it alone is looked for.
+    // Inside a longer base64 text, such as a password after `user:`, the value can have any of
+    // three alignments. Keep only the characters that do not depend on the surrounding bytes.
     for (before, from) in [(0, 0), (1, 2), (2, 3)] {
         let bytes = [&[0_u8; 2][..before], value.as_bytes()].concat();
         let text = BASE64.encode(&bytes);

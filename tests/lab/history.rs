@@ -1,11 +1,12 @@
-//! Owns whether answered appends are a history that a single server could have had: each is
-//! where it was said to be, and after all that were answered before it was asked for.
+//! Checks that acknowledged list appends are linearizable. Each append must be at the position that
+//! the server returned, and after every append that was acknowledged before it was sent.
 
 use crate::command::{Result, ensure};
 use crate::inserter::{Ack, LISTS, Log};
 use crate::sql::Sql;
 
-/// What is wrong with them; `lists` are what is there in the end.
+/// Compares the acknowledged appends with the final lists in the database, and describes the first
+/// anomaly, if any.
 pub fn wrong(log: &Log, sql: &Sql) -> Result<Option<String>> {
     prove()?;
     let said = sql.run("select array_to_string(ids, ' ') from history order by number")?;
@@ -23,7 +24,7 @@ fn first_wrong(acks: &[Ack], lists: &[Vec<u64>]) -> Option<String> {
         if let Some(ack) = told.iter().find(moved) {
             return Some(format!("{} was said to be number {} of its list, and is not", ack.id, ack.place));
         }
-        // The earliest answer of all that come later in the list.
+        // The earliest acknowledgement time among the appends that come later in the list.
         let mut answered = f64::INFINITY;
         told.iter().rev().find_map(|ack| {
             let late = answered < ack.asked;
@@ -33,7 +34,8 @@ fn first_wrong(acks: &[Ack], lists: &[Vec<u64>]) -> Option<String> {
     })
 }
 
-/// A check that finds nothing proves nothing: it has to see each kind of fault.
+/// Verifies that the checker accepts a valid history and detects both a lost and a reordered
+/// append.
 fn prove() -> Result {
     let ack = |id, asked, at, place| Ack { id, at, asked, place };
     let (first, second) = (ack(0, 1.0, 2.0, 1), ack(7, 3.0, 4.0, 2));

@@ -1,5 +1,4 @@
-//! Owns an application that writes all the time, and what it lost.
-//! Must not know why it had to wait.
+//! Simulates an application that writes continuously, and measures its downtime and data loss.
 
 use std::fs;
 use std::path::PathBuf;
@@ -12,28 +11,28 @@ use crate::product::read;
 use crate::sql::Sql;
 use crate::stage::Stage;
 
-/// Inserts a run may make at most: ten minutes of them.
+/// The maximum number of inserts in one run: 30 minutes at ten inserts per second.
 const MOST: u64 = 18_000;
 
-/// What is written, and what must be there before.
+/// The statement that an inserter repeats, and the SQL that creates the tables for it.
 #[derive(Debug, Clone, Copy)]
 pub struct Work {
     tables: &'static str,
     statement: &'static str,
-    /// Counts what does not agree.
+    /// A query that counts the rows that violate the workload's invariant.
     pub wrong: &'static str,
-    /// Seconds after which an answer counts no more.
+    /// The time in seconds after which an acknowledgement is ignored.
     patience: u32,
 }
 
 const ROWS: Work =
     Work { tables: "", statement: "insert into drill (id) values (%(id)s)", wrong: "select 0", patience: 3 };
 
-/// Lists of a bank's history.
+/// The number of lists in the `history` table of the bank workload.
 pub const LISTS: u64 = 7;
 
-/// With each row money goes from one account to another, and the row is appended to a list:
-/// all of it or nothing.
+/// A workload in which each transaction inserts a row, transfers money between two accounts and
+/// appends the row's ID to a list.
 pub const BANK: Work = Work {
     tables: "create table if not exists account (number int primary key, balance int not null default 0);
         create table if not exists history (number int primary key, ids bigint[] not null default '{}');
@@ -47,12 +46,13 @@ pub const BANK: Work = Work {
     ..ROWS
 };
 
-/// Seconds since the epoch, as the inserter prints them.
+/// Returns the current time in seconds since the Unix epoch, the format of the inserter's
+/// timestamps.
 pub fn clock() -> f64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0.0, |d| d.as_secs_f64())
 }
 
-/// An inserter at work.
+/// A background client that inserts a row every 100 ms, each over a new connection.
 #[derive(Debug)]
 pub struct Inserter {
     running: Running,
@@ -61,7 +61,8 @@ pub struct Inserter {
     acks: PathBuf,
 }
 
-/// The file that ends it, also when whoever started it has failed.
+/// Creates the stop file of a background client when dropped, so that the client also exits if the
+/// drill fails.
 #[derive(Debug)]
 pub struct Stop(pub PathBuf);
 
@@ -71,18 +72,18 @@ impl Drop for Stop {
     }
 }
 
-/// One acknowledged insert.
+/// An insert that the server acknowledged.
 #[derive(Debug, Clone, Copy)]
 pub struct Ack {
     pub id: u64,
-    /// When it was answered.
+    /// The Unix time at which the insert was acknowledged.
     pub at: f64,
     pub asked: f64,
-    /// Which one of its list it is, from 1; 0 without lists.
+    /// The position of the row in its list, starting at 1, or 0 if the workload has no lists.
     pub place: usize,
 }
 
-/// What an inserter saw.
+/// The inserts that were acknowledged, and the rows that the table contained at the end.
 #[derive(Debug)]
 pub struct Log {
     acks: Vec<Ack>,
@@ -90,29 +91,30 @@ pub struct Log {
 }
 
 impl Inserter {
-    /// Starts it and waits for its first answers.
+    /// Starts inserting as the superuser and waits for the first acknowledgements.
     pub fn start(stage: &Stage) -> Result<Self> {
         Self::start_as(stage, stage.sql()?)
     }
 
-    /// The same with accounts beside the rows.
+    /// Starts the `BANK` workload as the superuser and waits for the first acknowledgements.
     pub fn start_bank(stage: &Stage) -> Result<Self> {
         Self::begin(stage, stage.sql()?, BANK)
     }
 
-    /// As somebody else than the superuser.
+    /// Starts inserting with the given client and waits for the first acknowledgements.
     pub fn start_as(stage: &Stage, sql: Sql) -> Result<Self> {
         Self::begin(stage, sql, ROWS)
     }
 
-    /// The same for a client that waits out the longest pause of a pool: it misses no slow answer.
+    /// Like `start_as`, but with a timeout that outlasts the longest pause of a connection pool, so
+    /// that slow acknowledgements are counted.
     pub fn start_patient(stage: &Stage, sql: Sql) -> Result<Self> {
         Self::begin(stage, sql, Work { patience: 20, ..ROWS })
     }
 
     fn begin(stage: &Stage, sql: Sql, work: Work) -> Result<Self> {
-        // The address may be on its way to a leader of this very moment, or writes wait
-        // for a standby that has just gone.
+        // Retry because the VIP may be moving to a new leader, or writes may be waiting for a
+        // standby that has just gone down.
         let first = "create table if not exists drill (id bigint primary key);
             insert into drill select coalesce(max(id), 0) + 1 from drill";
         wait_for("a first write through the address", seconds(45), seconds(1), || sql.run(first).map(drop))?;
@@ -120,7 +122,7 @@ impl Inserter {
         let first: u64 =
             sql.run("select coalesce(max(id), 0) + 10000 from drill")?.parse().map_err(|_| "no number")?;
         let (stop, acks) = (stage.folder.path("stop"), stage.folder.path("acks"));
-        // An earlier drill's answers must not pass for this one's first.
+        // Acknowledgements from an earlier drill must not count for this run.
         for old in [&stop, &acks] {
             let _ = fs::remove_file(old);
         }
@@ -139,7 +141,7 @@ impl Inserter {
         Ok(inserter)
     }
 
-    /// Waits for `count` answers after the time `since`.
+    /// Waits for `count` acknowledgements after the Unix time `since`.
     pub fn wait_acks(&self, since: f64, count: usize, limit: Duration) -> Result {
         let start = Instant::now();
         while acks(&self.acks).iter().filter(|a| a.at > since).count() < count {
@@ -149,7 +151,7 @@ impl Inserter {
         Ok(())
     }
 
-    /// Stops it and reads what is in the table.
+    /// Stops the inserter and reads the rows that the table contains.
     pub fn finish(self) -> Result<Log> {
         drop(self.stop);
         self.running.wait()?;
@@ -179,15 +181,16 @@ impl Log {
         self.acks.len()
     }
 
-    /// Inserts that met an error or waited too long: their numbers are missing among the answers.
+    /// Returns the number of inserts that failed or timed out, counted as gaps in the acknowledged
+    /// IDs.
     pub fn failed(&self) -> u64 {
         let mut ids: Vec<u64> = self.acks.iter().map(|ack| ack.id).collect();
         ids.sort_unstable();
         ids.windows(2).map(|pair| pair[1] - pair[0] - 1).sum()
     }
 
-    /// The longest time between two answers from `since` on. Without answers on
-    /// both sides of it nothing was measured.
+    /// Returns the longest time in seconds between two acknowledgements, from the Unix time `since`
+    /// on. Fails unless there are at least five acknowledgements both before and after `since`.
     pub fn gap(&self, since: f64) -> Result<f64> {
         let before = self.acks.iter().filter(|ack| ack.at <= since).count();
         let after = self.acks.len() - before;
@@ -199,9 +202,9 @@ impl Log {
         Ok(pairs.filter(|(_, next)| next.at > since).map(|(one, next)| next.at - one.at).fold(0.0, f64::max))
     }
 
-    /// Acknowledged inserts that are gone: how many, and how long before the
-    /// time `cut` the oldest of them was acknowledged. Replication is
-    /// asynchronous, so those of the last moment may be.
+    /// Returns the number of acknowledged inserts that are missing from the table, and how many
+    /// seconds before `fault_time` the oldest of them was acknowledged. With asynchronous
+    /// replication, the most recent inserts can be lost.
     pub fn lost(&self, cut: f64) -> (usize, f64) {
         let present: std::collections::HashSet<u64> = self.present.iter().copied().collect();
         let lost: Vec<&Ack> = self.acks.iter().filter(|a| !present.contains(&a.id)).collect();

@@ -1,17 +1,19 @@
-//! Owns what a public certificate needs of the Internet: an authority that speaks ACME (the real
-//! Pebble), and Cloudflare (the stand-in `zone.py`). Must not know who asks for one.
+//! Simulates the Internet services that a public certificate requires: an ACME CA (Pebble) and
+//! Cloudflare (the mock `zone.py`).
 
 use crate::artifacts::{self, Program};
 use crate::command::{Call, Result, Running, wait_for};
 use crate::lab::{root, seconds};
 use crate::stage::Stage;
 
-/// The lab's bridge. A host has it as its resolver to find the names below.
+/// The address of the lab's bridge. Hosts use it as their DNS server to resolve the simulated
+/// services.
 pub const ADDRESS: &str = "192.168.15.1";
-/// The only token that Cloudflare takes.
+/// The only API token that the Cloudflare mock accepts.
 pub const TOKEN: &str = "right";
 
-/// Signed by what the images of the index trust.
+/// A script that issues the TLS certificate of the simulated services, from the CA that the
+/// container images in the artifact index trust.
 const CERTIFICATE: &str = r#"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 30 \
   -subj /CN=internet -keyout internet.key -out internet.crt -CA "$0" -CAkey "$0" -addext \
   "subjectAltName=DNS:api.cloudflare.com,DNS:acme-v02.api.letsencrypt.org,IP:$1" &&
@@ -20,17 +22,18 @@ openssl x509 -in "$0" >>internet.crt"#;
 #[derive(Debug)]
 pub struct Internet {
     running: Vec<Running>,
-    /// The certificate of the authority that signs, as browsers have it.
+    /// Pebble's root certificate, which a browser must trust.
     pub authority: String,
 }
 
-/// A file of the index, wherever it lies.
+/// Returns the path of the first artifact with this name.
 fn program(name: &str) -> Result<String> {
     let found = Program::all(name)?.remove(0);
     Ok(artifacts::folder().unwrap_or_default().join(found.file).to_string_lossy().into_owned())
 }
 
-/// Files in the operator's folder: the certificate, its key, and what Pebble is told.
+/// Writes the certificate, its key and Pebble's configuration to the operator's directory, and
+/// returns their paths.
 fn settings(stage: &Stage) -> Result<[String; 3]> {
     let sign = ["bash", "-c", CERTIFICATE, &program("authority")?, ADDRESS];
     Call::new(seconds(20), sign).dir(&stage.folder.path(".")).run()?.ok()?;
@@ -73,7 +76,7 @@ impl Internet {
 impl Drop for Internet {
     fn drop(&mut self) {
         for running in self.running.drain(..) {
-            // It has nothing that anybody needs now.
+            // Errors are ignored because the services hold no data that is still needed.
             let _ = running.end();
         }
     }

@@ -1,5 +1,6 @@
-//! Owns how K3s comes to hosts that cannot fetch it: the operator's own playbook, with programs
-//! and images that were brought along, or with the stand-in of `k3s`. Must not know what runs in it.
+//! Installs K3s on hosts that cannot download it. An operator playbook overrides the built-in one,
+//! and pins either the binaries and images from the artifacts directory or the mock in
+//! `tests/lab/k3s`.
 
 use crate::artifacts::{self, Program};
 use crate::command::{Call, Result};
@@ -7,10 +8,10 @@ use crate::lab::{root, seconds};
 use crate::product::read;
 use crate::stage::Stage;
 
-/// Images that K3s itself runs are called so.
+/// The name prefix of the images that K3s itself runs.
 const OWN: &str = "docker.io/rancher/";
 
-/// What only these hosts need, before anything starts.
+/// Extra playbook steps that prepare lab hosts before the real K3s starts.
 const MORE: &str = r#"
 [[step]]
 name      = "folders"
@@ -27,7 +28,8 @@ each     = "IMAGES"
 download = { path = "/var/lib/rancher/k3s/agent/images/{{ it|replace('/', '-') }}.tar", version = "{{ it }}", files = [PINS] }
 "#;
 
-/// What the stand-in needs, and members of the database have: Debian's own etcd stays off.
+/// Extra playbook steps that install the mock's dependencies on hosts that are not database
+/// members. Debian's own etcd service stays masked.
 const FOR_STAND_IN: &str = r#"
 [[step]]
 name  = "ready for K3s"
@@ -48,12 +50,13 @@ fn is_stand_in(servers: &[Program]) -> bool {
     servers.iter().all(|server| server.file.ends_with(STAND_IN))
 }
 
-/// Servers of K3s, the oldest first: the real ones where they were brought along.
+/// Returns the K3s server binaries, oldest first: the real ones if there is an artifacts directory,
+/// and mocks otherwise.
 pub fn servers(stage: &Stage) -> Result<Vec<Program>> {
     if artifacts::folder().is_some() { Program::all("k3s") } else { stand_ins(stage) }
 }
 
-/// For hosts that carry no containers.
+/// Builds mock K3s binaries for hosts that cannot run containers.
 pub fn stand_ins(stage: &Stage) -> Result<Vec<Program>> {
     let (from, file) = (root().join("tests/lab/k3s"), stage.folder.path(STAND_IN));
     let (from, file) = (from.to_string_lossy(), file.to_string_lossy().into_owned());
@@ -70,7 +73,8 @@ pub fn stand_ins(stage: &Stage) -> Result<Vec<Program>> {
     Ok(vec![program("v1.35.10+k3s1"), program("v1.36.6+k3s1")])
 }
 
-/// The operator's own playbook: the program's with other pins, and with images.
+/// Writes an operator playbook that is the built-in K3s playbook with `servers` as its pinned
+/// downloads and with steps that preload `images`.
 pub fn playbook(stage: &Stage, servers: &[Program], images: &[&str]) -> Result {
     let text = read(&root().join("playbooks/k3s.toml"))?;
     let (before, rest) = text.split_once("files   = [").ok_or("the playbook pins no files")?;
@@ -96,7 +100,8 @@ fn with_images(stage: &Stage, images: &[&str]) -> Result<String> {
     Ok(MORE.replace("IMAGES", &format!("{names:?}").replace('"', "'")).replace("PINS", &pins(&all)))
 }
 
-/// Which ones they are, for the table of drills.
+/// Returns a label for the servers in the results table: the oldest version, or a note that they
+/// are mocks.
 pub fn word(servers: &[Program]) -> &str {
     if is_stand_in(servers) { "a stand-in" } else { &servers[0].version }
 }

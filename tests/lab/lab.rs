@@ -1,5 +1,5 @@
-//! Owns the lab's commands as functions: power, disks, shells on hosts.
-//! Must not know the product under test.
+//! Wraps the `tests/lab/lab` script, which controls the power, disks and network of the lab's hosts
+//! and runs commands on them.
 
 use std::env;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ pub const HOSTS: [&str; 4] = ["node1", "node2", "node3", "nas"];
 pub const NODES: [&str; 3] = ["node1", "node2", "node3"];
 pub const VIP: &str = "192.168.15.200";
 
-/// Address of a host of the lab.
+/// Returns the IP address of a lab host. An unknown name gets the address of the NAS.
 pub fn address(host: &str) -> &'static str {
     match host {
         "node1" => "192.168.15.101",
@@ -28,31 +28,31 @@ pub fn seconds(count: u64) -> Duration {
     Duration::from_secs(count)
 }
 
-/// What hosts run.
+/// The operating system variant that lab hosts run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Os {
     Trixie,
-    /// The same, and they carry containers.
+    /// Debian 13 (trixie) with support for running containers.
     Carrier,
     Bookworm,
 }
 
-/// The lab script and where it keeps its things.
+/// A handle to one lab: the control script, its directories and its network namespace.
 #[derive(Debug, Clone)]
 pub struct Lab {
     script: PathBuf,
     pub cache: PathBuf,
-    /// Where the images of all lanes are.
+    /// The directory of the host images, which all lanes share.
     images: PathBuf,
-    /// Its network's name.
+    /// The name of the lab's network namespace.
     namespace: String,
-    /// What hosts made from now on run.
+    /// The operating system of hosts that are created from now on.
     pub os: Os,
 }
 
 impl Lab {
-    /// The lab of a lane: the first is the machine's own, each other has a network
-    /// and disks of its own.
+    /// Returns the lab of a lane. Lane 0 uses the machine's default lab; every other lane has its
+    /// own network namespace and disks.
     pub fn new(lane: usize) -> Self {
         let home = env::var_os("HOME").map_or_else(|| PathBuf::from("/root"), PathBuf::from);
         let main = env::var_os("HACLUSTER_LAB_CACHE")
@@ -66,7 +66,7 @@ impl Lab {
         Self { script: root().join("tests/lab/lab"), cache, images, namespace, os: Os::Trixie }
     }
 
-    /// A command that is about this lab.
+    /// Adds the environment variables that select this lab to a command.
     pub fn named(&self, call: Call) -> Call {
         let (os, containers) = match self.os {
             Os::Trixie => ("trixie", "0"),
@@ -80,23 +80,24 @@ impl Lab {
             .env("HACLUSTER_LAB_CONTAINERS", containers)
     }
 
-    /// A lab command that may go on beside others.
+    /// Builds a command of the `lab` script without starting it.
     pub fn command(&self, limit: Duration, words: &[&str]) -> Call {
         let script = self.script.to_string_lossy();
         self.named(Call::new(limit, [&[script.as_ref()], words].concat()))
     }
 
-    /// A lab command; not 0 is an error.
+    /// Runs a command of the `lab` script and fails if its exit status is not 0.
     pub fn call(&self, limit: Duration, words: &[&str]) -> Result<Output> {
         self.command(limit, words).run()?.ok()
     }
 
-    /// Power, snapshots and the like: each is done within two minutes.
+    /// Runs a short `lab` command, such as a power or snapshot operation, with a three-minute
+    /// timeout.
     pub fn power(&self, words: &[&str]) -> Result<Output> {
         self.call(seconds(180), words)
     }
 
-    /// The image is built on a machine that has none yet.
+    /// Starts all hosts. The long timeout allows for building the image on a machine that has none.
     pub fn up(&self) -> Result<Output> {
         self.call(seconds(900), &[&["up"][..], &HOSTS].concat())
     }
@@ -105,39 +106,42 @@ impl Lab {
         self.power(&["down"])
     }
 
-    /// `None` where the lab is down; else what `lab status` says.
+    /// Returns the output of `lab status`, or `None` if the lab is down.
     pub fn status(&self) -> Result<Option<String>> {
         let said = self.power(&["status"])?.stdout;
         Ok((!said.contains("lab is down")).then_some(said))
     }
 
-    /// A command of this machine inside the lab's network.
+    /// Builds a command that runs on this machine, inside the lab's network namespace.
     pub fn inside(&self, limit: Duration, words: &[&str]) -> Call {
         self.command(limit, &[&["run"], words].concat())
     }
 
-    /// A script on a host, read from standard input; whatever its exit status.
+    /// Runs a shell script on a host over SSH and returns its output for any exit status.
     pub fn script(&self, host: &str, limit: Duration, text: &str) -> Result<Output> {
         self.command(limit, &["sh", host, "sh", "-s"]).stdin(text).run()
     }
 
-    /// What a script printed that came to a host beside its network; not 0 is an error.
+    /// Runs a shell script on a host without using the host's network, and returns its stdout.
+    /// Fails if the exit status is not 0.
     pub fn enter(&self, host: &str, text: &str) -> Result<String> {
         let call = self.command(seconds(30), &["enter", host, "sh", "-s"]).stdin(text);
         Ok(call.run()?.ok()?.stdout)
     }
 
-    /// A script that goes on beside others, for at most two minutes.
+    /// Starts a shell script on a host in the background, with a two-minute timeout.
     pub fn start(&self, host: &str, text: &str) -> Result<Running> {
         self.command(seconds(120), &["sh", host, "sh", "-s"]).stdin(text).start()
     }
 
-    /// What a script on a host printed; not 0 is an error.
+    /// Runs a shell script on a host over SSH and returns its stdout. Fails if the exit status is
+    /// not 0.
     pub fn sh(&self, host: &str, text: &str) -> Result<String> {
         Ok(self.script(host, seconds(60), text)?.ok()?.stdout)
     }
 
-    /// The same script on all of `hosts` at once; in their order.
+    /// Runs a shell script on all `hosts` in parallel and returns each stdout, in the order of
+    /// `hosts`.
     pub fn on_all(&self, hosts: &[&str], text: &str) -> Result<Vec<String>> {
         thread::scope(|scope| {
             let jobs: Vec<_> = hosts.iter().map(|host| scope.spawn(|| self.sh(host, text))).collect();
@@ -148,7 +152,8 @@ impl Lab {
         })
     }
 
-    /// The last lines of what matters on every host, for a drill that failed.
+    /// Returns the recent etcd, Patroni and keepalived logs and the failed units of every host, for
+    /// the report of a failed drill.
     pub fn journals(&self) -> String {
         let script =
             "journalctl --no-pager -q -o cat -n 2 -u 'etcd-patroni@*' -g '\"level\":\"(panic|fatal)\"'
@@ -165,7 +170,7 @@ impl Lab {
     }
 }
 
-/// The project's folder.
+/// Returns the root directory of the repository.
 pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }

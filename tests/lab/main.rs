@@ -1,9 +1,18 @@
-//! The lab suite: the product on real hosts, one drill after the other. Owns the
-//! arguments and the list of drills; must not know how a drill is done.
+//! The lab suite: end-to-end drills that run hacluster against real hosts.
 //!
-//! No drill is part of the quick `cargo test` habits: they need root and an order of
-//! their own. A runner that asks with `--list` is told of the one test that needs no
-//! lab: that each case of the matrix of faults is in exactly one place.
+//! A `Drill` is one scenario. It declares a `StartState`, and the runner brings the hosts into that
+//! state before it passes the drill a `Stage`: the lab, an operator's working directory, and a
+//! scanner for leaked secrets. A drill returns a one-line summary if it passes and an error message
+//! if it fails. Drills run in sequence within a lane, and each lane has its own lab. A run of the
+//! whole full tier uses two lanes in parallel, unless the lab is to be kept.
+//!
+//! Drills that cover cases of the fault matrix (`matrix`) also run under the checks of `observed`.
+//! A drill must either leave the hosts as it found them or declare that it modifies them; the next
+//! drill then starts from a snapshot or from fresh hosts.
+//!
+//! Drills need root and run in a fixed order, so they are not listed as tests. `--list` prints only
+//! the one test that needs no lab, which checks that each case of the fault matrix is covered
+//! exactly once.
 #![allow(
     clippy::print_stdout,
     clippy::print_stderr,
@@ -93,9 +102,9 @@ fn main() {
     }
 }
 
-/// The drills of these names, or that show these cases; all of them without names.
+/// Runs the drills that match `names` by drill name or case ID, or all drills if `names` is empty.
 fn drill(names: &[String]) {
-    // A whole name means that drill alone.
+    // If every argument is a complete drill name, substring matches are not wanted.
     let is_one = |name: &String| drills::lanes().concat().iter().any(|drill| drill.name == *name);
     let exact = names.iter().all(is_one);
     let fits = |text: &str, name: &str| if exact { text == name } else { text.contains(name) };
@@ -129,14 +138,15 @@ fn drill(names: &[String]) {
 fn tier(names: &[String]) -> Tier {
     match std::env::var("HACLUSTER_LAB").as_deref() {
         Ok("full") => Tier::Full,
-        // `lab` reads the same word, and makes other hosts. Whoever names a drill there wants it.
+        // The `lab` script reads the same variable and creates virtual machines. A drill that is
+        // requested by name runs there regardless of whether it is in the quick tier.
         Ok("vagrant") if !names.is_empty() => Tier::Full,
         Ok("quick" | "vagrant" | "") | Err(_) => Tier::Quick,
         Ok(other) => refuse(&format!("HACLUSTER_LAB is quick, full or vagrant, not '{other}'")),
     }
 }
 
-/// How often each drill runs.
+/// Returns how many times each drill runs: `HACLUSTER_LAB_TIMES`, or 1 by default.
 fn times() -> usize {
     match std::env::var("HACLUSTER_LAB_TIMES").map(|times| times.parse()) {
         Err(_) => 1,

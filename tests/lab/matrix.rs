@@ -1,29 +1,26 @@
-//! Owns the matrix of faults (`knowledge/reliability.md` §5.3): what is expected of
-//! each case, and where it is shown. Must not know how a drill is done.
-//!
-//! Where that page and `design.md` differ (exit codes, times), the design counts
-//! and the row says so.
+//! The fault matrix: the expected behaviour for each fault, and the drill or test that covers it.
 
 use std::path::Path;
 use std::{fs, io};
 
 use Place::{Drill, Later, Test};
 
-/// Where a case is shown.
+/// How a case of the fault matrix is covered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Place {
-    /// By the one drill that has its id in `cases`.
+    /// Exactly one drill lists the case's ID in its `cases`.
     Drill,
-    /// By a unit or integration test of this name.
+    /// The unit or integration test with this name covers the case.
     Test(&'static str),
-    /// By nothing: what it is about comes later.
+    /// Nothing covers the case yet. The text names the feature that it depends on.
     Later(&'static str),
 }
 
 #[derive(Debug, Clone, Copy)]
 pub struct Case {
     pub id: &'static str,
-    /// Marked by a star: it must be shown before a first release.
+    /// Whether the case must be covered before the first release. The results table marks such
+    /// cases with a star.
     pub first: bool,
     pub expected: &'static str,
     pub place: Place,
@@ -37,7 +34,7 @@ const fn case(id: &'static str, expected: &'static str, place: Place) -> Case {
     Case { id, first: false, expected, place }
 }
 
-/// In the order of the page.
+/// All cases, sorted by ID.
 pub const MATRIX: [Case; 58] = [
     star("F01", "control killed at every boundary: resumed, equal to a twin", Drill),
     star("F02", "Ctrl-C: no new steps, exit 5, lock free, resumable", Drill),
@@ -107,7 +104,8 @@ pub const MATRIX: [Case; 58] = [
     ),
 ];
 
-/// What is wrong with the matrix, given which cases the drills say they show.
+/// Returns the inconsistencies in the matrix. `claims` pairs each drill name with the ID of a case
+/// that the drill covers.
 pub fn wrong(claims: &[(&'static str, &'static str)]) -> io::Result<Vec<String>> {
     let mut wrong = Vec::new();
     for pair in MATRIX.windows(2).filter(|pair| pair[0].id >= pair[1].id) {
@@ -132,7 +130,7 @@ pub fn wrong(claims: &[(&'static str, &'static str)]) -> io::Result<Vec<String>>
     Ok(wrong)
 }
 
-/// All Rust below a folder of the project.
+/// Returns the concatenated Rust source files under a directory of the repository.
 fn sources(folder: &Path) -> io::Result<String> {
     let mut text = String::new();
     for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder))? {

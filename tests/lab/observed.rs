@@ -1,6 +1,7 @@
-//! Owns how a drill that shows cases of the matrix is looked at: all members five
-//! times a second, beside an application that writes all the time to a cluster where
-//! a write waits for a standby. Must not know what the drill does.
+//! Runs the drills that cover cases of the fault matrix under continuous checks.
+//!
+//! An `InvariantMonitor` samples all hosts five times per second, while an `Inserter` writes
+//! continuously. The cluster uses synchronous replication, so no acknowledged write may be lost.
 
 use crate::command::{Result, ensure};
 use crate::inserter::{Inserter, clock};
@@ -9,37 +10,39 @@ use crate::runner::{Drill, guarded};
 use crate::stage::{Ground, Stage};
 use crate::watch::Watch;
 
-/// What a drill asks of those who look at it; anew for each.
+/// The outages that the current drill allows. They are reset before each drill.
 #[derive(Debug, Default)]
 pub struct Terms {
-    /// Hosts that the drill takes down itself, or members on them.
+    /// The hosts that the drill takes down deliberately, entirely or in part.
     down: Vec<&'static str>,
-    /// Seconds nobody may write at most.
+    /// The maximum write downtime, in seconds.
     gap: Option<f64>,
 }
 
 impl Stage {
-    /// What is down on this host from here on is the drill's own doing.
+    /// Declares that the drill itself causes any outage on this host, so that the monitor does not
+    /// report it.
     pub fn excuse(&mut self, host: &str) {
         self.terms.down.extend(HOSTS.iter().filter(|known| **known == host));
     }
 
-    /// Nobody may write for this many seconds at most.
+    /// Sets the maximum write downtime of the current drill, in seconds.
     pub fn limit_gap(&mut self, most: f64) {
         self.terms.gap = Some(most);
     }
 }
 
+/// The reduced checks for a drill that cannot run under the standard ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Look {
-    /// As all others; the application that writes is its own.
+    /// The monitor runs as usual, but the drill starts its own inserter.
     Members,
-    /// For two primaries and two holders of the address alone.
+    /// The monitor checks only for two primaries and for two holders of the VIP.
     Leaders,
     Nobody,
 }
 
-/// Who is looked at otherwise, and why.
+/// The drills that use reduced checks, each with the reason.
 const OTHERWISE: [(&str, Look, &str); 3] = [
     ("vip-occupied", Look::Nobody, "hosts as new: no member is there, and none may be made"),
     (
@@ -58,7 +61,8 @@ fn otherwise(name: &str) -> Option<Look> {
     OTHERWISE.iter().find(|(drill, ..)| *drill == name).map(|(_, look, _)| *look)
 }
 
-/// Drills that show cases, and are not looked at as they have to be.
+/// Returns a message for each exception that names no drill with cases, and for each drill that
+/// covers cases without the synchronous replication that its checks require.
 pub fn wrong(drills: &[Drill]) -> Vec<String> {
     let shows = |drill: &&Drill| !drill.cases.is_empty();
     let unknown = OTHERWISE
@@ -77,7 +81,7 @@ pub fn wrong(drills: &[Drill]) -> Vec<String> {
     unknown.chain(alone).collect()
 }
 
-/// Does a drill; one that shows cases is looked at.
+/// Runs a drill, under continuous checks if it covers cases of the fault matrix.
 pub fn observed(stage: &mut Stage, drill: &Drill) -> Result<String> {
     stage.terms = Terms::default();
     if drill.cases.is_empty() {
@@ -99,7 +103,7 @@ pub fn observed(stage: &mut Stage, drill: &Drill) -> Result<String> {
 fn watched(stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result<String>) -> Result<String> {
     let watch = Watch::start(stage)?;
     let seen = guarded(|| work(stage));
-    // What failed in between tells more than what was seen of it.
+    // If the drill failed, its own error is more useful than the outages that resulted from it.
     let down = if seen.is_ok() { &stage.terms.down[..] } else { &HOSTS[..] };
     let looks = watch.finish(down);
     let (seen, looks) = (seen?, looks?);

@@ -1,18 +1,19 @@
-//! Owns what somebody does with the product from a stage: commands with the exit
-//! status they must have, kept for the search for secrets. Must not know any drill.
+//! Methods of `Stage` that run hacluster as an operator would, check its exit status, and record
+//! its output for the secret scan.
 
 use crate::command::{Call, Output, Result, ensure};
 use crate::product::counts;
 use crate::stage::{APPLY_LIMIT, Stage};
 
 impl Stage {
-    /// Runs the product; its words are kept for the search for secrets.
+    /// Runs hacluster and returns its output for any exit status. The output is recorded for the
+    /// secret scan.
     pub fn hacluster(&mut self, words: &[&str]) -> Result<Output> {
         let call = self.folder.hacluster(&self.lab, APPLY_LIMIT, words);
         self.watched(call)
     }
 
-    /// The same with something to read on its standard input.
+    /// Runs hacluster with `input` on its standard input.
     pub fn told(&mut self, words: &[&str], input: &str) -> Result<Output> {
         let call = self.folder.hacluster(&self.lab, APPLY_LIMIT, words).stdin(input);
         self.watched(call)
@@ -26,14 +27,14 @@ impl Stage {
         Ok(output)
     }
 
-    /// The same with the exit status it must have.
+    /// Runs hacluster and fails unless it exits with `status`.
     pub fn expect(&mut self, status: i32, words: &[&str]) -> Result<Output> {
         let output = self.hacluster(words)?;
         ensure!(output.status == status, "exit {} instead of {status}: {}", output.status, output.describe());
         Ok(output)
     }
 
-    /// Nothing to do, said by exit code and words.
+    /// Runs `plan` and fails unless both its exit status and its output report no changes.
     pub fn expect_converged(&mut self) -> Result<Output> {
         let output = self.expect(0, &["plan", "--detailed-exitcode"])?;
         let found = counts(&output.stdout)?;
@@ -41,8 +42,8 @@ impl Stage {
         Ok(output)
     }
 
-    /// Does `work` as another operator, with the same cluster.toml and
-    /// secrets.toml in a folder of his own that he may edit.
+    /// Runs `work` as a second operator, who has an editable copy of `cluster.toml` and
+    /// `secrets.toml` in a separate directory.
     pub fn as_another<T>(&mut self, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let other = self.folder.fresh_clone(&self.lab)?;
         let own = std::mem::replace(&mut self.folder, other);

@@ -1,5 +1,5 @@
-//! Owns one operator's folder: cluster.toml, secrets.toml, a home and a state of
-//! its own, and the command line of the product. Must not know drills.
+//! An operator's working directory, with its own `cluster.toml`, `secrets.toml`, home and state
+//! directories. Builds the commands that run hacluster there.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -14,21 +14,22 @@ use crate::lab::{Lab, root};
 use crate::runner::kept;
 
 const INVENTORY: &str = "inventories/lab.toml";
-/// What comes after which line of it where hosts are slow.
+/// Longer etcd and Patroni timeouts for slow hosts. Each pair is a line of the inventory and the
+/// text to insert after it.
 const SLOW: [(&str, &str); 2] = [
     ("client_port = 2479\n", "heartbeat_interval = 1000\nelection_timeout = 10000\n"),
     ("preset  = \"fast\"\n", "ttl = 90\nloop_wait = 20\nretry_timeout = 30\n"),
 ];
 
-/// What stands in secrets.toml that nobody may see, and the public CA.
+/// The contents of `secrets.toml`: the secret values and the public CA certificates.
 #[derive(Debug, Clone)]
 pub struct Secrets {
     pub values: BTreeMap<String, String>,
-    /// Those that some host may still know.
+    /// The names and values of rotated secrets that some hosts may still have.
     pub before: Vec<(String, String)>,
-    /// Certificates of whom clients trust.
+    /// The PEM certificates of the CAs that clients trust.
     pub authority: String,
-    /// Parts of the CA's key.
+    /// The private parts of the PEM lines of the CA keys.
     pub key: Vec<String>,
 }
 
@@ -37,7 +38,7 @@ impl Secrets {
         self.values.get(name).map(String::as_str).ok_or_else(|| format!("secrets.toml has no {name}"))
     }
 
-    /// Every text that must show up nowhere, with its name.
+    /// Returns the name and value of every secret that must not leak.
     pub fn hidden(&self) -> Vec<(String, String)> {
         let values = self.values.iter().map(|(name, value)| (name.clone(), value.clone()));
         let key = self.key.iter().map(|line| ("authority_key".to_owned(), line.clone()));
@@ -45,8 +46,8 @@ impl Secrets {
     }
 }
 
-/// Of each P-256 key in PKCS #8: its private half ends with the 26th sign of the second line. What
-/// follows is the public one, which certificates have, too.
+/// Returns the private part of each PEM-encoded PKCS #8 P-256 key, which ends at the 26th character
+/// of the second line. The rest is the public key, which certificates also contain.
 fn private(keys: &str) -> Vec<String> {
     let half = |key: &str| {
         let mut lines = key.lines().skip(1);
@@ -56,7 +57,7 @@ fn private(keys: &str) -> Vec<String> {
     keys.split("-----BEGIN").skip(1).flat_map(half).collect()
 }
 
-/// A folder as an operator has it, and where the product keeps its journal.
+/// A temporary directory that holds an operator's files and hacluster's journals.
 #[derive(Debug)]
 pub struct Folder {
     dir: TempDir,
@@ -64,7 +65,7 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// The lab's inventory as cluster.toml, and nothing else.
+    /// Creates a directory with the lab's inventory as `cluster.toml` and an empty home directory.
     pub fn new(lab: &Lab) -> Result<Self> {
         let binary = std::env::var_os("HACLUSTER_LAB_BINARY");
         let binary = binary.map_or_else(|| PathBuf::from(env!("CARGO_BIN_EXE_hacluster")), PathBuf::from);
@@ -79,7 +80,8 @@ impl Folder {
         Ok(folder)
     }
 
-    /// Of a run that was told to leave its lab, with the snapshot it made.
+    /// Copies `secrets.toml` from the directory in `HACLUSTER_LAB_FROM`, which belongs to an
+    /// earlier run that kept its lab and snapshot. Returns whether the variable is set.
     pub fn take_secrets_of_a_kept_lab(&self) -> Result<bool> {
         let Some(other) = std::env::var_os("HACLUSTER_LAB_FROM") else { return Ok(false) };
         let from = Path::new(&other).join("secrets.toml");
@@ -87,7 +89,7 @@ impl Folder {
         Ok(true)
     }
 
-    /// cluster.toml as it stands before a drill edits it.
+    /// Resets `cluster.toml` to the lab's inventory, which discards the edits of drills.
     pub fn write_inventory(&self, lab: &Lab) -> Result {
         let text = read(&root().join(INVENTORY))?;
         let text = text.replace("~/.cache/hacluster-lab", &lab.cache.to_string_lossy());
@@ -96,7 +98,8 @@ impl Folder {
         self.write("cluster.toml", &text).map(drop)
     }
 
-    /// Another operator's: the same cluster.toml and secrets.toml, no state.
+    /// Creates the directory of a second operator, with the same `cluster.toml` and `secrets.toml`
+    /// but no local state.
     pub fn fresh_clone(&self, lab: &Lab) -> Result<Self> {
         let other = Self::new(lab)?;
         for name in ["cluster.toml", "secrets.toml"] {
@@ -105,7 +108,8 @@ impl Folder {
         Ok(other)
     }
 
-    /// Where the product keeps its journals: below a folder that is named after cluster.toml's path.
+    /// Returns the directory of hacluster's run journals. It is inside a state directory that is
+    /// named after the path of `cluster.toml`.
     pub fn runs(&self) -> Result<PathBuf> {
         let state = self.path("state/hacluster");
         let own = fs::read_dir(&state).ok().and_then(|mut all| all.next()?.ok());
@@ -116,7 +120,7 @@ impl Folder {
         self.dir.path().join(name)
     }
 
-    /// A file of ours, readable by us alone.
+    /// Writes a file with mode 0600 in the directory and returns its path.
     pub fn write(&self, name: &str, text: &str) -> Result<PathBuf> {
         let path = self.path(name);
         let done = fs::write(&path, text)
@@ -124,7 +128,7 @@ impl Folder {
         done.map_err(|e| format!("{}: {e}", path.display())).map(|()| path)
     }
 
-    /// Replaces the one place where `from` stands in cluster.toml.
+    /// Replaces `from` with `to` in `cluster.toml`. Fails unless `from` occurs exactly once.
     pub fn edit(&self, from: &str, to: &str) -> Result {
         let text = read(&self.path("cluster.toml"))?;
         if text.matches(from).count() != 1 {
@@ -140,7 +144,8 @@ impl Folder {
             table.get(name).and_then(toml::Value::as_str).map(str::to_owned)
         };
         let own = |name: &str| text_of(&table, name).unwrap_or_default();
-        // The one that is to come, or that was: clients trust both meanwhile.
+        // During a CA rotation, `succession` holds the next or the previous CA, and clients trust
+        // both.
         let other = table.get("succession").and_then(toml::Value::as_table);
         let other = |name: &str| other.and_then(|other| text_of(other, name)).unwrap_or_default();
         let authority = own("authority_certificate") + &other("certificate");
@@ -156,7 +161,7 @@ impl Folder {
         Ok(Secrets { values, before, authority, key })
     }
 
-    /// The product inside the lab's network, started in this folder.
+    /// Builds a command that runs hacluster in this directory, inside the lab's network.
     pub fn hacluster(&self, lab: &Lab, limit: Duration, words: &[&str]) -> Call {
         let binary = self.binary.to_string_lossy();
         lab.inside(limit, &[&[binary.as_ref()], words].concat())
@@ -165,7 +170,8 @@ impl Folder {
             .env("XDG_STATE_HOME", self.path("state"))
     }
 
-    /// A shell command in this folder, inside the lab's network, with `hacluster` on its PATH.
+    /// Builds a shell command that runs in this directory, inside the lab's network, with
+    /// `hacluster` on its `PATH`.
     pub fn shell(&self, lab: &Lab, limit: Duration, script: &str) -> Result<Call> {
         let bin = self.path("bin");
         if !bin.exists() {
@@ -181,7 +187,8 @@ impl Folder {
             .env("XDG_STATE_HOME", self.path("state")))
     }
 
-    /// The product's process that was started here with this command.
+    /// Returns the ID of the hacluster process that runs the subcommand `command` in this
+    /// directory.
     pub fn process(&self, command: &str) -> Result<u32> {
         let folder = fs::canonicalize(self.dir.path()).map_err(|e| e.to_string())?;
         let own = |pid: u32| {
@@ -210,8 +217,8 @@ pub fn read(path: &Path) -> Result<String> {
     fs::read_to_string(path).map_err(|e| format!("{}: {e}", path.display()))
 }
 
-/// What a plan would do, from its last line: to add, to change, to remove.
-/// `None` where it says that there is nothing to do.
+/// Parses the summary line of a plan into the numbers of resources to add, change and remove.
+/// Returns `None` if the plan reports no changes.
 pub fn counts(said: &str) -> Result<Option<[usize; 3]>> {
     if let Some(line) = said.lines().rev().find(|l| l.trim_start().starts_with("Plan: ")) {
         let numbers: Vec<usize> =

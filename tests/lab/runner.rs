@@ -1,5 +1,4 @@
-//! Owns running drills in their order and the table of what came out.
-//! Must not know what any of them does.
+//! Runs drills in order, one thread per lane, and collects and reports their results.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
@@ -15,27 +14,28 @@ use crate::table::{self, word};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tier {
-    /// Every CI run.
+    /// Runs in every CI run.
     Quick,
-    /// When an issue is closed.
+    /// Runs only if the full tier is selected, because the drill is slow.
     Full,
-    /// Where `HACLUSTER_LAB_ARTIFACTS` has the programs.
+    /// Runs only if `HACLUSTER_LAB_ARTIFACTS` provides the required programs.
     Artifacts,
 }
 
-/// One thing to show on real hosts.
+/// An end-to-end test scenario that runs on real hosts.
 #[derive(Debug, Clone, Copy)]
 pub struct Drill {
     pub name: &'static str,
-    /// What it shows of the matrix of faults.
+    /// The IDs of the fault matrix cases that the drill covers.
     pub cases: &'static [&'static str],
     pub tier: Tier,
-    /// What it starts from.
+    /// The state that the hosts must be in when the drill starts.
     pub ground: Ground,
-    /// It leaves the ground otherwise than it found it, also where it passes.
+    /// Whether the drill leaves the hosts in a different state even if it passes.
     pub disturbs: bool,
     pub expected: &'static str,
-    /// Gives what was seen, or why it is not as expected.
+    /// The function that runs the drill. It returns a summary of the observations, or the reason
+    /// for the failure.
     pub run: fn(&mut Stage) -> Result<String>,
 }
 
@@ -46,21 +46,23 @@ pub enum Verdict {
     Skipped,
 }
 
+/// The outcome of one drill, which is one row of the results table.
 pub struct Row {
     pub drill: Drill,
     pub seen: String,
     pub took: Duration,
     pub verdict: Verdict,
-    /// Seconds by name, for the page of promises.
+    /// The named measurements in seconds, for `docs/promises.md`.
     pub figures: Vec<(&'static str, f64)>,
 }
 
-/// The lab stays up afterwards.
+/// Returns whether `HACLUSTER_LAB_KEEP=1` requests that the lab stay up after the run.
 pub fn kept() -> bool {
     std::env::var("HACLUSTER_LAB_KEEP").is_ok_and(|v| v == "1")
 }
 
-/// Cases that are not in exactly one place, or not looked at as they have to be.
+/// Returns a message for each fault matrix case that is not covered exactly once, and for each
+/// drill that is not monitored as required.
 pub fn misplaced(drills: &[Drill]) -> Vec<String> {
     let claims = drills.iter().flat_map(|drill| drill.cases.iter().map(|case| (drill.name, *case)));
     let mut wrong =
@@ -69,8 +71,8 @@ pub fn misplaced(drills: &[Drill]) -> Vec<String> {
     wrong
 }
 
-/// Runs each lane's drills in a lab of its own, as far as they are of the tier; whether
-/// all of them passed.
+/// Runs each lane's drills in a separate lab, skips those outside the tier, and prints the results.
+/// Returns whether no drill failed.
 pub fn run(lanes: &[Vec<Drill>], tier: Tier, whole: bool) -> bool {
     let start = Instant::now();
     let stages: Result<Vec<_>> = (0..lanes.len()).map(Stage::new).collect();
@@ -95,12 +97,13 @@ fn side_by_side(stages: Vec<Stage>, lanes: &[Vec<Drill>], tier: Tier) -> Vec<Row
         let lanes = stages.into_iter().zip(lanes);
         let jobs: Vec<_> =
             lanes.map(|(stage, drills)| scope.spawn(move || lane(stage, drills, tier))).collect();
-        // A drill's panic is its row; any other would leave rows out.
+        // A panic inside a drill has already become its result. Any other panic is propagated,
+        // because results would be missing.
         jobs.into_iter().flat_map(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
     })
 }
 
-/// One lab's drills, one after the other.
+/// Runs the drills of one lane in sequence, and then shuts down its lab unless it is to be kept.
 fn lane(mut stage: Stage, drills: &[Drill], tier: Tier) -> Vec<Row> {
     let rows = drills.iter().map(|drill| row(&mut stage, *drill, tier)).collect();
     if kept() {
@@ -150,9 +153,11 @@ fn row(stage: &mut Stage, drill: Drill, tier: Tier) -> Row {
     row
 }
 
-/// What became of a drill that did not get to its end.
+/// Returns the verdict and summary of a drill that ended with an error, and prints diagnostics for
+/// a failure if `should_report` is set.
 fn stopped(stage: &Stage, name: &str, why: &str, news: bool) -> (Verdict, String) {
-    // Said by tests/lab/lib/vagrant.sh.
+    // `tests/lab/lib/vagrant.sh` prints this message for an operation that Vagrant does not
+    // support.
     if let Some(lacking) = why.lines().find(|line| line.starts_with("lab: Vagrant's machines have no ")) {
         return (Verdict::Skipped, lacking.to_owned());
     }
@@ -162,7 +167,7 @@ fn stopped(stage: &Stage, name: &str, why: &str, news: bool) -> (Verdict, String
     (Verdict::Failed, why.lines().next().unwrap_or_default().chars().take(150).collect())
 }
 
-/// A panic is a failure like any other: the lab must come down after it.
+/// Runs `work` and converts a panic into an error, so that the lab is still shut down afterwards.
 pub fn guarded<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let said = panic.downcast_ref::<String>().cloned();

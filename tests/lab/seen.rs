@@ -1,18 +1,19 @@
-//! Owns the form of `figures.toml`: what drills measured, over many runs.
+//! The schema of `figures.toml`, which holds the measurements of drills over several runs.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// By the drill's name.
+/// The recorded measurements of all drills, by drill name.
 pub(crate) type Figures = BTreeMap<String, Seen>;
 
-/// What the runs of one drill measured.
+/// The measurements from the recent runs of one drill.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Seen {
-    /// The day of the last run, such as 2026-12-22.
+    /// The date of the most recent run, such as 2026-12-22.
     pub(crate) last: String,
-    /// Seconds of each run, the newest last. `took` is the whole drill.
+    /// The values of each measurement in seconds, newest last. `took` is the duration of the whole
+    /// drill.
     pub(crate) seconds: BTreeMap<String, Vec<f64>>,
 }

@@ -1,5 +1,4 @@
-//! Owns the end by a signal: what runs is ended, the lab taken down.
-//! Must not know drills.
+//! Cleans up when the suite is interrupted: terminates running commands and shuts down the labs.
 
 use std::process::exit;
 use std::thread;
@@ -11,7 +10,8 @@ use crate::command::end_all;
 use crate::lab::Lab;
 use crate::runner::kept;
 
-/// From now on Ctrl-C, TERM and HUP end the suite and its labs in order, with 130.
+/// Installs a handler for SIGINT, SIGTERM and SIGHUP that terminates all commands, shuts down the
+/// labs unless they are to be kept, and exits with status 130.
 pub fn watch(lanes: usize) {
     thread::spawn(move || {
         let Ok(runtime) = Builder::new_current_thread().enable_all().build() else { return };

@@ -1,5 +1,4 @@
-//! Owns SQL through the address that moves, as an application does it.
-//! Must not know who leads.
+//! Runs SQL with `psql` as an application would, by default through the VIP.
 
 use std::path::{Path, PathBuf};
 
@@ -13,7 +12,8 @@ pub struct Sql {
     user: String,
     database: String,
     host: String,
-    /// More of the connection string, where the address does not lead there itself.
+    /// Extra connection parameters for a client that does not connect to the VIP on the default
+    /// port.
     way: String,
     pub ca: PathBuf,
     pub passwords: PathBuf,
@@ -25,22 +25,24 @@ impl Sql {
         Self { lab, user, database, host, way: String::new(), ca, passwords }
     }
 
-    /// The same client, who trusts others.
+    /// Returns this client with a different CA file.
     pub fn trusting(self, ca: PathBuf) -> Self {
         Self { ca, ..self }
     }
 
-    /// The same by way of a host's own port; the server shows the same name.
+    /// Routes the connection through a port on `host`. The certificate is still verified against
+    /// the same server name.
     pub fn through(self, host: &str, port: u16) -> Self {
         Self { way: format!(" hostaddr={} port={port}", address(host)), ..self }
     }
 
-    /// The same at a server of a host's own.
+    /// Connects to a separate server on `host`, and verifies its certificate against that host's
+    /// address.
     pub fn at(self, host: &str, port: u16) -> Self {
         Self { host: address(host).to_owned(), way: format!(" port={port}"), ..self }
     }
 
-    /// How a client connects with full checks.
+    /// Returns the libpq connection string with the given `sslmode`.
     pub fn target(&self, sslmode: &str) -> String {
         format!(
             "host={} dbname={} user={} connect_timeout=2 sslmode={sslmode} sslrootcert={}{}",
@@ -58,12 +60,13 @@ impl Sql {
         self.lab.inside(seconds(10), &words).env("PGPASSFILE", passwords)
     }
 
-    /// With password and a checked certificate.
+    /// Runs a statement with password authentication and certificate verification, and returns the
+    /// trimmed output. Fails if the statement fails.
     pub fn run(&self, statement: &str) -> Result<String> {
         Ok(self.tried(statement)?.ok()?.stdout.trim().to_owned())
     }
 
-    /// The same, whatever comes of it.
+    /// Like `run`, but returns the full output for any exit status.
     pub fn tried(&self, statement: &str) -> Result<Output> {
         self.psql("verify-full", &self.passwords, statement).run()
     }
@@ -78,12 +81,13 @@ impl Sql {
 }
 
 impl Stage {
-    /// As the superuser.
+    /// Returns a client that connects as the superuser.
     pub fn sql(&self) -> Result<Sql> {
         self.sql_as("postgres", "postgres", "postgres.superuser")
     }
 
-    /// Any user with the password that secrets.toml has by that name now.
+    /// Returns a client that connects as `user`, with the current value of `secret` in
+    /// `secrets.toml` as its password.
     pub fn sql_as(&self, user: &str, database: &str, secret: &str) -> Result<Sql> {
         let secrets = self.secrets()?;
         let ca = self.folder.write("ca.crt", &secrets.authority)?;

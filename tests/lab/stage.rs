@@ -1,5 +1,5 @@
-//! Owns what a drill stands on: the lab, the operator's folder, and in which
-//! state the hosts are. Must not know any drill.
+//! The environment in which a drill runs: the lab, the operator's directory, and the state of the
+//! hosts. Brings the hosts into each drill's start state, from a snapshot if possible.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,18 +12,19 @@ use crate::observed::Terms;
 use crate::product::{Folder, Secrets};
 use crate::sweep::Sweep;
 
-/// What a drill starts from.
+/// The state of the hosts at the start of a drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ground {
-    /// Hosts as new.
+    /// Freshly installed hosts.
     Fresh,
-    /// Hosts as new, and they carry containers where real ones will run.
+    /// Freshly installed hosts that can run containers if the real artifacts are available.
     Carriers,
-    /// Hosts as new, with Debian 12.
+    /// Freshly installed Debian 12 hosts.
     Bookworm,
-    /// The whole inventory was applied, and the cluster is well.
+    /// The whole inventory has been applied and the cluster is healthy.
     Applied,
-    /// The same, and a write is answered only when a standby has it, too.
+    /// Like `Applied`, with synchronous replication: a write is acknowledged only after a standby
+    /// has it.
     Synchronous,
 }
 
@@ -32,39 +33,41 @@ enum Now {
     Unknown,
     Fresh,
     Applied,
-    /// Somebody has to restore.
+    /// The hosts must be restored or reset before the next drill.
     Disturbed,
 }
 
-/// What comes after which line of the lab's inventory. A NAS may lead only where
-/// replication waits for nobody.
+/// The edits that enable synchronous replication. Each pair is a line of the lab's inventory and
+/// the line to insert after it. The NAS may become the primary only with asynchronous replication.
 const SYNCHRONOUS: [(&str, &str); 2] =
     [("preset  = \"fast\"", "synchronous = true"), ("etcd_members = 2", "failover_priority = 0")];
-/// From nothing, on two cores: packages of four hosts are half of it.
+/// The timeout of a hacluster command. It allows for a first `apply` on two cores, half of which is
+/// spent installing packages on four hosts.
 pub const APPLY_LIMIT: Duration = Duration::from_mins(7);
 
+/// The lab, operator directory and secret scanner that the drills of one lane share.
 #[derive(Debug)]
 pub struct Stage {
     pub lab: Lab,
     pub folder: Folder,
     pub sweep: Arc<Sweep>,
-    /// What the drill that runs asks of those who look.
+    /// The outages that the current drill allows.
     pub terms: Terms,
-    /// Seconds that it measured, by name.
+    /// The named measurements of the current drill, in seconds.
     pub figures: Vec<(&'static str, f64)>,
     now: Now,
-    /// What was applied last: `Applied` or `Synchronous`.
+    /// The configuration that was applied last: `Applied` or `Synchronous`.
     applied: Ground,
-    /// Those of the two that can be restored.
+    /// The start states for which a snapshot exists.
     kept: Vec<Ground>,
-    /// Why no cluster can be had; then no drill tries again.
+    /// The error from a failed attempt to create the cluster. Once it is set, no drill tries again.
     broken: Option<String>,
-    /// What the product said last.
+    /// The output of the most recent hacluster command.
     pub last: Option<Output>,
 }
 
 impl Stage {
-    /// The stage of a lane.
+    /// Prepares this machine for the lab and creates the stage of a lane.
     pub fn new(lane: usize) -> Result<Self> {
         let lab = Lab::new(lane);
         lab.call(seconds(900), &["prepare"])?;
@@ -84,17 +87,18 @@ impl Stage {
         })
     }
 
-    /// Why there is no cluster to be had.
+    /// Returns the error that prevented the creation of the cluster, if any.
     pub fn broken(&self) -> Option<&str> {
         self.broken.as_deref()
     }
 
-    /// The hosts are no longer as the last `prepare` left them.
+    /// Records that the hosts are no longer in the state that the last `prepare` produced.
     pub fn disturbed(&mut self) {
         self.now = Now::Disturbed;
     }
 
-    /// Makes the ground a drill starts from.
+    /// Brings the hosts into a drill's start state, and takes a snapshot if the drill may modify
+    /// them.
     pub fn prepare(&mut self, ground: Ground, disturbs: bool) -> Result {
         self.use_os(match ground {
             Ground::Bookworm => Os::Bookworm,
@@ -117,7 +121,8 @@ impl Stage {
                 self.apply().inspect_err(|why| self.broken = Some(first_line(why)))?;
             }
         }
-        // A drill that shows cases leaves all as it was, unless it fails.
+        // A drill that covers cases normally undoes its changes, but needs a snapshot in case it
+        // fails.
         let may_disturb = disturbs || ground == Ground::Synchronous;
         if may_disturb && self.kept.is_empty() {
             self.replicate(Ground::Applied)?;
@@ -140,7 +145,8 @@ impl Stage {
         Ok(())
     }
 
-    /// cluster.toml with that replication instead of the other.
+    /// Edits `cluster.toml` to switch from the other replication mode to the one that `state`
+    /// requires.
     fn ask_for(&self, ground: Ground) -> Result {
         SYNCHRONOUS.into_iter().try_for_each(|(without, more)| {
             let with = format!("{without}\n{more}");
@@ -150,7 +156,8 @@ impl Stage {
         })
     }
 
-    /// Hosts of another system are other hosts: nothing that was kept counts.
+    /// Selects the operating system of the hosts. A change requires new hosts, so existing
+    /// snapshots are no longer usable.
     fn use_os(&mut self, os: Os) {
         if self.lab.os != os {
             self.sweep.journals(&self.lab);
@@ -164,14 +171,15 @@ impl Stage {
             self.sweep.journals(&self.lab);
         }
         if self.now == Now::Unknown || !self.kept.is_empty() {
-            // What a demo or a crashed run left; snapshots, which carry one another.
+            // Remove the leftovers of a demo or a crashed run, and the snapshots, which are layered
+            // on one another.
             self.lab.down()?;
             self.lab.up()?;
         } else if self.now != Now::Fresh {
             self.lab.power(&[&["reset"][..], &HOSTS].concat())?;
         }
-        // A new cluster gets new secrets; an old CA beside new hosts is fine too,
-        // but a ledger without its secrets is an error by design.
+        // A new cluster gets new secrets. An old CA would also work with new hosts, but a ledger
+        // without its secrets is an error by design.
         self.folder = Folder::new(&self.lab)?;
         self.applied = Ground::Applied;
         self.kept.clear();
@@ -179,7 +187,7 @@ impl Stage {
         Ok(())
     }
 
-    /// From fresh hosts to a healthy cluster.
+    /// Runs `apply` and waits until the cluster is healthy.
     pub fn apply(&mut self) -> Result<Output> {
         let output = self.expect(0, &["apply", "--auto-approve"])?;
         self.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
@@ -196,12 +204,12 @@ impl Stage {
         self.boot()
     }
 
-    /// What is asked for, or what comes nearest to it.
+    /// Restores the snapshot of `state`, or the `Applied` snapshot if `state` has none.
     fn restore(&mut self, ground: Ground) -> Result {
         self.sweep.journals(&self.lab);
         let ground = if self.kept.contains(&ground) { ground } else { Ground::Applied };
         self.lab.power(&["restore", snapshot(ground)])?;
-        // The disks are as they were applied, so the file is, too.
+        // The inventory must match the configuration on the restored disks.
         self.folder.write_inventory(&self.lab)?;
         if ground == Ground::Synchronous {
             self.ask_for(ground)?;
@@ -228,7 +236,7 @@ impl Stage {
     }
 }
 
-/// The name of that snapshot.
+/// Returns the name of the snapshot for a start state.
 fn snapshot(ground: Ground) -> &'static str {
     if ground == Ground::Synchronous { "synchronous" } else { "applied" }
 }

@@ -1,5 +1,5 @@
-//! Owns the search for secrets where nobody may see them: outputs, processes,
-//! journals, readable files. Must not know what a secret is for.
+//! Searches for leaked secrets in command output, process arguments and environments, systemd
+//! journals, and readable files.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -14,14 +14,15 @@ use crate::forms::Needles;
 use crate::lab::{HOSTS, Lab};
 use crate::product::Folder;
 
-/// Often enough to meet a command that lives as long as one apt or psql call.
+/// The interval between process scans. It is short enough to catch a process that lives only as
+/// long as one `apt` or `psql` call.
 const SAMPLE: Duration = Duration::from_millis(200);
 
-/// What was looked through so far, and what was found.
+/// Collects the known secrets, the outputs to search, and the leaks found so far.
 #[derive(Debug, Default)]
 pub struct Sweep {
     pause: Duration,
-    /// Every secret there was so far, whether or not it still counts.
+    /// The patterns of every secret seen so far, including those that have been rotated.
     needles: Mutex<Needles>,
     outputs: Mutex<Vec<(String, String)>>,
     found: Mutex<BTreeSet<String>>,
@@ -38,17 +39,17 @@ impl Sweep {
         Self::every(SAMPLE)
     }
 
-    /// One that looks at processes so often.
+    /// Creates a scanner that samples processes at the given interval.
     pub fn every(pause: Duration) -> Arc<Self> {
         Arc::new(Self { pause, ..Self::default() })
     }
 
-    /// Keeps what the product said, to be searched at the end.
+    /// Records the output of a hacluster command, which `finish` searches.
     pub fn said(&self, output: &Output) {
         hold(&self.outputs).push((output.line.clone(), output.both()));
     }
 
-    /// From now on these are looked for too.
+    /// Adds secrets, given as pairs of name and value, to all later searches.
     pub fn learn(&self, hidden: impl IntoIterator<Item = (String, String)>) {
         let mut needles = hold(&self.needles);
         for (name, value) in hidden {
@@ -64,13 +65,15 @@ impl Sweep {
         hold(&self.found).insert(what);
     }
 
-    /// Looks at all processes, ours and the hosts', while `work` goes on.
+    /// Runs `work` while sampling all processes on this machine, which include those of the lab
+    /// hosts.
     pub fn during<T>(&self, folder: &Folder, work: impl FnOnce() -> T) -> T {
         let done = AtomicBool::new(false);
         thread::scope(|scope| {
             let sampler = scope.spawn(|| {
                 while !done.load(Ordering::Relaxed) {
-                    // There are none before the first plan, and others after a rotation.
+                    // Reload the secrets because there are none before the first plan, and a
+                    // rotation changes them.
                     self.learn(folder.secrets().map(|secrets| secrets.hidden()).unwrap_or_default());
                     self.sample(&self.needles());
                     thread::park_timeout(self.pause);
@@ -83,7 +86,7 @@ impl Sweep {
         })
     }
 
-    /// One look at the arguments and environment of every process there is.
+    /// Searches the arguments and environment of every process once.
     fn sample(&self, needles: &Needles) {
         self.samples.fetch_add(1, Ordering::Relaxed);
         for process in fs::read_dir("/proc").into_iter().flatten().flatten() {
@@ -97,8 +100,8 @@ impl Sweep {
         }
     }
 
-    /// The hosts' journals, which go with their disks; a host that does not answer has
-    /// none to read now.
+    /// Searches the systemd journals of all reachable hosts. Call this before the disks are
+    /// discarded, because the journals are lost with them.
     pub fn journals(&self, lab: &Lab) {
         for (host, said) in HOSTS.iter().map(|h| (h, search(lab, h, &self.needles(), JOURNAL))) {
             let Ok(said) = said else { continue };
@@ -106,7 +109,8 @@ impl Sweep {
         }
     }
 
-    /// Lines `lines N` are counted, all others are finds.
+    /// Processes the output of a search on a host. A line `lines N` adds to the journal line count;
+    /// every other line is a leak.
     fn note(&self, host: &str, said: &str) {
         for line in said.lines() {
             match line.strip_prefix("lines ").and_then(|n| n.parse().ok()) {
@@ -116,7 +120,8 @@ impl Sweep {
         }
     }
 
-    /// Everything found until now, here and on the hosts.
+    /// Searches the recorded outputs, the operator's directory and the hosts, and returns all leaks
+    /// found so far.
     pub fn finish(&self, lab: &Lab, folder: &Folder) -> Result<Vec<String>> {
         self.learn(folder.secrets()?.hidden());
         let needles = self.needles();
@@ -141,7 +146,7 @@ impl Sweep {
         hold(&self.outputs).len()
     }
 
-    /// Proves that each way of looking finds what is there.
+    /// Verifies that the journal, file and process searches each find a planted value.
     pub fn prove(lab: &Lab) -> Result {
         let marks = ["journal", "file", "argument", "environment"];
         let planted = |place: &str| format!("planted-as-{place}-3f1c9e0d7b52");
@@ -164,7 +169,7 @@ impl Sweep {
             .start("node2", &format!("DRILL={environment} sleep 8 & sh -c 'sleep 8; :' {argument}; wait"))?;
         let expected =
             ["argument in cmdline of a process (sh)", "environment in environ of a process (sleep)"];
-        // A busy machine starts them late.
+        // Retry because a busy machine starts the processes late.
         let found = || hold(&probe.found).iter().cloned().collect::<Vec<String>>();
         let until = Instant::now() + Duration::from_secs(7);
         while found() != expected && Instant::now() < until {
@@ -180,23 +185,26 @@ impl Sweep {
     }
 }
 
-/// Prints `lines N` and a line for what has one of the values.
+/// A script that prints `lines N` with the size of the journal, followed by each journal line that
+/// contains a secret.
 const JOURNAL: &str = "journalctl -q --no-pager -o verbose --output-fields=MESSAGE,_CMDLINE >$d/journal; echo \"lines $(wc -l <$d/journal)\"
 grep -aFf $d/values $d/journal | sed 's/^/journal: /' | cut -c-300";
 
-/// What others can read, all that is not root's alone among what we keep there, and
-/// logs and spools whoever can read them. What a step said stays for root alone, in
-/// memory, until the next run.
+/// A script that lists the files that contain a secret. It searches world-readable files, files in
+/// hacluster's own directories whose mode allows more than 0640, and runtime, temporary and log
+/// files of any mode. Step output is exempt, because it stays in memory, readable only by root,
+/// until the next run.
 const FILES: &str = "{ find / -xdev '(' -path /proc -o -path /sys -o -path /srv -o -path /usr/lib -o -path /usr/share ')' -prune \
 -o -type f -perm -o+r -print0
 find /var/lib/hacluster /var/backups /var/cache/hacluster -type f -perm /137 -print0
 find /run /tmp /var/tmp /var/log ! -path \"$d/*\" -type f -size -20M ! -path '/run/credentials/*' ! -name '*.journal' \
 ! '(' -path '/run/hacluster/hacluster-*.out' -user root -perm 0600 ')' -print0; } 2>/dev/null | xargs -0r grep -alFf $d/values | sort -u | sed 's/^/a file that has it: /'";
 
-/// Stands between the greeting of a login shell and the finds.
+/// The marker that separates the greeting of a login shell from the search results.
 const BEGINS: &str = "the-search-begins\n";
 
-/// The values reach the host on standard input, and lie in a 0700 folder.
+/// Runs a search script on a host and returns its results. The patterns are sent on standard input
+/// and stored in a directory with mode 0700.
 fn search(lab: &Lab, host: &str, needles: &Needles, how: &str) -> Result<String> {
     let script = format!(
         "d=$(mktemp -d /run/drill.XXXXXX); trap 'rm -rf $d' EXIT; cat >$d/values <<'END'\n{}\nEND\necho {BEGINS}{how}\n",
@@ -207,7 +215,8 @@ fn search(lab: &Lab, host: &str, needles: &Needles, how: &str) -> Result<String>
     Ok(found.to_owned())
 }
 
-/// Where an operator has secrets, and our own tools' passwords.
+/// Returns whether a file is meant to hold secrets: the operator's secrets file, or a password file
+/// of the lab's own tools.
 fn keeps(path: &Path) -> bool {
     let name = path.file_name().map(|name| name.to_string_lossy()).unwrap_or_default();
     ["secrets.", "pgpass", "login.json"].iter().any(|start| name.starts_with(start))

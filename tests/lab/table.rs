@@ -1,10 +1,10 @@
-//! Owns the tables at the end of a run: one of drills, one of the cases of the
-//! matrix. Must not know how they came about.
+//! Prints the results tables at the end of a run: one for the drills and one for the cases of the
+//! fault matrix.
 
 use crate::matrix::{Case, MATRIX, Place};
 use crate::runner::{Row, Verdict};
 
-/// Every drill that was asked for.
+/// Prints one row for each selected drill.
 pub fn drills(rows: &[Row]) {
     let lines = rows.iter().map(|row| {
         let result = word(row.verdict).trim().to_owned();
@@ -13,7 +13,8 @@ pub fn drills(rows: &[Row]) {
     print(["drill", "expected", "seen", "seconds", "result"], lines.collect());
 }
 
-/// Every case of the matrix, or of those the ones that `rows` show.
+/// Prints the fault matrix cases that the drills in `rows` cover, or every case if `show_all` is
+/// set.
 pub fn cases(rows: &[Row], all: bool) {
     let shown = |case: &Case| rows.iter().find(|row| row.drill.cases.contains(&case.id));
     let chosen: Vec<(Case, Option<&Row>)> =
@@ -61,7 +62,8 @@ pub fn word(verdict: Verdict) -> &'static str {
     }
 }
 
-/// Columns as wide as their widest; the one of numbers to the right.
+/// Prints a table in which each column is as wide as its widest cell. The duration column is
+/// right-aligned.
 fn print(head: [&str; 5], lines: Vec<[String; 5]>) {
     let lines = std::iter::once(head.map(str::to_owned)).chain(lines).collect::<Vec<_>>();
     let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);

@@ -1,6 +1,8 @@
-//! Owns the look at all hosts five times a second, from inside each of them: never
-//! two primaries, never two holders of the address, never two members of a group
-//! down because of us. Must not know what is done meanwhile.
+//! Samples every host five times per second, from inside the host, and checks the cluster's
+//! invariants.
+//!
+//! There must never be two primaries or two holders of the VIP, and hacluster must never take down
+//! two members of a group at the same time.
 
 use std::collections::BTreeMap;
 
@@ -8,43 +10,48 @@ use crate::command::{Call, Result, Running, ensure, signal};
 use crate::lab::{HOSTS, VIP, root, seconds};
 use crate::stage::Stage;
 
-/// Longer apart, two looks say nothing of the time between them.
+/// The largest interval between two samples, in seconds, for which the state in between counts as
+/// known.
 const APART: f64 = 0.9;
-/// Longer apart, the host was away.
+/// The interval between two samples, in seconds, from which the host counts as having been down.
 const AWAY: f64 = 5.0;
-/// Least share of its time, in percent, in which a host was looked at: two primaries for longer
-/// are found.
+/// The minimum percentage of the time that samples must cover on each host. A split brain that
+/// lasts longer than the uncovered time is detected.
 const SHARE: f64 = 50.0;
-/// Seconds in which a host that was frozen has to notice that another leads.
+/// The time in seconds within which a host that was frozen must notice that another host is the
+/// primary.
 const WAKES: f64 = 5.0;
-/// Seconds a drill takes at most, also on a machine that is busy.
+/// The timeout of the samplers in seconds, which exceeds the duration of a drill even on a busy
+/// machine.
 const LIMIT: u64 = 700;
 
-/// Looks at work.
+/// The running samplers, one for each host.
 #[derive(Debug)]
 pub struct Watch {
     hosts: Vec<(&'static str, Running)>,
 }
 
-/// What one host was at one moment.
+/// The state of one host at one moment.
 #[derive(Debug, Clone, Copy)]
 struct Look {
     at: f64,
+    /// The state of PostgreSQL: `P` for primary, `S` for standby, `?` for no response in time, and
+    /// `-` for down.
     pg: char,
     address: bool,
-    /// Members of etcd that listen.
+    /// The number of etcd members that are listening on the host.
     voters: usize,
 }
 
 type Looks = BTreeMap<&'static str, Vec<Look>>;
 
-/// Ports of the members of etcd on a host.
+/// Returns the client ports of the etcd members on a host.
 fn ports(host: &str) -> &'static [&'static str] {
     if host == "nas" { &["2479", "2489"] } else { &["2479"] }
 }
 
 impl Watch {
-    /// Where a host has no power it looks again until it has.
+    /// Starts a sampler on every host. While a host is powered off, its sampler keeps retrying.
     pub fn start(stage: &Stage) -> Result<Self> {
         let (lab, program) = (root().join("tests/lab/lab"), root().join("tests/lab/watch.py"));
         let start = |host: &'static str| {
@@ -60,8 +67,8 @@ impl Watch {
         Ok(Self { hosts: HOSTS.into_iter().map(start).collect::<Result<_>>()? })
     }
 
-    /// Judges what was seen; hosts that are `excused` may be down, as that was the
-    /// drill's own doing. The least share of its time in which a host was looked at, in percent.
+    /// Stops sampling and checks the invariants. The hosts in `allowed_down` may be down because
+    /// the drill took them down. Returns the lowest sample coverage of any host, in percent.
     pub fn finish(self, excused: &[&str]) -> Result<f64> {
         let mut looks = Looks::new();
         for (_, running) in &self.hosts {
@@ -86,7 +93,8 @@ fn parse(line: &str) -> Option<Look> {
     })
 }
 
-/// Whether something held on a host at that moment: in the looks before and after.
+/// Returns whether a condition held on a host at the time `at`, which requires it to hold in the
+/// samples just before and just after.
 fn held(looks: &[Look], at: f64, holds: impl Fn(&Look) -> bool) -> bool {
     let next = looks.partition_point(|look| look.at <= at);
     let (Some(before), Some(after)) = (next.checked_sub(1).and_then(|i| looks.get(i)), looks.get(next))
@@ -96,17 +104,18 @@ fn held(looks: &[Look], at: f64, holds: impl Fn(&Look) -> bool) -> bool {
     after.at - before.at < APART && holds(before) && holds(after)
 }
 
-/// The share of its time in which looks cover what a host was, in percent. While it was away there
-/// was nothing to see, where that is `excused`.
+/// Returns the percentage of the time that a host's samples cover. If the host may be down, the
+/// periods in which it was down are not counted.
 fn share(looks: &[Look], excused: bool) -> f64 {
     let times = looks.iter().zip(looks.iter().skip(1)).map(|(one, next)| next.at - one.at);
     let times: Vec<f64> = times.filter(|time| !excused || *time < AWAY).collect();
     let covered: f64 = times.iter().filter(|time| **time < APART).sum();
-    // Of nothing the sum is -0.
+    // `abs` is needed because the sum of an empty list is -0.
     (100.0 * covered / times.iter().sum::<f64>().max(1.0)).abs()
 }
 
-/// The least share of all hosts; an error says what was wrong, and when.
+/// Checks the invariants and returns the lowest coverage of any host. The error names the first
+/// violation and its time.
 fn judge(looks: &Looks, excused: &[&str]) -> Result<f64> {
     let mut least = 100.0_f64;
     for host in HOSTS {
@@ -123,13 +132,14 @@ fn judge(looks: &Looks, excused: &[&str]) -> Result<f64> {
         };
         let primaries = who(|look| look.pg == 'P');
         if primaries.len() > 1 {
-            // Nobody confirms its writes, as no standby follows it.
+            // A primary that was frozen cannot acknowledge writes, because no standby follows it.
             let wakes = wakes(&primaries, excused, *leading.get_or_insert(at), at);
             ensure!(wakes, "two primaries at {at:.1}: {primaries:?}");
         }
         let holders = who(|look| look.address);
         if holders.len() > 1 {
-            // Others have learned where the address is, and it does not tell them again.
+            // The other hosts have learned the new location of the VIP, and the host that was
+            // frozen does not announce it again.
             let wakes = wakes(&holders, excused, *holding.get_or_insert(at), at);
             ensure!(wakes, "two holders of {VIP} at {at:.1}: {holders:?}");
         }
@@ -146,7 +156,8 @@ fn judge(looks: &Looks, excused: &[&str]) -> Result<f64> {
     Ok(least)
 }
 
-/// One of them was stopped by the drill, and learns within a moment that another took over.
+/// Returns whether one of `hosts` was stopped by the drill and is still within its time to notice
+/// that another host took over.
 fn wakes(who: &[&str], excused: &[&str], since: f64, at: f64) -> bool {
     at - since < WAKES && who.iter().any(|host| excused.contains(host))
 }
@@ -156,7 +167,7 @@ fn who_of(looks: &Looks, at: f64, holds: fn(&str, &Look) -> bool) -> Vec<&'stati
     looks.iter().filter(held).map(|(host, _)| *host).collect()
 }
 
-/// What is planted is found.
+/// Verifies that the checker accepts a healthy cluster and detects each kind of violation.
 fn prove() -> Result {
     let rows = |apart: f64, pg, address, voters| {
         let look = move |tick: u8| Look { at: f64::from(tick) * apart, pg, address, voters };
