@@ -1,4 +1,5 @@
-//! Owns: packages that cannot be had, are not trusted, or ask questions.
+//! Drills in which a package is unavailable, comes from an untrusted repository, or would prompt
+//! about a configuration file.
 
 use super::{APPLY, fault, playbook, says, settled};
 use crate::command::{Result, ensure};
@@ -14,7 +15,8 @@ pub const DRILLS: &[Drill] = &[
     fault("package-asks", &["F43"], "no question, our file stays, said", |s| settled(s, conffile)),
 ];
 
-/// Makes a package on every host and puts it into what they install from.
+/// Builds a package with `script` as its `postinst` on every host, and adds it to the host's local
+/// repository.
 pub(super) fn publish(stage: &Stage, name: &str, version: &str, script: &str) -> Result {
     let text = format!(
         "set -e
@@ -33,7 +35,7 @@ pub(super) fn publish(stage: &Stage, name: &str, version: &str, script: &str) ->
     stage.lab.on_all(&HOSTS, &text).map(drop)
 }
 
-/// A service's file and unit that stand on a package.
+/// Playbook steps for a service whose configuration file and unit depend on a package.
 const SERVICE: &str = r#"[[step]]
 name    = "package"
 package = ["drill-far"]
@@ -73,7 +75,8 @@ fn mirror(stage: &mut Stage) -> Result<String> {
     Ok(format!("exit 1 after {:.1} s, nothing of the service there; then {:.1} s", times.0, times.1))
 }
 
-/// Where a second repository is asked, and how it is wrong.
+/// The APT sources file for a second, faulty repository. The next two constants are its possible
+/// contents.
 const SOURCE: &str = "/etc/apt/sources.list.d/drill.sources";
 const UNSIGNED: &str = "Types: deb\\nURIs: file:/srv/drill-repo\\nSuites: ./\\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\\n";
 const TRUSTED: &str = "Types: deb\\nURIs: file:/srv/drill-repo\\nSuites: ./\\nTrusted: yes\\n";

@@ -1,10 +1,9 @@
-//! Owns packets that do not arrive, for as long as a value lives. Must not know who
-//! sends them.
+//! Drops packets in the lab's network with temporary nftables rules.
 
 use crate::command::Result;
 use crate::lab::{Lab, seconds};
 
-/// Rules in the lab's network, gone when it is dropped.
+/// A set of nftables rules in the lab's network, which is removed when this value is dropped.
 #[derive(Debug)]
 pub(super) struct Barrier {
     lab: Lab,
@@ -12,8 +11,8 @@ pub(super) struct Barrier {
 }
 
 impl Barrier {
-    /// Between this machine and hosts: `rule` names packets and what becomes of them,
-    /// with ADDRESS for the other side's, of either direction.
+    /// Filters the traffic between this machine and the hosts, in both directions. In the nftables
+    /// `rule`, `ADDRESS` stands for the address field of the remote side.
     pub(super) fn ours(lab: &Lab, rule: &str) -> Result<Self> {
         let (there, here) = (rule.replace("ADDRESS", "daddr"), rule.replace("ADDRESS", "saddr"));
         let chains = format!(
@@ -23,7 +22,7 @@ impl Barrier {
         Self::raise(lab, "inet", &chains)
     }
 
-    /// Between hosts.
+    /// Filters the traffic between hosts with the nftables `rule`.
     pub(super) fn theirs(lab: &Lab, rule: &str) -> Result<Self> {
         Self::raise(lab, "bridge", &format!("chain over {{ type filter hook forward priority 0; {rule}; }}"))
     }

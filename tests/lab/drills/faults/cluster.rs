@@ -1,4 +1,4 @@
-//! Owns: members that are frozen, cut off or unfit to take over.
+//! Drills in which cluster members are frozen, unreachable or unable to take over.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -37,7 +37,7 @@ fn nas_away(stage: &mut Stage) -> Result<String> {
     Ok(format!("exit 4 after {:.1} s, node1 mended, nas deferred", applied.took.as_secs_f64()))
 }
 
-/// Seconds the frozen one stays so after somebody else leads.
+/// The time in seconds for which the old primary stays frozen after another member has taken over.
 const STAYS: u64 = 5;
 
 fn frozen(stage: &mut Stage) -> Result<String> {
@@ -66,7 +66,8 @@ fn frozen(stage: &mut Stage) -> Result<String> {
     Ok(format!("{another} led after {took:.1} s, {leader} followed {follows:.1} s after it went on"))
 }
 
-/// The leader's Patroni answers late, as on a busy host. PostgreSQL serves all the time.
+/// Stalls Patroni on the primary, as a busy host would, while PostgreSQL keeps serving. The VIP
+/// must survive a short stall and be released during a long one.
 fn stalls(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
@@ -83,7 +84,8 @@ fn stalls(stage: &mut Stage) -> Result<String> {
     Ok(format!("{leader} kept the address through 3.3 s of silence, and gave it up within 6 s"))
 }
 
-/// Only the leader still has to restart, and no standby gets its rows.
+/// Checks that `apply` refuses a switchover if only the primary has a pending restart and
+/// replication to every standby is blocked.
 fn nobody(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
@@ -124,7 +126,8 @@ fn nobody(stage: &mut Stage) -> Result<String> {
     Ok(format!("refused after {:.0} s, no restart; done once they followed", refused.took.as_secs_f64()))
 }
 
-/// One member of etcd has no room left: all of them take no more writes.
+/// Exhausts the storage quota of one etcd member, which makes the whole etcd cluster reject writes,
+/// and checks that `apply` refuses to run.
 fn alarm(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.move_etcd_leader(|voter| voter.host() != "node3")?;
@@ -132,7 +135,7 @@ fn alarm(stage: &mut Stage) -> Result<String> {
     let small = "set -e; d=/run/systemd/system/etcd-patroni@node3.service.d; mkdir -p $d; echo ETCD_QUOTA_BACKEND_BYTES=16384 >/run/drill.env; printf '[Service]\\nEnvironmentFile=/run/drill.env\\n' >$d/drill.conf; systemctl daemon-reload; systemctl restart etcd-patroni@node3";
     stage.excuse("node3");
     stage.lab.sh("node3", small)?;
-    // Refused, and told to all.
+    // The write is rejected, which raises the alarm on all members.
     let _ = cluster.etcdctl("node3", "put /drill/large x 2>&1")?;
     wait_for("the alarm", seconds(20), Duration::from_millis(200), || {
         let said = cluster.etcdctl("node1", "alarm list")?;

@@ -1,5 +1,5 @@
-//! Owns: a saved plan that somebody changed does nothing; one whose leader moved since
-//! is done in the order that is right now.
+//! Drills for saved plans. A plan that was tampered with is rejected, and the restart order is
+//! recomputed if the leader changed after the plan was saved.
 
 use std::fs;
 
@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[
     fault("leader-moves-after-plan", &["F14"], "new order, whoever leads now is last", |s| settled(s, moved)),
 ];
 
-/// Bytes that are changed, one at a time, all over the file.
+/// The number of bytes to corrupt, one at a time, spread evenly over the plan file.
 const FLIPS: usize = 8;
 
 fn tampered(stage: &mut Stage) -> Result<String> {

@@ -1,4 +1,5 @@
-//! Owns: a host that goes away in the middle, has no room, or is odd.
+//! Drills in which a host reboots during a step, runs out of disk space, loses DNS or has an
+//! unusual configuration.
 
 use std::time::Duration;
 
@@ -21,7 +22,8 @@ pub const DRILLS: &[Drill] = &[
     fault("dns-dead", &["F47"], "applied, Patroni restarts, gap <= 2 s", |s| settled(s, nameless)),
 ];
 
-/// A host loses its power in the middle of a package's installation, and boots.
+/// Cuts the power of a host during a package installation, boots it, and checks that the next
+/// `apply` completes the installation.
 fn rebooted(stage: &mut Stage) -> Result<String> {
     super::apt::publish(stage, "drill-slow", "1", "echo begun >>/var/tmp/drill-begun; sync; sleep 8")?;
     playbook(stage, "[[step]]\nname = \"package\"\npackage = [\"drill-slow\"]\n")?;
@@ -51,7 +53,7 @@ fn rebooted(stage: &mut Stage) -> Result<String> {
     Ok(text)
 }
 
-/// In place of /etc a file system with 100 KiB free.
+/// A script that mounts a copy of `/etc` with only 100 KiB free over `/etc`.
 const CRAMPED: &str = "set -e
 mkdir -p /run/drill-etc
 mount -t tmpfs -o size=64m,mode=0755 drill /run/drill-etc
@@ -84,7 +86,8 @@ fn full(stage: &mut Stage) -> Result<String> {
     says(&refused?, &["node1: /etc has 0 MiB free, and 64 are needed"])?;
     ensure!(spoiled(stage)? == ["node1", "node2"], "something was changed before the refusal");
     stage.expect(0, &APPLY)?;
-    // From here on only in the middle: preflight asks the file systems of /etc and the like.
+    // The remaining cases fail during the write, because the preflight check covers only standard
+    // file systems such as that of `/etc`.
     content(stage, &format!("{}\\n", "x".repeat(300_000)))?;
     let blocks = stopped_by(stage, "size=128k", "full (")?;
     let inodes = stopped_by(stage, "size=8m,nr_inodes=4", "has no inode left")?;
@@ -92,8 +95,8 @@ fn full(stage: &mut Stage) -> Result<String> {
     Ok(format!("refused at 100 KiB; {blocks}; {inodes}"))
 }
 
-/// The folder is a small file system on one host: the others are done, there the old
-/// file stays and nothing beside it.
+/// Mounts a small file system on `DIR` on one host and checks that `apply` fails there, keeps the
+/// old file and leaves no temporary file. Returns the cause that `apply` reports.
 fn stopped_by(stage: &mut Stage, options: &str, word: &str) -> Result<String> {
     let small = format!(
         "set -e; mount -t tmpfs -o {options},mode=0755 drill {DIR}; echo old >{DIR}/file; case {options} in *nr_inodes*) n=0; while touch {DIR}/f$n 2>/dev/null; do n=$((n + 1)); done ;; esac"
@@ -109,7 +112,8 @@ fn stopped_by(stage: &mut Stage, options: &str, word: &str) -> Result<String> {
     Ok(why.split(": ").last().unwrap_or_default().trim().chars().take(60).collect())
 }
 
-/// Three hosts, each odd in its own way.
+/// Checks that `apply` works on three unusual hosts: one with a full `noexec` `/tmp`, one with
+/// umask 000, and one with leftovers from an interrupted run.
 fn odd(stage: &mut Stage) -> Result<String> {
     let tmp =
         "mount -t tmpfs -o size=4k,noexec drill /tmp; head -c 8192 /dev/zero >/tmp/filler 2>/dev/null || :";
@@ -138,7 +142,8 @@ fn odd(stage: &mut Stage) -> Result<String> {
     Ok("/tmp 4 KiB noexec, mask 000, torn leftovers: applied, modes exact, leftovers gone".to_owned())
 }
 
-/// Every question for a name waits for an answer that never comes.
+/// Points all hosts at a DNS server that never responds, and checks that `apply` and Patroni still
+/// work.
 fn nameless(stage: &mut Stage) -> Result<String> {
     let keep = "cp -a /etc/resolv.conf /run/drill-resolv 2>/dev/null || :; rm -f /etc/resolv.conf; printf 'nameserver 192.168.15.250\\noptions timeout:5 attempts:3\\n' >/etc/resolv.conf";
     stage.lab.on_all(&HOSTS, keep)?;

@@ -1,6 +1,6 @@
-//! Owns: texts of an inventory, of a secret and of a host that a shell, a file or a
-//! terminal would read otherwise. They are refused, or arrive as they are; nothing of
-//! them is run, on hosts or here.
+//! Tests values that a shell, a file format or a terminal could misinterpret, in the inventory, in
+//! a secret and in data from a host. Each value must be rejected or arrive unchanged, and none may
+//! be executed on a host or on this machine.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -17,7 +17,8 @@ pub const DRILLS: &[Drill] =
         let (file, own) = ("secrets.toml", s.folder.path("secrets.toml"));
         let seen = s.as_another(|s| {
             let seen = hostile(s)?;
-            // Whoever sets a secret hands the file on: an older one is refused.
+            // The second operator set a secret and must share the file, because an outdated
+            // `secrets.toml` is rejected.
             fs::copy(s.folder.path(file), &own).map_err(|e| format!("{file}: {e}"))?;
             Ok(seen)
         })?;
@@ -25,7 +26,8 @@ pub const DRILLS: &[Drill] =
         Ok(seen)
     })];
 
-/// Each in single quotes of TOML; what any of them runs is CALL.
+/// The hostile values, which are written as TOML literal strings. `CALL` stands for the canary
+/// program that an injection would run.
 const VALUES: [&str; 9] = [
     "$(CALL 0)",
     "`CALL 1`; CALL 1 #",
@@ -39,20 +41,22 @@ const VALUES: [&str; 9] = [
 ];
 const PASSWORD: &str = "'; CALL p; ' \" \\ $(CALL p) `CALL p` : #";
 
-/// Keys of tables that are off: nobody looks at their text.
+/// The keys of disabled tables, whose values are not validated.
 const FREE: [&str; 4] = ["image", "endpoint", "bucket", "url"];
-/// Takes any text, and any number of them.
+/// The prefix of custom PostgreSQL parameters, which accept any text and can be defined in any
+/// number.
 const PARAMETER: &str = "drill.a";
 const CONTENT: &str = "/etc/drill-hostile";
 
-/// A program that writes down that it was run, on every host and here.
+/// A program that records each time it is run. It is installed on every host and on this machine
+/// until this value is dropped.
 struct Canary<'a>(&'a Lab);
 
 const FOLDER: &str = "/run/drill-canary";
 const PROGRAM: &str = "#!/bin/sh\n{ echo \"$0 $*\"; tr '\\0' ' ' </proc/$PPID/cmdline; } >\"$0.$$\"\n";
 
 impl<'a> Canary<'a> {
-    /// Seen to sing everywhere.
+    /// Installs the canary and verifies that it records a call on every host and on this machine.
     fn set(lab: &'a Lab) -> Result<Self> {
         let canary = Self(lab);
         let here = |e: std::io::Error| format!("{FOLDER}: {e}");
@@ -72,7 +76,7 @@ impl<'a> Canary<'a> {
         Ok(canary)
     }
 
-    /// What it wrote down on every host, and here; that is forgotten.
+    /// Returns and clears the calls that were recorded on each host and on this machine.
     fn ran(&self) -> Result<Vec<String>> {
         let look = format!("cat {}.* 2>/dev/null; rm -f {}.*", call(), call());
         let mut said = self.0.on_all(&HOSTS, &look)?;
@@ -92,12 +96,12 @@ fn call() -> String {
     format!("{FOLDER}/call")
 }
 
-/// With the program's path in it.
+/// Replaces `CALL` in a value with the path of the canary.
 fn armed(value: &str) -> String {
     value.replace("CALL", &call())
 }
 
-/// In TOML as it is.
+/// Returns a value as a TOML literal string, with the path of the canary substituted.
 fn literal(value: &str) -> String {
     format!("'''{}'''", armed(value))
 }
@@ -118,7 +122,8 @@ fn hostile(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// Every other place with a text refuses one: how many there are.
+/// Puts a hostile value into each string setting of the inventory in turn, and checks that
+/// `validate` rejects it except in `UNVALIDATED_KEYS`. Returns the number of rejections.
 fn refused(stage: &mut Stage) -> Result<usize> {
     let before = read(&stage.folder.path("cluster.toml"))?;
     stage.expect(0, &["validate"])?;
@@ -149,7 +154,8 @@ fn refused(stage: &mut Stage) -> Result<usize> {
     Ok(refused)
 }
 
-/// All that is taken is applied, and is on every host what it is here.
+/// Applies the hostile values as file content, PostgreSQL parameters and a password, and checks
+/// that they arrive unchanged on every host.
 fn arrived(stage: &mut Stage) -> Result {
     let text = read(&stage.folder.path("cluster.toml"))?;
     let row = |(at, value): (usize, &&str)| format!("\"{PARAMETER}{at}\" = {}\n", literal(value));
@@ -178,7 +184,8 @@ fn arrived(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// What a host says of itself, and what stands in its files.
+/// Checks that hacluster handles hostile values in a host's name, OS release and file content
+/// without executing them.
 fn answered(stage: &mut Stage) -> Result {
     let (host, value) = ("node2", armed(VALUES[0]));
     let name = |name: &str| format!("python3 - <<'END'\nimport socket\nsocket.sethostname('{name}')\nEND\n");

@@ -1,5 +1,15 @@
-//! Owns what all drills of faults share: in which state each has to leave the
-//! cluster. Must not know any fault.
+//! Drills that inject the faults of the fault matrix, and the helpers that they share.
+//!
+//! Each submodule covers one area and exports its `DRILLS`. `fault_drill` defines a drill that
+//! starts from a running cluster with synchronous replication. The drill body normally runs inside
+//! `run_and_recover`, as a second operator, so that its edits to the inventory and playbooks do not
+//! affect later drills.
+//!
+//! No snapshot is restored after a drill that passes. Instead, one `apply` by the original operator
+//! must return the cluster to a converged state, with no temporary files and no lock left behind.
+//!
+//! Many drills use `add_drift` to give `apply` a harmless change to make, and `drifted_hosts` to
+//! find out on which hosts it did not make that change.
 
 mod apt;
 mod barrier;
@@ -33,12 +43,12 @@ pub fn drills() -> Vec<Drill> {
     .concat()
 }
 
-/// A file that no unit reads.
+/// A managed file that no service reads, so drills can modify it safely.
 const FILE: &str = "/etc/security/limits.d/60-hacluster.conf";
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
-/// A drill on the standing cluster with synchronous replication, which leaves it as
-/// it was.
+/// Defines a drill that starts from a running cluster with synchronous replication and leaves the
+/// cluster as it found it.
 const fn fault(
     name: &'static str,
     cases: &'static [&'static str],
@@ -48,20 +58,20 @@ const fn fault(
     Drill { name, cases, tier: Tier::Full, ground: Ground::Synchronous, disturbs: false, expected, run }
 }
 
-/// A fault, done by an operator of his own whose files nobody else has. Afterwards
-/// everything has to be as before by one `apply`.
+/// Runs `fault` as a second operator with a private copy of the files, and then checks that one
+/// `apply` restores the original state.
 fn settled(stage: &mut Stage, fault: fn(&mut Stage) -> Result<String>) -> Result<String> {
     let seen = stage.as_another(fault)?;
     settle(stage)?;
     Ok(seen)
 }
 
-/// What a run may leave of itself only while it lives.
+/// A script that lists the files that may exist only while a run is in progress.
 const LEFT: &str = "find /etc /usr/local /var/lib/hacluster /var/tmp -xdev \\( -name '.*.hacluster' -o -name '*.part' \\)
 ls -d /run/hacluster/*.tmp /run/hacluster/running /run/hacluster/holder /var/lib/hacluster/debt/* 2>/dev/null || :";
 
-/// The next `apply` succeeds, the one after it has nothing to do, the plan is empty,
-/// nothing is left behind and nobody holds the lock.
+/// Checks that the next `apply` succeeds, that a second `apply` and a `plan` find nothing to do,
+/// and that no temporary file or lock remains.
 fn settle(stage: &mut Stage) -> Result {
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     stage.expect(0, &APPLY)?;
@@ -76,7 +86,7 @@ fn settle(stage: &mut Stage) -> Result {
     })
 }
 
-/// A playbook of the drill's own, named after its file.
+/// Writes the playbook `playbooks/drill.toml` with the given steps.
 fn playbook(stage: &Stage, steps: &str) -> Result {
     fs::create_dir_all(stage.folder.path("playbooks")).map_err(|e| e.to_string())?;
     let text = format!(
@@ -85,18 +95,18 @@ fn playbook(stage: &Stage, steps: &str) -> Result {
     stage.folder.write("playbooks/drill.toml", &text).map(drop)
 }
 
-/// One more line by hand.
+/// Causes drift by appending a line to `DRIFT_FILE` on `hosts`.
 fn spoil(stage: &Stage, hosts: &[&str]) -> Result {
     stage.lab.on_all(hosts, &format!("echo '# drill' >>{FILE}")).map(drop)
 }
 
-/// Those of all hosts where the file is not as it should be.
+/// Returns the hosts on which `DRIFT_FILE` still contains the line that `add_drift` appended.
 fn spoiled(stage: &Stage) -> Result<Vec<&'static str>> {
     let found = stage.lab.on_all(&HOSTS, &format!("grep -c drill {FILE} || :"))?;
     Ok(HOSTS.into_iter().zip(found).filter(|(_, count)| count.trim() != "0").map(|(host, _)| host).collect())
 }
 
-/// `apply` that goes on beside what else is done.
+/// Starts `apply` in the background.
 fn start_apply(stage: &Stage) -> Result<Running> {
     stage.folder.hacluster(&stage.lab, APPLY_LIMIT, &APPLY).start()
 }
@@ -108,7 +118,8 @@ fn says(output: &Output, words: &[&str]) -> Result {
     Ok(())
 }
 
-/// PostgreSQL's process and when it started, on each host.
+/// Returns the head of `postmaster.pid` on each host, which holds PostgreSQL's process ID and start
+/// time.
 fn postmasters(stage: &Stage) -> Result<Vec<String>> {
     stage.lab.on_all(&HOSTS, "head -n 3 /var/lib/postgresql/*/*/postmaster.pid 2>/dev/null || head -n 3 /var/lib/postgresql/*/postmaster.pid")
 }

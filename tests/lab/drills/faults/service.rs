@@ -1,4 +1,4 @@
-//! Owns: a service's file that is wrong, and a service that dies after its start.
+//! Drills in which a service gets an invalid configuration file or crashes shortly after it starts.
 
 use std::fs;
 use std::time::Instant;
@@ -24,7 +24,8 @@ pub const DRILLS: &[Drill] = &[
 
 const TEMPLATE: &str = "keepalived/keepalived.conf.j2";
 const PLAYBOOK: &str = "playbooks/keepalived.toml";
-/// Every so many lines the template is cut; a test cuts what comes of it at each.
+/// The number of lines between the points at which the template is truncated. A separate test
+/// truncates the rendered file at every line.
 const EVERY: usize = 4;
 
 fn template(stage: &Stage, text: &str) -> Result {
@@ -44,7 +45,8 @@ fn never_swapped(stage: &mut Stage) -> Result<String> {
         stage.expect(1, &APPLY)?;
         cuts += 1;
     }
-    // Without our own check only the service's stands between the file and its place.
+    // An unknown keyword must be caught by hacluster's lint and, once the lint is removed, by
+    // keepalived's own checker.
     template(
         stage,
         &text.replace("    virtual_router_id", "    virtual_rooter_id 5\n    virtual_router_id"),
@@ -96,7 +98,7 @@ fn dies_later(stage: &mut Stage) -> Result<String> {
         "systemctl is-active -q drill-dies && grep -qx 'exec sleep infinity' /etc/drill-dies",
     )?;
     ensure!(took <= 15.0, "it took {took:.1} s");
-    // What was put back is the file as it was: nothing of the new one is left.
+    // The rollback must restore the old file exactly, so the old playbook has nothing to change.
     service(stage, "exec sleep infinity")?;
     stage.expect_converged()?;
     Ok(format!(

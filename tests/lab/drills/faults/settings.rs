@@ -1,4 +1,4 @@
-//! Owns: settings and certificates that change under load, without a restart.
+//! Drills that change settings and renew certificates under load, without a restart.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -20,9 +20,9 @@ pub const DRILLS: &[Drill] = &[
     fault("certificates-expire", &["F83"], "renewed, no restart, quorum all along", |s| settled(s, expired)),
 ];
 
-/// Seconds since the certificate was made.
+/// The age of the expired certificate, in seconds.
 const AGO: u64 = 3 * 86_400;
-/// Seconds somebody works in one connection.
+/// The duration of the query that must survive the reload, in seconds.
 const WORKS: u64 = 8;
 
 fn reload(stage: &mut Stage) -> Result<String> {
@@ -52,7 +52,7 @@ fn reload(stage: &mut Stage) -> Result<String> {
         before == after && before.iter().all(|one| !one.is_empty()),
         "restarted: {before:?}, then {after:?}"
     );
-    // Without any change up to 0.9 s were seen, as each write connects anew.
+    // Gaps of up to 0.9 s occur even without a change, because each write opens a new connection.
     stage.limit_gap(2.0);
     Ok(format!(
         "two settings in {:.1} s, 0 restarts, a connection of {WORKS} s lived",
@@ -60,7 +60,8 @@ fn reload(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// A leaf of the cluster's own authority that ended days ago, in the place of `path`.
+/// Replaces the certificate and key at `path` with a pair from the cluster's CA that expired two
+/// days ago.
 fn spend(stage: &Stage, host: &str, path: &str) -> Result {
     let text = read(&stage.folder.path("secrets.toml"))?;
     let table: toml::Table = text.parse().map_err(|_| "secrets.toml is no TOML".to_owned())?;

@@ -1,4 +1,5 @@
-//! Owns: a connection that is cut, lossy, refused or not trusted.
+//! Drills for SSH connections: interruptions, packet loss, connection reuse and untrusted host
+//! keys.
 
 use std::thread::sleep;
 use std::time::Instant;
@@ -20,14 +21,16 @@ pub const DRILLS: &[Drill] = &[
     fault("packets-lost", &["F28"], "10 % lost: done, or a clean second try", |s| settled(s, lossy)),
 ];
 
-/// Seconds without a packet: longer than it takes to notice.
+/// The duration of the network outage in seconds, which is longer than hacluster needs to detect
+/// it.
 const CUT: u64 = 20;
-/// Seconds that the step itself takes.
+/// The duration of the step itself, in seconds.
 const STEP: u64 = 12;
-/// Seconds that a cut may cost beyond itself.
+/// The time in seconds that the run may take in addition to the outage and the step.
 const MORE: f64 = 30.0;
 
-/// One host is silent in its step, the other prints all the time.
+/// Interrupts the connections to two hosts during a step, and checks that the step runs exactly
+/// once. The step prints nothing on one host and prints continuously on the other.
 fn dropped(stage: &mut Stage) -> Result<String> {
     let run = format!(
         "echo once >>/var/tmp/drill-cut; for i in $(seq {}); do [ \\\"$(uname -n)\\\" = node2 ] || echo line $i; sleep 0.1; done; echo done >>/var/tmp/drill-cut; touch /var/tmp/drill-cut-done",
@@ -61,10 +64,10 @@ fn dropped(stage: &mut Stage) -> Result<String> {
     Ok(format!("cut for {CUT} s in a step of {STEP} s: exit 0 after {took:.0} s, each once"))
 }
 
-/// Many steps, also beside each other.
+/// The number of steps per host, which can run in parallel.
 const STEPS: usize = 40;
 
-/// Logins and refused connections on each host, as its sshd tells.
+/// Returns the numbers of accepted logins and refused connections in the `sshd` log of each host.
 fn logins(stage: &Stage) -> Result<Vec<(u32, u32)>> {
     let count = |host: &str| {
         let count = |what: &str| format!("journalctl -q -o cat -u ssh | grep -ciE '{what}' || :");
