@@ -1,4 +1,4 @@
-//! Owns: a Patroni cluster that was made by hand becomes hacluster's, and no PostgreSQL restarts.
+//! Tests that hacluster adopts a manually built Patroni cluster without restarting PostgreSQL.
 
 use std::fs;
 use std::thread::sleep;
@@ -20,7 +20,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: adopted,
 }];
 
-/// Seconds that a write may take meanwhile.
+/// The maximum time between two writes during the adoption, in seconds.
 const GAP: f64 = 2.0;
 const BEGAN: &str = "cd /; runuser -u postgres -- psql -XAtc 'select pg_postmaster_start_time()'";
 const WRITTEN: &str = "cd /; runuser -u postgres -- psql -XAtq -d app -c \"select count(*), max(gap) from
@@ -61,7 +61,8 @@ fn adopted(stage: &mut Stage) -> Result<String> {
     let (count, gap): (usize, f64) =
         (count.parse().unwrap_or_default(), gap.parse().map_err(|_| format!("no gap: {written}"))?);
     ensure!(count > 100 && gap <= GAP, "{count} rows, and none for {gap:.1} s");
-    // It ends at once where its connection does.
+    // The application exits as soon as it loses its connection, so new rows prove that the
+    // connection survived.
     sleep(seconds(1));
     ensure!(stage.lab.sh("node2", WRITTEN)? != written, "the application lost its connection");
     stage.lab.sh("node3", "pkill -f 'python3 -$'")?;

@@ -1,5 +1,5 @@
-//! Owns: somebody else is at apt. He is waited for and named; in the end it is given
-//! up, and he is left alone.
+//! Tests `apply` while another process holds the APT lock. hacluster must name the process and wait
+//! for it, and must eventually time out without killing it.
 
 use std::fs;
 use std::time::Duration;
@@ -22,7 +22,8 @@ pub const DRILLS: &[Drill] = &[Drill {
 
 const HOST: &str = "node2";
 const LOCK: &str = "/var/lib/dpkg/lock-frontend";
-/// Holds apt's lock for so long as what it is called on Debian hosts at night.
+/// A script that holds the APT lock for `SECONDS` seconds, under the process name of Debian's
+/// unattended upgrades.
 const HOLDER: &str = r#"perl -e '
 use Fcntl; $0 = "unattended-upgr"; open my $f, ">", "/var/lib/dpkg/lock-frontend" or die $!;
 my $l = pack "s s x4 q q i x4", F_WRLCK, 0, 0, 0, 0; fcntl $f, F_SETLK, $l or die $!;
@@ -60,7 +61,7 @@ fn locked(stage: &mut Stage) -> Result<String> {
     }
     ensure!(took < 60.0, "done only after {took:.0} s");
 
-    // Less patience than the 300 s everybody gets.
+    // Shorten the timeout from its default of 300 s.
     stage.lab.sh(HOST, "systemctl set-environment HAC_APT_SECONDS=6")?;
     ask_for(stage, "lsof")?;
     let (holder, by) = hold(stage, 60)?;

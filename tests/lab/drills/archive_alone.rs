@@ -1,5 +1,5 @@
-//! Owns: all machines are lost in the midst of work, and a bucket is all that is left. How much
-//! of the last minute is gone, and how fast a gigabyte comes back.
+//! Tests recovery from an S3 bucket after all hosts are lost under load. Measures how many seconds
+//! of writes are lost and how long it takes to restore a gigabyte.
 
 use std::thread::sleep;
 
@@ -20,11 +20,12 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: alone,
 }];
 
-/// `rpo` of [backup] is a minute, and its file has to arrive.
+/// The maximum data loss in seconds: `backup.rpo` is one minute, and the WAL segment needs time to
+/// upload.
 const LOST: f64 = 65.0;
 const SIZE: &str = "select sum(pg_database_size(oid)) / 1048576 from pg_database";
 
-/// About a gigabyte that cannot be packed to nothing.
+/// Inserts about a gigabyte of data that compresses poorly.
 fn much(stage: &Stage) -> Result {
     sql(stage, "create table much (word text)")?;
     for from in 0..4 {
@@ -41,7 +42,7 @@ fn alone(stage: &mut Stage) -> Result<String> {
     stage.folder.hacluster(&stage.lab, seconds(600), &whole).run()?.ok()?;
 
     let inserter = Inserter::start(stage)?;
-    // Any moment is as good as another.
+    // The exact moment of the failure does not matter.
     sleep(seconds(100));
     let cut = clock();
     stage.lab.power(&[&["reset"][..], &HOSTS].concat())?;

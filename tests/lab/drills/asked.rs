@@ -1,5 +1,5 @@
-//! Owns: what a person asks of PostgreSQL's members: another leader, a standby's data anew,
-//! no failovers for a while.
+//! Tests the operator commands for PostgreSQL members: `switchover`, `restart`, `reinit`, `node
+//! hand-over` and `maintenance`.
 
 use super::members::quiet;
 use crate::cluster::Cluster;
@@ -59,7 +59,8 @@ fn asked(stage: &mut Stage) -> Result<String> {
     Ok(format!("gap {gap:.1} s; {old} anew in {:.0} s; paused for {ended} s", anew.took.as_secs_f64()))
 }
 
-/// Before a machine is restarted, others lead PostgreSQL and etcd.
+/// Checks that `node hand-over` moves the PostgreSQL and etcd leadership off a host, as is needed
+/// before a reboot.
 fn handed_over(stage: &mut Stage, cluster: &Cluster) -> Result {
     let host = cluster.leader("node1")?;
     cluster.move_etcd_leader(|voter| voter.name == host)?;

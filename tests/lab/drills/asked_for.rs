@@ -1,4 +1,4 @@
-//! Owns: `hacluster drill` hurts a cluster as it says, and tells the truth about it.
+//! Tests that `hacluster drill` injects the requested faults and reports the results accurately.
 
 use serde_json::Value;
 
@@ -31,7 +31,7 @@ pub const DRILLS: &[Drill] = &[
         stage.expect(0, &["apply", "--auto-approve"])?;
         first_backup(stage)?;
         let told = faults(stage, &["corrupt-backup", "restore-pitr"])?;
-        // Nothing was spoiled in truth.
+        // The drill must not have corrupted the real backups.
         stage.expect(0, &["backup", "verify"])?;
         stage.expect(0, &["backup", "list"])?;
         Ok(told)
@@ -63,7 +63,7 @@ fn faults(stage: &mut Stage, names: &[&str]) -> Result<String> {
     }
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
-    // Who lost its vote learns first, and then gets it back.
+    // An etcd member that lost its vote rejoins as a learner and is promoted later.
     wait_for("all votes", seconds(180), seconds(2), || {
         let voters = cluster.voters("node1")?.iter().filter(|member| !member.learner).count();
         ensure!(voters == 5, "{voters} of 5");

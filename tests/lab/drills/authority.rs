@@ -1,5 +1,5 @@
-//! Owns: another certificate authority, in three applies under an application that
-//! writes all the time.
+//! Tests the rotation of the CA, which takes three applies, while an application writes
+//! continuously.
 
 use super::rotate::outdated;
 use crate::command::{Result, ensure};
@@ -21,15 +21,17 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: |stage| stage.as_another(replaced),
 }];
 
-/// Seconds nobody may write at most.
+/// The maximum write downtime, in seconds.
 const GAP: f64 = 5.0;
-/// What the plan says of each apply, and the apply when it is over.
+/// The expected messages for each phase of the rotation: one from `plan`, and one from the end of
+/// `apply`.
 const STAGES: [(&str, &str); 3] = [
     ("1 of 3: every host learns", "Before the next `apply`, which issues all certificates anew, give"),
     ("2 of 3: every certificate comes", "The next `apply` makes hosts stop trusting the former one"),
     ("3 of 3: hosts stop", "No host trusts the former authority any more"),
 ];
-/// On node1: who it is, who it was, and the new authority alone.
+/// The directory of node1's current certificates. The next two constants are the paths, also on
+/// node1, of a copy from before the rotation and of the new CA certificate alone.
 const OWN: &str = "/etc/hacluster/pki";
 const FORMER: &str = "/run/former";
 const NEXT: &str = "/run/next.crt";
@@ -76,7 +78,8 @@ fn replaced(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// However long an operator waits: it is to be applied, and nobody touched a host.
+/// Checks that between two phases, `drift-check` reports pending changes instead of drift and
+/// `plan` announces the next phase.
 fn waits(stage: &mut Stage, now: &str) -> Result {
     let checked = stage.expect(3, &["drift-check"])?;
     ensure!(checked.stdout.contains("/etc/"), "nothing is pending: {}", checked.describe());
@@ -85,9 +88,10 @@ fn waits(stage: &mut Stage, now: &str) -> Result {
     Ok(())
 }
 
-/// The longest time without a write, and how long it took; both in seconds.
+/// Runs `apply` under write load and returns the write downtime and the duration of `apply`, both
+/// in seconds.
 fn apply(stage: &mut Stage, next: &str) -> Result<(f64, f64)> {
-    // What an application was given: both, as long as there are two.
+    // The application trusts both CAs for as long as there are two.
     let ca = stage.folder.write("clients.crt", &stage.secrets()?.authority)?;
     let inserter = Inserter::start_as(stage, stage.sql()?.trusting(ca))?;
     let at = clock();
@@ -106,8 +110,9 @@ fn ca(folder: &str) -> String {
     format!("{folder}/ca.crt")
 }
 
-/// Whether all members of etcd and of Patroni let node1 in, which trusts `ca` and shows
-/// the certificate in `identity`.
+/// Connects from node1 to every etcd and Patroni member, trusting `ca` and presenting the client
+/// certificate in the directory `identity`. Checks that all connections succeed or, if
+/// `should_connect` is false, that all are rejected.
 fn enters(stage: &Stage, ca: &str, identity: &str, expected: bool) -> Result {
     let of = |host: &&str| {
         let at = address(host);
@@ -122,7 +127,7 @@ fn enters(stage: &Stage, ca: &str, identity: &str, expected: bool) -> Result {
              --key {identity}/client.key $url; echo $?; done"
         ),
     )?;
-    // Whoever is not there, or does not answer (7, 28), refuses nobody.
+    // The `curl` exit codes 7 (connection failed) and 28 (timeout) do not prove a rejection.
     let right = |code: &str| if expected { code == "0" } else { !["0", "7", "28"].contains(&code) };
     let codes: Vec<&str> = said.lines().collect();
     let all = codes.len() == doors.split(' ').count() && codes.iter().all(|code| right(code));
@@ -133,7 +138,8 @@ fn enters(stage: &Stage, ca: &str, identity: &str, expected: bool) -> Result {
     Ok(())
 }
 
-/// Whether everybody serves what the new authority issued, while both are trusted.
+/// Checks that every server presents a certificate from the new CA while both CAs are still
+/// trusted.
 fn issued(stage: &Stage) -> Result {
     let both = stage.secrets()?.authority;
     let next = both.split_inclusive("-----END CERTIFICATE-----\n").next().ok_or("no authority")?;
@@ -149,7 +155,7 @@ fn issued(stage: &Stage) -> Result {
     Ok(())
 }
 
-/// Nobody trusts the former one, nor anybody it vouched for.
+/// Checks that neither the old CA nor the certificates that it issued are accepted any more.
 fn refused(stage: &Stage, old: &Sql) -> Result {
     trusted_alone(stage)?;
     enters(stage, &ca(OWN), OWN, true)?;
@@ -160,7 +166,7 @@ fn refused(stage: &Stage, old: &Sql) -> Result {
     stage.sql()?.run("select 1").map(drop)
 }
 
-/// No host has the former one in any list.
+/// Checks that every CA bundle on every host contains only the new CA.
 fn trusted_alone(stage: &Stage) -> Result {
     let own = stage.secrets()?.authority;
     for path in ["/etc/hacluster/pki/ca.crt", "/etc/hacluster/pki/etcd-ca.crt", "/etc/patroni/tls/ca.crt"] {

@@ -1,5 +1,5 @@
-//! Owns: the database tier on Debian 12 with Debian's own, older packages. The only
-//! drill of its ground, so it shows everything in one go.
+//! Tests the database tier on Debian 12, with that release's older packages. This is the only drill
+//! that uses Debian 12 hosts, so it checks everything in one run.
 
 use super::power::cut;
 use super::scanners::{DEBIAN_12, passes};
@@ -41,10 +41,11 @@ fn debian_12(stage: &mut Stage) -> Result<String> {
     for host in HOSTS {
         ensure!(passes(&stage.lab, host, DEBIAN_12)?, "{host} does not pass '{DEBIAN_12}'");
     }
-    // Before any file is replaced: the old content stays, for root alone.
+    // Scan before any file is replaced, because the old content of a replaced file is kept,
+    // readable only by root.
     let found = stage.sweep.finish(&stage.lab, &stage.folder)?;
     ensure!(found.is_empty(), "secrets were seen: {}", found.join(", "));
-    // New settings pass the old Patroni's checker while everything runs.
+    // New settings must pass the old Patroni's configuration check while the cluster is running.
     stage.folder.edit("preset  = \"fast\"", "preset  = \"fast\"\nmaximum_lag_on_failover = 16777216")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
@@ -61,8 +62,8 @@ fn debian_12(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// The inventory as it is wants what Debian 12 does not have: said before anything
-/// is made or changed.
+/// Checks that the default inventory, which needs a PostgreSQL version that Debian 12 lacks, is
+/// rejected before anything is created or changed.
 fn refused(stage: &mut Stage) -> Result {
     for words in [&["plan"][..], &["apply", "--auto-approve"]] {
         let said = stage.expect(1, words)?.both();
@@ -77,7 +78,7 @@ fn refused(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// What Debian 12 brought.
+/// Checks that all hosts have Debian 12's package versions, and returns a summary of them.
 fn versions(stage: &Stage) -> Result<String> {
     let ask = "dpkg-query -W -f '${Package} ${Version}\n' postgresql-15 patroni etcd-server keepalived";
     let said = stage.lab.on_all(&HOSTS, ask)?;

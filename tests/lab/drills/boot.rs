@@ -1,5 +1,5 @@
-//! Owns: after a power cut machines come back in any order, also without the NAS, and nobody has
-//! to help. Only the lab logs in, to see whether a machine is up.
+//! Tests that the cluster recovers from a power cut without intervention, in any boot order and
+//! also without the NAS. Only the lab logs in to the hosts, to check whether they are up.
 
 use std::thread::sleep;
 use std::time::Instant;
@@ -19,7 +19,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: orders,
 }];
 
-/// A NAS may take 16 minutes more than others: those that are not named come last.
+/// The boot orders to test. A NAS can take 16 minutes longer to boot than other hosts, so a host
+/// that an order omits boots only after writes have resumed.
 const ORDERS: [&[&str]; 6] = [
     &["node1", "node2", "node3", "nas"],
     &["nas", "node3", "node2", "node1"],
@@ -29,7 +30,7 @@ const ORDERS: [&[&str]; 6] = [
     &["node3", "node2", "node1"],
 ];
 
-/// Seconds from the first machine's start, as seed 000 has them.
+/// The maximum time from the start of the first host to the first successful write, in seconds.
 const WRITES: f64 = 120.0;
 
 fn orders(stage: &mut Stage) -> Result<String> {

@@ -1,5 +1,6 @@
-//! Owns: backups go to a bucket that is slow, hangs, is too busy, or takes nothing from us any
-//! more. An application writes on, `status` tells, and everything arrives once it can.
+//! Tests backups to an S3 server that hangs, denies access, is overloaded or is slow. Writes must
+//! continue, `status` must report failing WAL archiving, and archiving must catch up after the
+//! server recovers.
 
 use super::members::quiet;
 use super::restored::{into_a_bucket, sql};
@@ -50,7 +51,8 @@ fn fails(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// The same while pgBackRest has another setting of the bucket.
+/// Runs `measure` while an S3 setting of pgBackRest is changed by the `sed` substitution `setting`.
+/// Then restores the setting and checks that archiving recovers.
 fn otherwise(stage: &Stage, setting: &str, seen: fn(&Stage) -> Result<f64>) -> Result<f64> {
     stage.lab.on_all(&HOSTS, &format!("sed -i.kept 's/^repo1-s3-{setting}/' {SETTINGS}"))?;
     let seen = seen(stage);
@@ -60,7 +62,8 @@ fn otherwise(stage: &Stage, setting: &str, seen: fn(&Stage) -> Result<f64>) -> R
     Ok(seen)
 }
 
-/// Seconds without a write until a megabyte that nothing can shrink is there: half a minute.
+/// Writes a megabyte of incompressible data and waits until its WAL is archived, which takes about
+/// half a minute over the slow proxy. Returns the write downtime in seconds.
 fn late(stage: &Stage) -> Result<f64> {
     let inserter = Inserter::start(stage)?;
     let at = clock();
@@ -81,7 +84,8 @@ fn late(stage: &Stage) -> Result<f64> {
     Ok(gap)
 }
 
-/// Seconds without a write until `status` tells of it.
+/// Waits until `status` reports that WAL archiving is failing, and returns the write downtime in
+/// seconds.
 fn told(stage: &Stage) -> Result<f64> {
     let inserter = Inserter::start(stage)?;
     let at = clock();

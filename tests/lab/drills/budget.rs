@@ -1,5 +1,5 @@
-//! Owns: the database and Kubernetes on the same hosts have one budget. Whoever falls in one of
-//! them holds back the other.
+//! Tests that the database and Kubernetes share one disruption budget on the same hosts: a K3s
+//! server that fails during a run holds back the PostgreSQL restarts.
 
 use crate::command::{Result, ensure, wait_for};
 use crate::kubernetes;
@@ -19,7 +19,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: |stage| stage.as_another(run),
 }];
 
-/// Longer than the run takes for a restart, and shorter than it waits.
+/// The time in seconds for which K3s stays down. It is longer than one PostgreSQL restart and
+/// shorter than the run's timeout for waiting.
 const HELD: u64 = 15;
 
 fn run(stage: &mut Stage) -> Result<String> {
@@ -34,7 +35,7 @@ fn run(stage: &mut Stage) -> Result<String> {
     stage.folder.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
     let apply = stage.folder.hacluster(&stage.lab, seconds(300), &["apply", "--auto-approve"]).start()?;
     let first = wait_for("a member restarted", seconds(60), seconds(0), || restarted(stage, 1))?;
-    // One that has its restart behind it.
+    // Choose a host whose PostgreSQL has already restarted.
     let fallen = first.iter().find(|host| *host != "nas").map_or("node1", String::as_str);
     stage.lab.sh(fallen, "systemctl stop k3s")?;
     let before = restarted(stage, 1)?;
@@ -42,7 +43,7 @@ fn run(stage: &mut Stage) -> Result<String> {
     let held = restarted(stage, 1)?;
     stage.lab.sh(fallen, "systemctl start k3s")?;
     let said = apply.wait()?.ok()?;
-    // One may have been on its way when K3s was stopped.
+    // One restart may have been in progress when K3s was stopped.
     ensure!(held.len() <= before.len() + 1, "{held:?} restarted without K3s on {fallen}, {before:?} before");
     ensure!(held.len() < 4, "all had restarted before K3s was down: {held:?}");
     ensure!(said.both().contains("did its part when this run began"), "nobody says why: {}", said.describe());
@@ -50,7 +51,8 @@ fn run(stage: &mut Stage) -> Result<String> {
     Ok(format!("{} of 4 restarted, then none for {HELD} s without K3s on {fallen}", held.len()))
 }
 
-/// Hosts where the run that goes on restarted PostgreSQL; an error where they are fewer.
+/// Returns the hosts on which the current run has restarted PostgreSQL. Fails if there are fewer
+/// than `min_count`.
 fn restarted(stage: &Stage, least: usize) -> Result<Vec<String>> {
     let journal = newest_journal(stage)?;
     let ended =

@@ -1,5 +1,5 @@
-//! Owns: while the cluster lives through what could give its secrets away, nobody
-//! else sees one, however it is written.
+//! Runs the operations that are most likely to leak secrets, and checks that no secret appears in
+//! any encoding in output, processes, journals, readable files or network traffic.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::runner::{Drill, Tier};
 use crate::stage::{Ground, Stage};
 use crate::sweep::Sweep;
 
-// Another authority is not in it: its three applies take minutes, and are `rotate-ca`.
+// CA rotation is left to the `rotate-ca` drill, because its three applies take minutes.
 pub const DRILLS: &[Drill] = &[Drill {
     name: "canary-sweep",
     cases: &[],
@@ -26,9 +26,10 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 const LOOK: Duration = Duration::from_millis(100);
-/// It has all that escaping is for.
+/// An operator-chosen password that contains the characters that need escaping.
 const CHOSEN: &str = r#"can'ary "$(id)" \r%41&<y>;`x` Z7kPm2qW"#;
-/// The servers log every statement, also the one with a new password.
+/// Inventory tables that add a user and make PostgreSQL log every statement, including one that
+/// sets a password.
 const TABLES: &str = r#"
 [postgres.parameters]
 log_statement = "all"
@@ -76,8 +77,8 @@ fn canary(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// A value somebody chose, new ones of the cluster's own, a host from nothing, and a
-/// step that fails.
+/// Sets a chosen password, rotates the cluster's own secrets, rebuilds a host, runs a failing step
+/// and runs the reporting commands.
 fn lived(stage: &mut Stage) -> Result {
     let set = stage.told(&["secrets", "set", "postgres-canary"], CHOSEN)?;
     ensure!(set.status == 0, "{}", set.describe());
@@ -123,8 +124,9 @@ fn fails(stage: &mut Stage) -> Result {
     std::fs::remove_dir_all(&folder).map_err(|e| e.to_string())
 }
 
-/// The line of each key that hosts were sent which ends in its secret half; what
-/// follows is the public one, which the certificate has too.
+/// Returns the first base64 line of each TLS key on the hosts, which ends in private key material.
+/// The later lines are left out because they include the public key, which the certificate also
+/// contains.
 fn leaves(lab: &Lab) -> Result<Vec<(String, String)>> {
     let said = lab.on_all(
         &HOSTS,
@@ -137,7 +139,8 @@ fn leaves(lab: &Lab) -> Result<Vec<(String, String)>> {
     Ok(keys)
 }
 
-/// They pass in clear between two hosts: one in a login's base64, one as it is.
+/// The names of two values that are deliberately sent unencrypted between two hosts: one inside
+/// base64-encoded credentials and one as plain text.
 const PLANTED: [&str; 2] = ["a login", "a word"];
 
 fn plant(lab: &Lab) -> Result<Needles> {

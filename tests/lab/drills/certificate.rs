@@ -1,5 +1,5 @@
-//! Owns: HTTPS with the certificate of a public authority, with cert-manager and Traefik in
-//! Kubernetes. It is renewed without a failed request, and needs no Internet once it is there.
+//! Tests HTTPS with a certificate from a public CA, using cert-manager and Traefik in Kubernetes.
+//! Renewal must not fail any request, and an issued certificate must work without Internet access.
 
 use crate::artifacts::Program;
 use crate::asker::{Browser, Page};
@@ -34,7 +34,8 @@ const IMAGES: [&str; 7] = [
 
 const PAGE: Page<'_> = Page { name: "app.ailakshya.in", path: "/healthz" };
 
-/// Names come from two nodes, which ask the Internet for what is not theirs.
+/// Inventory tables for an application behind the ingress. Two nodes serve DNS and forward other
+/// names to the simulated Internet.
 const MORE: &str = r#"
 [metallb]
 
@@ -52,12 +53,12 @@ image  = "lab.invalid/app:1"
 health = "/healthz"
 "#;
 
-/// What `cmctl renew` does.
+/// A script that triggers a renewal in the same way as `cmctl renew`.
 const RENEW: &str = r#"now=$(date -u +%Y-%m-%dT%H:%M:%SZ)
 kubectl -n ingress patch certificate ingress --subresource=status --type=merge -p "{\"status\": {\"conditions\": [
   {\"type\": \"Issuing\", \"status\": \"True\", \"reason\": \"Drill\", \"message\": \"renewed\", \"lastTransitionTime\": \"$now\"}]}}""#;
 
-/// Of the certificate that Traefik has.
+/// A script that prints the serial number of the certificate that Traefik uses.
 const SERIAL: &str = "kubectl -n ingress get secret ingress-certificate -o 'jsonpath={.data.tls\\.crt}' \
     | base64 -d | openssl x509 -noout -serial";
 
@@ -90,7 +91,8 @@ fn renewed(stage: &Stage, browser: &Browser) -> Result {
     Ok(())
 }
 
-/// A certificate of the operator's own, and then the next one: Traefik takes it as it comes.
+/// Switches to an operator-provided certificate and then replaces it. Traefik must pick up the
+/// replacement without an `apply`.
 fn provided(stage: &mut Stage) -> Result {
     stage.folder.edit("certificate = \"dns01\"", "certificate = \"provided\"")?;
     let refused = stage.expect(1, &["apply", "--auto-approve"])?.both();

@@ -1,4 +1,5 @@
-//! Owns: components that are data only do their work, asked as a client asks them.
+//! Tests the components that consist only of playbooks and templates, by using each one as a client
+//! would.
 
 use std::time::Instant;
 
@@ -19,9 +20,9 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: components,
 }];
 
-/// Those that the lab's inventory has and does without.
+/// The components that the lab's inventory lists but disables.
 const OFF: [&str; 4] = ["pgbouncer", "haproxy", "node_exporter", "postgres_exporter"];
-/// Of the lab's inventory; nobody has it before there is an ingress.
+/// The ingress VIP of the lab's inventory. No host holds it until there is an ingress.
 const INGRESS: &str = "192.168.15.100";
 const USER: &str =
     "\n[[postgres.user]]\nname = \"app\"\n\n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n";
@@ -44,13 +45,13 @@ fn components(stage: &mut Stage) -> Result<String> {
     Ok(format!("applied in {:.1} s; {gaps}", applied.took.as_secs_f64()))
 }
 
-/// The user `app`, with a database of that name.
+/// Adds the user `app` and a database of the same name to the inventory.
 pub(super) fn add_user(stage: &Stage) -> Result {
     let file = read(&stage.folder.path("cluster.toml"))?;
     stage.folder.write("cluster.toml", &format!("{file}{USER}")).map(drop)
 }
 
-/// What a program of this machine says inside the lab's network.
+/// Runs a program on this machine inside the lab's network and returns its trimmed stdout.
 fn said(stage: &Stage, words: &[&str]) -> Result<String> {
     Ok(stage.lab.inside(seconds(10), words).run()?.ok()?.stdout.trim().to_owned())
 }
@@ -73,7 +74,8 @@ fn cache(stage: &Stage) -> Result {
     Ok(())
 }
 
-/// The address by IPv4, and an empty answer to what would lead elsewhere.
+/// Checks that the DNS servers return the ingress VIP for an A query, and an empty response for the
+/// record types that could direct a client elsewhere.
 fn names(stage: &Stage) -> Result {
     for host in ["node1", "node2"] {
         let server = format!("@{}", address(host));
@@ -99,7 +101,8 @@ fn figures(stage: &Stage) -> Result {
     Ok(())
 }
 
-/// Writes through both, by way of a host that does not lead, while the leader changes.
+/// Writes through `PgBouncer` and `HAProxy` on node1 during a switchover, and returns a summary of
+/// the longest write through each.
 fn pools(stage: &Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.leader("node1")?;
@@ -126,7 +129,7 @@ fn pools(stage: &Stage) -> Result<String> {
     Ok(format!("longest write at a switchover: PgBouncer {:.1} s, HAProxy {:.1} s", gaps[0], gaps[1]))
 }
 
-/// Seconds until a write was taken, however often it had to be tried.
+/// Retries a write until it succeeds and returns the total time in seconds.
 fn write(sql: &Sql) -> Result<f64> {
     let started = Instant::now();
     wait_for("a write", seconds(30), std::time::Duration::from_millis(100), || {
@@ -135,7 +138,7 @@ fn write(sql: &Sql) -> Result<f64> {
     Ok(started.elapsed().as_secs_f64())
 }
 
-/// Another program for the same names.
+/// Switches the DNS server from dnsmasq to Unbound and checks that the same names resolve.
 fn unbound(stage: &mut Stage) -> Result {
     stage.folder.edit("resolver = \"dnsmasq\"", "resolver = \"unbound\"")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
@@ -143,7 +146,8 @@ fn unbound(stage: &mut Stage) -> Result {
     names(stage)
 }
 
-/// The component that docs/components.md shows, word for word.
+/// Installs the example component from `docs/components.md` exactly as printed, and checks that it
+/// works.
 fn own(stage: &mut Stage) -> Result {
     let page = read(&root().join("docs/components.md"))?;
     let block = |language: &str, with: &str| {
@@ -173,7 +177,8 @@ fn own(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// What leaves the file leaves the hosts.
+/// Checks that components that are disabled in the inventory stop listening on the hosts, and that
+/// the VIP still responds.
 fn removed(stage: &mut Stage) -> Result {
     for name in OFF {
         stage.folder.edit(&format!("[{name}]"), &format!("[{name}]\nenabled = false"))?;

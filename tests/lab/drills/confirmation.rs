@@ -27,7 +27,8 @@ fn on_terminal(stage: &Stage, arguments: &str, answer: &str) -> Result<Output> {
 
 fn confirmed(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
-    // Each case: what follows the command, the answer, the exit status, whether the question appears.
+    // Each case holds the command suffix, the answer, the exit status and whether the prompt
+    // appears.
     let cases =
         [("", "no", 1, true), ("", "yes", 0, true), ("--force", "no", 0, false), ("| cat", "no", 0, false)];
     for (suffix, answer, status, asks) in cases {

@@ -1,4 +1,5 @@
-//! Owns: hosts that do not hear one another. Only the larger side writes, and never two at once.
+//! Tests network partitions between hosts. Only the majority side may accept writes, and there must
+//! never be two primaries.
 
 use std::thread::sleep;
 
@@ -30,18 +31,19 @@ pub const DRILLS: &[Drill] = &[
     ),
 ];
 
-/// Seconds without a write at most.
+/// The maximum write downtime, in seconds.
 const GAP: f64 = 30.0;
 
-/// How a host is cut off.
+/// A way to partition a host from the network.
 pub struct Cut {
     name: &'static str,
-    /// Rules of nftables on that host, where NODE is another node; none pull its cable.
+    /// The nftables rules to install on the host, in which `NODE` stands for the address of another
+    /// node. If they are empty, the host's link is taken down instead.
     rules: &'static str,
 }
 
 const CABLE: Cut = Cut { name: "without a cable", rules: "" };
-/// What it sends still arrives.
+/// A partition that drops all incoming packets. The host's outgoing packets still arrive.
 pub const DEAF: Cut = Cut {
     name: "deaf",
     rules: "chain in { type filter hook prerouting priority -400; iifname != \"lo\" drop; };",
@@ -74,7 +76,8 @@ impl Cut {
     }
 }
 
-/// Who is cut off and how, and whether a node has no power meanwhile.
+/// The host to partition, the kind of partition, and whether another node is powered off at the
+/// same time.
 type Side = (&'static str, &'static Cut, bool);
 
 fn cut_off(stage: &mut Stage, sides: &[Side]) -> Result<String> {
@@ -97,7 +100,8 @@ fn cut_off(stage: &mut Stage, sides: &[Side]) -> Result<String> {
     ))
 }
 
-/// A node has no power any more, and another standby has every change: only such a one may lead.
+/// Powers off a node and waits until another member is the synchronous standby, because only a
+/// synchronous standby can be promoted.
 fn without(stage: &Stage, dead: &str, leader: &str) -> Result {
     stage.lab.power(&["kill", dead])?;
     wait_for("another synchronous standby", seconds(60), seconds(1), || {
@@ -107,13 +111,15 @@ fn without(stage: &Stage, dead: &str, leader: &str) -> Result {
     })
 }
 
-/// Seconds without a write, and the share of the time in which hosts were looked at.
+/// Partitions a host under write load and then heals the partition. Returns the write downtime in
+/// seconds and the monitor's sample coverage in percent.
 fn one(stage: &Stage, host: &str, cut: &Cut, dead: Option<&str>) -> Result<(f64, f64)> {
     let (watch, inserter) = (Watch::start(stage)?, Inserter::start(stage)?);
     let at = clock();
     cut.make(stage, host)?;
     let writes = inserter.wait_acks(at + 1.0, 10, seconds(60));
-    // It thinks for a while that it still leads.
+    // Keep the partition long enough to cover the time in which an isolated primary still considers
+    // itself the leader.
     sleep(seconds(15));
     cut.mend(stage, host)?;
     if let Some(dead) = dead {
