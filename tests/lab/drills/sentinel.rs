@@ -1,5 +1,11 @@
-//! Owns: with Sentinel another Redis leads once the leader's host is gone. Clients that ask
-//! Sentinel write on, and what was acknowledged is there.
+//! Drills for Redis failover with Sentinel.
+//!
+//! When the primary's host fails, a replica must be promoted. Clients that query Sentinel must
+//! resume writing, and acknowledged writes must survive.
+//!
+//! `client` is a Sentinel-aware client, and `writer` runs it in the background for other drills.
+//! `cut_off` measures the writes that a partitioned primary loses. `start_guard` checks that a host
+//! with empty or corrupt data never overwrites the other copies.
 
 mod client;
 mod cut_off;
@@ -26,16 +32,17 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: sentinel,
 }];
 
-/// The promise of the design with Sentinel.
+/// The longest acceptable downtime during a Sentinel failover.
 const GAP: Duration = Duration::from_secs(10);
 
-/// What docs/services.md says of writes that no follower had.
+/// The longest period of unreplicated writes that may be lost, as documented in `docs/services.md`.
 const MOST_LOST: Duration = Duration::from_secs(4);
 
 const CACHE: &str = "loss = \"cache\"";
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
-/// A script in which `redis` asks the host's own one, as who may do everything.
+/// Prefixes `script` with a shell function `redis` that queries the local Redis with full
+/// privileges.
 fn redis(script: &str) -> String {
     format!(
         "export REDISCLI_AUTH=$(sed -n 's/^masterauth //p' /etc/redis/redis.conf)
@@ -44,7 +51,7 @@ fn redis(script: &str) -> String {
     )
 }
 
-/// One Redis on each node, in place of one alone.
+/// Replaces the single Redis with one on each of the three nodes, managed by Sentinel.
 pub(super) fn three(stage: &mut Stage) -> Result {
     let three = "[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\nloss = \"1s\"";
     stage.folder.edit("[redis]\nhosts = [\"node1\"]", three)?;
@@ -72,7 +79,7 @@ fn sentinel(stage: &mut Stage) -> Result<String> {
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     wait_for("a plan without changes", seconds(60), seconds(3), || stage.expect_converged())?;
 
-    // The second time nothing is on any disk.
+    // During the second change Redis is a cache, so no host has the data on disk.
     let data = changed(stage, &mut client, "loss = \"1s\"", CACHE)?;
     let cache = changed(stage, &mut client, CACHE, &format!("{CACHE}\nmaxmemory = \"128mb\""))?;
     let written = client.written;
@@ -84,7 +91,7 @@ fn sentinel(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// How long nobody could write while a setting came.
+/// Applies an inventory edit under write load and returns the longest downtime in seconds.
 fn changed(stage: &mut Stage, client: &mut Client, from: &str, to: &str) -> Result<f64> {
     stage.folder.edit(from, to)?;
     let gap = std::thread::scope(|scope| {
@@ -101,7 +108,7 @@ fn changed(stage: &mut Stage, client: &mut Client, from: &str, to: &str) -> Resu
     Ok(gap.as_secs_f64())
 }
 
-/// A file of Redis is one that another Redis reads.
+/// Checks that another Redis server can load the newest dump.
 fn dumped(stage: &Stage) -> Result {
     stage.lab.sh("node1", "systemctl start dump-databases")?;
     let file = stage.lab.sh("node1", "ls /srv/dumps | grep '^redis[.]20' | tail -n 1")?;
@@ -118,7 +125,7 @@ fn dumped(stage: &Stage) -> Result {
     Ok(())
 }
 
-/// `apply` takes a new dump after all dumps were deleted.
+/// Checks that `apply` takes a new dump after all dumps were deleted.
 fn replace_deleted_dumps(stage: &mut Stage) -> Result {
     stage.lab.sh("node1", "find /srv/dumps -name '*.age' ! -name 'cluster.*' -delete")?;
     stage.expect(2, &["plan", "--detailed-exitcode"])?;
@@ -127,7 +134,8 @@ fn replace_deleted_dumps(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// A follower's host comes with an empty disk. Everybody knows it, and nobody besides.
+/// Rebuilds a replica's host from an empty disk, and checks that each Sentinel then knows exactly
+/// two replicas and two other Sentinels.
 fn replaced(stage: &mut Stage, client: &Client) -> Result {
     let (leader, cluster) = (client.host()?, stage.cluster()?);
     let host = if leader == "node3" { "node2" } else { "node3" };

@@ -1,4 +1,4 @@
-//! Owns an application that asks Sentinel who leads, and counts its writes.
+//! A Redis client that discovers the primary through Sentinel.
 
 use std::time::{Duration, Instant};
 
@@ -6,12 +6,13 @@ use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, Lab, address, seconds};
 use crate::stage::Stage;
 
-/// An application that asks Sentinel who leads.
+/// An application that writes numbered keys to the Redis primary and counts the acknowledged
+/// writes.
 pub(super) struct Client {
     lab: Lab,
     ca: String,
     password: String,
-    /// Its address.
+    /// The address of the last known primary.
     pub(super) leader: String,
     pub(super) written: usize,
 }
@@ -33,7 +34,7 @@ impl Client {
         Ok(call.run()?.both().trim().to_owned())
     }
 
-    /// The address that any Sentinel names.
+    /// Returns the primary's address according to the first Sentinel that responds.
     pub(super) fn leads(&self) -> Result<String> {
         let call = ["sentinel", "get-master-addr-by-name", "cold"];
         let said = |host: &&str| self.ask(address(host), "26379", &call).ok();
@@ -53,7 +54,8 @@ impl Client {
         Ok(())
     }
 
-    /// The longest time without a write.
+    /// Writes continuously and returns the longest downtime. If writes are failing when `duration`
+    /// ends, it continues until they succeed again.
     pub(super) fn write_for(&mut self, time: Duration) -> Result<Duration> {
         let (started, mut last, mut gap) = (Instant::now(), Instant::now(), Duration::ZERO);
         while started.elapsed() < time || last.elapsed() > seconds(1) {
@@ -72,7 +74,7 @@ impl Client {
         Ok(())
     }
 
-    /// The host that leads.
+    /// Returns the host name of the last known primary.
     pub(super) fn host(&self) -> Result<&'static str> {
         HOSTS.into_iter().find(|host| address(host) == self.leader).ok_or("a stranger leads".to_owned())
     }

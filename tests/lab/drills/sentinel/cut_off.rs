@@ -1,5 +1,5 @@
-//! Owns a leader that nobody else reaches, with an application on its own host: how much of
-//! what it acknowledged is lost.
+//! Measures the acknowledged writes that are lost when the Redis primary is partitioned from the
+//! network while a client on its host keeps writing.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,8 +10,10 @@ use crate::command::{Result, ensure, wait_for};
 use crate::lab::seconds;
 use crate::stage::Stage;
 
-/// For 15 s. Each write answers in four lines: whether it was taken, when (two), how many
-/// others have it.
+/// A script that writes for 15 seconds.
+///
+/// Each write prints four lines: the response to `SET`, the seconds and microseconds from `TIME`,
+/// and the number of replicas from `WAIT`.
 const WRITER: &str = r"end=$(($(date +%s) + 15)) number=0
 while test $(date +%s) -lt $end; do
     number=$((number + 1))
@@ -21,13 +23,13 @@ done | redis";
 
 struct Write {
     key: String,
-    /// Somebody else had it.
+    /// Whether `WAIT` reported that a replica had the write.
     safe: bool,
-    /// In milliseconds.
+    /// The server time of the write, in milliseconds since the Unix epoch.
     at: u64,
 }
 
-/// Those that were acknowledged.
+/// Parses the output of `WRITE_SCRIPT` and returns the acknowledged writes.
 fn writes(said: &str) -> Result<Vec<Write>> {
     let lines: Vec<&str> = said.lines().filter(|line| !line.is_empty()).collect();
     let mut writes = Vec::new();
@@ -55,7 +57,7 @@ pub(super) fn cut_off(stage: &mut Stage, client: &mut Client) -> Result<String> 
     });
     lab.power(&["link", old, "up"])?;
     let writes = writes(&said?)?;
-    // Its own Sentinel has yet to hear who leads now.
+    // The old primary's own Sentinel may not know the new primary yet.
     let new = wait_for("another leader", seconds(10), Duration::from_millis(200), || {
         client.leader = client.leads()?;
         let new = client.host()?;

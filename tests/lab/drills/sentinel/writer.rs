@@ -1,5 +1,4 @@
-//! Owns an application that writes to Redis while others do harm, and what it lost of what was
-//! acknowledged.
+//! A background Redis writer that measures downtime and lost writes while a drill injects faults.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -15,16 +14,17 @@ use crate::lab::seconds;
 use crate::stage::Stage;
 
 const EVERY: Duration = Duration::from_millis(100);
-/// Two faults are further apart.
+/// The minimum time between two faults, in seconds. Lost writes that are closer together belong to
+/// the same fault.
 const APART: f64 = 10.0;
 
-/// At work in a thread of its own.
+/// A Redis client that writes continuously in its own thread.
 pub(in crate::drills) struct Writer {
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<Vec<f64>>>,
 }
 
-/// It ends also where a drill fails.
+/// Stops the thread even if the drill fails.
 impl Drop for Writer {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
@@ -49,7 +49,7 @@ impl Writer {
         Ok(Self { stop, thread: Some(thread) })
     }
 
-    /// Both followers have all that the leader has.
+    /// Waits until the primary reports both replicas as online.
     pub(in crate::drills) fn followed(stage: &Stage) -> Result {
         wait_for("two followers of Redis", seconds(60), seconds(1), || {
             let leader = Client::new(stage)?.host()?;
@@ -59,8 +59,10 @@ impl Writer {
         })
     }
 
-    /// How many writes were acknowledged, how many of them are lost, and the longest time
-    /// without one. What one fault lost was taken within the time that was promised.
+    /// Stops writing and returns the number of acknowledged writes, the number of lost writes and
+    /// the longest downtime in seconds.
+    ///
+    /// Fails if the writes lost in any one fault span more than `MAX_LOSS_WINDOW`.
     pub(in crate::drills) fn finish(mut self, stage: &Stage) -> Result<(usize, usize, f64)> {
         self.stop.store(true, Ordering::Relaxed);
         let thread = self.thread.take().ok_or("it has ended already")?;
