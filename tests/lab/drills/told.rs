@@ -1,4 +1,8 @@
-//! Owns: for each fault, words that must and must not be said of it.
+//! Drill for the accuracy of diagnostics.
+//!
+//! It injects each fault in the `faults` table and checks which messages `status`, `plan` and
+//! `drift-check` must and must not print. It also checks the errors for failed logins, and applies
+//! the example from `docs/components.md`.
 
 mod faults;
 
@@ -40,10 +44,10 @@ fn told(stage: &mut Stage) -> Result<String> {
     Ok(format!("{} faults told as they are; 3 ways of no login; the motd of docs applied", FAULTS.len()))
 }
 
-/// What each command says of a fault that is not as it should be.
+/// Runs each command during a fault and returns the ways in which its output is wrong.
 fn looks(stage: &Stage, fault: &Fault, host: &str) -> Result<Vec<String>> {
     let mut wrong = Vec::new();
-    // Until etcd and Patroni have seen it; some words are false before that too.
+    // Poll until etcd and Patroni notice the fault. Some messages are wrong even before that.
     let looked = wait_for("its words", seconds(12), seconds(1), || {
         let said = stage.folder.hacluster(&stage.lab, seconds(60), &["status"]).run()?;
         wrong.extend(fault.slips(host, &said));
@@ -61,7 +65,8 @@ fn looks(stage: &Stage, fault: &Fault, host: &str) -> Result<Vec<String>> {
     Ok(wrong)
 }
 
-/// Everybody answers, and nobody lets us in: one error that says so, and by which line.
+/// Checks three inventory mistakes that prevent logins on reachable hosts. Each must produce an
+/// error that gives the cause and the inventory line.
 fn ways_of_login(stage: &mut Stage) -> Result {
     let key = stage.lab.cache.join("id_ed25519").to_string_lossy().into_owned();
     let known = stage.lab.cache.join("known_hosts").to_string_lossy().into_owned();
@@ -87,7 +92,8 @@ fn ways_of_login(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// The first component of docs, as it stands there, on hosts as Debian makes them.
+/// Applies the first example in `docs/components.md`, unmodified, to hosts with Debian's default
+/// `/etc/motd`.
 fn greeting(stage: &mut Stage) -> Result {
     let page = crate::product::read(&root().join("docs/components.md"))?;
     let (_, rest) = page.split_once("```toml\n").ok_or("the page has no example")?;

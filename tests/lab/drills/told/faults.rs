@@ -1,30 +1,32 @@
-//! Owns the table of faults, and which words each command must and must not say of
-//! them. Must not know when a command is run.
+//! The table of faults for the diagnostics drill, with the messages that each command must and must
+//! not print.
 
 use crate::command::{Output, Result};
 use crate::lab::address;
 use crate::stage::Stage;
 
-/// What goes wrong with a host.
+/// An action that injects or undoes a fault on a host.
 type Done = fn(&Stage, &str) -> Result;
 
-/// A fault of a host, which is HOST in its words.
+/// A fault on one host and its expected diagnostics. `HOST` in a message stands for the host's
+/// name.
 pub(super) struct Fault {
     pub(super) name: &'static str,
     pub(super) host: Which,
     pub(super) does: Done,
     pub(super) undo: Done,
-    /// False at any moment, in every command.
+    /// Messages that no command may print at any time during the fault.
     never: &'static [&'static str],
-    /// Once etcd and Patroni have seen it.
+    /// The expected output of `status` once etcd and Patroni have noticed the fault.
     pub(super) status: Words,
     pub(super) plan: Words,
     pub(super) drift: Words,
 }
 
-/// What one command says in the end.
+/// The output that one command must eventually produce.
 pub(super) struct Words {
-    /// Any of these: beside a service that is down, what only it knows is not readable.
+    /// The acceptable exit statuses. There can be several, because some facts cannot be read while
+    /// a service is down.
     pub(super) exit: &'static [i32],
     must: &'static [&'static str],
     never: &'static [&'static str],
@@ -36,12 +38,12 @@ pub(super) enum Which {
     Standby,
 }
 
-/// False of every fault here: all other hosts answer, and let us in.
+/// Messages that are wrong for every fault in the table, because the other hosts stay reachable.
 const ALWAYS: [&str; 4] =
     ["no host answers", "no host can be used", "this machine has no route", "no private key"];
 
 impl Fault {
-    /// Words that are never true of it.
+    /// Returns a description of the forbidden messages in `output`, if there are any.
     pub(super) fn slips(&self, host: &str, said: &Output) -> Option<String> {
         let never: Vec<&str> = self.never.iter().copied().chain(ALWAYS).collect();
         let found = there(&never, host, &said.both());
@@ -50,7 +52,7 @@ impl Fault {
 }
 
 impl Words {
-    /// The first thing that is not as it should be.
+    /// Returns a description of how `output` differs from the expectation, if it does.
     pub(super) fn misses(&self, host: &str, said: &Output) -> Option<String> {
         let text = said.both();
         let must = there(self.must, host, &text);
@@ -65,18 +67,18 @@ impl Words {
     }
 }
 
-/// Those of the words that the text has.
+/// Returns those of `messages` that occur in `text`, with `HOST` replaced by `host`.
 fn there(words: &[&str], host: &str, text: &str) -> Vec<String> {
     words.iter().map(|word| word.replace("HOST", host)).filter(|word| text.contains(word)).collect()
 }
 
-/// Of `plan` and `drift-check`, where a host is left out.
+/// Returns the expectation for `plan` or `drift-check` when a host is skipped.
 const fn left_out(must: &'static [&'static str], never: &'static [&'static str]) -> Words {
     Words { exit: &[4], must, never }
 }
 
 const SILENT: &[&str] = &["! HOST does not answer"];
-/// Of a host that is left out for another reason than the one named.
+/// The other reasons for skipping a host, which must not be printed for an unreachable host.
 const OTHER_WAYS: &[&str] = &["host key that is not trusted", "accepts none of our keys", "become root"];
 
 pub(super) const FAULTS: &[Fault] = &[
@@ -214,16 +216,16 @@ pub(super) const FAULTS: &[Fault] = &[
     },
 ];
 
-/// A line more in the table of a node.
+/// Adds `line` to the inventory table of `host`.
 fn written(stage: &Stage, host: &str, line: &str) -> Result {
     let address = format!("\"{}\"\n", address(host));
     stage.folder.edit(&address, &format!("{address}{line}\n"))
 }
 
-/// A host key that nobody has.
+/// A host key that belongs to no host.
 const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIE9X5rTrt0V2GK3bL9HVj2aaUZ/3JWfUpgB0JlqYMRLR";
 
-/// `known_hosts` of the lab with another key for a host.
+/// Points the inventory to a copy of the lab's `known_hosts` that has the wrong key for `host`.
 fn pin(stage: &Stage, host: &str) -> Result {
     let known = crate::product::read(&stage.lab.cache.join("known_hosts"))?;
     let address = address(host);
