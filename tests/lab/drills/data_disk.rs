@@ -1,5 +1,6 @@
-//! Owns: the disk with the leader's data is full. Another member leads, and the old leader
-//! follows as soon as there is room again.
+//! Drills in which the primary's data disk fills up.
+//!
+//! Another member must take over, and the old primary must rejoin as a replica once space is freed.
 
 use crate::command::{Result, ensure, wait_for};
 use crate::inserter::{Inserter, clock};
@@ -17,10 +18,10 @@ pub const DRILLS: &[Drill] = &[
     drill("data-disk-full-unseen", |stage| full(stage, &unseen())),
 ];
 
-/// Seconds without a write at most.
+/// The longest acceptable downtime, in seconds.
 const GAP: f64 = 60.0;
 
-/// A host's data moves to a disk of its own that is soon full.
+/// A script that moves a host's PostgreSQL data to a tmpfs with only 300 MB of free space.
 pub(super) const SMALL: &str = "set -e
 running=$(systemctl list-units --plain --no-legend --state=active patroni.service timescaledb.service | cut -d ' ' -f 1)
 systemctl stop $running
@@ -29,7 +30,7 @@ mount -t tmpfs -o size=$(($(du -sm /var/lib/postgresql | cut -f 1) + 300))m smal
 cp -a /var/lib/postgresql/. /run/small/
 mount --bind /run/small /var/lib/postgresql
 systemctl start $running";
-/// And back, to where it outlasts a power cut.
+/// A script that moves the data back to the host's own disk, where it survives a power cut.
 pub(super) const LARGE: &str = "set -e
 running=$(systemctl list-units --plain --no-legend --state=active patroni.service timescaledb.service | cut -d ' ' -f 1)
 systemctl stop $running
@@ -41,11 +42,14 @@ rmdir /run/small
 systemctl start $running";
 pub(super) const FILL: &str = "dd if=/dev/zero of=/var/lib/postgresql/filler bs=1M status=none || :";
 pub(super) const ROOM: &str = "rm /var/lib/postgresql/filler";
-/// PostgreSQL needs a new file for its changes.
+/// A script that makes PostgreSQL need a new WAL segment.
 pub(super) const NEXT: &str = "cd / && runuser -u postgres -- psql -qAtXc 'select pg_switch_wal()' || :";
 
-/// Patroni does not see PostgreSQL crash, as where it looks during the recovery. It must not try
-/// to lead again: with `primary_start_timeout` above 0 that left no synchronous standby, and no leader.
+/// Returns a script that fills the disk while Patroni is suspended, and then kills Patroni.
+///
+/// Patroni misses the PostgreSQL crash, as it does if it polls during crash recovery. It must not
+/// try to remain the primary: with `primary_start_timeout` above 0, that leaves the cluster with
+/// neither a synchronous standby nor a primary.
 fn unseen() -> String {
     let signal = |name: &str| format!("systemctl kill --kill-whom=main -s {name} patroni");
     let ends = format!(
@@ -60,7 +64,8 @@ fn full(stage: &mut Stage, fill: &str) -> Result<String> {
         stage.lab.sh(node, SMALL)?;
         cluster.wait_healthy(&HOSTS, seconds(60))?;
     }
-    // The restarts above moved the leader, and it names a synchronous standby some seconds later.
+    // The restarts above moved the primary, which selects a synchronous standby a few seconds
+    // later.
     wait_for("a synchronous standby", seconds(60), seconds(1), || stage.expect(0, &["status"]))?;
     let victim = &*cluster.leader("nas")?;
 

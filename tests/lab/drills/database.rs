@@ -1,4 +1,4 @@
-//! Owns the first drills: from fresh hosts to a database that serves.
+//! Smoke drills that apply the inventory to fresh hosts and check Patroni, etcd and SQL access.
 
 use crate::cluster::{VOTERS, text};
 use crate::command::{Result, ensure};
@@ -50,7 +50,7 @@ fn apply(stage: &mut Stage) -> Result<String> {
     Ok(format!("exit 0 in {:.1} s", output.took.as_secs_f64()))
 }
 
-/// Debian's own words, from a member's side.
+/// Checks the members' roles with `patronictl`, and that the NAS has the lowest failover priority.
 fn patroni(stage: &mut Stage) -> Result<String> {
     let rows = stage.cluster()?.patronictl("node1")?;
     let rows = rows.as_array().ok_or("patronictl printed no list")?;
@@ -90,7 +90,7 @@ fn etcd(stage: &mut Stage) -> Result<String> {
     let (status, said) = cluster.etcdctl_without_user("node1", "put /hac/drill x")?;
     let refused = said.contains("permission denied") || said.contains("user name is empty");
     ensure!(status != 0 && refused, "a put without credentials: exit {status}, {said}");
-    // Neither without a certificate, nor without TLS.
+    // etcd must reject both a client without a certificate and a client without TLS.
     let url = "192.168.15.101:2479/health";
     let said = stage.lab.sh(
         "node1",

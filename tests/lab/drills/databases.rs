@@ -1,5 +1,7 @@
-//! Owns: what is declared inside PostgreSQL is made, kept, and mended; passwords
-//! are seen nowhere.
+//! Drill for the users, databases, extensions and grants that the inventory declares.
+//!
+//! They must be created, repaired after drift and removed again, and no password may appear in a
+//! plan or a server log.
 
 use crate::command::{Output, Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};
@@ -18,7 +20,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: declared,
 }];
 
-/// Every statement is logged, so that a password would be too.
+/// The inventory sections that the drill adds. They enable statement logging, so that a password in
+/// a statement would reach the server log.
 const TABLES: &str = r#"
 [postgres.parameters]
 log_statement = "all"
@@ -60,7 +63,7 @@ fn declared(stage: &mut Stage) -> Result<String> {
     let first = stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     served(stage)?;
-    // Tables made since are covered by the grants, and no drift.
+    // The grants also cover tables created after the apply, so those tables are not drift.
     stage.expect(0, &["drift-check"])?;
     drifted(stage)?;
     let mended = stage.expect(0, &["apply", "--auto-approve"])?;
@@ -91,7 +94,7 @@ fn refused(output: &Output, because: &str) -> Result {
     Ok(())
 }
 
-/// Through the address that moves, over TLS, as each user may and not otherwise.
+/// Checks through the VIP, over TLS, that each user has the declared privileges and no others.
 fn served(stage: &Stage) -> Result {
     let app = app(stage)?;
     app.run("create table if not exists orders (id serial, what text)")?;
@@ -106,7 +109,7 @@ fn served(stage: &Stage) -> Result {
     refused(&reporter(stage, "postgres")?.tried("select 1")?, "pg_hba.conf rejects connection")
 }
 
-/// What drift-check has to say of each change by hand.
+/// The resource id and the message that `drift-check` must report for each manual change.
 const MOVED: [(&str, &str); 5] = [
     ("postgres_user:Shop-App", "its password was changed"),
     ("postgres_database:shop", "owner is postgres, was applied as Shop-App"),
@@ -126,7 +129,7 @@ ALTER DATABASE shop OWNER TO postgres;
 SQL"#;
     stage.lab.sh(&leader, by_hand)?;
     names_all(&stage.expect(2, &["drift-check"])?)?;
-    // And without the secrets, by what was last applied.
+    // Without the secrets file, the comparison uses the last applied state.
     let secrets = read(&stage.folder.path("secrets.toml"))?;
     std::fs::remove_file(stage.folder.path("secrets.toml")).map_err(|e| e.to_string())?;
     let blind = stage.hacluster(&["drift-check"]);
@@ -149,7 +152,7 @@ fn names_all(checked: &Output) -> Result {
     Ok(())
 }
 
-/// Another leader: nothing is to be done there, and nothing moved.
+/// Checks that a switchover causes neither planned changes nor drift.
 fn moved(stage: &mut Stage) -> Result {
     let cluster = stage.cluster()?;
     let leader = cluster.leader("node1")?;
@@ -168,7 +171,8 @@ fn moved(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// A password edited in secrets.toml: one change, which shows neither of the two.
+/// Checks that editing a password in `secrets.toml` plans one change, and that the plan shows
+/// neither the old nor the new password.
 fn rotated(stage: &mut Stage) -> Result {
     let old = app(stage)?;
     let path = stage.folder.path("secrets.toml");
@@ -190,8 +194,10 @@ fn rotated(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// All of it leaves the file, under another leader than the one that made it: what
-/// holds no data goes at once, the rest with leave to destroy.
+/// Removes all declarations, with a different primary from the one that created the objects.
+///
+/// Objects without data must be dropped by the next apply, and the rest only with
+/// `--allow-destroy`.
 fn left(stage: &mut Stage, file: &str) -> Result {
     stage.folder.write("cluster.toml", file)?;
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
@@ -218,7 +224,8 @@ fn left(stage: &mut Stage, file: &str) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// The servers log every statement, and yet neither passwords nor verifiers.
+/// Checks that the server logs contain statements but no passwords or SCRAM verifiers. Returns the
+/// number of lines searched.
 fn unseen(stage: &Stage) -> Result<usize> {
     let mut lines = 0;
     let mut statements = 0;

@@ -1,5 +1,7 @@
-//! Owns: a cluster goes from its hosts and comes back with its data, also without the memory of
-//! its etcd; and each database as a file that only its recipient can read.
+//! Drills for `destroy`, for the loss of all etcd data, and for encrypted database dumps.
+//!
+//! After `destroy` or the loss of etcd, `apply` must bring the cluster back with its PostgreSQL
+//! data. A dump must be restorable with the recipient's key.
 
 use super::restored::{COUNT, sql};
 use crate::bucket::Bucket;
@@ -31,7 +33,8 @@ const SERVICES: &str = "pgrep -x 'etcd|patroni|postgres|keepalived|redis-server'
 
 const ROWS: &str = "create table if not exists kept as select generate_series(1, 1000) as id";
 
-/// The public half of a key that is kept in the operator's folder.
+/// Returns the public age key for dumps, and creates the key pair in the operator's directory if it
+/// is missing.
 pub(super) fn recipient(stage: &Stage) -> Result<String> {
     let path = stage.folder.path("dumps.key");
     let key = path.to_string_lossy().into_owned();
@@ -42,7 +45,7 @@ pub(super) fn recipient(stage: &Stage) -> Result<String> {
     Ok(public.trim().to_owned())
 }
 
-/// What is in a file of node1, in base64.
+/// Decrypts a dump on node1 and returns its content in base64.
 pub(super) fn opened(stage: &Stage, file: &str) -> Result<String> {
     let raw = stage.lab.sh("node1", &format!("base64 /srv/dumps/{file}"))?;
     stage.folder.write("dump", &raw)?;
@@ -88,7 +91,8 @@ fn dumps(stage: &mut Stage) -> Result<String> {
     Ok(format!("{} files, here and in a bucket; 1000 rows came back", files.lines().count() - 2))
 }
 
-/// Whoever has the key alone has everything that the next `apply` needs.
+/// Checks that the dump key alone is enough to recover the files that the next `apply` needs:
+/// `cluster.toml` and `secrets.toml`.
 fn own_files(stage: &Stage) -> Result {
     let file = stage.lab.sh("node1", "ls /srv/dumps | grep '^cluster[.]'")?;
     ensure!(file.lines().count() == 1, "{file}");
@@ -123,7 +127,8 @@ fn destroyed(stage: &mut Stage) -> Result<String> {
     Ok(format!("gone in {:.0} s, back with its data in {:.0} s", took(&gone), took(&back)))
 }
 
-/// What Patroni keeps in etcd can be made anew: nobody has to back it up.
+/// Deletes all etcd data and checks that `apply` recreates Patroni's state, so etcd needs no
+/// backup.
 fn forgotten(stage: &mut Stage) -> Result<String> {
     sql(stage, ROWS)?;
     let forget = "systemctl stop patroni 'etcd-patroni@*' && rm -r /var/lib/etcd-patroni/*/member";

@@ -1,5 +1,6 @@
-//! Owns: machines that people have used for years, each odd in many ways at once. All that works
-//! on new ones works there.
+//! Drill on hosts with the many quirks that years of manual administration leave behind.
+//!
+//! Everything that works on fresh hosts must also work on these. `dirty.toml` lists the quirks.
 
 use std::fmt::Write as _;
 
@@ -26,7 +27,7 @@ struct Oddity {
     name: String,
     host: String,
     make: String,
-    /// What must hold at the end.
+    /// A script that must still succeed after the applies, to show that the quirk was preserved.
     still: Option<String>,
 }
 
@@ -35,7 +36,7 @@ struct Table {
     oddity: Vec<Oddity>,
 }
 
-/// With fewer the hosts would be clean.
+/// The minimum number of quirks for the hosts to count as dirty.
 const LEAST: usize = 25;
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
@@ -64,14 +65,14 @@ fn dirty(stage: &mut Stage) -> Result<String> {
     Ok(format!("{} oddities; applied, changed, replaced in {} s", all.len(), took.join(", ")))
 }
 
-/// The drill's own questions would be disturbed, too.
+/// Waits until `status` succeeds. The quirks would also break the harness's own health queries.
 fn well(stage: &Stage) -> Result {
     wait_for("all are well", seconds(60), seconds(1), || {
         stage.folder.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
     })
 }
 
-/// One script a host; it names what did not work.
+/// Runs `script` for each quirk, in one shell session per host. A failure names the quirk.
 fn on_each<'o>(stage: &Stage, all: &'o [Oddity], script: impl Fn(&'o Oddity) -> Option<&'o str>) -> Result {
     for host in HOSTS {
         let mut text = String::new();

@@ -1,4 +1,4 @@
-//! Owns: hosts that are in two clusters are told apart, and nothing is done to them.
+//! Drill for an etcd split brain: both clusters must be reported, and no host may be changed.
 
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{address, seconds};
@@ -17,7 +17,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 
 const FILE: &str = "/etc/security/limits.d/60-hacluster.conf";
 
-/// One host has an etcd member of a cluster of its own, and its Patroni is off.
+/// Stops Patroni on one host and bootstraps its etcd member as a separate cluster.
 fn divided(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let host = if cluster.leader("node1")? == "node3" { "node2" } else { "node3" };

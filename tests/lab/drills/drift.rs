@@ -1,5 +1,7 @@
-//! Owns: what moved on a host is found, named, shown and mended, and nothing
-//! else is touched; what only moved in the configuration is told apart.
+//! Drills for drift in a file, a unit, a package and a sysctl.
+//!
+//! `drift-check` must show the drift, and `apply` must repair it without touching anything else. An
+//! inventory change that is not yet applied must be reported separately from drift.
 
 use std::collections::BTreeSet;
 
@@ -22,18 +24,18 @@ pub const DRILLS: &[Drill] = &[
     drill("pending-configuration", "exit 3, 2 with drift", pending),
 ];
 
-/// One way in which a host moves.
+/// One kind of drift, and how it must be reported and repaired.
 struct Case {
     host: &'static str,
     breaks: &'static str,
-    /// All of it must be in what `drift-check` says.
+    /// Strings that must all appear in the output of `drift-check`.
     shown: &'static [&'static str],
-    /// Changes a plan may have: the thing itself, and a unit it notifies.
+    /// The maximum number of planned changes: the resource itself, plus any unit that it notifies.
     changes: usize,
     mended: &'static str,
-    /// The unit whose start is part of mending.
+    /// The unit that the repair may start or restart.
     unit: Option<&'static str>,
-    /// Starts of paths that mending may write.
+    /// The path prefixes under which the repair may write.
     writes: &'static [&'static str],
 }
 
@@ -100,7 +102,7 @@ fn drift(stage: &mut Stage, case: &Case) -> Result<String> {
     Ok(format!("named, {changes} change, mended in {:.1} s", applied.took.as_secs_f64()))
 }
 
-/// What a configuration and its programs are, on every host.
+/// Lists the configuration and program files of all hosts, as lines of host, ctime and path.
 fn listing(stage: &Stage) -> Result<BTreeSet<String>> {
     let said = stage.lab.on_all(&HOSTS, "find /etc /usr /srv /root /opt -xdev -printf '%C@ %p\\n'")?;
     let lines = HOSTS.iter().zip(&said).flat_map(|(h, text)| text.lines().map(move |l| format!("{h} {l}")));
@@ -126,7 +128,8 @@ fn untouched(stage: &Stage, case: &Case, paths: &BTreeSet<String>, units: &[Stri
     Ok(())
 }
 
-/// Edited, not applied: 3. With a drift beside it: 2, and both are listed.
+/// Checks that `drift-check` exits with 3 for an unapplied inventory change, and with 2 if there is
+/// also drift. In the second case it must list both.
 fn pending(stage: &mut Stage) -> Result<String> {
     let edited = stage.folder.fresh_clone(&stage.lab)?;
     edited.edit("preset  = \"fast\"", "preset  = \"fast\"\nmax_connections = 120")?;

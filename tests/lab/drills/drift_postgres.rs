@@ -1,6 +1,7 @@
-//! Owns: what PostgreSQL runs with is compared on every member, not only files: each
-//! change by hand is named with its value and place, and mended while an application
-//! writes; a value that Patroni refuses is a failed apply.
+//! Drill for drift in PostgreSQL's effective settings and role privileges, on every member.
+//!
+//! Each manual change must be reported with its value and location, and repaired while an
+//! application writes. A value that Patroni rejects must fail the apply.
 
 use crate::command::{Output, Result, ensure};
 use crate::inserter::{Inserter, clock};
@@ -19,12 +20,12 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: drift,
 }];
 
-/// One change by hand.
+/// A manual change to a PostgreSQL member, and how `drift-check` must report it.
 struct Case {
-    /// Of the leader; else of one standby.
+    /// Whether the change is made on the primary rather than on a replica.
     leader: bool,
     breaks: &'static str,
-    /// All of it stands in one line of the host, or of the cluster.
+    /// Strings that must all appear in a single output line that names the host.
     shown: &'static [&'static str],
 }
 
@@ -36,7 +37,8 @@ const fn standby(breaks: &'static str, shown: &'static [&'static str]) -> Case {
     Case { leader: false, breaks, shown }
 }
 
-/// Before each: `$D` is the data directory, `sql` runs statements as the superuser.
+/// Manual changes to settings. Each script runs after `PRELUDE`, which sets `$D` to the data
+/// directory and defines `sql` to run statements as the superuser.
 const SETTINGS: &[Case] = &[
     leader("sql 'ALTER SYSTEM SET fsync = off'", &["fsync is off (", "/postgresql.auto.conf:3)"]),
     leader(
@@ -78,7 +80,7 @@ const SETTINGS: &[Case] = &[
     ),
 ];
 
-/// What only people take away again.
+/// Undeclared privileged roles, which `apply` changes only if the operator adopts them.
 const ROLES: &[Case] = &[
     leader("sql 'CREATE ROLE drill_super SUPERUSER'", &["drill_super (SUPERUSER)", "--adopt drill_super"]),
     leader("sql 'CREATE ROLE drill_stream REPLICATION'", &["drill_stream (REPLICATION)"]),
@@ -112,7 +114,7 @@ fn drift(stage: &mut Stage) -> Result<String> {
     for shown in ["fsync: off (", "work_mem: 77MB (", "0.0.0.0/0 trust", "drill_super (SUPERUSER)"] {
         ensure!(planned.stdout.contains(shown), "plan does not show '{shown}': {}", planned.describe());
     }
-    // All is mended but the roles, which it names and leaves until they are named.
+    // The apply repairs everything except the roles, which it only reports until they are adopted.
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
     ensure!(applied.both().contains("drill_super (SUPERUSER)"), "no role named: {}", applied.describe());
     adopted(stage, &leader)?;
@@ -131,7 +133,7 @@ fn drift(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// Roles that are named on the command line lose what nobody declared.
+/// Checks that roles passed to `--adopt` lose their undeclared privileges, and then drops them.
 fn adopted(stage: &mut Stage, leader: &str) -> Result {
     let named = ["drill_super", "drill_stream", "drill_past", "drill_program"];
     let adopt = named.iter().flat_map(|role| ["--adopt", role]);
@@ -142,7 +144,7 @@ fn adopted(stage: &mut Stage, leader: &str) -> Result {
     stage.lab.sh(leader, &format!("{PRELUDE}sql 'DROP ROLE {}'", named.join(", "))).map(drop)
 }
 
-/// When each server was started.
+/// Returns the PostgreSQL start time of each host.
 fn starts(stage: &Stage) -> Result<Vec<String>> {
     stage.lab.on_all(&HOSTS, &format!("{PRELUDE}sql 'SELECT pg_postmaster_start_time()'"))
 }
@@ -159,7 +161,8 @@ fn named(checked: &Output, leader: &str, standby: &str) -> Result {
     Ok(())
 }
 
-/// By Patroni's own command, beside a change of what was applied: both are listed.
+/// Adds one setting and changes another with `patronictl edit-config`. Both must be reported and
+/// repaired.
 fn edited(stage: &mut Stage) -> Result {
     let edit =
         "patronictl -c /etc/patroni/config.yml edit-config --force -p work_mem=33MB -p wal_keep_size=300MB";
@@ -173,8 +176,10 @@ fn edited(stage: &mut Stage) -> Result {
     stage.expect(0, &["drift-check"]).map(drop)
 }
 
-/// PostgreSQL knows no unit `Gb`, and Patroni would take its default without a word. Only
-/// a template of one's own brings it there, as `validate` refuses it in the inventory.
+/// Checks that an invalid value fails the apply.
+///
+/// PostgreSQL has no unit `Gb`, and Patroni would silently use its default instead. The value has
+/// to come from a template override, because `validate` rejects it in the inventory.
 fn refused(stage: &mut Stage) -> Result {
     let name = "templates/patroni/dcs.json.j2";
     let text = read(&root().join(name))?;

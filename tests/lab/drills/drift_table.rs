@@ -1,5 +1,6 @@
-//! Owns: many kinds of changes by hand, made at once on all hosts of one cluster: each
-//! is named by `drift-check`, one `apply` mends all, nothing is left.
+//! Drill that makes all the manual changes of `drift_table.toml` at once.
+//!
+//! `drift-check` must report each change, and a single `apply` must repair all of them.
 
 use std::fmt::Write as _;
 
@@ -21,7 +22,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: drift_table,
 }];
 
-/// What somebody does, on which host, and the words that one finding there must hold.
+/// A manual change on one host, and the strings that a single finding for that host must contain.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Kind {
@@ -36,7 +37,7 @@ struct Table {
     kind: Vec<Kind>,
 }
 
-/// Fewer are no table of what people do.
+/// The minimum number of changes for the table to be representative.
 const LEAST: usize = 30;
 
 fn drift_table(stage: &mut Stage) -> Result<String> {

@@ -30,20 +30,21 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-/// One of the hosts stands in for the control machine.
+/// The lab host that stands in for the control machine.
 const MACHINE: &str = "nas";
 const SET_UP: &str =
     "set -e; chmod 600 /srv/operator/*; install -m 0755 /srv/operator/hacluster /usr/local/bin/
 DEBIAN_FRONTEND=noninteractive apt-get install -qy cron exim4-daemon-light bsd-mailx
 systemctl start cron; useradd -m oncall";
-/// Has every character that systemd, cron or a shell would interpret, and a relative path.
+/// A `--notify` option with a relative path and every character that systemd, cron or a shell would
+/// interpret.
 const NOTIFY: &str = r#"--notify 'echo run >>notified
 mail -s "50% $(date +%Y) a\\b \% it'\''s" oncall'"#;
 const SUBJECT: &str = r"a\b \% it's";
 const CHECK: &str = "systemctl start hacluster-drift-cold.service; systemctl show --value -p ExecMainStatus hacluster-drift-cold.service";
 const FILE: &str = "/etc/security/limits.d/60-hacluster.conf";
 
-/// All that an operator has, with its key.
+/// Copies the inventory, the secrets, the binary and the SSH files to the control machine.
 fn move_in(stage: &Stage) -> Result {
     let disk = stage.lab.call(seconds(5), &["root", MACHINE])?.stdout;
     let folder = Path::new(disk.trim()).join("srv/operator");

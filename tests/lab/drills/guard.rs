@@ -1,5 +1,6 @@
-//! Owns: what a rolling change does when the group is not whole: a member is down
-//! before it or dies in the middle of it, or somebody paused Patroni.
+//! Drills for rolling changes in a degraded group.
+//!
+//! A member is down before the change, a member dies during it, or Patroni is paused.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -43,7 +44,7 @@ pub const DRILLS: &[Drill] = &[
 
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
-/// With a member less than there should be, nobody restarts.
+/// Checks that no member is restarted while another member is down.
 fn down(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
@@ -62,7 +63,7 @@ fn down(stage: &mut Stage) -> Result<String> {
     Ok(format!("refused after {:.0} s, no restart; done once it was back", applied.took.as_secs_f64()))
 }
 
-/// Each member of etcd and when it started.
+/// Returns the start time of each etcd member, by unit name.
 fn starts(stage: &Stage, hosts: &[&str]) -> Result<BTreeMap<String, String>> {
     let show = "for u in $(systemctl list-units --no-legend --plain 'etcd-patroni@*' | cut -d' ' -f1); do \
                 echo $u $(systemctl show -p ExecMainStartTimestampMonotonic --value $u); done";
@@ -71,13 +72,13 @@ fn starts(stage: &Stage, hosts: &[&str]) -> Result<BTreeMap<String, String>> {
     Ok(rows.map(|(unit, at)| (unit.to_owned(), at.to_owned())).collect())
 }
 
-/// The unit of a member of etcd in a step's id, and its host.
+/// Returns the host and the unit in a step id, if the step manages an etcd member's unit.
 fn member(step: &str) -> Option<(&str, &str)> {
     let (host, unit) = step.split_once("/unit:")?;
     unit.starts_with("etcd-patroni@").then_some((host, unit))
 }
 
-/// The first step of a member that has ended, by the newest journal.
+/// Returns the id of the first finished etcd unit step in the newest journal.
 fn first_done(stage: &Stage) -> Result<String> {
     let ended = |line: &&str| line.contains("\"step_ended\"") && line.contains("/unit:etcd-patroni@");
     let text = newest_journal(stage)?;
@@ -85,8 +86,9 @@ fn first_done(stage: &Stage) -> Result<String> {
     Ok(json(line)?["id"].as_str().unwrap_or_default().to_owned())
 }
 
-/// One that was restarted dies while the next is at it, and stays away. One that
-/// dies before its turn would be mended by it.
+/// Kills an etcd member that has just been restarted, while the next member restarts.
+///
+/// The victim must have had its turn: otherwise its own step would simply start it again.
 fn dies(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
@@ -112,7 +114,7 @@ fn dies(stage: &mut Stage) -> Result<String> {
         .filter(|(unit, at)| before.get(*unit) != Some(*at))
         .map(|(unit, _)| unit.as_str())
         .collect();
-    // Whoever was at it at that time comes to its end.
+    // A restart that was in progress when the victim died is allowed to finish.
     ensure!(
         touched.len() <= 2 && touched.iter().all(|unit| begun.contains(unit)),
         "restarted: {touched:?}, begun when {victim} died: {begun:?}"

@@ -1,4 +1,5 @@
-//! Owns: the NAS leads while no node can, and gives PostgreSQL back once one follows.
+//! Drill in which the NAS is the primary while all nodes are down, and switches back to a node once
+//! one is replicating again.
 
 use crate::command::{Result, ensure, wait_for};
 use crate::inserter::{Inserter, clock};
@@ -16,7 +17,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: back,
 }];
 
-/// What the timer does in five minutes.
+/// A script that runs the hand-back service five times, as its timer does in five minutes.
 const MINUTES: &str = "for minute in 1 2 3 4 5; do systemctl start patroni-hand-back; done";
 
 fn back(stage: &mut Stage) -> Result<String> {

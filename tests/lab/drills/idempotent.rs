@@ -1,4 +1,4 @@
-//! Owns: what was applied once needs nothing more, seen from anywhere.
+//! Drills for idempotence: a second apply changes nothing, even from another operator's directory.
 
 use crate::cluster::json;
 use crate::command::{Result, ensure};
@@ -28,8 +28,7 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-/// Nothing changed on any host, also by the hosts' own account: no unit was
-/// started again.
+/// Checks that a second apply plans no changes and, according to systemd, restarts no unit.
 fn second_apply(stage: &mut Stage) -> Result<String> {
     let before = starts(stage)?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
@@ -44,7 +43,7 @@ fn second_apply(stage: &mut Stage) -> Result<String> {
     Ok(format!("0 of {total} resources; apply {:.2} s, plan {:.2} s", seconds.0, seconds.1))
 }
 
-/// How many resources the hosts' ledgers hold.
+/// Returns the number of distinct resources in the hosts' ledgers.
 fn remembered(stage: &Stage) -> Result<usize> {
     let mut ids = std::collections::BTreeSet::new();
     for ledger in stage.lab.on_all(&HOSTS, "cat /var/lib/hacluster/ledger.json")? {
@@ -55,7 +54,7 @@ fn remembered(stage: &Stage) -> Result<usize> {
     Ok(ids.len())
 }
 
-/// The plan for programs is empty too: no action, nothing deferred or late.
+/// Checks that the JSON plan is also empty, with no planned, deferred or later changes.
 fn quiet(stage: &mut Stage) -> Result {
     let said = stage.expect(0, &["plan", "--json"])?;
     let rows: Vec<_> = said.stdout.lines().map(json).collect::<Result<_>>()?;
@@ -67,7 +66,7 @@ fn quiet(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// Start times of the units that the product runs.
+/// Returns, for each host, the PIDs and start times of the main units that hacluster manages.
 pub fn starts(stage: &Stage) -> Result<Vec<String>> {
     let show = "systemctl show -p Id,MainPID,ExecMainStartTimestampMonotonic 'etcd-patroni@*' patroni keepalived chrony";
     stage.lab.on_all(&HOSTS, show)

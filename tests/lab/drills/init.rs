@@ -1,4 +1,4 @@
-//! Owns: from a list of addresses to a file, and from the file to a healthy cluster.
+//! Drills for `init`: it turns a list of addresses into an inventory that yields a healthy cluster.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -29,7 +29,7 @@ pub const FRESH: &[Drill] = &[Drill {
     run: first_minutes,
 }];
 
-/// Where ssh looks for a key.
+/// Copies the lab's private SSH key to the default location in the operator's home directory.
 pub(super) fn key(stage: &Stage) -> Result {
     let ssh = stage.folder.path("home/.ssh");
     let own = ssh.join("id_ed25519");
@@ -63,7 +63,7 @@ fn first_file(stage: &mut Stage) -> Result<String> {
     Ok(format!("written in {:.1} s", made.took.as_secs_f64()))
 }
 
-/// As hosts are that people lived on: a proxy for all programs, and a shell that greets.
+/// A script that makes a host look used: it sets a system-wide proxy and a login greeting.
 const LIVED_ON: &str =
     "printf '%s\\n' https_proxy=http://192.168.15.1:9 HTTP_PROXY=http://192.168.15.1:9 >>/etc/environment
 printf '%s\\n' 'echo welcome back' 'echo -n and good luck' >>/root/.bashrc";

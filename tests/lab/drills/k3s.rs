@@ -1,4 +1,4 @@
-//! Owns: K3s itself on three hosts, and an application in it.
+//! Drills that run the real K3s and a sample application on three hosts.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -32,7 +32,7 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-/// The application's: no registry answers here.
+/// The application's images, which are preloaded because the lab cannot reach a registry.
 const IMAGES: [&str; 1] = ["docker.io/library/busybox:1.36"];
 
 pub(super) fn inventory(stage: &Stage, version: &str) -> Result {
@@ -41,7 +41,8 @@ pub(super) fn inventory(stage: &Stage, version: &str) -> Result {
     stage.folder.write("cluster.toml", &text.replace("v1.36.6+k3s1", version)).map(drop)
 }
 
-/// Seconds until all three servers are well, and a client of the LAN heard every pod.
+/// Waits until all three nodes are healthy and every pod responds to a client on the LAN, and
+/// returns the seconds that this took. Also checks cluster DNS.
 pub(super) fn well(stage: &Stage) -> Result<f64> {
     let start = Instant::now();
     wait_for("K3s is well", seconds(180), seconds(1), || {
@@ -63,7 +64,7 @@ pub(super) fn well(stage: &Stage) -> Result<f64> {
 const READY: &str = "kubectl wait --for=condition=Ready --timeout=50s node/node1 node/node2 node/node3";
 const ASK: &str = "kubectl exec deployment/web -- wget -T 3 -qO- http://web.default.svc.cluster.local";
 
-/// Nothing of it runs on.
+/// Destroys the cluster and checks that no K3s process, network interface or mount remains.
 fn gone(stage: &mut Stage) -> Result {
     stage.expect(0, &["destroy", "--confirm", "kube"])?;
     let look =
@@ -88,7 +89,7 @@ fn k3s(stage: &mut Stage) -> Result<String> {
     stage.lab.power(&[&["boot"][..], &NODES].concat())?;
     let back = well(stage)?;
 
-    // The first of the file founds no second cluster.
+    // The first host in the inventory must rejoin after a reset, not bootstrap a second cluster.
     stage.lab.power(&["reset", "node1"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     well(stage)?;
@@ -142,7 +143,7 @@ fn agents(stage: &mut Stage) -> Result<String> {
     Ok(format!("applied in {:.0} s; well {back:.0} s after a power cut", applied.took.as_secs_f64()))
 }
 
-/// All nodes but the first.
+/// Writes an inventory in which every node except the first is a K3s agent.
 fn with_agents(stage: &Stage, version: &str) -> Result {
     inventory(stage, version)?;
     NODES[1..].iter().try_for_each(|agent| {

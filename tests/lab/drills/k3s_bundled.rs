@@ -1,4 +1,5 @@
-//! Owns: images that `hacluster bundle` takes from a registry, and hosts that reach none.
+//! Drill in which `hacluster bundle` pulls an image from a registry for hosts that cannot reach
+//! one.
 
 use crate::artifacts::{self, Program};
 use crate::command::{Result, Running, ensure, wait_for};
@@ -19,7 +20,8 @@ pub const DRILLS: &[Drill] = &[Drill {
 
 const IMAGE: &str = "docker.io/library/busybox:1.36";
 const REGISTRY: &str = "127.0.0.1:5000";
-/// Where programs of this machine look for images.
+/// A `registries.conf` that redirects the control machine's `docker.io` pulls to the local
+/// registry.
 const INSTEAD: &str = r#"unqualified-search-registries = []
 [[registry]]
 prefix   = "docker.io"
@@ -32,7 +34,7 @@ name   = "image on every node"
 images = { name = "web", list = ["docker.io/library/busybox:1.36"] }
 "#;
 
-/// Debian's own registry, with the image in it.
+/// Starts Debian's `docker-registry` and pushes the image to it.
 fn registry(stage: &Stage) -> Result<Running> {
     let settings = format!(
         "version: 0.1\nstorage: {{filesystem: {{rootdirectory: {}}}}}\nhttp: {{addr: '{REGISTRY}'}}\n",

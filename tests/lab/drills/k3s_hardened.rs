@@ -1,5 +1,6 @@
-//! Owns: K3s as the CIS benchmark wants it, and its snapshots in a bucket, from which a cluster
-//! comes back that lost all its disks.
+//! Drill for K3s with CIS benchmark hardening and with snapshots in an S3 bucket.
+//!
+//! After all disks are lost, the cluster must be restorable from the bucket.
 
 use std::time::Instant;
 

@@ -1,4 +1,5 @@
-//! Owns: what K3s's servers keep, whatever is done to them: an address, who they are, their data.
+//! Drill for K3s server availability: VIP failover, token rotation, a hung restart and a snapshot
+//! restore.
 
 use std::time::Instant;
 
@@ -26,8 +27,9 @@ pub(super) fn well(stage: &Stage) -> Result {
     })
 }
 
-/// Seconds without the API when the server dies that has its address. Asked with what
-/// `hacluster kubeconfig` gives.
+/// Kills the server that holds the API's VIP and returns the API downtime in seconds.
+///
+/// The requests use the output of `hacluster kubeconfig`.
 fn address(stage: &mut Stage) -> Result<f64> {
     let config = stage.expect(0, &["kubeconfig"])?.stdout;
     ensure!(config.contains(&format!("https://{ADDRESS}:6443")), "{config}");
@@ -47,7 +49,7 @@ fn address(stage: &mut Stage) -> Result<f64> {
     Ok(gap)
 }
 
-/// Each server restarts with a word that the others know.
+/// Rotates the K3s token and checks that all servers run with the same new token.
 fn token(stage: &mut Stage) -> Result {
     let present = "cut -d: -f4 /var/lib/rancher/k3s/server/token";
     let old = stage.lab.sh("node2", present)?;
@@ -60,7 +62,8 @@ fn token(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// One server does not come back from its restart: the others are left alone, and work.
+/// Checks that a server that hangs after its restart stops the rolling update, and that the other
+/// servers keep working.
 fn hangs(stage: &mut Stage) -> Result {
     let starts = "systemctl show -P ExecMainStartTimestampMonotonic k3s";
     let unit = "/etc/systemd/system/k3s.service.d";
@@ -83,8 +86,10 @@ fn hangs(stage: &mut Stage) -> Result {
     well(stage)
 }
 
-/// As docs/kubernetes.md says it: one server takes the snapshot, and the others join it.
-/// `snapshot`: a path on node1, or a name in the bucket.
+/// Restores a snapshot as `docs/kubernetes.md` describes: node1 restores it, and the other servers
+/// rejoin.
+///
+/// `snapshot` is a path on node1 or a name in the bucket.
 pub(super) fn begin_from(stage: &mut Stage, snapshot: &str) -> Result {
     stage.lab.on_all(&NODES, "systemctl stop k3s")?;
     let reset = format!("k3s server --cluster-reset --cluster-reset-restore-path={snapshot}");

@@ -1,5 +1,7 @@
-//! Owns: servers of K3s that form one cluster, and objects in it. With the real K3s where it was
-//! brought along, else with the stand-in of `tests/lab/k3s`.
+//! Drill for forming a K3s cluster and managing Kubernetes objects in it.
+//!
+//! It uses the real K3s if the lab's artifacts include it, and otherwise the stand-in in
+//! `tests/lab/k3s`.
 
 use crate::command::{Result, ensure};
 use crate::kubernetes;
@@ -17,7 +19,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     run,
 }];
 
-/// Objects of an application, in a playbook of the operator's own.
+/// A user playbook with an application's objects. `MORE` is a placeholder for further objects.
 const SHOP: &str = r#"[playbook]
 name  = "shop"
 title = "what an application has in Kubernetes"
@@ -55,7 +57,8 @@ metadata:
   namespace: shop
 ";
 
-/// Its webhook answers seconds after it was made. The real K3s does without one that is not there.
+/// A custom resource with a validating webhook. The stand-in rejects the resource for the first
+/// seconds after the webhook is created, and the real K3s ignores the unreachable webhook.
 const WITH_WEBHOOK: &str = r#"---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -82,7 +85,7 @@ kind: Sign
 metadata: { name: open, namespace: shop }
 "#;
 
-/// `plan` names each of them.
+/// Checks that the output of `plan` contains each of `lines`.
 fn foretold(stage: &mut Stage, lines: &[&str]) -> Result {
     let plan = stage.expect(0, &["plan"])?;
     for line in lines {
@@ -91,7 +94,8 @@ fn foretold(stage: &mut Stage, lines: &[&str]) -> Result {
     Ok(())
 }
 
-/// What somebody else made stays his, and he is named.
+/// Checks that an object with another field manager is left unchanged, and that the error names the
+/// manager.
 fn another_owner(stage: &mut Stage) -> Result {
     let made =
         "kubectl create namespace shop && kubectl -n shop create configmap app --from-literal=colour=red";
@@ -105,7 +109,8 @@ fn another_owner(stage: &mut Stage) -> Result {
     stage.lab.sh("node3", "kubectl -n shop delete configmap app").map(drop)
 }
 
-/// Made once, mended after an edit by hand, and what is no longer declared goes.
+/// Checks that objects are created, repaired after a manual edit, and deleted when no longer
+/// declared.
 fn objects(stage: &mut Stage) -> Result {
     let shop =
         |stage: &Stage, more: &str| stage.folder.write("playbooks/shop.toml", &SHOP.replace("MORE", more));
@@ -149,7 +154,7 @@ fn run(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &["drift-check"])?;
     stage.lab.sh("node2", "kubectl create configmap proof --from-literal=a=b")?;
 
-    // The first of the file founds no second cluster.
+    // The first host in the inventory must rejoin after a reset, not bootstrap a second cluster.
     stage.lab.power(&["reset", "node1"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;

@@ -1,5 +1,6 @@
-//! Owns: a control process that is killed again and again on the way from nothing
-//! to a cluster; what stands in the end is what an undisturbed run makes.
+//! Drill that repeatedly kills `apply` while it builds a cluster on fresh hosts.
+//!
+//! The final state of the hosts must equal the result of an uninterrupted run.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,7 +26,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 
 const KILLS: usize = 25;
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
-/// Between two looks at the journal.
+/// The interval at which the journal is polled.
 const LOOK: Duration = Duration::from_millis(5);
 
 fn killed(stage: &mut Stage) -> Result<String> {
@@ -39,7 +40,7 @@ fn killed(stage: &mut Stage) -> Result<String> {
         if kill_after(stage, more)? {
             kills += 1;
         } else {
-            // It got to its end before: once more from nothing.
+            // The run finished before it could be killed, so start again with fresh hosts.
             ends.push(end(stage)?);
             stage.lab.power(&[&["reset"][..], &HOSTS].concat())?;
         }
@@ -66,14 +67,15 @@ fn killed(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// What stands when a run got to its end.
+/// Checks that the cluster is healthy and converged, and returns the state of its hosts.
 fn end(stage: &mut Stage) -> Result<Digest> {
     stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
     stage.expect_converged()?;
     digest(stage)
 }
 
-/// Kills a run once its journal has so many lines more; whether it still ran.
+/// Starts an apply and kills it once the journals have grown by `extra_lines`. Returns false if the
+/// apply finished first.
 fn kill_after(stage: &Stage, more: usize) -> Result<bool> {
     let wanted = lines(stage) + more;
     let mut run = stage.folder.hacluster(&stage.lab, APPLY_LIMIT, &APPLY).start()?;
@@ -85,7 +87,7 @@ fn kill_after(stage: &Stage, more: usize) -> Result<bool> {
     Ok(killed)
 }
 
-/// Of all journals.
+/// Returns the total number of lines in all journals.
 fn lines(stage: &Stage) -> usize {
     let runs =
         stage.folder.runs().ok().and_then(|runs| fs::read_dir(runs).ok()).into_iter().flatten().flatten();
@@ -94,7 +96,7 @@ fn lines(stage: &Stage) -> usize {
 
 type Digest = BTreeMap<String, String>;
 
-/// What hacluster holds on each host, without what is new with every start.
+/// Collects the state that hacluster manages on each host, without values that differ between runs.
 fn digest(stage: &Stage) -> Result<Digest> {
     let mut found = Digest::new();
     for host in HOSTS {

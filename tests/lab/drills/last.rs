@@ -1,5 +1,7 @@
-//! Owns: machines die one after another until only the NAS is left, which goes on alone. All of
-//! them come back by themselves.
+//! Drill for `last_man_standing`: nodes fail until the NAS is the only host left and serves writes
+//! alone.
+//!
+//! The nodes must rejoin without manual action when they boot again.
 
 use crate::command::{Result, ensure, wait_for};
 use crate::inserter::{Inserter, clock};
@@ -17,11 +19,13 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: last,
 }];
 
-/// Seconds without a write at most, for each of the two losses.
+/// The longest acceptable downtime at each of the two failures, in seconds.
 const GAP: f64 = 45.0;
-/// Rows of the last second before each of them, ten a second: replication is asynchronous.
+/// The number of rows that asynchronous replication may lose: the last second before each of the
+/// two failures, at ten rows per second.
 const UNSENT: usize = 20;
-/// A member counts as gone after a minute.
+/// The timeout for an etcd membership change, in seconds. A member is removed after it has been
+/// down for a minute.
 const TAKEN_OUT: u64 = 120;
 
 fn voters(stage: &Stage, count: usize, limit: u64) -> Result {

@@ -1,4 +1,4 @@
-//! Owns: one run at a time, whatever becomes of the machine that started it.
+//! Drills for the run lock: only one run holds it at a time, even if a control machine disappears.
 
 use std::fs;
 use std::time::Instant;
@@ -43,7 +43,7 @@ fn races(stage: &mut Stage) -> Result<String> {
     let left = stage.lab.on_all(&HOSTS, "sleep 1; ls /run/hacluster/holder 2>/dev/null || :")?;
     ensure!(left.iter().all(String::is_empty), "a holder is left: {left:?}");
     stage.as_another(|stage| (0..3).try_for_each(|_| two_at_once(stage)))?;
-    // What the other operator's file asked for, and this one does not.
+    // Remove the resources of the other operator's playbook, which this inventory does not have.
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     Ok(format!(
@@ -61,8 +61,8 @@ name    = "two"
 command = { name = "two", run = "echo once >>/var/tmp/drill-two; sleep 4; touch /var/tmp/drill-two-done", creates = "/var/tmp/drill-two-done" }
 "#;
 
-/// Two whole runs started at the same time from two folders: one does all of it, the
-/// other names who is at it.
+/// Starts two applies at once from different directories. One must do all the work, and the other
+/// must fail and name the lock holder.
 fn two_at_once(stage: &mut Stage) -> Result {
     stage.lab.on_all(&HOSTS, "rm -f /var/tmp/drill-two /var/tmp/drill-two-done")?;
     let other = stage.folder.fresh_clone(&stage.lab)?;
@@ -82,9 +82,9 @@ fn two_at_once(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// Seconds its step takes: longer than a vanished holder keeps the lock.
+/// The duration of the slow step in seconds, which is longer than a vanished holder keeps the lock.
 const STEP: u64 = 55;
-/// The step after it runs once, so it is a batch of its own.
+/// A playbook with a slow step. The step after it runs on one host only, so it forms its own batch.
 const PLAYBOOK: &str = r#"[playbook]
 name  = "slow"
 title = "the drill's"
@@ -101,7 +101,7 @@ after   = ["slow"]
 command = { name = "next", run = "echo once >>/var/tmp/drill-next; touch /var/tmp/drill-over", creates = "/var/tmp/drill-over" }
 "#;
 
-/// Its machine stops without a word in the middle of a step.
+/// Suspends an apply in the middle of a step, as if its control machine had disappeared.
 fn vanished(stage: &mut Stage) -> Result<String> {
     let playbook = PLAYBOOK.replace("STEP", &STEP.to_string());
     fs::create_dir_all(stage.folder.path("playbooks")).map_err(|e| e.to_string())?;
@@ -120,7 +120,7 @@ fn vanished(stage: &mut Stage) -> Result<String> {
     signal("CONT", pid)?;
     let first = first.wait()?;
     let (free, adopted) = ended?;
-    // It wakes up, sees that all is done, and does nothing twice.
+    // When the first run resumes, it must find the work done and repeat no step.
     ensure!(first.status <= 1, "{}", first.describe());
     let mut counts = stage.lab.on_all(&HOSTS, "wc -l </var/tmp/drill-slow")?;
     counts.push(stage.lab.sh("node1", "wc -l </var/tmp/drill-next")?);
@@ -131,8 +131,8 @@ fn vanished(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// Somebody else, from another folder: seconds until the lock was free, and until
-/// the own run was done.
+/// Takes over the suspended run as another operator. Returns the seconds from `stopped` until the
+/// lock was free, and until the second apply finished.
 fn next(stage: &mut Stage, playbook: &str, stopped: Instant) -> Result<(f64, f64)> {
     fs::create_dir_all(stage.folder.path("playbooks")).map_err(|e| e.to_string())?;
     stage.folder.write("playbooks/slow.toml", playbook)?;

@@ -1,6 +1,7 @@
-//! Owns: a change that would lock everybody out is taken back by its host, with
-//! or without the program that made it, also where its power is cut; a good one
-//! stays, also one that cuts our own connection.
+//! Drill for the automatic rollback of changes that would lock the operator out.
+//!
+//! The host must revert such a change by itself, even if `apply` is killed or the host loses power.
+//! A harmless change must stay, even if it drops hacluster's own connection.
 
 use std::fs;
 
@@ -26,8 +27,8 @@ pub const DRILLS: &[Drill] = &[Drill {
 const PLAYBOOK: &str = "playbooks/logins.toml";
 const LOGINS: &str = "/etc/ssh/sshd_config.d/10-drill.conf";
 const SUDO: &str = "/etc/sudoers.d/zz-drill";
-/// Seconds from the start of `apply` to its end: 30 on the host, and what it takes
-/// to get there and back.
+/// The longest acceptable duration of a reverted `apply`, in seconds: the host's 30-second rollback
+/// timer plus the rest of the run.
 const LIMIT: f64 = 40.0;
 
 fn step(path: &str, mode: &str, line: &str) -> String {
@@ -47,7 +48,8 @@ fn put(stage: &Stage, text: &str) -> Result {
 fn lockout(stage: &mut Stage) -> Result<String> {
     stage.folder.edit("user        = \"root\"", "user        = \"ops\"")?;
     stage.expect_converged()?;
-    // ssh.service is the drill's own here; it ran before all of us, and runs on.
+    // The drill's playbook manages `ssh.service` from here on. The unit predates hacluster, so it
+    // must keep running when the hardening is removed.
     stage.folder.edit("hardened    = true", "hardened    = false")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.lab.on_all(&HOSTS, "systemctl is-active ssh.service && systemctl is-enabled ssh.service")?;
@@ -75,8 +77,8 @@ fn lockout(stage: &mut Stage) -> Result<String> {
 const DROP_IN: &str = "/etc/systemd/system/ssh.service.d";
 const CONFIRMED: &str = "a fresh connection works with the change";
 
-/// sshd is restarted by our own step, and all its connections end with it, ours
-/// too: the run connects again, confirms, and goes on.
+/// Checks that a run reconnects, confirms and continues when its own step restarts sshd and closes
+/// all connections. Returns the duration of the apply in seconds.
 fn cut_by_ourselves(stage: &mut Stage) -> Result<f64> {
     let all = "[Service]\\nKillMode=control-group\\n";
     let end_with_it =
@@ -100,7 +102,7 @@ fn cut_by_ourselves(stage: &mut Stage) -> Result<f64> {
     );
     for (host, ((old, logins), (new, more))) in HOSTS.iter().zip(before.iter().zip(&after)) {
         ensure!(old != new, "{host}: sshd was not restarted: {}", applied.describe());
-        // The first, the one that follows the cut step, and the one that confirms.
+        // The run logs in at the start, after the interrupted step, and to confirm the change.
         ensure!(*more >= logins + 3, "{host}: {} logins: {}", more - logins, applied.describe());
     }
     stage
@@ -116,7 +118,7 @@ fn cut_by_ourselves(stage: &mut Stage) -> Result<f64> {
     Ok(applied.took.as_secs_f64())
 }
 
-/// Each host's sshd, and how often we logged in there.
+/// Returns each host's sshd PID and the number of logins as `ops`.
 fn sshd(stage: &Stage) -> Result<Vec<(String, usize)>> {
     let look = "systemctl show -P MainPID ssh.service; journalctl -q -o cat -u ssh.service | grep -c '^Accepted publickey for ops ' || :";
     let row = |said: String| {
@@ -126,7 +128,8 @@ fn sshd(stage: &Stage) -> Result<Vec<(String, usize)>> {
     stage.lab.on_all(&HOSTS, look)?.into_iter().map(row).collect()
 }
 
-/// Marks of the folders that hosts would write to.
+/// Returns, for each host, the modification times of the directories that a change would write to,
+/// and any pending sshd restart.
 fn marks(stage: &Stage, hosts: &[&str]) -> Result<Vec<String>> {
     stage.lab.on_all(
         hosts,
@@ -138,8 +141,8 @@ fn ensure_gone(stage: &Stage, path: &str) -> Result {
     stage.lab.on_all(&HOSTS, &format!("test ! -e {path}")).map(drop)
 }
 
-/// The host that comes first takes it back, no other one is touched, and the plan
-/// still shows it.
+/// Checks that the first host reverts the change, that no other host is touched, and that the plan
+/// still shows the change. Returns the duration of the apply in seconds.
 fn taken_back(stage: &mut Stage, path: &str, playbook: &str) -> Result<f64> {
     put(stage, playbook)?;
     let before = marks(stage, &NODES)?;
@@ -155,7 +158,8 @@ fn taken_back(stage: &mut Stage, path: &str, playbook: &str) -> Result<f64> {
     Ok(took)
 }
 
-/// The inventory lets others log in, and not us.
+/// Checks the rollback of firewall rules that exclude the control machine. Returns the duration of
+/// the apply in seconds.
 fn shut_out(stage: &mut Stage) -> Result<f64> {
     let (mine, others) = ("ssh_from = [\"192.168.15.0/24\"]", "ssh_from = [\"10.99.0.0/24\"]");
     stage.folder.edit(mine, others)?;
@@ -176,7 +180,8 @@ fn shut_out(stage: &mut Stage) -> Result<f64> {
     Ok(took)
 }
 
-/// The program is killed before it could say anything.
+/// Checks that the host reverts a change when `apply` is killed before it can confirm the change.
+/// Returns the seconds until port 22 is open again.
 fn without_us(stage: &mut Stage) -> Result<f64> {
     put(stage, &step(LOGINS, "0644", "Port 2222"))?;
     let call = stage.folder.hacluster(&stage.lab, seconds(9), &["apply", "--auto-approve"]).start()?;
@@ -196,7 +201,7 @@ fn without_us(stage: &mut Stage) -> Result<f64> {
     Ok(took)
 }
 
-/// What the host that started has of it.
+/// Returns the rollback state and logs of the NAS, for a failure message.
 fn left(stage: &Stage) -> String {
     let look = format!(
         "cat {LOGINS}; ls -lR /run/hacluster /var/lib/hacluster/undo; cat /var/lib/hacluster/undo/.guard/*ed
@@ -205,8 +210,10 @@ fn left(stage: &Stage) -> String {
     stage.lab.enter("nas", &format!("{{ {look}; }} 2>&1")).unwrap_or_else(|why| why)
 }
 
-/// The power of a host that lets nobody in is cut before its timer ends. It starts
-/// with what it had, read by sshd from its first moment on.
+/// Cuts the power of a locked-out host before its rollback timer fires.
+///
+/// The host must restore the old configuration during boot, before sshd starts. Returns the seconds
+/// until SSH works again.
 fn power_cut(stage: &mut Stage) -> Result<f64> {
     stage.excuse("nas");
     put(stage, &step(LOGINS, "0644", "AllowUsers nobody"))?;
@@ -219,7 +226,7 @@ fn power_cut(stage: &mut Stage) -> Result<f64> {
     wait_for("the nas lets nobody in", seconds(20), seconds(1), || stage.lab.enter("nas", &shut).map(drop))?;
     let at = clock();
     stage.lab.power(&["kill", "nas"])?;
-    // It waits until the host answers by ssh.
+    // `lab boot` returns only when the host accepts SSH connections.
     stage.lab.power(&["boot", "nas"]).map_err(|why| format!("{why}\n{}", left(stage)))?;
     let took = clock() - at;
     let applied = call.wait()?;
@@ -234,7 +241,8 @@ fn power_cut(stage: &mut Stage) -> Result<f64> {
     ensure_nothing_left(stage)?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     put(stage, &step(LOGINS, "0644", "ClientAliveInterval 34"))?;
-    // It is as before; only what came with an earlier change goes.
+    // The file has its earlier content again, so the apply only removes what an earlier playbook
+    // added.
     let again = stage.expect(0, &["apply", "--auto-approve"])?;
     ensure!(counts(&again.stdout)?.is_some_and(|c| c[..2] == [0; 2]), "changes: {}", again.describe());
     stage.expect_converged()?;

@@ -1,5 +1,6 @@
-//! Owns: another major version of PostgreSQL takes the data over, and whatever goes wrong on the
-//! way leaves the old one as it was.
+//! Drill for a major version upgrade of PostgreSQL.
+//!
+//! The new version must have all the data, and a failed upgrade must leave the old version intact.
 
 use std::fs;
 use std::path::Path;
@@ -21,7 +22,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: major_upgrade,
 }];
 
-/// What Debian 12 has and Debian 13 runs: as on a host that was upgraded.
+/// File name prefixes of the Debian 12 packages that PostgreSQL 15 needs on Debian 13, as on a host
+/// after a distribution upgrade.
 const OLD: [&str; 5] =
     ["libicu72_", "libldap-2.5-0_", "libllvm14_", "postgresql-15_", "postgresql-client-15_"];
 const INSTALL: &str = "mkdir -p /etc/postgresql-common/createcluster.d
@@ -29,7 +31,8 @@ echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.d/hac.c
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -q && apt-get install -y -q /srv/old/*.deb";
 
-/// A program that tells that all is well, and breaks when it counts.
+/// A script that replaces `pg_upgrade` with a wrapper that passes `--check` but fails the real
+/// upgrade.
 const PLANTED: &str = "cd /usr/lib/postgresql/17/bin && mv pg_upgrade pg_upgrade.real
 printf '#!/bin/sh\\n%s\\n' 'case \"$*\" in *--check*) exec \"${0%/*}/pg_upgrade.real\" \"$@\" ;; esac' \\
     'echo planted >&2; exit 1' >pg_upgrade

@@ -1,5 +1,6 @@
-//! Owns: a machine is added, another one that lives and leads goes, one dies and is
-//! replaced; those that stay go on meanwhile.
+//! Drill for membership changes under write load.
+//!
+//! It adds a node, removes a running primary, and replaces a dead node.
 
 use crate::cluster::Cluster;
 use crate::command::{Result, ensure};
@@ -18,7 +19,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: |stage| stage.as_another(added_and_removed),
 }];
 
-/// Before it votes: an even number of votes is no good.
+/// The inventory line that keeps a node out of etcd, to avoid an even number of voters.
 const WITHOUT_VOTE: &str = "\nroles   = [\"-etcd\"]";
 
 pub(super) fn block(host: &str) -> String {
@@ -38,7 +39,7 @@ fn added_and_removed(stage: &mut Stage) -> Result<String> {
     Ok(format!("{added}; {alive}; {replaced}"))
 }
 
-/// A fifth host without a vote: a replica more.
+/// Adds a fifth host as a PostgreSQL replica without an etcd member.
 fn added(stage: &mut Stage, cluster: &Cluster) -> Result<String> {
     let inserter = Inserter::start(stage)?;
     let at = clock();
@@ -64,7 +65,7 @@ pub(super) fn lead(stage: &Stage, cluster: &Cluster, to: &str, hosts: &[&str]) -
     Ok(())
 }
 
-/// node3 leads PostgreSQL and etcd, and goes while it lives; node4 gets its vote.
+/// Removes node3 while it is the PostgreSQL primary and the etcd leader. node4 replaces it in etcd.
 fn removed_alive(stage: &mut Stage, cluster: &Cluster) -> Result<String> {
     lead(stage, cluster, "node3", &["node1", "node2", "node3", "node4", "nas"])?;
     cluster.move_etcd_leader(|voter| voter.name == "node3")?;
@@ -76,7 +77,7 @@ fn removed_alive(stage: &mut Stage, cluster: &Cluster) -> Result<String> {
     let told = [
         "node3 leads patroni: switchover to node",
         "node3 leads etcd: move-leader to ",
-        // node4 gets its vote, and all hosts forget node3.
+        // The pending changes add node4 to etcd and remove node3 from all hosts' configuration.
         "The apply that follows also does what is pending without it:\n  ",
     ];
     ensure!(told.iter().all(|part| removed.stdout.contains(part)), "{}", removed.describe());
@@ -92,7 +93,7 @@ fn removed_alive(stage: &mut Stage, cluster: &Cluster) -> Result<String> {
     Ok(format!("the leader removed in {:.1} s (gap {gap:.1} s)", removed.took.as_secs_f64()))
 }
 
-/// node4 dies; node3 comes in its place, as new. One edit, one apply.
+/// Kills node4 and replaces it with a freshly installed node3, using one edit and one apply.
 fn replaced(stage: &mut Stage, cluster: &Cluster) -> Result<String> {
     let inserter = Inserter::start(stage)?;
     let at = clock();
@@ -122,7 +123,8 @@ fn replaced(stage: &mut Stage, cluster: &Cluster) -> Result<String> {
     Ok(format!("replaced in {:.1} s (gap {gap:.1} s)", applied.took.as_secs_f64()))
 }
 
-/// The longest gap since `at`; no acknowledged row may be lost.
+/// Stops the inserter and returns the longest downtime after `since`, in seconds. Fails if the
+/// downtime exceeds 5 seconds or an acknowledged row was lost.
 pub(super) fn quiet(inserter: Inserter, at: f64) -> Result<f64> {
     let log = inserter.finish()?;
     let (lost, gap) = (log.lost(at).0, log.gap(at)?);

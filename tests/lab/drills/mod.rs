@@ -1,5 +1,15 @@
-//! Owns the list of drills, in the order in which they run. Each file holds the
-//! functions of one subject; none may rely on what another left.
+//! The drills of the lab suite, and the order in which they run.
+//!
+//! Each module covers one subject and exports its `Drill` values, usually as `DRILLS`. A drill
+//! declares the state that the hosts must start in (`ground`) and whether it leaves them changed
+//! (`disturbs`). The runner prepares that state and calls the drill with a `Stage`. The drill
+//! returns a one-line summary, or an error that explains the failure.
+//!
+//! The drills are divided into two lanes, which a full run executes in parallel, each in its own
+//! lab. `LAST` runs at the end of each lane.
+//!
+//! No drill may depend on what another drill left behind, because any drill can be run alone. The
+//! order only reduces how often the cluster has to be rebuilt.
 
 mod adopted;
 mod alter_system;
@@ -95,15 +105,15 @@ mod wrong;
 
 use crate::runner::Drill;
 
-/// Drills by the lab they run in where two work side by side; both take about as long.
+/// Returns the drills of the two lanes, which are balanced to take about the same time.
 pub fn lanes() -> [Vec<Drill>; 2] {
     [[FIRST.concat(), faults::drills()].concat(), SECOND.concat()]
 }
 
-/// Looks at what all others in the same lab said.
+/// The drills that run at the end of each lane, because they inspect the output of all the others.
 pub const LAST: &[Drill] = secret::DRILLS;
 
-/// K3s alone wants hosts as new, and so does the first apply after it.
+/// The first lane. The K3s drill and the first apply both need fresh hosts, so they come first.
 const FIRST: &[&[Drill]] = &[
     k3s_objects::DRILLS,
     database::DRILLS,
@@ -142,8 +152,8 @@ const FIRST: &[&[Drill]] = &[
     rejoin::DRILLS,
 ];
 
-/// Those on hosts as new come first: what comes after them would have to make its
-/// cluster again.
+/// The second lane. Drills that need fresh hosts come first, because any drill after one of them
+/// has to rebuild the cluster.
 const SECOND: &[&[Drill]] = &[
     reset::DRILLS,
     init::FRESH,

@@ -1,5 +1,6 @@
-//! Owns: what is left when the house is gone. A table of yesterday beside the running data, and
-//! four empty machines that have all of it again from a bucket.
+//! Drill for off-site backups and for restoring a copy beside the live data.
+//!
+//! After all four hosts are lost, fresh hosts must recover every row from the bucket.
 
 use std::time::Instant;
 
@@ -25,7 +26,8 @@ const KEEPER: &str =
 
 const BACK: &str = "cd / && runuser -u postgres -- pgbackrest --stanza=cold";
 
-/// The table as it was, while nobody notices.
+/// Checks that `restore --beside` recovers deleted rows in a separate instance and leaves the live
+/// data unchanged.
 fn beside(stage: &mut Stage) -> Result {
     let at = stage.lab.sh("node1", "sleep 1; date -u '+%F %T.%6N+00'; sleep 1")?;
     sql(stage, "delete from kept")?;
@@ -40,7 +42,7 @@ fn beside(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// What goes here stays in the bucket, and is listed there.
+/// Checks that a backup that expires on the NAS is still listed in the bucket.
 fn longer(stage: &mut Stage) -> Result {
     stage.expect(0, &["backup", "now", "--full"])?;
     stage.lab.sh("nas", "systemctl start pgbackrest-offsite")?;

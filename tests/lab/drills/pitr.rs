@@ -1,5 +1,6 @@
-//! Owns: any moment comes back exactly. Twenty of them, drawn by lot out of a run of many
-//! transactions, each beside the running data.
+//! Drill for the precision of point-in-time recovery.
+//!
+//! It restores 20 random points of a busy workload, each beside the live data.
 
 use std::time::Instant;
 
@@ -19,11 +20,12 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 const MOMENTS: u32 = 1000;
-/// On the leader: the names of each moment. Recovery takes any of them.
+/// The file on the primary that lists the recovery targets of each point, one point per line.
 const NAMES: &str = "/var/tmp/moments";
 
-/// Row by row, each with a restore point, while a bank does its business. Of each moment four
-/// names are kept: that point, its place in the log, the time, and the transaction.
+/// A script that inserts one row per recovery point while `pgbench` runs.
+///
+/// It records four equivalent targets for each point: transaction id, restore point, LSN and time.
 const WORK: &str = r#"set -e; cd /
 bank() { runuser -u postgres -- /usr/lib/postgresql/17/bin/pgbench -q "$@" postgres; }
 bank -i -s 1 2>/dev/null
@@ -35,7 +37,7 @@ for moment in $(seq MOMENTS); do
 done | runuser -u postgres -- psql -qAtX -P null= | grep . | paste -d '|' - - >NAMES
 wait"#;
 
-/// What a bank has must be the same on each of its lists.
+/// A query for the restored rows that also checks that the balances of all `pgbench` tables agree.
 const READ: &str = r"select count(*), max(id),
     (select sum(abalance) from pgbench_accounts) = (select sum(tbalance) from pgbench_tellers)
     and (select sum(bbalance) from pgbench_branches) = (select coalesce(sum(delta), 0) from pgbench_history)
@@ -49,7 +51,7 @@ fn any_moment(stage: &mut Stage) -> Result<String> {
     let leader = stage.cluster()?.leader("node1")?;
     stage.lab.sh(&leader, &WORK.replace("MOMENTS", &MOMENTS.to_string()).replace("NAMES", NAMES))?;
 
-    // A time is reached where something comes after it.
+    // Recovery reaches a time target only if a later transaction exists.
     sql(stage, "create table afterwards ()")?;
 
     let drawn = stage.lab.sh(&leader, &format!("cat -n {NAMES} | shuf -n 20"))?;

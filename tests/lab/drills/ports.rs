@@ -1,5 +1,7 @@
-//! Owns: what can be reached is what the map of ports says, seen from a client and from
-//! every peer; also where something listens that nobody asked for.
+//! Drill that scans the hosts from a client and from every peer.
+//!
+//! The reachable ports must match the inventory's port map exactly, even if an undeclared service
+//! is listening.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -26,9 +28,9 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: port_scan,
 }];
 
-/// This machine in the lab's network.
+/// The address of the control machine on the lab network.
 const CLIENT: &str = "192.168.15.1";
-/// Nobody's: something listens there while the scan runs.
+/// Undeclared ports on which the drill listens during the scan.
 const STRAY: [u16; 5] = [111, 5000, 8080, 9100, 31337];
 const PLANTED: &str = "hacluster-drill-ports";
 
@@ -43,9 +45,9 @@ fn port_scan(stage: &mut Stage) -> Result<String> {
     seen
 }
 
-/// What the inventory says, host by host.
+/// The ports that the inventory opens on each host.
 struct Map {
-    /// Host, protocol, number, and which networks may.
+    /// The host, protocol, port number and allowed source networks of each port.
     rows: Vec<(String, String, u16, Vec<Cidr>)>,
 }
 
@@ -73,14 +75,14 @@ impl Map {
         rows.map(|row| (row.2, row.3.as_slice()))
     }
 
-    /// TCP ports of `host` that `from` may reach.
+    /// Returns the TCP ports of `host` that the address `from` may reach.
     fn open(&self, from: &str, host: &str) -> Result<Ports> {
         let from: Ipv4Addr = from.parse().map_err(|_| format!("{from} is no address"))?;
         let may = |networks: &[Cidr]| networks.iter().any(|network| network.contains(from));
         Ok(self.of(host, "tcp").filter(|(_, networks)| may(networks)).map(|(port, _)| port).collect())
     }
 
-    /// What a connect scan cannot see: UDP and VRRP, by the kernel's own list of rules.
+    /// Checks the nftables rules for UDP and VRRP, which a TCP connect scan cannot test.
     fn rules(&self, stage: &Stage) -> Result {
         let all = stage.lab.on_all(&HOSTS, "nft -s list table inet hacluster")?;
         for (host, rules) in HOSTS.iter().zip(all) {
@@ -93,7 +95,7 @@ impl Map {
                 .filter(|(_, from)| !from.is_empty())
                 .map(|(port, _)| port.to_string())
                 .collect();
-            // An address by DHCPv6.
+            // The DHCPv6 client port is always open.
             udp.insert("546".to_owned());
             ensure!(after("udp dport ") == udp, "{host} opens UDP {:?}, not {udp:?}", after("udp dport "));
             let vrrp: Vec<&str> = rules
@@ -116,8 +118,8 @@ fn network(text: &str) -> Result<Cidr> {
     }
 }
 
-/// Makes something listen on every port of the map, and on some others: what is shut
-/// must be shut although somebody is there. Gives what listens where.
+/// Starts listeners on every mapped and undeclared port, so that only the firewall can make a port
+/// appear closed. Returns the listening ports of each host.
 fn plant(stage: &Stage, map: &Map) -> Result<Vec<Ports>> {
     let numbers: Ports = map.rows.iter().filter(|row| row.1 == "tcp").map(|row| row.2).chain(STRAY).collect();
     let script = format!(
@@ -132,7 +134,8 @@ fn plant(stage: &Stage, map: &Map) -> Result<Vec<Ports>> {
     };
     let listening: Vec<Ports> = stage.lab.on_all(&HOSTS, &script)?.into_iter().map(ports).collect();
     for (host, ports) in HOSTS.iter().zip(&listening) {
-        // What listens on 127.0.0.1 alone keeps its port.
+        // Skip ports that no network may reach: a service on 127.0.0.1 keeps the listener from
+        // binding.
         let must = map.of(host, "tcp").filter(|(_, from)| !from.is_empty()).map(|(port, _)| port);
         let silent: Vec<u16> = must.chain(STRAY).filter(|port| !ports.contains(port)).collect();
         ensure!(silent.is_empty(), "nothing listens on {silent:?} of {host}");
@@ -149,7 +152,8 @@ fn scan(stage: &Stage, map: &Map, listening: &[Ports]) -> Result<String> {
     for host in HOSTS {
         open += compare(&mut wrong, map, (CLIENT, host), &found)?;
     }
-    // From hosts no whole scans: each attempt is an entry in their table of connections.
+    // Peers scan only a sample, because each attempt adds an entry to their connection tracking
+    // table.
     let mut ports: Ports = listening.iter().flatten().copied().collect();
     ports.extend((1..=200).map(|n| n * 327));
     let list = ports.iter().map(u16::to_string).collect::<Vec<_>>().join(",");
@@ -170,7 +174,7 @@ fn scan(stage: &Stage, map: &Map, listening: &[Ports]) -> Result<String> {
     ))
 }
 
-/// All ports of all hosts.
+/// Scans all TCP ports of all hosts from the control machine.
 fn from_client(stage: &Stage) -> Result<BTreeMap<String, Ports>> {
     let script = root().join("tests/lab/scan.py");
     let one = |host: &str| -> Result<Output> {
@@ -195,7 +199,7 @@ fn parse(said: &str) -> BTreeMap<String, Ports> {
     found
 }
 
-/// How many are open; what differs is added to `wrong`.
+/// Returns the number of open ports, and appends any difference from the map to `mismatches`.
 fn compare(
     wrong: &mut String,
     map: &Map,

@@ -1,4 +1,4 @@
-//! Owns power cuts: who leads afterwards, when writes go on, what is lost.
+//! Power cut drills that measure failover, downtime and lost rows.
 
 use std::time::Instant;
 
@@ -33,25 +33,26 @@ pub const DRILLS: &[Drill] = &[
     drill("leader-killed-norm-etcd-off", Tier::Full, "3 x <= 60 s", |s| norm(s, Etcd::Elsewhere)),
 ];
 
-/// Who leads etcd when PostgreSQL's leader dies.
+/// The location of the etcd leader when the primary's host loses power.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Etcd {
-    /// The same host.
+    /// The etcd leader is on the primary's host.
     Here,
     Elsewhere,
-    /// The same host did, until it let another one lead, as it does each minute.
+    /// The etcd leader was on the primary's host until `etcd-leader.service`, which runs every
+    /// minute, moved it.
     Left,
 }
 
-/// Acknowledged this shortly before the cut, a row may not have left the leader
-/// yet: replication is asynchronous.
+/// The seconds before a power cut in which an acknowledged row may be lost, because replication is
+/// asynchronous.
 const UNSENT: f64 = 1.0;
 
-/// From the power being back to a database that answers at its address: 1:15 in the
-/// timeline of seed 000.
+/// The longest acceptable time from the return of power until the database responds on the VIP, in
+/// seconds.
 const ANSWERS: f64 = 75.0;
 
-/// What one power cut did.
+/// The measurements from one power cut.
 pub struct Cut {
     pub gap: f64,
     pub acked: usize,
@@ -60,7 +61,7 @@ pub struct Cut {
     pub leader: String,
 }
 
-/// Cuts the power of `victims` under load, and boots them when writes go on.
+/// Cuts the power of `victims` under write load, and boots them again once writes have resumed.
 pub fn cut(stage: &Stage, victims: &[&str]) -> Result<Cut> {
     let cluster = stage.cluster()?;
     let survivors: Vec<&str> = HOSTS.into_iter().filter(|h| !victims.contains(h)).collect();
@@ -86,7 +87,8 @@ pub fn cut(stage: &Stage, victims: &[&str]) -> Result<Cut> {
     Ok(Cut { gap: log.gap(at)?, acked: log.acked(), lost, rejoined, leader })
 }
 
-/// The leader's host loses its power, with etcd's leader on it or elsewhere.
+/// Cuts the power of the primary's host `times` times, and fails if any downtime exceeds `limit`
+/// seconds.
 fn leader(stage: &mut Stage, place: Etcd, times: usize, limit: f64) -> Result<String> {
     let mut seen = Vec::new();
     for _ in 0..times {
@@ -117,7 +119,7 @@ fn leader(stage: &mut Stage, place: Etcd, times: usize, limit: f64) -> Result<St
     Ok(format!("gap {} s, {lost} lost, rejoined in {} s", all(|c| c.gap), all(|c| c.rejoined)))
 }
 
-/// The leader and one more node at the same instant.
+/// Cuts the power of the primary and one other node at the same instant.
 fn two(stage: &mut Stage, limit: f64) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
@@ -134,7 +136,7 @@ fn two(stage: &mut Stage, limit: f64) -> Result<String> {
 }
 
 pub fn all_killed(stage: &mut Stage) -> Result<String> {
-    // Every host comes back with its disk: what was fsynced stays.
+    // Every host keeps its disk, so everything that was fsynced survives.
     stage.limit_gap(ANSWERS);
     for host in HOSTS {
         stage.excuse(host);
@@ -150,7 +152,7 @@ pub fn all_killed(stage: &mut Stage) -> Result<String> {
     Ok(format!("booted in {booted:.1} s, {leader} leads, all well after {healthy:.1} s"))
 }
 
-/// The same with the other preset, applied to the running cluster.
+/// Applies the `norm` preset to the running cluster and then runs `kill_primary`.
 fn norm(stage: &mut Stage, place: Etcd) -> Result<String> {
     let edited = stage.folder.fresh_clone(&stage.lab)?;
     edited.edit("preset  = \"fast\"", "preset  = \"norm\"")?;

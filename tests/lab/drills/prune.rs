@@ -1,5 +1,7 @@
-//! Owns: what nothing asks for any more goes, in the right order; data and what
-//! is not hacluster's stay until they may go; members leave one at a time.
+//! Drills for the removal of orphaned resources.
+//!
+//! Resources must be removed in the right order, and cluster members one at a time. Data and
+//! resources that hacluster did not create must stay until the operator allows their removal.
 
 use std::fs;
 
@@ -20,7 +22,7 @@ pub const DRILLS: &[Drill] = &[
 ];
 
 const PLAYBOOK: &str = "playbooks/own.toml";
-/// One package that the hosts have and one they lack, and one of each kind.
+/// A playbook with one resource of each kind, and two packages of which the hosts already have one.
 const OWN: &str = r#"[playbook]
 name  = "own"
 title = "the drill's"
@@ -75,7 +77,7 @@ fn prune(stage: &mut Stage) -> Result<String> {
     Ok(format!("6 kinds gone in {took:.1} s in order; data, adopted and needed things stayed"))
 }
 
-/// Other names of playbook, steps and file are no change.
+/// Checks that renaming a playbook and a step plans no change.
 fn renamed(stage: &mut Stage) -> Result {
     let other =
         OWN.replace("\"settings\"", "\"its settings\"").replace("name  = \"own\"", "name  = \"mine\"");
@@ -84,7 +86,8 @@ fn renamed(stage: &mut Stage) -> Result {
     put(stage, OWN)
 }
 
-/// Somebody's file stays until it is named; then its content is kept.
+/// Checks that an unmanaged file is overwritten only with `--adopt`, and that its old content is
+/// saved.
 fn foreign(stage: &mut Stage) -> Result {
     stage.lab.sh("node3", &format!("echo theirs >{TAKEN}"))?;
     let more = format!(
@@ -105,7 +108,8 @@ fn foreign(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// The playbook leaves the folder; on node1 somebody needs its package by now.
+/// Deletes the playbook while another package on node1 depends on one of its packages. Returns the
+/// duration of the apply in seconds.
 fn gone(stage: &mut Stage) -> Result<f64> {
     stage.lab.on_all(&HOSTS, "echo precious >/srv/drill/rows")?;
     stage.lab.sh("node1", "apt-get -q -y install jq >/dev/null 2>&1")?;
@@ -139,7 +143,7 @@ fn gone(stage: &mut Stage) -> Result<f64> {
     Ok(applied.took.as_secs_f64())
 }
 
-/// As the journal of the run says for node2.
+/// Checks the order of the removals on node2 in the newest journal.
 fn ordered(stage: &Stage) -> Result {
     let runs = stage.folder.runs()?;
     let mut files: Vec<_> =
@@ -158,7 +162,7 @@ fn ordered(stage: &Stage) -> Result {
     Ok(())
 }
 
-/// With leave to destroy goes the data, and the user it belonged to.
+/// Checks that `--allow-destroy` removes the data directory and the user that owns it.
 fn data(stage: &mut Stage) -> Result {
     stage.lab.sh("node1", "apt-get -q -y remove jq >/dev/null 2>&1")?;
     stage.expect(0, &["apply", "--auto-approve", "--allow-destroy"])?;
@@ -168,8 +172,8 @@ fn data(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// keepalived goes from everywhere, the NAS's votes too, its data with leave to
-/// destroy; then all of it is asked for again.
+/// Removes keepalived from all hosts and etcd from the NAS, destroys the NAS's etcd data, and then
+/// restores the original inventory.
 fn members(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let as_it_was = fs::read_to_string(stage.folder.path("cluster.toml")).map_err(|e| e.to_string())?;

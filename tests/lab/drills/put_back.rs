@@ -1,6 +1,8 @@
-//! Owns: a setting that a service's checker accepts and the service dies of. Old
-//! file and process are back at once, the words of the service are shown, no second
-//! member meets it, and writes go on.
+//! Drill for the automatic rollback of a configuration file that passes validation but breaks its
+//! service.
+//!
+//! The old file must be restored and the service restarted at once. The error must show the service
+//! log, no second member may get the file, and writes must continue.
 
 use std::fs;
 use std::path::Path;
@@ -21,24 +23,25 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: |stage| stage.as_another(bad_files),
 }];
 
-/// Seconds nobody may write.
+/// The longest acceptable downtime, in seconds.
 const GAP: f64 = 5.0;
 
-/// A built-in template, and with what in it its service dies.
+/// An edit to a built-in template that breaks its service.
 struct Bad {
     template: &'static str,
     from: &'static str,
     to: &'static str,
-    /// What our own check says of it; empty where it has nothing to say.
+    /// The error from hacluster's own check of the file, or empty if the check accepts the file.
     refused: &'static str,
-    /// The playbook, which a user may have without checks.
+    /// The built-in playbook that writes the file. The drill overrides it with a copy without
+    /// checks.
     playbook: &'static str,
-    /// What the service says of it.
+    /// The message that `apply` must show when the service fails.
     says: &'static str,
     file: &'static str,
     processes: &'static str,
     unit: &'static str,
-    /// Seconds the service may be away.
+    /// The longest acceptable outage of the service, in seconds.
     away: f64,
 }
 
@@ -55,13 +58,13 @@ const ETCD: Bad = Bad {
     away: 15.0,
 };
 
-/// It runs, and no other member understands it.
+/// An edit with which etcd starts but cannot communicate with its peers.
 const ETCD_ALONE: Bad = Bad {
     from: "ETCD_PEER_TRUSTED_CA_FILE=/etc/hacluster/pki/etcd-ca.crt\n",
     to: "ETCD_PEER_TRUSTED_CA_FILE=/etc/ssl/certs/ca-certificates.crt\n",
     refused: "",
     says: "is not well after its restart",
-    // It is waited for, as it may only be slow.
+    // The apply keeps waiting for the member, because it might only be slow.
     away: 60.0,
     ..ETCD
 };
@@ -92,7 +95,7 @@ fn bad_files(stage: &mut Stage) -> Result<String> {
     Ok(format!("etcd away {etcd:.1} s, without the others {alone:.1} s, keepalived {keepalived:.1} s"))
 }
 
-/// Says every fifth of a second which processes there are.
+/// Returns a script that prints the time and the service's PIDs every 0.2 seconds.
 fn watch(bad: &Bad) -> String {
     format!(
         "while [ ! -e /run/drill-stop ]; do echo \"$(date +%s.%N) \"$({}); sleep 0.2; done",
@@ -100,8 +103,10 @@ fn watch(bad: &Bad) -> String {
     )
 }
 
-/// Seconds from the last look that saw the processes of before to the first that
-/// saw those which stayed; 0 where they are the same. Those between are no service.
+/// Returns the seconds between the last sample with the original PIDs and the first sample with the
+/// final PIDs, or 0 if the PIDs are the same.
+///
+/// Short-lived processes in between count as part of the outage.
 fn away(watched: &str) -> f64 {
     let row = |line: &str| -> Option<(f64, String)> {
         let (at, processes) = line.split_once(' ')?;
@@ -118,7 +123,7 @@ fn away(watched: &str) -> f64 {
     last.zip(first).map_or(f64::INFINITY, |(last, first)| first.0 - last.0)
 }
 
-/// The built-in playbook without checkers.
+/// Overrides a built-in playbook with a copy that has no file checks.
 fn unchecked(stage: &Stage, playbook: &str) -> Result {
     let text = read(&root().join(playbook))?;
     let without = |line: &str, from: &str, to: &str| match line.split_once(from) {
@@ -137,7 +142,7 @@ fn unchecked(stage: &Stage, playbook: &str) -> Result {
     stage.folder.write(playbook, &text.join("\n")).map(drop)
 }
 
-/// Seconds the service was away at most.
+/// Applies the edit, checks the rollback, and returns the longest service outage in seconds.
 fn bad_file(stage: &mut Stage, bad: &Bad) -> Result<f64> {
     let text = read(&root().join("templates").join(bad.template))?;
     ensure!(text.contains(bad.from), "{} has no '{}'", bad.template, bad.from);
@@ -180,7 +185,7 @@ fn bad_file(stage: &mut Stage, bad: &Bad) -> Result<f64> {
     Ok(gone)
 }
 
-/// One that its service can live with is taken as ever.
+/// Checks that a harmless template override is still applied normally, and then removes it.
 fn right(stage: &mut Stage, own: &Path, text: &str) -> Result {
     fs::write(own, format!("# right\n{text}")).map_err(|e| e.to_string())?;
     stage.expect(0, &["apply", "--auto-approve"])?;
@@ -189,7 +194,7 @@ fn right(stage: &mut Stage, own: &Path, text: &str) -> Result {
     stage.expect(0, &["apply", "--auto-approve"]).map(drop)
 }
 
-/// What `apply` said of the bad file, and how long the service was away at most.
+/// Runs the failing apply and returns its output and the longest service outage in seconds.
 fn applied(stage: &mut Stage, bad: &Bad) -> Result<(Output, f64)> {
     let watches: Vec<_> =
         HOSTS.iter().map(|host| stage.lab.start(host, &watch(bad))).collect::<Result<_>>()?;

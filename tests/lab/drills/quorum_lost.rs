@@ -1,4 +1,5 @@
-//! What clients and `status` see without an etcd quorum, compared with `explain faults`.
+//! Drill that compares the behaviour of clients and `status` without an etcd quorum with the
+//! prediction of `explain faults`.
 
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};

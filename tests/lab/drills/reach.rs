@@ -1,5 +1,7 @@
-//! Owns: hosts reached through a jump host, as a user with sudo, are the same
-//! hosts; one where sudo asks for a password is explained and stops no other.
+//! Drill for connecting through a jump host as a user with sudo.
+//!
+//! The connection method must not change the plan. A host on which sudo requires a password must be
+//! reported without blocking the other hosts.
 
 use crate::command::{Call, Result, ensure};
 use crate::lab::{HOSTS, address, seconds};
@@ -19,11 +21,11 @@ pub const DRILLS: &[Drill] = &[Drill {
 const FILE: &str = "/etc/security/limits.d/60-hacluster.conf";
 const BASTION: &str = "witness";
 const KNOWN: &str = "known_hosts";
-/// A refusal of sudo holds nobody up: the same change takes no longer than so many times what
-/// it takes with all hosts.
+/// The largest acceptable ratio between the duration of an apply in which sudo fails on one host
+/// and that of a normal apply.
 const REFUSED: f64 = 1.5;
 
-/// Lines of a host's sshd that tell of a login.
+/// Counts the logins as `ops` in a host's sshd log from source addresses that start with `from`.
 fn logins(stage: &Stage, host: &str, from: &str) -> Result<usize> {
     let pattern = format!("Accepted publickey for ops from {from}");
     let count = format!("journalctl --no-pager -q -u ssh -o cat | grep -cF '{pattern}' || :");
@@ -54,7 +56,7 @@ fn jump_and_sudo(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// A bastion whose key nobody pinned is not passed, until it is trusted.
+/// Checks that a jump host with an unknown host key is not used until the key is trusted.
 fn stranger(stage: &mut Stage) -> Result {
     let (cache, bastion) = (stage.lab.cache.clone(), address(BASTION));
     let known = crate::product::read(&cache.join(KNOWN))?;
@@ -76,7 +78,7 @@ fn stranger(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// Drift is seen and mended on the same way; in how many seconds.
+/// Detects and repairs drift through the jump host. Returns the duration of the apply in seconds.
 fn mend(stage: &mut Stage) -> Result<f64> {
     stage.lab.sh("node2", &format!("echo '# drill' >>{FILE}"))?;
     stage.expect(2, &["drift-check"])?;
@@ -85,7 +87,7 @@ fn mend(stage: &mut Stage) -> Result<f64> {
     Ok(applied.took.as_secs_f64())
 }
 
-/// A password for sudo on one host.
+/// Checks an apply in which sudo requires a password on one host.
 fn refused(stage: &mut Stage, usual: f64) -> Result {
     stage.lab.sh("node3", "echo 'ops ALL=(ALL) ALL' >/etc/sudoers.d/ops")?;
     stage.lab.sh("node2", &format!("echo '# drill' >>{FILE}"))?;
@@ -102,7 +104,7 @@ fn refused(stage: &mut Stage, usual: f64) -> Result {
     let look = format!("grep -c drill {FILE} || :");
     ensure!(stage.lab.sh("node2", &look)?.trim() == "0", "node2 answers and was not mended");
     ensure!(stage.lab.sh("node3", &look)?.trim() == "1", "node3 was mended without root");
-    // What the message says helps.
+    // The sudoers line that the error suggests must fix the problem.
     stage.lab.sh("node3", "echo 'ops ALL=(root) NOPASSWD: ALL' >/etc/sudoers.d/zz-hacluster")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged().map(drop)

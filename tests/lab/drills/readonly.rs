@@ -1,4 +1,4 @@
-//! Owns: what only reads writes nothing on a host.
+//! Drill that checks that read-only commands write nothing on any host.
 
 use std::collections::BTreeSet;
 use std::thread::sleep;
@@ -18,9 +18,10 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: writes_nothing,
 }];
 
-/// Every path with its inode change time. Left out: what is no disk, private
-/// folders of services, and the data of services that run. Of /run only names
-/// of our own count.
+/// A script that lists every path with its ctime.
+///
+/// It skips virtual file systems, the private directories of services and the data of running
+/// services. Under `/run` it lists only hacluster's own paths.
 const LISTING: &str = "find / \\( -path /proc -o -path /sys -o -path /dev -o -path /run -o -path '/tmp/systemd-private-*' \
 -o -path /var/lib/rancher -o -path /var/lib/kubelet -o -path /var/lib/cni -o -path /var/log/pods \
 -o -path /var/lib/postgresql -o -path /var/lib/etcd-patroni -o -path /var/lib/chrony -o -path /var/lib/systemd \\) -prune \
@@ -28,14 +29,15 @@ const LISTING: &str = "find / \\( -path /proc -o -path /sys -o -path /dev -o -pa
 find /run -maxdepth 1 -name '*hac*' -printf '%C@ %p\\n'
 find /run/hacluster -printf '%C@ %p\\n' 2>/dev/null || :";
 
-/// Runs now what a timer runs each minute, which puts its next run off. Then says how many
-/// timers are still due within 50 s.
+/// A script that runs the services of all one-minute timers now, which postpones their next run. It
+/// then prints how many timers are still due within 50 seconds.
 const TIMERS: &str = "cd /etc/systemd/system
 grep -slx OnUnitActiveSec=60 *.timer | sed s/timer$/service/ | xargs -r systemctl start || exit
 systemctl list-timers -o json | grep -o '\"next\":[0-9][0-9]*' |
     awk -F: -v now=$(date +%s) '$2 / 1e6 < now + 50 { due++ } END { print NR ? due + 0 : \"none listed\" }'";
 
-/// What the method must see, and the control window must not excuse.
+/// A script with deliberate changes that the comparison must detect and the control period must not
+/// mask.
 const PLANT: &str = "touch /etc/drill /tmp/drill && rm /etc/drill /tmp/drill && chmod 0644 /etc/hostname";
 const PLANTED: [&str; 3] = ["node1 /etc", "node1 /tmp", "node1 /etc/hostname"];
 
@@ -46,7 +48,8 @@ fn listings(stage: &Stage) -> Result<Listings> {
     Ok(said.iter().map(|text| text.lines().map(str::to_owned).collect()).collect())
 }
 
-/// Paths that are new, gone, or have another change time, by host.
+/// Returns the paths that were added, were removed or have a new ctime, each prefixed with its
+/// host.
 fn changed(before: &Listings, after: &Listings) -> BTreeSet<String> {
     let path = |line: &String| line.split_once(' ').map_or(String::new(), |(_, p)| p.to_owned());
     let pairs = HOSTS.iter().zip(before.iter().zip(after));
@@ -57,8 +60,10 @@ fn changed(before: &Listings, after: &Listings) -> BTreeSet<String> {
         .collect()
 }
 
-/// Paths that change during some work of under 50 s. No timer runs meanwhile: a service with
-/// a private /tmp changes the real one, as a forgotten temporary file of ours would.
+/// Returns the paths that change during `work`, which must take less than 50 seconds.
+///
+/// No timer may fire in the meantime, because a service with a private `/tmp` changes the real
+/// `/tmp`, just as a temporary file of hacluster would.
 fn during(stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result) -> Result<BTreeSet<String>> {
     wait_for("a time without timers", seconds(180), seconds(2), || {
         let due = stage.lab.on_all(&HOSTS, TIMERS)?;
@@ -71,7 +76,7 @@ fn during(stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result) -> Result<
 }
 
 pub(super) fn writes_nothing(stage: &mut Stage) -> Result<String> {
-    // The control window: the same wait, the same logins, nothing of ours.
+    // A control period with a similar wait and logins shows what changes without hacluster.
     let control = during(stage, |stage| {
         sleep(seconds(8));
         stage.lab.on_all(&HOSTS, "true").map(drop)

@@ -1,4 +1,4 @@
-//! Owns: a host that lost its disk is made again by `apply`.
+//! Drills in which `apply` rebuilds a host that has lost its disk.
 
 use crate::cluster::VOTERS;
 use crate::command::{Call, Result, ensure};
@@ -31,8 +31,9 @@ pub const DRILLS: &[Drill] = &[
     drill("rebuilt-nas", Tier::Full, |s| rebuilt(s, "nas", &["reset"], |_| Ok(()))),
 ];
 
-/// Without its disk the others go on; `apply` brings it back as it was. Between
-/// the two comes what else there is to do.
+/// Resets `host` and checks that `apply` rebuilds it while the other hosts serve writes.
+///
+/// `before_apply` runs between the reset and the apply.
 fn rebuilt(
     stage: &mut Stage,
     host: &'static str,
@@ -44,7 +45,7 @@ fn rebuilt(
     let (old, marks) = (voter_ids(stage, others[0], host)?, cluster.marks(others[0])?);
     stage.excuse(host);
     stage.lab.power(&[reset, &[host]].concat())?;
-    // It may have led: then the others first have to notice.
+    // If the host was the primary, the others have to fail over first.
     crate::command::wait_for("a leader among the others", seconds(60), seconds(1), || {
         let leader = cluster.leader(others[0])?;
         if leader == host { Err(format!("still {leader}")) } else { Ok(()) }
@@ -77,7 +78,7 @@ fn rebuilt(
     ))
 }
 
-/// How many rows every member has; that they are the same ones.
+/// Waits until all members have identical rows, and returns the row count.
 fn same_rows(stage: &Stage) -> Result<String> {
     let sql = "select count(*) || ' ' || md5(string_agg(id::text, ',' order by id)) from drill";
     let script = format!("runuser -u postgres -- psql -AtXc \"{sql}\"");
@@ -89,10 +90,10 @@ fn same_rows(stage: &Stage) -> Result<String> {
 }
 
 const KNOWN: &str = "known_hosts";
-/// When hacluster last wrote there.
+/// A script that prints when hacluster last wrote to a host.
 const WRITTEN: &str = "stat -c '%n %z' /etc/hacluster /var/lib/hacluster /var/lib/hacluster/ledger.json";
 
-/// Three stages: its key is refused, it is pinned, it rejoins.
+/// Rebuilds node1 with a new host key, which must be rejected until the operator trusts it.
 fn with_a_new_key(stage: &mut Stage) -> Result<String> {
     let old = read(&stage.lab.cache.join(KNOWN))?;
     let file = stage.folder.write(KNOWN, &old)?;
@@ -134,7 +135,8 @@ fn refused_then_trusted(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// etcd's ids of the members of `host`, none of them a learner.
+/// Returns the etcd member ids of `host`, as listed on `query_host`. Fails if any of them is a
+/// learner.
 fn voter_ids(stage: &Stage, asked: &str, host: &str) -> Result<Vec<u64>> {
     let voters = stage.cluster()?.voters(asked)?;
     let ours: Vec<_> = voters.iter().filter(|v| v.host() == host).collect();

@@ -1,4 +1,4 @@
-//! Owns: a member of etcd that was taken out gets its vote back, also after a start that failed.
+//! Drill in which a removed etcd member rejoins as a voter after its first start has failed.
 
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, address, seconds};
@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: failed_once,
 }];
 
-/// etcd leaves this where it gives up with "discovery failed".
+/// A script that leaves the data directory as etcd does when it exits with "discovery failed".
 const FAILED: &str = "systemctl stop etcd-keeper etcd-patroni@node2
 cd /var/lib/etcd-patroni/node2 && rm -r member && install -d -o etcd member member/snap";
 

@@ -1,4 +1,4 @@
-//! Owns a promise of the lab itself: a reset gives back the room that a host took.
+//! Drill for the lab itself: resetting a host must free the disk space that the host used.
 
 use crate::command::{Result, ensure};
 use crate::runner::{Drill, Tier};
@@ -18,13 +18,13 @@ const MEBIBYTES: i64 = 1024;
 
 fn frees(stage: &mut Stage) -> Result<String> {
     let lab = &stage.lab;
-    // Only the lab's own hosts share a store: with Vagrant's the drill is skipped here.
+    // Only container hosts share storage. Under Vagrant, this call makes the runner skip the drill.
     lab.power(&["root", "node1"])?;
     let used = || -> Result<i64> {
         let said = lab.sh("nas", "df -m --output=used / | tail -n 1")?;
         said.trim().parse().map_err(|_| format!("df said {said}"))
     };
-    // It starts after node1, and so has a copy of that one's mount.
+    // Started after node1, node2 holds a copy of node1's mount.
     lab.power(&["reset", "node2"])?;
     lab.sh("node1", &format!("head -c {MEBIBYTES}M /dev/zero >/var/ballast"))?;
     let before = used()?;

@@ -1,5 +1,6 @@
-//! Owns: a table that was dropped comes back as it was at a time that is named, and what
-//! cannot be done changes nothing.
+//! Drill for point-in-time recovery of a dropped table, and backup helpers for other drills.
+//!
+//! A restore to an unreachable target must change nothing.
 
 use std::thread::sleep;
 
@@ -22,7 +23,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 
 pub(super) const COUNT: &str = "select count(*) from kept";
 
-/// What PostgreSQL's leader says.
+/// Runs a statement on the primary and returns its trimmed output.
 pub(super) fn sql(stage: &Stage, text: &str) -> Result<String> {
     let leader = stage.cluster()?.leader("node1")?;
     let said = stage.lab.sh(&leader, &format!("cd / && runuser -u postgres -- psql -qAtXc '{text}'"))?;
@@ -37,7 +38,7 @@ pub(super) fn first_backup(stage: &Stage) -> Result {
     })
 }
 
-/// Backups go to a bucket, and the first one is there.
+/// Configures backups to an S3 bucket and waits for the first backup.
 pub(super) fn into_a_bucket(stage: &mut Stage) -> Result<Bucket> {
     let bucket = Bucket::start(stage)?;
     bucket.introduce(stage)?;
@@ -49,8 +50,10 @@ pub(super) fn into_a_bucket(stage: &mut Stage) -> Result<Bucket> {
     Ok(bucket)
 }
 
-/// Changes that nobody takes are seen in `status`, and go on by themselves: from a leader that
-/// never handed over any, and where the host with the backups answers no more.
+/// Checks that `status` reports failed WAL archiving, and that archiving resumes by itself.
+///
+/// The first case is a new primary that has never archived a segment. The second is a backup server
+/// that hangs.
 fn told(stage: &mut Stage) -> Result {
     let tells = |stage: &Stage, tells: bool| {
         let fails = format!("{} runs and fails its check", stage.cluster()?.leader("node1")?);
@@ -75,7 +78,8 @@ fn told(stage: &mut Stage) -> Result {
     tells(stage, false)
 }
 
-/// All members lost their data, and a new cluster began. The backups are of the old one.
+/// Checks that the old cluster's backups can be restored after all members have lost their data and
+/// a new cluster has been initialized.
 fn anew(stage: &mut Stage) -> Result {
     let lose = "systemctl stop patroni 'etcd-patroni@*' && rm -r /var/lib/etcd-patroni/*/member /var/lib/postgresql/17/cold";
     stage.lab.on_all(&HOSTS, lose)?;

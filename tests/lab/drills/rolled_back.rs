@@ -1,4 +1,4 @@
-//! Owns: a change that nobody wants any more goes, by the word of the run before it.
+//! Drill for `hacluster rollback`, which reapplies the inventory of the previous run.
 
 use crate::command::{Result, ensure};
 use crate::product::read;

@@ -1,5 +1,7 @@
-//! Owns: settings that need restarts change under load, one member at a time,
-//! the leader last and not before somebody else leads. Told beforehand.
+//! Drills for rolling restarts under write load, and journal helpers for other drills.
+//!
+//! Members must restart one at a time. The leader goes last, after it has handed over, unless a
+//! lowered setting requires an in-place restart. The plan must announce the order.
 
 use crate::cluster::{Cluster, VOTERS, json};
 use crate::command::{Result, ensure, wait_for};
@@ -30,11 +32,11 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-/// Seconds nobody may write at most.
+/// The longest acceptable downtime, in seconds.
 pub(super) const GAP: f64 = 5.0;
 
-/// Applies under load: the longest gap, and the steps of the run in the order in
-/// which they began.
+/// Applies under write load. Returns the longest downtime and the run's steps in the order in which
+/// they started.
 pub(super) fn apply_under_load(stage: &mut Stage) -> Result<(f64, Vec<String>)> {
     let inserter = Inserter::start(stage)?;
     let at = clock();
@@ -48,7 +50,8 @@ pub(super) fn apply_under_load(stage: &mut Stage) -> Result<(f64, Vec<String>)> 
     Ok((gap, steps))
 }
 
-/// Applies until all is well: the steps of the run in the order in which they began.
+/// Applies and waits for a healthy cluster. Returns the run's steps in the order in which they
+/// started.
 fn applied(stage: &mut Stage) -> Result<Vec<String>> {
     stage.apply()?;
     let steps = began(stage)?;
@@ -56,14 +59,14 @@ fn applied(stage: &mut Stage) -> Result<Vec<String>> {
     Ok(steps)
 }
 
-/// What the newest run wrote down.
+/// Returns the text of the newest run's journal.
 pub(super) fn newest_journal(stage: &Stage) -> Result<String> {
     let runs = stage.folder.runs()?;
     let files = std::fs::read_dir(&runs).map_err(|e| format!("{}: {e}", runs.display()))?;
     read(&files.flatten().map(|file| file.path()).max().ok_or("no journal")?)
 }
 
-/// Steps of the newest run, from its journal.
+/// Returns the ids of the steps that the newest run started, in order.
 pub(super) fn began(stage: &Stage) -> Result<Vec<String>> {
     let mut steps = Vec::new();
     for line in newest_journal(stage)?.lines() {
@@ -74,7 +77,8 @@ pub(super) fn began(stage: &Stage) -> Result<Vec<String>> {
     Ok(steps)
 }
 
-/// Hosts of restarts of PostgreSQL, and where leadership went.
+/// Extracts the PostgreSQL restarts and switchovers from step ids. A restart is returned as its
+/// host, and a switchover as `old>new`.
 pub(super) fn restarts(steps: &[String]) -> Vec<String> {
     let word = |step: &String| match step.split_once("/patroni_restart:") {
         Some((host, _)) => Some(host.to_owned()),
@@ -83,7 +87,7 @@ pub(super) fn restarts(steps: &[String]) -> Vec<String> {
     steps.iter().filter_map(word).collect()
 }
 
-/// What PostgreSQL on every host runs with: connections, and memory for its buffers.
+/// Checks the effective `max_connections` and `shared_buffers` on every host against `values`.
 fn ensure_runs_with(stage: &Stage, values: &str) -> Result {
     let show = "runuser -u postgres -- psql -Atqc 'show max_connections' -c 'show shared_buffers'";
     let said = stage.lab.on_all(&HOSTS, show)?;
@@ -111,7 +115,8 @@ fn restart_parameter(stage: &mut Stage) -> Result<String> {
     Ok(format!("raised ({old} to {new}), lowered, what a hand changed taken back"))
 }
 
-/// Standbys, switchover, the old leader with it.
+/// Raises two settings: the replicas restart first, and a switchover then restarts the old primary.
+/// Returns the old and the new primary.
 fn raise(stage: &mut Stage) -> Result<(String, String)> {
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     let preset = "preset  = \"fast\"";
@@ -139,7 +144,8 @@ fn raise(stage: &mut Stage) -> Result<(String, String)> {
     Ok((leader, new))
 }
 
-/// Standbys, the leader in place, standbys for what follows it; what left the file goes.
+/// Removes both settings from the inventory, which lowers them to their defaults. The replicas
+/// restart, then the primary in place, and then the replicas again to adopt its lower limit.
 fn lower(stage: &mut Stage, leader: &str) -> Result {
     stage.folder.edit("\nmax_connections = 150\nparameters = { shared_buffers = \"160MB\" }", "")?;
     let said = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
@@ -153,7 +159,8 @@ fn lower(stage: &mut Stage, leader: &str) -> Result {
     ensure_runs_with(stage, "100\n128MB")
 }
 
-/// Somebody changed the cluster's configuration and restarted nobody.
+/// Checks that a manual change to Patroni's configuration that is still pending a restart is
+/// reverted without any restart.
 fn left_by_a_hand(stage: &mut Stage) -> Result {
     let edit = "patronictl -c /etc/patroni/config.yml edit-config -q --force -p max_prepared_transactions=5";
     stage.lab.sh("node1", edit)?;
@@ -176,16 +183,20 @@ fn left_by_a_hand(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// Ports of the members of etcd, and of PostgreSQL.
+/// The endpoints of the etcd members, each as the last octet of its address and its port.
 pub(super) const ETCD: &str = "101/2479 102/2479 103/2479 50/2479 50/2489";
+/// The endpoints of the PostgreSQL members, in the same form as `ETCD_ENDPOINTS`.
 pub(super) const POSTGRES: &str = "101/5432 102/5432 103/5432 50/5432";
 
-/// Asks every port from a host; prints how many refuse. On a busy machine an answer is late.
+/// A script that polls the endpoints in `$2` until the file `$1` exists, and prints how many refuse
+/// the connection. A timeout does not count, because a busy machine responds late.
 const WATCH: &str = "while [ ! -e \"$1\" ]; do shut=0; for at in $2; do \
                      timeout 0.5 bash -c \"</dev/tcp/192.168.15.$at\" 2>/dev/null; [ $? -eq 1 ] && shut=$((shut + 1)); done; \
                      echo $shut; sleep 0.1; done";
 
-/// Members that may not be down at the same time, looked at while work is done.
+/// Runs `work` while polling each group of endpoints. Returns its result and the number of polls.
+///
+/// Fails unless the largest number of members that were down at once is exactly one in each group.
 pub(super) fn watched<T>(
     stage: &mut Stage,
     members: &[&str],
@@ -225,7 +236,8 @@ fn rolling_etcd(stage: &mut Stage) -> Result<String> {
     Ok(format!("gap {gap:.1} s, at most 1 of {} voters down in {looks} looks", VOTERS.len()))
 }
 
-/// Every member once, the leader last, its leadership moved right before.
+/// Checks that each etcd member restarted once, and that the leader went last, right after a
+/// `move-leader`.
 pub(super) fn ensure_order(steps: &[String], leader: &str) -> Result {
     let word = |step: &String| match step.split_once("/unit:etcd-patroni@") {
         Some((_, unit)) => unit.strip_suffix(".service").map(str::to_owned),

@@ -1,5 +1,6 @@
-//! Owns: every password of the cluster's own is made new under load. Nobody stops
-//! writing, nobody leads instead, and the old ones open nothing.
+//! Drill that rotates all of the cluster's internal passwords under write load.
+//!
+//! Writes must continue, the primary must not change, and the old passwords must be rejected.
 
 use crate::cluster::Cluster;
 use crate::command::{Result, ensure, wait_for};
@@ -20,7 +21,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: |stage| stage.as_another(rotate),
 }];
 
-/// Seconds nobody may write at most.
+/// The longest acceptable downtime, in seconds.
 const GAP: f64 = 5.0;
 pub(super) const OWN: [&str; 6] = [
     "etcd.root",
@@ -30,7 +31,8 @@ pub(super) const OWN: [&str; 6] = [
     "postgres.rewind",
     "patroni.rest",
 ];
-/// The application's own, which stays: it connects anew for every write.
+/// The application's password. It is not rotated, because the application reconnects for every
+/// write.
 const WRITER: &str = "drill-writer-Ahx2eing7ohr";
 
 fn rotate(stage: &mut Stage) -> Result<String> {
@@ -39,7 +41,8 @@ fn rotate(stage: &mut Stage) -> Result<String> {
     let old = before_is_kept(stage, &superuser)?;
     let inserter = Inserter::start_as(stage, writer(stage)?)?;
     let at = clock();
-    // In two steps: whoever has the file in between has etcd's new ones and nothing else.
+    // Rotate in two steps to obtain an outdated secrets file in which only the etcd passwords are
+    // new.
     let (etcd, others) = OWN.split_at(2);
     let mut said = stage.expect(0, &[&["secrets", "rotate"], etcd].concat())?.both();
     let between = read(&stage.folder.path("secrets.toml"))?;
@@ -68,9 +71,10 @@ fn rotate(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// Whoever has this secrets file is told to get the newer one, and no host is touched.
+/// Checks that commands reject the outdated secrets file `secrets` and touch no host.
 pub(super) fn outdated(stage: &mut Stage, secrets: &str) -> Result {
-    // Whoever takes the lock raises the counter.
+    // Taking the lock increments the fence counter, so an unchanged counter means that no run
+    // started.
     let look = "cat /var/lib/hacluster/fence; sha256sum /var/lib/hacluster/ledger.json";
     let before = stage.lab.on_all(&HOSTS, look)?;
     stage.as_another(|stage| {
@@ -86,14 +90,14 @@ pub(super) fn outdated(stage: &mut Stage, secrets: &str) -> Result {
     Ok(())
 }
 
-/// A client with the superuser's password as it is now.
+/// Returns a client that keeps using the superuser's current password after the rotation.
 fn before_is_kept(stage: &Stage, superuser: &Sql) -> Result<Sql> {
     let line = std::fs::read_to_string(&superuser.passwords).map_err(|e| e.to_string())?;
     let passwords = stage.folder.write("pgpass-before", &line)?;
     Ok(Sql::new(stage.lab.clone(), "postgres", "postgres", superuser.ca.clone(), passwords))
 }
 
-/// A role that hacluster does not know.
+/// Creates a role that hacluster does not manage, and returns a client for it.
 fn writer(stage: &Stage) -> Result<Sql> {
     let superuser = stage.sql()?;
     superuser.run(&format!(
@@ -104,7 +108,7 @@ fn writer(stage: &Stage) -> Result<Sql> {
     Ok(Sql::new(stage.lab.clone(), "writer", "postgres", superuser.ca.clone(), passwords))
 }
 
-/// Whoever took a copy of the old ones has nothing.
+/// Checks that PostgreSQL, etcd and Patroni reject the old passwords.
 fn refused(stage: &Stage, before: &Secrets, superuser: &Sql) -> Result {
     ensure!(superuser.tried("select 1")?.status != 0, "the superuser's old password still works");
     let cluster =
@@ -128,7 +132,8 @@ fn refused(stage: &Stage, before: &Secrets, superuser: &Sql) -> Result {
     Ok(())
 }
 
-/// What Patroni answers to a change that says nothing: 400, once it let us in.
+/// Returns Patroni's HTTP status for an empty configuration change: 400 if the password is
+/// accepted, and 401 if not.
 fn rest_status(stage: &Stage, host: &str, password: &str) -> Result<String> {
     let identity = "--cacert ca.crt --cert client.crt --key client.key";
     let said = stage.lab.sh(
@@ -141,7 +146,7 @@ fn rest_status(stage: &Stage, host: &str, password: &str) -> Result<String> {
     Ok(said.trim().to_owned())
 }
 
-/// The new ones are what everybody logs in with.
+/// Checks that clients, replicas and Patroni log in with the new passwords.
 fn accepted(stage: &Stage, leader: &str) -> Result {
     stage.sql()?.run("select 1")?;
     let rest = stage.secrets()?.value("patroni.rest")?.to_owned();
@@ -149,7 +154,7 @@ fn accepted(stage: &Stage, leader: &str) -> Result {
         let status = rest_status(stage, host, &rest)?;
         ensure!(status == "400", "{host}'s Patroni answers {status} to the new password");
     }
-    // A standby that lost its connection comes back with the new password.
+    // A replica that loses its connection must reconnect with the new password.
     let standby = HOSTS.into_iter().find(|host| *host != leader).ok_or("no standby")?;
     let since = format!("select backend_start from pg_stat_replication where application_name = '{standby}'");
     let old = stage.sql()?.run(&since)?;
@@ -159,7 +164,7 @@ fn accepted(stage: &Stage, leader: &str) -> Result {
         now if now.is_empty() || now == old => Err(format!("{standby}: no new connection")),
         _ => Ok(()),
     })?;
-    // And a Patroni that starts logs in to etcd.
+    // A restarted Patroni must log in to etcd with the new password.
     let cluster = stage.cluster()?;
     stage.lab.sh(standby, "systemctl restart patroni")?;
     cluster.wait_healthy(&HOSTS, seconds(90)).map(drop)

@@ -1,5 +1,5 @@
-//! Owns: what others' scanners say of our hosts, before and after: ssh-audit,
-//! `systemd-analyze security`, lynis.
+//! Drill that compares hosts before and after hardening with ssh-audit, `systemd-analyze security`
+//! and Lynis.
 
 use std::path::PathBuf;
 use std::thread;
@@ -14,7 +14,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     cases: &[],
     tier: Tier::Full,
     ground: Ground::Applied,
-    // A fifth host is up afterwards.
+    // The drill leaves a fifth host running.
     disturbs: true,
     expected: "ssh-audit passes; etcd <= 5.0, our other units <= 7.0; lynis not less",
     run: scanners,
@@ -23,7 +23,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 const SSH_AUDIT: &str = "ssh-audit==3.9.0";
 pub const DEBIAN_12: &str = "Hardened Debian 12 (version 3)";
 const DEBIAN_13: &str = "Hardened Debian 13 (version 1)";
-/// A host as it is installed.
+/// A freshly installed host that serves as the baseline.
 const BARE: &str = "node4";
 
 fn scanners(stage: &mut Stage) -> Result<String> {
@@ -38,8 +38,9 @@ fn scanners(stage: &mut Stage) -> Result<String> {
     Ok(format!("ssh-audit: fails before, 4 hosts pass after; {units}; {lynis}"))
 }
 
-/// Whether `host`'s sshd passes a policy of ssh-audit, which is installed beside the
-/// lab from the Python registry.
+/// Returns whether the sshd of `host` passes an ssh-audit policy.
+///
+/// The first call installs ssh-audit into the lab's cache with `pip`.
 pub fn passes(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
     let place: PathBuf = lab.cache.join("ssh-audit");
     let program = place.join("bin/ssh-audit").to_string_lossy().into_owned();
@@ -49,13 +50,13 @@ pub fn passes(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
         Call::new(seconds(120), [&pip, "install", "--quiet", SSH_AUDIT]).run()?.ok()?;
     }
     let output = lab.inside(seconds(60), &[&program, "-P", policy, address(host)]).run()?;
-    // 3: it does not keep to the policy; other codes are no verdict.
+    // Exit status 3 means that the policy is violated. Any other nonzero status is an error.
     ensure!([0, 3].contains(&output.status), "{}", output.describe());
     Ok(output.status == 0)
 }
 
-/// The unit that a package of Debian has for it, what we make of it, and the most that
-/// `systemd-analyze security` may say of that.
+/// For each service: Debian's packaged unit, hacluster's unit, and the highest acceptable exposure
+/// score from `systemd-analyze security`.
 const UNITS: [(&str, &str, f64); 7] = [
     ("etcd", "etcd-patroni@.service", 5.0),
     ("etcd", "etcd-leader.service", 5.0),
@@ -66,12 +67,13 @@ const UNITS: [(&str, &str, f64); 7] = [
     ("postgresql@", "timescaledb.service", 7.0),
 ];
 
-/// Units and drop-ins that are ours, by the name of the unit.
+/// A script that lists the units for which hacluster manages a unit file or a drop-in.
 const OURS: &str =
     "cd /etc/systemd/system; grep -l '^# Managed by hacluster' *.service */*.conf | sed 's,\\.d/.*,,'";
 
-/// Each unit as its package has it, and as it is; the figures of the hosts' systemd.
-/// Asked beside the network: sshd refuses for a while whoever scanned it.
+/// Compares the exposure score of each managed unit with its limit and with Debian's packaged unit.
+///
+/// The commands bypass SSH, because sshd temporarily refuses a client that has scanned it.
 fn exposures(stage: &Stage) -> Result<String> {
     let figure = |unit: &str, how: &str| -> Result<f64> {
         let said = stage.lab.enter("node1", &format!("systemd-analyze security --no-pager {how} {unit}"))?;
@@ -87,7 +89,7 @@ fn exposures(stage: &Stage) -> Result<String> {
     ensure!(found == known, "units of ours are {found:?}, limits are known of {known:?}");
     let mut shown = Vec::new();
     for (shipped, ours, limit) in UNITS {
-        // By another name: settings of ours are for the name it has.
+        // Copy the unit under another name, so that hacluster's drop-ins do not apply to it.
         let copy = "/run/shipped.service";
         stage.lab.enter("node1", &format!("cp /usr/lib/systemd/system/{shipped}.service {copy}"))?;
         let before = figure(copy, "--offline=true")?;
@@ -99,7 +101,8 @@ fn exposures(stage: &Stage) -> Result<String> {
     Ok(shown.join(", "))
 }
 
-/// Lynis's index, from the package in the image.
+/// Checks that the Lynis hardening index of node1 is at least that of the baseline host. Lynis is
+/// installed from the image's package repository.
 fn lynis(stage: &Stage) -> Result<String> {
     let audit = "export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin
         { apt-get -qq update && apt-get -qq install -y --no-install-recommends lynis; } >&2 || exit 1

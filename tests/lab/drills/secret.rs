@@ -1,4 +1,4 @@
-//! Owns the last drill: nothing secret was seen anywhere, all along.
+//! The final drill, which checks that no secret leaked at any time during the earlier drills.
 
 use std::sync::atomic::Ordering;
 
@@ -20,7 +20,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 fn sweep(stage: &mut Stage) -> Result<String> {
     let hidden = stage.secrets()?.hidden().len();
     ensure!(hidden > 7, "only {hidden} values in secrets.toml");
-    // These print what they know of a cluster.
+    // These commands print cluster details, so they are the most likely to leak a secret.
     for words in [
         &["render", "patroni/config.yml.j2", "--host", "node1"][..],
         &["graph", "--steps"],

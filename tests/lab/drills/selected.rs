@@ -1,5 +1,7 @@
-//! Owns: a part of a plan is done and the rest waits; a plan that was kept is
-//! carried out as it was read, and refused where its own resources moved.
+//! Drill for partial applies and saved plans.
+//!
+//! Changes outside the selection must be deferred. A saved plan must be applied exactly as it was
+//! saved, and refused if its own resources have changed since.
 
 use crate::command::{Result, ensure};
 use crate::product::counts;
@@ -16,7 +18,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: selected_and_saved,
 }];
 
-/// A file that no unit reads.
+/// A managed file that no unit reads, so repairing it restarts nothing.
 const FILE: &str = "/etc/security/limits.d/60-hacluster.conf";
 
 fn selected_and_saved(stage: &mut Stage) -> Result<String> {
@@ -52,12 +54,12 @@ fn selected_and_saved(stage: &mut Stage) -> Result<String> {
     Ok("1 of 2 done, 1 deferred; stale plan refused; unrelated change let be".to_owned())
 }
 
-/// One more line by hand.
+/// Appends a line to `FILE` on `host`.
 fn spoil(stage: &Stage, host: &str) -> Result {
     stage.lab.sh(host, &format!("echo '# drill' >>{FILE}")).map(drop)
 }
 
-/// Those of `hosts` where the file is not as it should be.
+/// Returns those of `hosts` on which `FILE` has drifted.
 fn spoiled(stage: &Stage, hosts: &[&'static str]) -> Result<Vec<&'static str>> {
     let found = stage.lab.on_all(hosts, &format!("grep -c drill {FILE} || :"))?;
     let pairs = hosts.iter().zip(found);

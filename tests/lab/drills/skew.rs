@@ -1,6 +1,8 @@
-//! Owns: clocks that are ten minutes apart, on the control machine and in the shell
-//! tools of hosts (libfaketime). The lock does not mind; what would make
-//! certificates that are not valid is refused.
+//! Drill for a clock skew of ten minutes, simulated with libfaketime on the control machine and in
+//! the hosts' shell tools.
+//!
+//! The lock must work regardless. Changes must be refused, because they could issue certificates
+//! that are not valid.
 
 use std::fs;
 use std::time::Duration;
@@ -21,14 +23,14 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 const LIBRARY: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1";
-/// Where hosts have it.
+/// The path of libfaketime on the hosts.
 const THERE: &str = "/usr/local/lib/drill-faketime.so";
-/// The programs of a host that are asked for the time, and the arguments that ask.
+/// The programs from which hacluster reads a host's time, each with the arguments that print it.
 const CLOCKS: [(&str, &str); 2] = [("/usr/bin/date", "+%s"), ("/usr/bin/perl", "-e 'print time'")];
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 const RACES: &str = "40";
 
-/// One long step, and one after it that only the holder of the lock can do.
+/// A playbook with one long step, followed by a step that runs only if the lock is still held.
 const PLAYBOOK: &str = r#"[playbook]
 name  = "slow"
 title = "the drill's"
@@ -61,7 +63,7 @@ fn skewed(stage: &mut Stage) -> Result<String> {
     ))
 }
 
-/// Where hosts have libfaketime then.
+/// Copies libfaketime to `hosts` and returns its path there.
 pub(super) fn bring_library(stage: &Stage, hosts: &[&str]) -> Result<&'static str> {
     let library = fs::read(LIBRARY).map_err(|e| format!("{LIBRARY}: {e}"))?;
     let library = data_encoding::BASE64.encode(&library);
@@ -69,15 +71,16 @@ pub(super) fn bring_library(stage: &Stage, hosts: &[&str]) -> Result<&'static st
     Ok(THERE)
 }
 
-/// Its clocks are wrong from now on.
+/// Wraps the time commands of `host` so that they are wrong by `offset` seconds.
 fn skew(stage: &Stage, host: &str, by: &str) -> Result {
-    // libfaketime shares memory with child processes, and those of a probe may write none.
+    // Perl overrides `time` instead, because libfaketime shares memory with child processes, which
+    // a probe's processes are not allowed to write.
     let calls = [
         format!("LD_PRELOAD={THERE} FAKETIME={by} NO_FAKE_STAT=1 exec \"$0.real\""),
         format!("exec \"$0.real\" \"-Mstrict ();BEGIN{{*CORE::GLOBAL::time=sub(){{CORE::time(){by}}}}}\""),
     ];
     for ((program, ask), call) in CLOCKS.into_iter().zip(calls) {
-        // A run is under way, so the program is never missing.
+        // Replace the program atomically, because a run is in progress.
         let wrap = format!(
             "ln {program} {program}.real; printf '%s\\n' '#!/bin/sh' '{call} \"$@\"' >{program}.new
             chmod 755 {program}.new; mv {program}.new {program}
@@ -90,8 +93,8 @@ fn skew(stage: &Stage, host: &str, by: &str) -> Result {
     Ok(())
 }
 
-/// Clocks jump while somebody has the lock, and others race for it with clocks of
-/// their own: how often they met it held, and had it afterwards.
+/// Skews two hosts' clocks while a run holds the lock, and starts contenders with a skewed clock of
+/// their own. Returns how often they found the lock held and how often they acquired it.
 fn under_way(stage: &mut Stage) -> Result<(u64, u64)> {
     let holder = stage.folder.hacluster(&stage.lab, APPLY_LIMIT, &APPLY).start()?;
     wait_for("the slow step", seconds(30), Duration::from_millis(300), || {
@@ -116,12 +119,12 @@ fn under_way(stage: &mut Stage) -> Result<(u64, u64)> {
     Ok((busy, taken))
 }
 
-/// With another clock for the control program.
+/// Makes `call` run with a clock that is wrong by `offset` seconds.
 fn behind(call: Call, by: &str) -> Call {
     call.env("LD_PRELOAD", LIBRARY).env("FAKETIME", by)
 }
 
-/// Two hosts' clocks are wrong.
+/// Checks that, with two skewed hosts, an empty apply succeeds and a change is refused.
 fn skewed_hosts(stage: &mut Stage) -> Result<String> {
     let clean = stage.expect(0, &["plan", "--detailed-exitcode"])?;
     ensure!(clean.stdout.contains("No changes"), "{}", clean.describe());
@@ -139,7 +142,7 @@ fn skewed_hosts(stage: &mut Stage) -> Result<String> {
     Ok("node2, node3".to_owned())
 }
 
-/// The own clock is wrong, so every host's seems to be.
+/// Checks that a skewed control machine reports every host's clock as wrong.
 fn skewed_control(stage: &mut Stage) -> Result<String> {
     for by in ["+600", "-600"] {
         let ended = refused(stage, Some(by))?;
@@ -153,7 +156,8 @@ fn skewed_control(stage: &mut Stage) -> Result<String> {
     Ok("+600, -600".to_owned())
 }
 
-/// A change is asked for, and not made; then it is not asked for any more.
+/// Edits the playbook, checks that `apply` refuses the change, and restores the playbook. `offset`
+/// skews the control machine's clock.
 fn refused(stage: &mut Stage, by: Option<&str>) -> Result<Output> {
     let other = PLAYBOOK.replace("drill-next", "drill-other");
     stage.folder.write("playbooks/slow.toml", &other)?;

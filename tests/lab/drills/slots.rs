@@ -1,4 +1,5 @@
-//! Owns: a program that reads changes finds all of them, whoever leads by then.
+//! Drill for logical replication slots: a consumer must see every change after a switchover and a
+//! failover.
 
 use super::restored::sql;
 use crate::command::{Result, ensure, wait_for};
@@ -10,7 +11,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     name: "logical-slot",
     cases: &[],
     tier: Tier::Full,
-    // PostgreSQL renames folders, which the overlay of a restored host does not allow.
+    // PostgreSQL renames directories, which the overlay file system of a restored host does not
+    // allow.
     ground: Ground::Fresh,
     disturbs: true,
     expected: "every change is there after a switchover, and after the leader died",
@@ -58,7 +60,8 @@ fn slot(stage: &mut Stage) -> Result<String> {
     Ok(format!("{rows} changes on {next}, the third leader"))
 }
 
-/// Patroni copies it onto standbys, a few seconds after the leader has it.
+/// Waits until every member has the slot. Patroni copies it to the replicas a few seconds after the
+/// primary has it.
 fn everywhere(stage: &Stage) -> Result {
     let there = "cd / && runuser -u postgres -- psql -qAtXc \"select 1 from pg_replication_slots where slot_name = 'feed'\" | grep -q 1";
     wait_for("the slot on all members", seconds(90), seconds(2), || stage.lab.on_all(&HOSTS, there).map(drop))

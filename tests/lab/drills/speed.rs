@@ -1,5 +1,7 @@
-//! Owns: a plan with nothing to do beside ssh with the same probe, and with one
-//! written by hand. Must run alone: whatever is timed does.
+//! Benchmark of an empty plan against plain `ssh`, running either the same probe or a minimal
+//! handwritten one.
+//!
+//! The timings are valid only if nothing else runs on the machine.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -21,10 +23,11 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 const ROUNDS: usize = 9;
-/// Above the target of 1.0, because machines are noisy.
+/// The largest acceptable ratio of plan time to `ssh` time. It is above the target of 1.0 to allow
+/// for noise.
 const LIMIT: f64 = 1.3;
 
-/// Seconds of one contestant.
+/// The measured durations of one command, in seconds.
 #[derive(Debug, Default)]
 struct Times(Vec<f64>);
 
@@ -51,7 +54,8 @@ fn speed(stage: &mut Stage) -> Result<String> {
     Ok(seen)
 }
 
-/// All figures in words, and how long a plan takes beside ssh with the same probe.
+/// Runs the benchmark. Returns a summary and the ratio of plan time to the time of `ssh` with the
+/// same probe.
 pub(super) fn compared(stage: &mut Stage) -> Result<(String, f64)> {
     let same =
         scripts(stage, "same", |stage, host| Ok(stage.expect(0, &["render", "--probe", host])?.stdout))?;
@@ -60,7 +64,7 @@ pub(super) fn compared(stage: &mut Stage) -> Result<(String, f64)> {
     let (mut plan, mut ssh, mut floor) = (Times::default(), Times::default(), Times::default());
     for round in 0..=ROUNDS {
         let times = [plan_once(stage)?, ssh_once(stage, &same)?, ssh_once(stage, &minimal)?];
-        // The first one warms caches on both sides.
+        // The first round only warms the caches on both sides.
         if round > 0 {
             plan.0.push(times[0]);
             ssh.0.push(times[1]);
@@ -82,13 +86,13 @@ pub(super) fn compared(stage: &mut Stage) -> Result<(String, f64)> {
     Ok((seen, ratios[0]))
 }
 
-/// A debug build's cryptography is slower; the figure says which it was.
+/// Returns the build profile for the report, because cryptography is slower in a debug build.
 fn build(stage: &Stage) -> &'static str {
     let release = stage.folder.binary().components().any(|c| c.as_os_str() == "release");
     if release { "release build" } else { "debug build" }
 }
 
-/// A folder with a script for every host's address.
+/// Writes one probe script per host, named after the host's address, and returns their directory.
 fn scripts(
     stage: &mut Stage,
     name: &str,
@@ -104,7 +108,8 @@ fn scripts(
     Ok(folder)
 }
 
-/// Outside the search for secrets: that takes time of its own.
+/// Returns the duration of one plan in seconds. It bypasses the search for leaked secrets, which
+/// would add time.
 fn plan_once(stage: &Stage) -> Result<f64> {
     let output =
         stage.folder.hacluster(&stage.lab, seconds(60), &["plan", "--detailed-exitcode"]).run()?.ok()?;

@@ -1,4 +1,5 @@
-//! Owns: what can happen to backups is found and named, while an application writes on.
+//! Drill that damages the backup repository in several ways. Each fault must be reported while an
+//! application keeps writing.
 
 use super::restored::{first_backup, sql};
 use crate::command::{Result, ensure, wait_for};
@@ -18,10 +19,10 @@ pub const DRILLS: &[Drill] = &[Drill {
 
 struct Fault {
     name: &'static str,
-    /// On the host that has the backups.
+    /// The script that injects the fault on the backup host.
     does: &'static str,
     undo: &'static str,
-    /// Commands, how each ends, and its words.
+    /// The commands to run, each with its expected exit status and message.
     told: &'static [(&'static [&'static str], i32, &'static str)],
 }
 
@@ -75,7 +76,7 @@ const FAULTS: [Fault; 5] = [
     },
 ];
 
-/// A disk of their own, small enough to be filled.
+/// A script that mounts the repository on a tmpfs that is small enough to fill.
 const DISK: &str = "mkdir -p /srv/backups/postgres; mount -t tmpfs -o size=150m none /srv/backups/postgres";
 
 fn spoiled(stage: &mut Stage) -> Result<String> {
@@ -98,7 +99,8 @@ fn spoiled(stage: &mut Stage) -> Result<String> {
     Ok(format!("{} faults named, nothing removed; an unconfirmed restore refused", FAULTS.len()))
 }
 
-/// In the end: what nobody takes is noticed after a while.
+/// Repeats a command until it exits with `exit` and prints `expected`. Failed WAL archiving is
+/// reported only after a delay.
 pub(super) fn says(stage: &Stage, words: &[&str], exit: i32, told: &str) -> Result {
     wait_for("its words", seconds(200), seconds(3), || {
         let said = stage.folder.hacluster(&stage.lab, seconds(120), words).run()?;

@@ -1,4 +1,6 @@
-//! Owns: `plan` believes the hashes that `apply` noted while files look the same, and nothing else does.
+//! Drill for the file hashes that `apply` caches on a host.
+//!
+//! Only a plain `plan` may trust these hashes, and only while a file's metadata is unchanged.
 
 use crate::command::{Result, ensure};
 use crate::runner::{Drill, Tier};
@@ -18,7 +20,8 @@ const FILE: &str = "/etc/chrony/conf.d/hacluster.conf";
 const PLAN: [&str; 2] = ["plan", "--detailed-exitcode"];
 
 fn noted(stage: &mut Stage) -> Result<String> {
-    // A host that was booted has no list. It gets one from a run that changes it, and its ledger too.
+    // A freshly booted host has no cache. A run writes one if it changes both the host and its
+    // ledger.
     let older = r#"sed -i 's/"inventory":{/&"drill":"1",/' /var/lib/hacluster/ledger.json"#;
     let drift = "sysctl -qw net.ipv4.tcp_keepalive_time=7100";
     stage.lab.sh("node2", &format!("rm -f /run/hacluster/sums; {older}; {drift}"))?;
@@ -34,7 +37,7 @@ fn noted(stage: &mut Stage) -> Result<String> {
     Ok("a forged hash misleads plan alone; an edit of the same size and mtime is found".to_owned())
 }
 
-/// A wrong hash in the list shows who believes it.
+/// Forges a hash in the cache to show which commands trust the cache.
 fn forged(stage: &mut Stage) -> Result {
     let forge = format!(r"s|\w* {FILE}$|{} {FILE}|", "0".repeat(64));
     stage.lab.sh("node2", &format!("sed -i.true '{forge}' /run/hacluster/sums"))?;
@@ -47,7 +50,8 @@ fn forged(stage: &mut Stage) -> Result {
     stage.lab.sh("node2", "mv /run/hacluster/sums.true /run/hacluster/sums").map(drop)
 }
 
-/// The same wrong hash in the list of downloads misleads more commands, but not `--full`.
+/// Checks that a forged hash in the persistent download cache also misleads `drift-check`, but not
+/// `plan --full`.
 fn forged_on_disk(stage: &mut Stage) -> Result {
     let (list, wrong) = ("/var/lib/hacluster/sums", "0".repeat(64));
     let line = format!(r"sed -n 's|\w* {FILE}$|{wrong} {FILE}|p' /run/hacluster/sums");
@@ -57,7 +61,7 @@ fn forged_on_disk(stage: &mut Stage) -> Result {
     stage.lab.sh("node2", &format!("sed -i /{wrong}/d {list}")).map(drop)
 }
 
-/// Other content in the same inode, with the same size and mtime.
+/// Checks that `plan` detects an edit that preserves the file's inode, size and mtime.
 fn hidden(stage: &mut Stage) -> Result {
     let edit = format!("printf '!' | dd of={FILE} conv=notrunc status=none");
     stage.lab.sh("node2", &format!("was=$(stat -c %y {FILE}) && {edit} && touch -d \"$was\" {FILE}"))?;

@@ -1,6 +1,8 @@
-//! Owns: runs that are asked to stop, by Ctrl-C, by `kill`, by a terminal that goes
-//! away; and a control machine whose disk is full. Nothing is done twice, nothing
-//! is left behind, the next run goes on.
+//! Drills for runs that are interrupted by a signal, a closed terminal, or a full disk on the
+//! control machine.
+//!
+//! The next run must continue the work. No step may run twice, and nothing may be left on the
+//! hosts.
 
 use std::fs;
 use std::thread::sleep;
@@ -34,10 +36,11 @@ pub const DRILLS: &[Drill] = &[
 ];
 
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
-/// Steps of a host, one after the other, and seconds each takes.
+/// The number of sequential steps that the playbook runs on each host.
 const STEPS: usize = 20;
 
-/// Each step writes a line, so that what was done twice shows.
+/// Writes a playbook whose steps each take `seconds` and log a line, so that a repeated step is
+/// visible.
 fn playbook(stage: &Stage, seconds: &str) -> Result {
     let mut text = "[playbook]\nname = \"many\"\ntitle = \"the drill's\"\non = \"base\"\n".to_owned();
     for step in 1..=STEPS {
@@ -52,13 +55,13 @@ fn playbook(stage: &Stage, seconds: &str) -> Result {
     stage.folder.write("playbooks/many.toml", &text).map(drop)
 }
 
-/// Steps that were begun on each host.
+/// Returns the number of steps that each host has started.
 fn begun(stage: &Stage) -> Result<Vec<usize>> {
     let said = stage.lab.on_all(&HOSTS, "cat /var/tmp/drill-many 2>/dev/null || :")?;
     Ok(said.iter().map(|lines| lines.lines().count()).collect())
 }
 
-/// Waits until every host began so many steps.
+/// Waits until every host has started at least `count` steps.
 fn wait_begun(stage: &Stage, count: usize) -> Result {
     wait_for(&format!("step {count}"), seconds(40), Duration::from_millis(100), || {
         let begun = begun(stage)?;
@@ -96,7 +99,8 @@ fn signals(stage: &mut Stage) -> Result<String> {
     Ok(format!("{}; twice: 130; then all once, 0 processes left", seen.join(", ")))
 }
 
-/// Sends the signal so many times once a step began everywhere.
+/// Sends the signal `name` to the run `times` times once every host has started `step`, and returns
+/// the run's output.
 fn stopped(stage: &Stage, run: Running, name: &str, step: usize, times: usize) -> Result<Output> {
     wait_begun(stage, step)?;
     let pid = stage.folder.process("apply")?;
@@ -109,7 +113,7 @@ fn stopped(stage: &Stage, run: Running, name: &str, step: usize, times: usize) -
     Ok(ended)
 }
 
-/// Whoever reads it has gone, and then the terminal goes.
+/// Checks a run whose output pipes are closed and which then receives SIGHUP.
 fn closed_pipe(stage: &Stage) -> Result {
     let binary = stage.folder.binary().to_string_lossy().into_owned();
     let script = "\"$0\" apply --auto-approve 2> >(head -c 1 >/dev/null) | head -c 1 >/dev/null; exit ${PIPESTATUS[0]}";
@@ -119,7 +123,7 @@ fn closed_pipe(stage: &Stage) -> Result {
         .env("HOME", stage.folder.path("home"))
         .env("XDG_STATE_HOME", stage.folder.path("state"));
     let ended = stopped(stage, call.start()?, "HUP", 12, 1)?;
-    // A broken pipe is 0 (design §5); what was interrupted outweighs it.
+    // A broken pipe alone gives exit status 0. An interruption takes precedence and gives 5.
     ensure!([0, 5].contains(&ended.status), "{}", ended.describe());
     ensure_free(stage, "free")
 }
@@ -130,7 +134,7 @@ fn ensure_free(stage: &Stage, word: &str) -> Result {
     Ok(())
 }
 
-/// No unit, process or file of a run is left on any host.
+/// Checks that no run has left a unit, process or file on any host.
 pub(super) fn ensure_nothing_left(stage: &Stage) -> Result {
     let look = "systemctl list-units --all --no-legend --plain 'hacluster-[0-9]*' 'hacluster-revert-*' | cut -d' ' -f1
         for p in /proc/[0-9]*; do tr '\\0' ' ' <$p/cmdline 2>/dev/null | grep -F /run/hacluster/hacluster- || :; done
@@ -143,7 +147,7 @@ pub(super) fn ensure_nothing_left(stage: &Stage) -> Result {
     left.map(drop)
 }
 
-/// A state folder on a file system of its own, with so much room.
+/// A small tmpfs that is mounted on the operator's state directory until the value is dropped.
 struct Mount<'a> {
     stage: &'a Stage,
 }
@@ -158,7 +162,7 @@ impl<'a> Mount<'a> {
         Ok(Self { stage })
     }
 
-    /// Takes all room but so many pages of 4 KiB.
+    /// Fills the file system, leaving `pages` pages of 4 KiB free.
     fn fill_but(&self, pages: usize) -> Result {
         let file = self.stage.folder.path("state/filler");
         let full = fs::File::create(&file).and_then(|mut file| {
@@ -179,7 +183,7 @@ impl Drop for Mount<'_> {
     }
 }
 
-/// The journal's disk is full before the first change, and in the middle of a run.
+/// Checks runs in which the journal's disk is full from the start, or fills up midway.
 fn full(stage: &mut Stage) -> Result<String> {
     playbook(stage, "0")?;
     let none = {
@@ -197,7 +201,8 @@ fn full(stage: &mut Stage) -> Result<String> {
     ensure_free(stage, "free")?;
     let (some, told) = {
         let mount = Mount::new(stage, "64k")?;
-        // Folders take none; the first page of the journal holds some steps.
+        // Directories use no pages on a tmpfs, so the free page holds the journal's first few
+        // steps.
         mount.fill_but(1)?;
         let ended = stage.folder.hacluster(&stage.lab, APPLY_LIMIT, &APPLY).run()?;
         ensure!(
@@ -221,7 +226,7 @@ fn full(stage: &mut Stage) -> Result<String> {
     Ok(format!("full before: 0 steps; full in the middle: {some:?} of {STEPS}; then each once"))
 }
 
-/// Every line of every journal.
+/// Returns the concatenated text of all journals.
 fn journal(stage: &Stage) -> Result<String> {
     let runs = fs::read_dir(stage.folder.runs()?).map_err(|e| e.to_string())?;
     runs.flatten().map(|file| read(&file.path())).collect()

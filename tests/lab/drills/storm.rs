@@ -1,5 +1,7 @@
-//! Owns: faults by lot for a long time, under an application that writes all the time. Nothing
-//! that was acknowledged is lost, and its books agree.
+//! Endurance drill that injects random faults for 20 minutes under continuous write load.
+//!
+//! PostgreSQL must lose no acknowledged row, and the balances of the bank workload must stay
+//! consistent.
 
 use std::thread::sleep;
 use std::time::{Duration, Instant};
@@ -26,14 +28,15 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 const LASTS: Duration = Duration::from_mins(20);
-/// Seconds without a write at most: `explain faults` promises 30 for one host.
+/// The longest acceptable downtime, in seconds. `explain faults` promises 30 for the loss of one
+/// host.
 const GAP: f64 = 30.0;
 
-/// The same seed draws the same faults.
+/// A xorshift random number generator. The same seed produces the same faults.
 struct Lot(u64);
 
 impl Lot {
-    /// A number below `most`, by Marsaglia's xorshift.
+    /// Returns a number below `bound`, using Marsaglia's xorshift.
     fn draw(&mut self, most: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -42,10 +45,10 @@ impl Lot {
     }
 }
 
-/// One fault on one host, until all members are well again.
+/// Injects one random fault on one host and waits until all members are healthy again.
 fn strike(stage: &mut Stage, lot: &mut Lot) -> Result {
     let (word, begin, end) = FAULTS[lot.draw(FAULTS.len())];
-    // The leader as often as all others together.
+    // Half of the faults target the primary, and the other half any host.
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(150))?;
     let host = if lot.draw(2) == 0 { leader } else { HOSTS[lot.draw(HOSTS.len())].to_owned() };
     let watch = Watch::start(stage)?;
@@ -59,7 +62,8 @@ fn strike(stage: &mut Stage, lot: &mut Lot) -> Result {
         .wait_healthy(&HOSTS, seconds(150))
         .map_err(|why| format!("after {word} on {host}: {why}"))?;
     Writer::followed(stage).map_err(|why| format!("after {word} on {host}: {why}"))?;
-    // Somebody else may have been stopped to lead or to follow: only the two rules count.
+    // A fault can also stop members on other hosts, so excuse all hosts. Only the checks for two
+    // primaries and two VIP holders remain.
     watch.finish(&HOSTS).map_err(|why| format!("{word} on {host}: {why}")).map(drop)
 }
 

@@ -1,4 +1,4 @@
-//! Owns what may befall one host in a storm. Must not know which is drawn, nor for how long.
+//! The single-host faults from which the storm drill picks at random.
 
 use super::cut_off::DEAF;
 use super::data_disk::{FILL, LARGE, NEXT, ROOM, SMALL};
@@ -9,7 +9,8 @@ use crate::stage::Stage;
 
 type Does = fn(&mut Stage, &str) -> Result;
 
-/// Its name, how it begins, and what ends it where it does not end by itself.
+/// A fault's name, the action that injects it, and the action that ends it unless the host recovers
+/// by itself.
 pub type Fault = (&'static str, Does, Option<Does>);
 
 pub const FAULTS: [Fault; 11] = [
@@ -38,13 +39,14 @@ fn kill(stage: &Stage, host: &str, program: &str) -> Result {
     stage.lab.enter(host, &format!("pkill -KILL -x {program} || :")).map(drop)
 }
 
-/// A disk that has no room from then on. Whoever led leads there again, where that can be.
+/// Moves the data of `host` to a small disk and fills it. If the host was the primary before the
+/// move, it is made the primary again where possible.
 fn disk_full(stage: &mut Stage, host: &str) -> Result {
     let led = stage.cluster()?.leader("nas")? == host;
     stage.lab.enter(host, SMALL)?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(150))?;
     if led {
-        // It may refuse: only the synchronous standby takes over.
+        // The switchover may be refused, because only the synchronous standby can take over.
         stage.folder.hacluster(&stage.lab, seconds(60), &["switchover", host]).run()?;
     }
     stage.lab.enter(host, FILL)?;
@@ -57,8 +59,9 @@ fn disk_free(stage: &mut Stage, host: &str) -> Result {
     stage.lab.enter(host, LARGE).map(drop)
 }
 
-/// `PostgreSQL` asks libfaketime for the time, which reads in a file how wrong it is. It keeps its
-/// name, and finds its other files where it was built for.
+/// A script that wraps `postgres` with libfaketime, which reads the clock offset from a file.
+///
+/// The moved binary keeps its process name and finds its other files at their compiled-in paths.
 const CLOCKS: &str = r#"set -e
 echo +0 >/var/lib/drill-clock
 mkdir -p /usr/lib/drill
@@ -72,7 +75,7 @@ exec /usr/lib/drill/postgres "$@"
 END
 chmod 755 postgres"#;
 
-/// From now on clocks can jump.
+/// Restarts PostgreSQL under libfaketime on every host, so that faults can shift its clock.
 pub fn clocks(stage: &mut Stage) -> Result {
     let library = bring_library(stage, &HOSTS)?;
     for host in HOSTS {

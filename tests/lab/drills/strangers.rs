@@ -1,5 +1,6 @@
-//! Owns: somebody else on the network has the address that moves, or its VRRP id.
-//! He is named with his MAC, and nothing is changed on any host.
+//! Drill in which another machine on the network already uses the VIP or its VRRP id.
+//!
+//! The error must name that machine's MAC address, and no host may be changed.
 
 use std::thread;
 
@@ -18,10 +19,11 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: occupied,
 }];
 
-/// Whose the lab's side of the bridge is.
+/// The address of the control machine on the lab's bridge.
 const CLIENT: &str = "192.168.15.1";
 
-/// Sends VRRP adverts (version 3, this id) from CLIENT, at most for ten minutes.
+/// A Perl program that sends VRRP version 3 advertisements with a given source address and id, for
+/// at most ten minutes.
 const ADVERTS: &str = r"use Socket; my ($from, $id) = @ARGV;
 socket my $s, AF_INET, SOCK_RAW, 112 or die $!;
 setsockopt $s, 0, 32, inet_aton($from) or die $!;
@@ -35,7 +37,7 @@ fn inside(lab: &Lab, words: &[&str]) -> Result<String> {
     Ok(lab.inside(seconds(10), words).run()?.ok()?.stdout)
 }
 
-/// Takes the address away again, also after a failure.
+/// Removes the VIP from the named interface when dropped, even if the drill fails.
 struct Taken<'a>(&'a Lab, String);
 
 impl Drop for Taken<'_> {
@@ -74,7 +76,7 @@ fn occupied(stage: &mut Stage) -> Result<String> {
     Ok(format!("named {mac} for the address and for the id; 0 changes; a first plan took {looked:.1} s"))
 }
 
-/// Nothing was done on any host, and the words say why.
+/// Checks that `plan` and `apply` print all of `messages`, and that `apply` changes no host.
 fn refused(stage: &mut Stage, words: &[&str]) -> Result {
     let planned = stage.expect(0, &["plan"])?;
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;

@@ -1,5 +1,6 @@
-//! Owns what an application notices of a planned switchover: a short gap, and behind a pool
-//! no error.
+//! Drills for the effect of a planned switchover on applications.
+//!
+//! A direct client sees a short downtime, and a client of `PgBouncer` sees no error.
 
 use std::time::Instant;
 
@@ -23,9 +24,11 @@ pub const DRILLS: &[Drill] = &[
     }),
 ];
 
-/// Seconds. Requests to etcd that wait for acknowledgements add 0.3, and Patroni's sleep adds 1.
+/// The longest acceptable median downtime, in seconds. It catches etcd requests that wait for
+/// acknowledgements, which add 0.3, and Patroni's sleep, which adds 1.
 const GAP: f64 = 1.0;
-/// Seconds that clients of a pool may wait. Seen: about 2, and 2.9 with a second lab at work.
+/// The longest acceptable wait for a pooled client, in seconds. About 2 is typical, and 2.9 while a
+/// second lab is running.
 const WAIT: f64 = 3.0;
 const APPLY: &[&str] = &["apply", "--auto-approve"];
 
@@ -47,7 +50,7 @@ fn pooled(stage: &mut Stage) -> Result<String> {
     stage.folder.edit("[pgbouncer]\nenabled = false", "[pgbouncer]")?;
     add_user(stage)?;
     stage.apply()?;
-    // Of a host that neither leads nor takes over.
+    // Use the pool on the NAS, which is neither the old nor the new primary.
     let pool = stage.sql_as("app", "app", "postgres-app")?.through("nas", 6432);
     raise_connections(stage, 1)?;
     let mut waits = vec![unnoticed(stage, &pool, APPLY)?, unnoticed(stage, &pool, &["switchover"])?];
@@ -62,7 +65,7 @@ fn pooled(stage: &mut Stage) -> Result<String> {
     Ok(format!("0 errors, clients waited {waits:.1?} s; a pause that was left ended after {alone:.0} s"))
 }
 
-/// A setting that needs a restart of every member.
+/// Raises `max_connections` in the inventory, which requires a restart of every member.
 fn raise_connections(stage: &Stage, round: u32) -> Result {
     let preset = "preset  = \"fast\"";
     let line = |round| format!("{preset}\nmax_connections = {}", 100 + round);
@@ -70,7 +73,8 @@ fn raise_connections(stage: &Stage, round: u32) -> Result {
     stage.folder.edit(&before, &line(round)).map(drop)
 }
 
-/// Under load `command` makes another member lead. Returns the longest gap, in seconds.
+/// Runs `command` under write load and checks that it moves the primary. Returns the longest
+/// downtime in seconds and the inserter's log.
 fn switched(stage: &mut Stage, sql: Sql, command: &[&str]) -> Result<(f64, Log)> {
     let cluster = stage.cluster()?;
     let old = cluster.wait_healthy(&HOSTS, seconds(90))?;
@@ -84,7 +88,8 @@ fn switched(stage: &mut Stage, sql: Sql, command: &[&str]) -> Result<(f64, Log)>
     Ok((log.gap(at)?, log))
 }
 
-/// The same, and every insert is answered at its first try.
+/// Runs `switch_under_load` through the pool and checks that every insert succeeds at its first
+/// attempt.
 fn unnoticed(stage: &mut Stage, pool: &Sql, command: &[&str]) -> Result<f64> {
     let (gap, log) = switched(stage, pool.clone(), command)?;
     let failed = log.failed();
@@ -94,7 +99,8 @@ fn unnoticed(stage: &mut Stage, pool: &Sql, command: &[&str]) -> Result<f64> {
     Ok(gap)
 }
 
-/// As after a run that died between its announcement and the switchover.
+/// Pauses the pool without resuming it, as a run would if it died just before its switchover.
+/// Returns the seconds until the pause ends by itself.
 fn left_alone(stage: &Stage, pool: &Sql) -> Result<f64> {
     stage.lab.sh("nas", "pgbouncer-pause")?;
     let began = Instant::now();

@@ -1,4 +1,4 @@
-//! Owns: a probe that asks systemd itself learns the same as from `systemctl show`.
+//! Drill that checks that querying systemd directly gives the same facts as `systemctl show`.
 
 use hacluster::facts::{Needs, parse, probe_body};
 use hacluster::resource::PRELUDE;
@@ -17,7 +17,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: same_answers,
 }];
 
-/// With drop-ins, of a template, masked, by an alias, no services, not there.
+/// The units to compare: one with drop-ins, a template instance, a masked unit, an alias, two that
+/// are not services, and a missing unit.
 const UNITS: [&str; 7] = [
     "patroni.service",
     "etcd-patroni@node1.service",
@@ -44,7 +45,8 @@ pub(super) fn same_answers(stage: &mut Stage) -> Result<String> {
     Ok(format!("{} units alike", direct.len()))
 }
 
-/// Before units start together, systemd is not made to load them.
+/// Checks the query that precedes starting several units together, which must not make systemd load
+/// them.
 fn only_loaded(stage: &Stage) -> Result {
     let ask =
         "systemctl() { :; }; hac_show=loaded; hac_ask 1-is-missing.service dbus.socket; echo $hac_answer";

@@ -1,5 +1,6 @@
-//! Owns: TimescaleDB has a PostgreSQL of its own, whose users, settings, version and past
-//! are kept without a touch of the cluster beside it.
+//! Drill for TimescaleDB, which runs in its own PostgreSQL instance.
+//!
+//! Its users, settings, version and backups must be managed without affecting the main cluster.
 
 use std::thread::sleep;
 
@@ -26,7 +27,8 @@ const TABLE: &str = "create table heat (time timestamptz not null, degrees float
 const COUNT: &str = "select count(*) from heat";
 const PACKAGE: &str = "postgresql-17-timescaledb";
 
-/// What can be declared for the cluster can be declared for it.
+/// Inventory sections that declare users, a database, a grant and an HBA rule for TimescaleDB, in
+/// the same way as for the main cluster.
 const DECLARED: &str = r#"[[postgres.user]]
 name      = "grafana"
 of        = "timescaledb"
@@ -62,8 +64,8 @@ method   = "reject"
 
 [timescaledb]"#;
 
-/// A newer package out of the one that hosts install from: its extension has another number, and
-/// a way to it from the one before, as real ones do.
+/// A script that repackages TimescaleDB as a newer version and prints that version. Like a real
+/// release, the package includes an update script from the previous version.
 const NEWER: &str = r#"set -e
 dpkg-deb -R "$(ls /srv/repo/postgresql-17-timescaledb_*.deb | head -n 1)" /tmp/newer
 cd /tmp/newer
@@ -84,19 +86,20 @@ printf '\n%s\nFilename: ./%s\nSize: %s\nSHA256: %s\n' "$(cat DEBIAN/control)" "$
     "$(stat -c %s $deb)" "$(sha256sum $deb | cut -d' ' -f1)" >>/srv/repo/Packages
 echo $new"#;
 
-/// As the user of the inventory, over TLS.
+/// Returns a client that connects over TLS as the owner of the `metrics` database.
 fn owner(stage: &Stage) -> Result<Sql> {
     Ok(stage.sql_as("metrics", "metrics", "timescaledb-password")?.at(HOST, 5433))
 }
 
-/// As the superuser, who comes by the socket only.
+/// Runs SQL as the superuser, who can connect only through the Unix socket.
 fn by_hand(stage: &Stage, database: &str, text: &str) -> Result<String> {
     let psql = "runuser -u postgres -- env PGOPTIONS='-c timescaledb.disable_load=on' psql -p 5433";
     let script = format!("cd / && {psql} -v ON_ERROR_STOP=1 -qAtX -d {database} <<'SQL'\n{text}\nSQL");
     stage.lab.sh(HOST, &script)
 }
 
-/// A member that restarted would have left, and another leader has another timeline.
+/// Returns the main cluster's members and timelines. A restarting member would be missing, and a
+/// failover would change the timeline.
 fn beside(stage: &Stage) -> Result<Vec<(String, Option<u64>)>> {
     let members = stage.cluster()?.members(HOST)?;
     Ok(members.into_iter().map(|member| (member.name, member.timeline)).collect())
@@ -120,7 +123,7 @@ fn timescaledb(stage: &mut Stage) -> Result<String> {
     Ok(format!("mended, and updated to {new}; the cluster beside it untouched"))
 }
 
-/// Users may what they should, and Prometheus gets figures.
+/// Checks the declared privileges and that the exporter serves metrics.
 fn declared(stage: &Stage) -> Result {
     for reader in ["grafana", "reports"] {
         let reads = stage.sql_as(reader, "metrics", &format!("timescaledb-{reader}"))?.at(HOST, 5433);
@@ -138,7 +141,8 @@ fn declared(stage: &Stage) -> Result {
     Ok(())
 }
 
-/// An older extension, as after an update by hand, and a setting that nobody declared.
+/// Checks that two kinds of drift are reported and repaired: an outdated extension, as after a
+/// manual package update, and an undeclared setting.
 fn drifted(stage: &mut Stage) -> Result {
     let older = "update pg_extension set extversion = '2.19.2' where extname = 'timescaledb'; \
                  update _timescaledb_catalog.metadata set value = '2.19.2' where key = 'timescaledb_version';";
@@ -152,7 +156,8 @@ fn drifted(stage: &mut Stage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// The number of the extension after its package was updated.
+/// Updates the package, checks that every database has the new extension version, and returns that
+/// version.
 fn updated(stage: &mut Stage) -> Result<String> {
     let new = stage.lab.sh(HOST, NEWER)?.trim().to_owned();
     let old = stage.lab.sh(HOST, &format!("dpkg-query -W -f='${{Version}}' {PACKAGE}"))?;
@@ -168,7 +173,8 @@ fn updated(stage: &mut Stage) -> Result<String> {
     Ok(new)
 }
 
-/// Where there are backups: seconds until a table that was dropped is back.
+/// Drops a table, restores it, and returns the duration of the restore in seconds. Backups must
+/// already be enabled.
 pub fn restored(stage: &mut Stage) -> Result<f64> {
     wait_for("a first backup of TimescaleDB", seconds(180), seconds(2), || {
         let ask = "runuser -u postgres -- pgbackrest --stanza=cold-timescaledb info --output=json";

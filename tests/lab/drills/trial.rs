@@ -1,17 +1,19 @@
-//! Owns: a trial restore says what it brought back, and where there is none that is told.
+//! Checks for scheduled restore tests: `status` must show what was restored, and report a failed or
+//! overdue test.
 
 use super::restored::sql;
 use crate::command::{Result, ensure};
 use crate::stage::Stage;
 
-/// The member that does it.
+/// The member that runs the restore test.
 const HOST: &str = "node3";
 const TRY: &str = "systemctl start pgbackrest-test || journalctl -q -o cat -n 20 -u pgbackrest-test";
-/// What stands between the commands and a disk that is nearly full.
+/// A script that installs a fake `df`, which reports a nearly full disk.
 const FULL: &str =
     "printf '#!/bin/sh\\necho Avail\\necho 2048\\n' >/usr/local/bin/df; chmod 755 /usr/local/bin/df";
 
-/// Where there are backups, with a schedule of trial restores.
+/// Runs the checks and returns the restore test's line from `status`. Backups and scheduled restore
+/// tests must already be enabled.
 pub fn tried(stage: &mut Stage) -> Result<String> {
     sql(stage, "create table tried as select generate_series(1, 5000) as id")?;
     stage.lab.sh("nas", "systemctl start pgbackrest-backup@diff")?;

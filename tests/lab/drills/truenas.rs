@@ -1,5 +1,6 @@
-//! Owns: a member of the cluster runs on TrueNAS, as an app. Docker is the real one, and
-//! `tests/lab/truenas/midclt` stands in for the rest of TrueNAS.
+//! Drill in which a cluster member runs as a TrueNAS app.
+//!
+//! Docker is real, and `tests/lab/truenas/midclt` stands in for the rest of TrueNAS.
 
 use std::fs;
 use std::path::Path;
@@ -21,7 +22,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     run: truenas,
 }];
 
-/// What a NAS of the lab needs to pass for TrueNAS. Containers begin as the lab's Debian does.
+/// A script that makes the lab's NAS behave like TrueNAS. It imports the host's own root file
+/// system as the `debian:13` image.
 const BECOMES: &str = r#"set -e
 tar -cf /var/lib/rancher/debian.tar --one-file-system --exclude=./srv/brought --exclude='*carry-containers*' -C / .
 apt-get -qq update
@@ -37,7 +39,7 @@ install -m 0755 /srv/brought/midclt /usr/local/bin/midclt"#;
 const ADDRESS: &str = "address      = \"192.168.15.50\"";
 const MACHINE: &str = "address      = \"192.168.15.51\"\nruns_on      = \"192.168.15.50\"";
 
-/// Files that a host finds in /srv/brought.
+/// Copies `files` to `/srv/brought` on `host`.
 fn bring(stage: &Stage, host: &str, files: &[&Path]) -> Result {
     let disk = stage.lab.call(seconds(5), &["root", host])?.stdout;
     let folder = Path::new(disk.trim()).join("srv/brought");
@@ -65,7 +67,7 @@ fn truenas(stage: &mut Stage) -> Result<String> {
 
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     let one = cut(stage, &[&leader])?;
-    // Only its two votes make a majority then.
+    // Without two nodes, the quorum depends on the NAS's two etcd members.
     let two = cut(stage, &["node1", "node2"])?;
     ensure!(one.gap <= 30.0 && two.gap <= 45.0, "writes stopped for {:.1} and {:.1} s", one.gap, two.gap);
     let all = all_killed(stage)?;

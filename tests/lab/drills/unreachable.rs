@@ -1,4 +1,5 @@
-//! Owns: a host that does not answer stops nothing else, and is told.
+//! Drills in which one host is unreachable. Its changes must be reported as deferred, and the other
+//! hosts must still be repaired.
 
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, seconds};
@@ -28,7 +29,8 @@ pub const DRILLS: &[Drill] = &[
 
 const FILE: &str = "/etc/security/limits.d/60-hacluster.conf";
 
-/// A replica goes away with a drift on it, while another host drifts too.
+/// Adds drift on a replica and on the primary, and then disables the replica with the lab command
+/// `lab_command`.
 fn unreachable(stage: &mut Stage, how: &str) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.leader("node1")?;

@@ -1,5 +1,7 @@
-//! Owns: packages are updated under load, their servers restart one member at a
-//! time, the leader last; an update made by hand is seen and paid for.
+//! Drill for package updates under write load.
+//!
+//! Services must restart one member at a time, with the leader last. After a manual update, the
+//! pending restart must be reported and then performed by `apply`.
 
 use super::rolling::{
     ETCD, GAP, POSTGRES, apply_under_load, began, ensure_order, restarts, sorted, standbys, watched,
@@ -22,7 +24,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 
 const PACKAGES: [&str; 4] = ["postgresql-17", "patroni", "etcd-server", "keepalived"];
 
-/// Newer ones out of those that the hosts install from, the same but for their number.
+/// A script that publishes copies of the packages that differ only in their higher version number.
 const NEWER: &str = r#"set -e
 newer() {
     dpkg-deb -R "$(ls /srv/repo/"$1"_*.deb | grep -v hac | head -n 1)" /tmp/newer
@@ -35,7 +37,8 @@ newer() {
 for name in postgresql-17 patroni etcd-server keepalived; do newer "$name" hac1; done
 newer postgresql-17 hac2"#;
 
-/// What an administrator does who restarts servers himself, later.
+/// The start of a script that installs packages without restarting their services, as an
+/// administrator might. The caller appends the package names.
 const BY_HAND: &str = r"set -e
 printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
 chmod +x /usr/sbin/policy-rc.d
@@ -44,7 +47,7 @@ export DEBIAN_FRONTEND=noninteractive
 apt-get -q update
 apt-get -q -y install";
 
-/// Starts of what packages' own scripts would restart.
+/// A script that counts the starts of the services that package scripts would restart.
 const STARTS: &str = "for unit in patroni keepalived chrony; do journalctl -q -o cat -u $unit | grep -c \"^Started $unit\" || true; done";
 
 fn rolling_packages(stage: &mut Stage) -> Result<String> {
@@ -68,7 +71,7 @@ fn rolling_packages(stage: &mut Stage) -> Result<String> {
         new.iter().zip(&old).all(|((_, new), (_, old))| *new == format!("{old}+hac1")),
         "installed: {new:?}"
     );
-    // Patroni and keepalived once each, by us; chrony was not updated.
+    // hacluster restarts Patroni and keepalived once each. chrony was not updated.
     for (before, after) in before.iter().zip(starts(stage)?) {
         let right = [before[0] + 1, before[1] + 1, before[2]];
         ensure!(after == right, "starts of patroni, keepalived, chrony: {before:?}, then {after:?}");
@@ -86,7 +89,7 @@ fn versions(stage: &Stage) -> Result<Vec<(&'static str, String)>> {
     Ok(PACKAGES.into_iter().zip(all[0].lines().map(str::to_owned)).collect())
 }
 
-/// What the plan says of all of it.
+/// Returns the sentences that the plan for the updates must contain.
 fn told(leader: &str, voter: &str, old: &[(&str, String)]) -> Vec<String> {
     let moves = old.iter().map(|(_, old)| format!("version: {old} -> {old}+hac1"));
     let more = [
@@ -112,8 +115,10 @@ fn starts(stage: &Stage) -> Result<Vec<[usize; 3]>> {
     Ok(said.iter().map(numbers).collect())
 }
 
-/// Patroni: standbys, the switchover, the old leader; then keepalived, with whom
-/// leads by then last. PostgreSQL restarted with Patroni.
+/// Checks the order of the Patroni and keepalived restarts.
+///
+/// Patroni restarts on the replicas, and after a switchover on the old primary. PostgreSQL restarts
+/// only together with Patroni. keepalived restarts last on the new primary.
 fn ensure_members(steps: &[String], leader: &str) -> Result {
     let of = |unit: &str| -> Vec<String> {
         let word = |step: &String| {
@@ -134,7 +139,8 @@ fn ensure_members(steps: &[String], leader: &str) -> Result {
     Ok(())
 }
 
-/// PostgreSQL is updated on the leader by hand, and not restarted.
+/// Updates PostgreSQL on the primary by hand without a restart, and checks that `apply` performs
+/// the pending restart. Returns the downtime in seconds.
 fn by_hand(stage: &mut Stage, old: &[(&str, String)]) -> Result<f64> {
     stage.expect_converged()?;
     let leader = stage.cluster()?.leader("node1")?;

@@ -1,5 +1,7 @@
-//! Owns: the URL that stays. All of seed 000 on four hosts: the database, Kubernetes, an
-//! address for it, HTTPS, DNS, and an application that asks the database.
+//! End-to-end drill for the availability of an application's URL.
+//!
+//! Four hosts run the whole stack: PostgreSQL, Kubernetes, an ingress VIP, HTTPS, DNS, and an
+//! application that queries the database.
 
 use std::time::Instant;
 
@@ -32,7 +34,8 @@ const IMAGES: [&str; 5] = [
 const PAGE: Page<'_> = Page { name: "app.ailakshya.in", path: "/db" };
 const SECOND: Page<'_> = Page { name: "shop.ailakshya.in", path: "/healthz" };
 
-/// What the lab's cluster does without otherwise, and how it is asked for.
+/// The inventory edits, as old and new text, that enable the components which the lab normally
+/// disables.
 const ASKED: [(&str, &str); 6] = [
     ("[k3s]\nenabled = false", "[k3s]\nversion = \"VERSION\"\ndisable = [\"servicelb\", \"local-storage\"]"),
     ("[metallb]\nenabled = false", "[metallb]"),
@@ -61,8 +64,8 @@ data:
   database: {{ vip.database }}
 ";
 
-/// Stands in for a kernel with NFS, which this machine's has not: a folder of the node is what
-/// the NAS shares.
+/// A script that replaces `mount.nfs` with a bind mount of a local directory, because the lab's
+/// kernel may lack NFS.
 const SHARE: &str = r#"cat >/usr/local/sbin/mount.nfs <<'END'
 #!/bin/sh
 mkdir -p "/srv/$1" && exec mount --bind "/srv/$1" "$2"
@@ -71,7 +74,8 @@ chmod +x /usr/local/sbin/mount.nfs
 dpkg-divert --quiet --local --rename --divert /usr/sbin/mount.nfs.real --add /usr/sbin/mount.nfs
 ln -sf /usr/local/sbin/mount.nfs /usr/sbin/mount.nfs"#;
 
-/// When something is back after a power cut: in the timeline of seed 000, and how a node sees it.
+/// The recovery milestones after a power cut: a name, the target in seconds, and a script that
+/// checks the milestone from a node.
 const MARKS: [(&str, u32, &str); 5] = [
     ("network", 30, "for node in node2 node3; do : </dev/tcp/$node/22; done"),
     ("PostgreSQL", 45, "for node in node1 node2 node3; do pg_isready -h $node; done"),
@@ -88,7 +92,7 @@ fn inventory(stage: &Stage, server: &Program) -> Result {
     ASKED.iter().try_for_each(|(from, to)| stage.folder.edit(from, &to.replace("VERSION", &server.version)))
 }
 
-/// Waits for the page.
+/// Waits until the application serves a page from the primary database.
 fn answers(stage: &Stage, browser: &Browser) -> Result {
     wait_for("the page from the database", seconds(420), seconds(1), || {
         let said = browser.fetch(stage, PAGE)?;
@@ -103,7 +107,7 @@ fn well(stage: &Stage) -> Result {
     })
 }
 
-/// Seconds without the page when a node loses its power.
+/// Cuts the power of `node` and returns the page's downtime in seconds.
 fn lost(stage: &Stage, browser: &Browser, node: &str) -> Result<f64> {
     let asker = browser.ask(stage, PAGE)?;
     std::thread::sleep(seconds(5));
@@ -116,8 +120,10 @@ fn lost(stage: &Stage, browser: &Browser, node: &str) -> Result<f64> {
     Ok(seen.gap)
 }
 
-/// All lose their power, the Internet is gone, and the NAS comes last. Each mark is the
-/// seconds it took, and those that the seed promises; only the last one has to be kept.
+/// Cuts the power of all hosts and boots them without Internet access, the NAS last.
+///
+/// Returns the measured and the target seconds of each milestone. Only the target for the URL is
+/// enforced.
 fn power_cut(stage: &Stage, browser: &Browser) -> Result<String> {
     stage.lab.power(&[&["kill"][..], &HOSTS].concat())?;
     let start = Instant::now();
@@ -143,7 +149,7 @@ fn power_cut(stage: &Stage, browser: &Browser) -> Result<String> {
     Ok(seen.join(", "))
 }
 
-/// More pods come while they are busy.
+/// Checks that the shop application scales up under load.
 fn scaled(stage: &Stage) -> Result {
     let name = format!("{}:443:192.168.15.100", SECOND.name);
     let many = format!("https://{}{}?[1-99999999]", SECOND.name, SECOND.path);
@@ -157,7 +163,7 @@ fn scaled(stage: &Stage) -> Result {
     })
 }
 
-/// Nobody asks in vain while another release comes.
+/// Checks that no request fails while a new image is rolled out.
 fn release(stage: &mut Stage, browser: &Browser) -> Result {
     let asker = browser.ask(stage, PAGE)?;
     stage.folder.edit(

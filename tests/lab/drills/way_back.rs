@@ -1,6 +1,7 @@
-//! Owns: a setting of the whole cluster that PostgreSQL cannot live with. Writes go on,
-//! the cluster is well within a minute, also where all hosts lost their power in the
-//! middle, or a hand had set it. Must not know how the setting is taken back.
+//! Drills for the rollback of a cluster-wide setting with which PostgreSQL cannot run.
+//!
+//! Writes must continue, and the cluster must be healthy within a minute. The drills also cover a
+//! power cut on all hosts during the change, and a setting that was made by hand.
 
 use std::time::Instant;
 
@@ -33,20 +34,21 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-/// Seconds until the cluster is well again, from the first restart on or the boot.
+/// The longest acceptable time from the first restart, or from boot, until the cluster is healthy,
+/// in seconds.
 const WELL: f64 = 60.0;
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
 struct Deadly {
-    /// Lines of `[postgres]`.
+    /// The lines to add to the inventory's `[postgres]` table.
     lines: &'static str,
-    /// What its service says of it.
+    /// The error from the service that `apply` must show.
     says: &'static str,
-    /// Members that are restarted with it.
+    /// The number of members that are restarted with the setting.
     hurt: usize,
 }
 
-/// Refused by a check.
+/// A setting that the check before the restart rejects.
 const REFUSED: Deadly = Deadly {
     lines: "parameters = { shared_preload_libraries = \"pg_cron\" }",
     says: "FATAL:  could not access file \"pg_cron\"",
@@ -55,14 +57,15 @@ const REFUSED: Deadly = Deadly {
 
 const MAPS: &str = "FATAL:  could not map anonymous shared memory";
 
-/// Dies at its start.
+/// A setting with which PostgreSQL fails to start.
 const DIES: Deadly = Deadly { lines: "parameters = { huge_pages = \"on\" }", says: MAPS, hurt: 1 };
 
-/// The leader alone may lower connections, and would be the first to die.
+/// A fatal setting combined with a lower `max_connections`. The primary has to lower that limit
+/// first, so it would be the first member to fail.
 const LOWERED: Deadly =
     Deadly { lines: "max_connections = 50\nparameters = { huge_pages = \"on\" }", says: MAPS, hurt: 1 };
 
-/// Runs, and nobody on its host can log in.
+/// A setting with which PostgreSQL starts but rejects all local connections.
 const SICK: Deadly = Deadly {
     lines: "parameters = { unix_socket_permissions = \"0000\" }",
     says: "Patroni says of PostgreSQL here: starting",
@@ -102,20 +105,21 @@ fn without(stage: &Stage, deadly: &Deadly) -> Result {
     stage.folder.edit(&format!("\n{}", deadly.lines), "")
 }
 
-/// Seconds from the first restart until all were well.
+/// Applies a fatal setting and checks its rollback. Returns the seconds from the first restart
+/// until the cluster was healthy.
 fn taken_back(stage: &mut Stage, deadly: &Deadly) -> Result<f64> {
     with(stage, deadly)?;
     let applied = stage.expect(1, &APPLY)?;
     let ended = clock();
     ensure!(applied.both().contains(deadly.says), "'{}' is not said: {}", deadly.says, applied.describe());
     ensure!(!applied.both().contains("not idempotent"), "{}", applied.describe());
-    // The run is over, so it has to be well by itself already.
+    // The run has ended, so the cluster must already be healthy.
     stage.cluster()?.wait_healthy(&HOSTS, seconds(5))?;
     let (mut first, mut steps) = (ended, Vec::new());
     for line in newest_journal(stage)?.lines() {
         let record = json(line)?;
         let named = record["steps"].as_array().into_iter().flatten().filter_map(|step| step.as_str());
-        // One that starts again afterwards is no further one.
+        // Starting the failed member again after the rollback does not count as another restart.
         let named = named.filter(|step| !step.contains("/revive:"));
         let restarted = restarts(&named.map(str::to_owned).collect::<Vec<_>>());
         if let (false, Some(time)) = (restarted.is_empty(), record["time"].as_f64()) {
@@ -133,7 +137,7 @@ fn taken_back(stage: &mut Stage, deadly: &Deadly) -> Result<f64> {
     Ok(took)
 }
 
-/// Neither the setting nor how it was before stands in etcd.
+/// Checks that Patroni's configuration in etcd contains neither a fatal setting nor rollback data.
 fn nothing_left(stage: &Stage) -> Result {
     let config = stage.lab.sh("node1", "patronictl -c /etc/patroni/config.yml show-config")?;
     for word in ["hacluster", "pg_cron", "max_connections: 50", "huge_pages", "unix_socket_permissions"] {
@@ -142,9 +146,11 @@ fn nothing_left(stage: &Stage) -> Result {
     Ok(())
 }
 
-/// All hosts lose their power when the first member restarts, and the tool dies. The
-/// next apply makes them well, with the line `left` in the file or taken out: seconds
-/// from the boot on.
+/// Cuts the power of all hosts and kills `apply` when the first member restarts, and checks that
+/// the next apply repairs the cluster.
+///
+/// If `keeps_setting` is true, the fatal setting stays in the inventory for that apply. Returns the
+/// seconds from boot until the cluster was healthy.
 fn power_cut(stage: &mut Stage, left: bool) -> Result<f64> {
     let inserter = Inserter::start(stage)?;
     with(stage, &DIES)?;
@@ -168,7 +174,7 @@ fn power_cut(stage: &mut Stage, left: bool) -> Result<f64> {
     let took = boot.elapsed().as_secs_f64();
     let applied = run.wait()?;
     ensure!(took <= WELL, "well {took:.0} s after the boot: {}", applied.describe());
-    // With the line still there it is tried again, and taken back again.
+    // If the setting is still in the inventory, the apply tries it and rolls it back again.
     ensure!(applied.status == i32::from(left), "{}", applied.describe());
     if left {
         without(stage, &DIES)?;
@@ -182,8 +188,8 @@ fn power_cut(stage: &mut Stage, left: bool) -> Result<f64> {
     Ok(took)
 }
 
-/// Somebody set it past hacluster and restarted a member, which died: only the change
-/// that takes it away lets that member start.
+/// Makes a fatal setting with `patronictl` and restarts a replica, which fails. The replica can
+/// start only after `apply` has removed the setting.
 fn set_by_hand(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;

@@ -1,4 +1,5 @@
-//! Owns: a wrong inventory is refused with its place, and contacts no host.
+//! Drill for invalid inventories: each must be rejected with the error's location, before any host
+//! is contacted.
 
 use std::fs;
 
@@ -18,7 +19,8 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 const CASES: &str = "tests/cases/inventory";
-/// Every attempt to reach anything from this side of the lab's network.
+/// A script that makes nftables count the control machine's outgoing TCP connection attempts and
+/// UDP packets.
 const COUNT: &str = "nft -f - <<'END'
 table inet drill
 delete table inet drill
@@ -57,7 +59,7 @@ fn all_refused(stage: &mut Stage) -> Result<String> {
     for path in files {
         let text = String::from_utf8_lossy(&fs::read(&path).map_err(|e| e.to_string())?).into_owned();
         let expected: Vec<&str> = text.lines().filter_map(|l| l.strip_prefix("#! ")).collect();
-        // A warning alone refuses nothing.
+        // An inventory that has only warnings is accepted.
         if !expected.iter().any(|e| e.starts_with("HAC-E")) {
             continue;
         }
@@ -74,7 +76,8 @@ fn all_refused(stage: &mut Stage) -> Result<String> {
     Ok(format!("{refused} files, {problems} places named, 0 connections"))
 }
 
-/// `plan` and `apply` refuse one file, naming rule and place of every problem.
+/// Checks that `plan` and `apply` reject one inventory, with the rule and location of every
+/// problem.
 fn refuse(stage: &mut Stage, path: &std::path::Path, expected: &[&str]) -> Result {
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let file = path.to_string_lossy().into_owned();
