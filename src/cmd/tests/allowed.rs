@@ -1,5 +1,4 @@
-//! Owns the tests of what a saved plan was allowed, and of what only a ledger
-//! knows. Must not open a connection.
+//! Tests of the `--adopt` and destroy permissions in saved plans, and of orphaned resources.
 
 use std::fs;
 
@@ -11,7 +10,7 @@ use crate::cmd::{ownership, saved};
 use crate::ledger::Ledger;
 use crate::plan::Allowed;
 
-/// A ledger that knows of data that nothing asks for, and not of the file that is there.
+/// Returns a ledger that has an orphaned data directory and does not own the existing `/etc/route`.
 fn theirs(world: &World) -> String {
     let sections = converged(world, "n1");
     let (_, text) = sections.iter().find(|(name, _)| *name == "ledger").unwrap();
@@ -24,8 +23,7 @@ fn theirs(world: &World) -> String {
 
 const THEIR_PATHS: &str = "regular file|0640|root|root|/etc/route\ndirectory|0755|root|root|/srv/data";
 
-/// What was allowed is part of the plan: what is allowed later is not in it, and an
-/// edited file is refused.
+/// Permissions cannot be added after the plan is saved, and an edited plan file is rejected.
 #[tokio::test]
 async fn what_a_plan_was_allowed_is_kept_with_it() {
     let case = Case::new();
@@ -53,8 +51,8 @@ async fn what_a_plan_was_allowed_is_kept_with_it() {
     assert_eq!(case.apply(&hosts).await.unwrap(), ["n1/file:/etc/route", "n1/unit:router"]);
 }
 
-/// By the same words as anything else; a typing error is told from it only when
-/// the ledgers are read.
+/// An orphan is selected with the same patterns as any resource, so a typo can only be detected
+/// after the ledgers are read.
 #[tokio::test]
 async fn what_only_a_ledger_knows_can_be_named() {
     let case = Case::new();
@@ -74,7 +72,7 @@ async fn what_only_a_ledger_knows_can_be_named() {
     ");
 }
 
-/// Its name is right and its owner is another: somebody else's database, maybe.
+/// A non-empty directory with a different owner may hold another database.
 #[tokio::test]
 async fn a_folder_with_data_of_others_is_in_the_way() {
     let folder = Folder::new().with_secrets();

@@ -1,4 +1,4 @@
-//! Owns the tests of `drift-check` against hosts that do not exist.
+//! Tests of `drift-check` against fake hosts.
 
 use std::collections::BTreeMap;
 
@@ -32,7 +32,7 @@ fn lines(report: &DriftReport) -> Vec<String> {
     lists.into_iter().flat_map(|(word, findings)| list(word, findings)).collect()
 }
 
-/// Editing a file by hand and editing cluster.toml must not look alike.
+/// A manual edit on a host and an edit of the inventory must be reported differently.
 #[tokio::test]
 async fn drift_and_pending_are_told_apart() {
     let folder = Folder::new().with_secrets();
@@ -105,7 +105,7 @@ async fn it_needs_no_secrets_and_makes_none() {
     assert!(!path.exists());
 }
 
-/// Guards are free text: they run only where nothing can be written.
+/// Guards are arbitrary shell commands, so they only run on hosts that can prevent writes.
 #[tokio::test]
 async fn guards_run_only_where_a_probe_cannot_write() {
     let folder = Folder::new().with_secrets();
@@ -122,7 +122,8 @@ async fn guards_run_only_where_a_probe_cannot_write() {
     assert_eq!(exit(&trusted), Exit::Clean);
 }
 
-/// Where it can ask nobody, its No may be only that; its Yes is one all the same.
+/// A confined guard cannot reach any service, so its failure is inconclusive. Its success is still
+/// reliable.
 #[tokio::test]
 async fn what_a_confined_guard_could_not_ask_is_unknown() {
     let folder = Folder::new().with_secrets();
@@ -142,7 +143,7 @@ async fn what_a_confined_guard_could_not_ask_is_unknown() {
     insta::assert_snapshot!(says(no, "").await, @"unreadable n1/command:guarded  (its guard says no where it can ask no service: it may need one. --trust-guards lets it; `confined = true` in the step says that it needs none)");
     insta::assert_snapshot!(says(no, ", confined = true").await, @"drift n1/command:guarded is gone ()");
     insta::assert_snapshot!(says("NONCE item 0\n\nNONCE done 1", ", confined = true").await, @"unreadable n1/command:guarded  (this host cannot keep its guard from changing anything (that takes unshare, setpriv and lsns); --trust-guards runs it all the same)");
-    // Not believed of a playbook that did not come with the program: never run.
+    // `confined = false` is not trusted in a user's playbook, so the guard does not run.
     insta::assert_snapshot!(says("", ", confined = false").await, @"
     unreadable n2/command:guarded  (its guard was not run: --trust-guards runs it)
     unreadable n1/command:guarded  (its guard was not run: --trust-guards runs it)
@@ -150,7 +151,7 @@ async fn what_a_confined_guard_could_not_ask_is_unknown() {
     assert_eq!(says("NONCE item 0\nready\nNONCE done 0", "").await, "");
 }
 
-/// Also where an older program applied it, whose ledger says nothing of that.
+/// This also holds if the ledger is from an older release that did not record runtime settings.
 #[tokio::test]
 async fn a_unit_that_runs_otherwise_is_drift() {
     let folder = Folder::new().with_secrets();
@@ -175,7 +176,7 @@ async fn a_unit_that_runs_otherwise_is_drift() {
     drift n1/unit:router /etc/systemd/system/router.service.d/x.conf sets it otherwise, and is not hacluster's (`apply --adopt /etc/systemd/system/router.service.d/x.conf` removes it; a step `file` of your own keeps it)
     unreadable n2/unit:router  (what it uses is not known: the question failed with status 1)
     ");
-    // In words of a playbook that did not come with the program nobody is asked.
+    // Queries from a user's playbook do not run without --trust-guards.
     let quiet = but(&converged(&world, "n1"), &[]);
     let report = check(&folder, &reached(&[("n1", quiet.clone()), hosts[1].clone()]), false).await;
     assert!(!quiet.calls().iter().any(|script| script.contains("router show")));

@@ -1,5 +1,5 @@
-//! Owns what a host may answer to do harm: escapes for the terminal, words for a
-//! shell, values of wrong types. It is told as text, and nothing falls over it.
+//! Tests with malicious probe output: terminal escapes, shell syntax and values of the wrong type.
+//! Such output must be shown as plain text and must not cause a panic.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::report::ui::Paint;
 
 const HOSTILE: &str = "\u{1b}]0;owned\u{7}\u{1b}[2J$(reboot)\u{9b}31m\u{202e}'; rm -rf /;'</script><img src=x onerror=alert(1)>";
 
-/// Sections of the worst kind: X stands for `HOSTILE`, Y for the same within JSON.
+/// Malicious probe sections. `X` stands for `HOSTILE`, and `Y` for its JSON-escaped form.
 const SECTIONS: [(&str, &str); 17] = [
     (
         "identity",
@@ -57,12 +57,12 @@ const SECTIONS: [(&str, &str); 17] = [
 ];
 
 fn hostile(body: &str) -> String {
-    // In JSON a control character is written with a backslash.
+    // JSON requires control characters to be escaped.
     let json = serde_json::to_string(HOSTILE).unwrap();
     body.replace('X', HOSTILE).replace('Y', json.trim_matches('"'))
 }
 
-/// Nothing in it that a terminal obeys, and nothing of ours is missing behind it.
+/// Asserts that `text` contains no character that a terminal would interpret.
 fn harmless(text: &str, section: &str) {
     let obeyed = |c: char| (c.is_control() && c != '\n' && c != '\t') || c == '\u{202e}';
     assert!(!text.contains(obeyed), "{section}: {text:?}");
@@ -101,7 +101,7 @@ async fn a_hostile_answer_is_told_as_text() {
     }
 }
 
-/// What Patroni and etcd say, with values of wrong types and names of the worst kind.
+/// The responses of Patroni and etcd have values of the wrong type and malicious names.
 #[test]
 fn hostile_services_are_told_as_text() {
     let folder = Folder::new();

@@ -1,4 +1,4 @@
-//! Owns the cases of which keys are used, and when a person is asked.
+//! Tests of SSH key selection and passphrase prompts.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -6,8 +6,7 @@ use tempfile::TempDir;
 
 use super::*;
 
-/// Made by `ssh-keygen -a 1`, for this test alone: the passphrase is
-/// "secret words".
+/// A test-only key from `ssh-keygen -a 1`, with the passphrase "secret words".
 const LOCKED: &str = "-----BEGIN OPENSSH PRIVATE KEY-----\n\
     b3BlbnNzaC1rZXktdjEAAAAACmFlczI1Ni1jdHIAAAAGYmNyeXB0AAAAGAAAABCnIse6w/\n\
     fg42wtsI2y42IVAAAAAQAAAAEAAAAzAAAAC3NzaC1lZDI1NTE5AAAAILMbsqmvX8kBZhj0\n\
@@ -24,7 +23,7 @@ const OPEN: &str = "-----BEGIN OPENSSH PRIVATE KEY-----\n\
     bKwjt02lXzcW2qU/tEI3AAAABHRlc3QB\n\
     -----END OPENSSH PRIVATE KEY-----\n";
 
-/// A folder with these key files.
+/// Creates a temporary directory with key files, each given as name, content and mode.
 fn folder(files: &[(&str, &str, u32)]) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     for (name, text, mode) in files {
@@ -35,7 +34,7 @@ fn folder(files: &[(&str, &str, u32)]) -> TempDir {
     dir
 }
 
-/// What comes of the files, and how often somebody was asked.
+/// Loads the key files, and returns the result and the number of passphrase prompts.
 fn gather(dir: &TempDir, files: &[&str], named: bool, answers: &[&str]) -> (Result<Keyring, Failure>, usize) {
     let files = Files { paths: files.iter().map(|name| dir.path().join(name)).collect(), named };
     let mut asked = 0;
@@ -58,7 +57,8 @@ fn shown(keyring: Result<Keyring, Failure>, dir: &TempDir) -> String {
     text.replace(&format!("{}/", dir.path().display()), "")
 }
 
-/// Files, named in the inventory, answers, what comes of it, questions asked.
+/// A test case: the files, whether the inventory names them, the passphrases entered, the expected
+/// result and the expected number of prompts.
 type Case = (&'static [&'static str], bool, &'static [&'static str], &'static str, usize);
 
 const ABSENT: &str = "there is no key file absent | name the private key that hosts let in, or leave `key` out: ~/.ssh/id_ed25519";
@@ -89,7 +89,7 @@ fn keys_are_used_asked_for_or_left_out() {
         ),
         (&["locked"], false, &["secret words"], "1 usable; ", 1),
         (&["locked"], false, &[], "0 usable; locked (locked with a passphrase: `ssh-add locked`)", 1),
-        // Another key may do: nobody is asked.
+        // There is no prompt if another key may work.
         (&["locked", "open"], false, &[], "1 usable; locked (locked with a passphrase: `ssh-add locked`)", 0),
         (&["wide"], true, &[], "the key wide has mode 0644: others can read it | chmod 600 wide", 0),
         (

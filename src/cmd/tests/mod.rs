@@ -1,5 +1,9 @@
-//! Owns a cluster of two hosts that do not exist, for the tests of commands.
-//! Must not open a connection.
+//! Tests of the commands, run against a fake two-host cluster without any network connection.
+//!
+//! `TestProject` is a temporary directory with an inventory, a small `base` playbook and a
+//! template. `converged_sections` returns the probe output of a host that matches this project, as
+//! a list of named sections. A test replaces some sections with `fake_host_with` to simulate a
+//! difference, and wraps the hosts with `fake_probers` to pass them to a command.
 
 mod allowed;
 mod drift;
@@ -57,7 +61,7 @@ enabled = false
 enabled = false
 "#;
 
-/// In the place of the built-in playbook of this name.
+/// A playbook that replaces the built-in `base` playbook.
 const BASE: &str = r#"[playbook]
 name  = "base"
 title = "what every host has"
@@ -84,7 +88,7 @@ unit  = { name = "router", state = "started", enabled = true, on_change = "resta
 
 const ROUTE: &str = "via {{ network.gateway }}\npassword {{ secret('patroni.rest') }}\n";
 
-/// A folder with an inventory, playbooks and templates; gone when dropped.
+/// A temporary directory with an inventory, playbooks and templates, which is removed on drop.
 pub(super) struct Folder {
     dir: TempDir,
 }
@@ -107,7 +111,7 @@ impl Folder {
         self.dir.path().join("cluster.toml")
     }
 
-    /// Replaces a text in the inventory.
+    /// Replaces `from` with `to` in the inventory.
     pub(super) fn edit(&self, from: &str, to: &str) {
         edit(&self.file(), from, to);
     }
@@ -116,7 +120,7 @@ impl Folder {
         edit(&self.dir.path().join("playbooks/base.toml"), from, to);
     }
 
-    /// Secrets that every test knows.
+    /// Generates and stores the cluster's secrets.
     pub(super) fn with_secrets(self) -> Self {
         let secrets = Secrets::generate("tiny", 1_790_000_000).unwrap();
         self.store().create(&secrets).unwrap();
@@ -131,7 +135,7 @@ impl Folder {
         load(self.file())
     }
 
-    /// A text with the folder's own name taken out.
+    /// Removes the path of the temporary directory from `text`.
     pub(super) fn shown(&self, text: &str) -> String {
         text.replace(&format!("{}/", self.dir.path().display()), "")
     }
@@ -161,13 +165,14 @@ pub(super) fn silent() -> Ui {
     Ui::new(Wishes { color: Some(false), quiet: true, ..Wishes::default() })
 }
 
-/// What one program of a probe always answers, or where it was asked.
+/// The sections that a fake host includes in every probe response, requested or not.
 const READ: [&str; 12] = [
     "identity", "debts", "ledger", "packages", "units", "sysctls", "users", "groups", "paths", "contents",
     "entries", "hashes",
 ];
 
-/// What a host answers: bodies by section; every other section is empty.
+/// Returns a fake host that responds to probes with the given section bodies. Other sections are
+/// empty.
 pub(super) fn host(sections: &[(&str, &str)]) -> Fake {
     let mut all: Vec<(String, String)> = vec![("identity".to_owned(), "os=debian\nhostname=h".to_owned())];
     all.retain(|(name, _)| !sections.iter().any(|(other, _)| other == name));
@@ -185,6 +190,7 @@ pub(super) fn host(sections: &[(&str, &str)]) -> Fake {
     })
 }
 
+/// Returns a fake host whose connection drops during the first script.
 pub(super) fn lost() -> Fake {
     Fake::new("n2").cut_at(0)
 }
@@ -196,7 +202,7 @@ pub(super) fn reached(hosts: &[(&str, Fake)]) -> Gathered<Prober> {
     reach::handles(&connections)
 }
 
-/// A host where everything is as `world` wants it, ledger included.
+/// Returns the probe sections, including the ledger, of a host that matches the configuration.
 pub(super) fn converged(world: &World, name: &str) -> Vec<(&'static str, String)> {
     let secret = world.secrets.as_ref().unwrap().get("patroni.rest").unwrap().expose().to_owned();
     let text = format!("via 10.0.0.1\npassword {secret}\n");
@@ -229,7 +235,7 @@ pub(super) fn converged(world: &World, name: &str) -> Vec<(&'static str, String)
     ]
 }
 
-/// The same with some sections replaced.
+/// Returns a fake host that responds with `sections`, replaced or extended by `overrides`.
 pub(super) fn but(sections: &[(&'static str, String)], other: &[(&str, &str)]) -> Fake {
     let replaced = |name: &str| other.iter().find(|(n, _)| *n == name).map(|(_, body)| (*body).to_owned());
     let mut all: Vec<(&str, String)> =

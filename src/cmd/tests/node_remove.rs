@@ -1,4 +1,4 @@
-//! Owns the tests of `node remove`: what it names before it asks, and that it asks.
+//! Tests of `node remove`: the pending changes that it lists, and its quorum check.
 
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ async fn changes_of_other_hosts_come_along_and_its_own_do_not() {
     );
 }
 
-/// Two of three servers are well: without one of them K3s could decide nothing.
+/// If only two of three servers are healthy, removing one of them would cost K3s its quorum.
 #[test]
 fn a_server_that_k3s_needs_stays() {
     let row =

@@ -1,4 +1,4 @@
-//! Owns the tests of a plan's page, of hosts that do not exist.
+//! Tests of the HTML plan report against fake hosts.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,4 +1,4 @@
-//! Owns the tests of `plan` against hosts that do not exist.
+//! Tests of `plan` against fake hosts.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -212,7 +212,6 @@ async fn a_host_with_another_key_is_told_from_a_silent_one() {
     assert_eq!(failure.message, "no host can be used: 2 of 2 show a host key that is not trusted");
 }
 
-/// One side of a divided cluster would be lost by any change.
 #[test]
 fn a_ledger_of_a_later_release_is_refused() {
     let observed = |ledger: &str| {
@@ -224,6 +223,7 @@ fn a_ledger_of_a_later_release_is_refused() {
     assert_eq!(failure.reason, Reason::NewerFormat);
 }
 
+/// In a split brain, any change would lose the data of one side.
 #[test]
 fn two_clusters_are_nothing_to_plan_for() {
     let member = |id: &str| EtcdFact { cluster_id: Some(id.to_owned()), ..EtcdFact::default() };

@@ -1,10 +1,11 @@
-//! Owns the test of one field in a plan's diff. Must not know what has fields.
+//! Tests of the diff of a single field in a plan.
 
 use super::Folder;
 use crate::cmd::describe::changed_field;
 use crate::resource::Field;
 
-/// A field of an object is shown as a file is: today's secrets, earlier ones, and what sounds like one.
+/// Fields are redacted like files: current secrets, earlier secrets and values that look like
+/// secrets are all hidden.
 #[test]
 fn a_changed_field_shows_no_secret() {
     let world = Folder::new().with_secrets().world();

@@ -1,4 +1,4 @@
-//! Owns the tests of a plan's short answer, against hosts that do not exist.
+//! Tests of the short plan format against fake hosts.
 
 use super::plan::plan;
 use super::{Folder, but, converged, lost, reached};

@@ -1,5 +1,5 @@
-//! Owns the tests of saved plans against hosts that do not exist: what makes one
-//! stale, what does not, and that the file tells nothing.
+//! Tests of saved plans against fake hosts: when a plan becomes stale, and that its file reveals no
+//! content.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,7 +16,7 @@ use crate::plan::{Allowed, Selection};
 use crate::secrets::Secrets;
 use crate::transport::fake::Fake;
 
-/// A cluster of two hosts where some sections read otherwise than converged.
+/// Two host names, each with the probe sections that differ from a converged host.
 pub(super) type Hosts<'a> = [(&'a str, &'a [(&'a str, &'a str)]); 2];
 
 pub(super) const PACKAGE_GONE: &[(&str, &str)] = &[("packages", "")];
@@ -31,7 +31,7 @@ const FILE_EDITED_AGAIN: &[(&str, &str)] = &[
 
 pub(super) struct Case {
     folder: Folder,
-    /// The hosts' converged answers, from before any edit of the folder.
+    /// The workspace before any edit, from which the hosts' converged state is derived.
     pub(super) old: World,
 }
 
@@ -53,7 +53,7 @@ impl Case {
         read(world, &silent(), &reached(&fakes), asked, &()).await
     }
 
-    /// `plan --out`.
+    /// Saves a plan, like `plan --out`.
     pub(super) async fn save(&self, target: &str, hosts: &Hosts<'_>) {
         self.save_allowed(target, Allowed::default(), hosts).await.unwrap();
     }
@@ -73,7 +73,7 @@ impl Case {
         Ok(())
     }
 
-    /// `apply FILE` up to the first change: what would be done.
+    /// Runs the checks of `apply FILE`, and returns the ids of the steps that it would apply.
     pub(super) async fn apply(&self, hosts: &Hosts<'_>) -> Result<Vec<String>, String> {
         let said = |failure: Failure| {
             assert_eq!((failure.reason, failure.hints.len()), (Reason::Stale, 1));
@@ -101,7 +101,7 @@ async fn a_saved_plan_is_carried_out_as_it_was_read() {
     let mut done = case.apply(&hosts).await.unwrap();
     done.sort_by_key(|id| expected.iter().position(|other| other == id));
     assert_eq!(done, expected);
-    // The rest, after some of it was done.
+    // After a partial apply, only the remaining steps run.
     assert_eq!(case.apply(&[("n1", FILE_EDITED), ("n2", &[])]).await.unwrap(), expected[..2]);
     assert_eq!(case.apply(&[("n1", &[]), ("n2", &[])]).await.unwrap(), Vec::<String>::new());
 }
@@ -157,7 +157,7 @@ async fn other_secrets_make_it_stale() {
     assert_eq!(said, "the saved plan is stale, nothing was done: it was made with other secrets");
 }
 
-/// What it may do is in the file as well.
+/// The integrity check also covers the plan's permissions.
 #[tokio::test]
 async fn a_byte_that_changed_makes_it_worthless() {
     let case = Case::new();
@@ -167,7 +167,7 @@ async fn a_byte_that_changed_makes_it_worthless() {
         fs::write(case.path(), text).unwrap();
         saved::read(&case.path()).and_then(|saved| saved::check(&world, &saved))
     };
-    // Of all bytes it would take a minute.
+    // Testing every byte would take a minute.
     for at in (0..right.len()).step_by(17) {
         let mut wrong = right.clone();
         wrong[at] ^= 1;
@@ -189,7 +189,7 @@ async fn the_file_is_for_its_owner_and_tells_no_content() {
     for told in ["10.0.0.1", "0000000000", "by hand", "password older"] {
         assert!(!text.contains(told), "{told}: {text}");
     }
-    // Plain hashes of contents would let anybody guess them.
+    // An unkeyed hash would let a reader confirm a guess at the content.
     let sections = converged(&case.old, "n1");
     let (_, hash) = sections.iter().find(|(name, _)| *name == "hashes").unwrap();
     assert!(!text.contains(hash.split(' ').next().unwrap()), "{text}");

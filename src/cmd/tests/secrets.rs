@@ -1,4 +1,4 @@
-//! Owns the tests of when secrets are made, and when never.
+//! Tests of the conditions under which secrets are generated.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt as _;
@@ -34,11 +34,11 @@ fn made_once_where_nothing_was_ever_applied() {
     let path = folder.store().path().to_owned();
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(folder.store().load().unwrap().as_ref(), world.secrets.as_deref());
-    // A fresh look finds the same, and makes nothing.
+    // Loading the workspace again finds the same secrets.
     assert_eq!(folder.world().secrets, world.secrets);
 }
 
-/// `secrets set` keeps it, and needs a file to keep it in.
+/// `secrets set` needs an existing secrets file in which to store the missing value.
 #[test]
 fn init_makes_the_first_ones_also_where_one_is_still_to_be_given() {
     let folder = Folder::new();
@@ -102,7 +102,7 @@ fn a_password_that_was_declared_since_is_added_and_the_others_stay() {
     assert_eq!(Some(after), folder.store().load().unwrap());
 }
 
-/// Another operator declared the user, applied, and has the password.
+/// Another operator has declared and applied the user, and has the password.
 #[test]
 fn a_password_that_is_in_use_is_asked_for_and_not_made_anew() {
     let folder = Folder::new().with_secrets();
@@ -118,7 +118,7 @@ fn a_password_that_is_in_use_is_asked_for_and_not_made_anew() {
     assert_eq!(folder.world().secrets.unwrap().get("postgres-app"), None);
 }
 
-/// A newer program, or a further line of the file, may read a secret that nobody needed before.
+/// A newer release or a new inventory setting may use a secret that was not needed before.
 #[test]
 fn a_component_may_come_to_read_one_more_secret() {
     let folder = Folder::new().with_secrets();
@@ -137,7 +137,8 @@ fn a_component_may_come_to_read_one_more_secret() {
     assert!(folder.world().secrets.unwrap().get("redis").is_some());
 }
 
-/// What a ledger tells of somebody who rotated and applied; whichever secret it was.
+/// The generation in a host's ledger shows that another operator has rotated a secret and applied
+/// it.
 #[test]
 fn secrets_that_are_not_the_newest_are_refused_whatever_was_rotated() {
     let folder = Folder::new().with_secrets();
@@ -159,14 +160,14 @@ fn secrets_that_are_not_the_newest_are_refused_whatever_was_rotated() {
     hint: if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts
     ");
     assert_eq!(std::fs::read(folder.store().path()).unwrap(), before);
-    // Whoever has the newer file, or what it became, goes on.
+    // The newer file and its successors are accepted.
     for newer in [turned.clone(), turned.settled().unwrap(), turned.rotated(&["etcd.root"])] {
         folder.store().replace(&newer).unwrap();
         folder.world().ensure_secrets(&given(&turned), &silent()).unwrap();
     }
 }
 
-/// A file of the second stage would bring back trust in the former authority.
+/// A secrets file from an earlier stage of the rotation would restore trust in the old CA.
 #[test]
 fn an_authority_that_was_dropped_does_not_come_back() {
     let folder = Folder::new().with_secrets();
@@ -189,7 +190,7 @@ fn an_authority_that_was_dropped_does_not_come_back() {
     }
 }
 
-/// A name that somebody wrote and misspelt must not become a new password.
+/// A misspelt secret name must not cause a new password to be generated.
 #[test]
 fn a_written_name_that_nobody_made_is_an_error_at_its_place() {
     let folder = Folder::new().with_secrets();

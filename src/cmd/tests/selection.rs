@@ -1,4 +1,4 @@
-//! Owns the tests of which hosts and resources a selection means.
+//! Tests of the hosts and resources that a selection covers.
 
 use super::Folder;
 use crate::cli::SelectArgs;

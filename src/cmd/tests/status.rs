@@ -1,4 +1,4 @@
-//! Owns the tests of `status`: troubles from made-up views.
+//! Tests of the problems that `status` reports for simulated cluster states.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,7 +18,7 @@ use crate::plan::{self, Observed};
 use crate::report::ui::Paint;
 
 pub(super) type Hosts = BTreeMap<String, Facts>;
-/// Why hosts do not answer.
+/// The unreachable hosts, each with its cause.
 pub(super) type Lost = BTreeMap<String, plan::Unreachable>;
 
 const INVENTORY: &str = r#"[cluster]
@@ -54,7 +54,7 @@ pub(super) fn world() -> World {
     load(file)
 }
 
-/// What Patroni says of itself.
+/// Returns the status that a Patroni member reports for itself.
 pub(super) fn own(name: &str, leads: bool) -> Value {
     let role = if leads { "primary" } else { "replica" };
     json!({ "state": "running", "role": role, "timeline": 3, "replication_state": "streaming",
@@ -100,7 +100,7 @@ fn facts(member: &str, vip: bool) -> Facts {
     facts
 }
 
-/// Three hosts; `change` makes something wrong.
+/// Returns the observation of three healthy hosts, after `change` has modified it.
 pub(super) fn observed(change: impl Fn(&mut Hosts, &mut Lost)) -> Observed {
     let mut all: BTreeMap<String, Facts> =
         ["n1", "n2", "n3"].map(|name| (name.to_owned(), facts(name, name == "n1"))).into();
@@ -132,7 +132,7 @@ fn a_healthy_cluster() {
     assert_eq!(status.json()["votes"]["margin"], 1);
 }
 
-/// A NAS may have two: their names matter where they differ.
+/// A NAS can run two etcd members. They are only listed by name if their states differ.
 #[test]
 fn members_of_one_host_that_are_alike_are_counted() {
     let world = load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
@@ -197,7 +197,7 @@ fn each_trouble_is_named() {
     assert_eq!(said, "etcd is not formed; PostgreSQL is not formed; nobody carries the VIP 10.0.0.200");
 }
 
-/// The services of a component that has no group.
+/// Covers the services of a component that has no group.
 #[test]
 fn a_service_is_well_that_runs_and_passes_its_check() {
     let dir = tempfile::tempdir().unwrap();

@@ -1,5 +1,5 @@
-//! Owns the tests of what `status` says of Kubernetes' nodes, and of the ingress: who has its
-//! address, and how long its certificate is good.
+//! Tests of `status` for Kubernetes nodes and the ingress: the holder of its VIP and the expiry of
+//! its certificate.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -32,7 +32,7 @@ fn inventory(certificate: &str) -> String {
     )
 }
 
-/// Three servers and an agent. Of what all say, `change` makes something else.
+/// Returns the status of three servers and an agent, after `change` has modified each host's facts.
 fn seen(certificate: &str, away: &[&str], change: impl Fn(&mut KubernetesFact, &mut Facts)) -> Status {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cluster.toml");
@@ -64,7 +64,7 @@ fn seen(certificate: &str, away: &[&str], change: impl Fn(&mut KubernetesFact, &
     let lost = |name: &&str| ((*name).to_owned(), Unreachable::from("no answer".to_owned()));
     let observed = Observed::new(answer.collect(), away.iter().map(lost).collect::<BTreeMap<_, _>>(), NOW);
     let mut status = status(&load(file), &observed);
-    // Whether pods run is another test's matter.
+    // Pod health is covered by other tests.
     status.services.clear();
     status.unknown.retain(|said| !said.contains("on Kubernetes"));
     status
@@ -99,7 +99,7 @@ fn all_is_well() {
     assert_eq!(status.json()["ingress_certificate"]["days_left"], 60);
 }
 
-/// What is wrong, and what is not known.
+/// Returns the problems and the unknowns of a status, each joined into one string.
 fn found(status: &Status) -> [String; 2] {
     [status.troubles.join("; "), status.unknown.join("; ")]
 }
@@ -144,7 +144,7 @@ fn what_nobody_said_is_neither_well_nor_broken() {
     who carries the VIP 10.0.0.100 is not known
     how long the certificate of the ingress is good is not known
     ");
-    // Kubernetes needs most of a minute to see that a node is gone.
+    // Kubernetes takes almost a minute to notice that a node is down.
     let status = seen("self-signed", &["n2", "n4"], ends_in(60));
     insta::assert_snapshot!(status.text(Paint::default()), @"
     HOST       K3S

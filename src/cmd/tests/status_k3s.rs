@@ -1,4 +1,4 @@
-//! Owns the tests of what `status` says of K3s.
+//! Tests of `status` for K3s servers.
 
 use super::load;
 use crate::cmd::status::status;
@@ -8,7 +8,7 @@ use crate::facts::{Fact, Facts, Interface};
 use crate::plan::Observed;
 use crate::report::ui::Paint;
 
-/// The lab's three servers, each changed by `change`.
+/// Returns the status text for the lab's three servers, after `change` has modified each.
 fn told(change: impl Fn(&str, &mut EtcdFact)) -> String {
     let world = load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab-k3s.toml").into());
     let row = |name: &str| EtcdRow { id: name.into(), name: name.into(), ..EtcdRow::default() };

@@ -1,4 +1,4 @@
-//! Owns the tests of what `status` says of hosts that could not be looked at.
+//! Tests of `status` for hosts that could not be probed.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,8 @@ use crate::inventory::Host;
 use crate::plan::Observed;
 use crate::report::ui::Paint;
 
-/// n1, which leads, could not be looked at; what n2 heard of it.
+/// Returns an observation in which the leader, n1, is unreachable. The arguments are n2's peer
+/// probes of n1, of the VIP and of the leader lock.
 fn without_first(heard: Option<&PeerFact>, address: Option<&PeerFact>, locks: &[u64]) -> Observed {
     observed(|all, away| {
         all.remove("n1");
@@ -113,7 +114,7 @@ fn a_leader_that_answers_nobody_is_one_no_more() {
     assert_eq!(status.json()["patroni_leader"]["ago"], "8 s ago");
 }
 
-/// Two that answer are asked of the third, of the address, and of the leader's lock.
+/// The two reachable hosts probe the third host, the VIP and the leader lock.
 #[test]
 fn hosts_that_answer_are_asked_about_the_one_that_does_not() {
     let world = world();
