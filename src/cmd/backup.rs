@@ -1,4 +1,4 @@
-//! Owns `backup list`, and who else does the rest of `backup`. Must not know how they are made.
+//! The `backup` command. Implements `backup list` and dispatches the other subcommands.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,6 +36,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result
     }
 }
 
+/// Prints the backups and recoverable ranges of each instance. Returns `Exit::Differs` if an
+/// instance has no backup.
 fn show(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
     if names.is_empty() {
         return Ok(Exit::Clean);
@@ -57,7 +59,8 @@ fn show(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
     Ok(if lacking { Exit::Differs } else { Exit::Clean })
 }
 
-/// Reads the catalog on the first host that can: a member, or else the repository host.
+/// Reads the backup catalog on the first host that can access it, trying the instance's members
+/// before the repository host.
 async fn read_catalog(world: &World, instance: &Instance, names: &[&str]) -> Result<Catalog, Failure> {
     let mut hosts: Vec<_> = world.hosts.iter().filter(|host| names.contains(&host.name.as_str())).collect();
     hosts.sort_by_key(|host| !instance.runs_on(host));
@@ -75,7 +78,8 @@ async fn read_catalog(world: &World, instance: &Instance, names: &[&str]) -> Res
     Err(failure)
 }
 
-/// The files of `[dumps]`, which each host has of its own.
+/// Prints the dump files that `[dumps]` keeps on each host. Returns `Exit::Differs` if a host has
+/// none.
 fn files(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
     let mut lacking = false;
     for name in names {
@@ -94,7 +98,8 @@ fn with_role<'w>(world: &'w World, role: &str) -> Vec<&'w str> {
     world.hosts.iter().filter(|host| host.has(role)).map(|host| host.name.as_str()).collect()
 }
 
-/// Hosts that know the repository.
+/// Returns the hosts with access to the backup repository, or an error if backups are not
+/// configured.
 pub(super) fn with_backups<'w>(world: &'w World, globals: &Globals) -> Result<Vec<&'w str>, Failure> {
     let names = with_role(world, "backup");
     if names.is_empty() {
@@ -123,7 +128,7 @@ async fn list(ui: &Ui, world: &World, names: &[&str]) -> Result<Vec<Backups>, Fa
     Err(causes.fold(Failure::new(reason, "cannot read the backup repository"), Failure::hint))
 }
 
-/// What one host says.
+/// Runs a read-only query on one host and returns its output.
 async fn ask(ui: &Ui, world: &World, name: &str, question: &str) -> Result<String, Failure> {
     let asks = [question.to_owned()].into();
     let needs = BTreeMap::from([(name.to_owned(), Needs { asks, ..Needs::default() })]);

@@ -1,5 +1,6 @@
-//! Owns what takes long with backups: `now`, `verify` and `expire`. Must not know how a host
-//! does it: `[backup]` put a script there.
+//! The long-running backup commands: `backup now`, `backup verify` and `backup expire`.
+//!
+//! The work is done on the hosts, by units and a script that `[backup]` installs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,11 +17,12 @@ use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Output};
 
-/// Terabytes over a slow line.
+/// The timeout of a backup operation, long enough for terabytes over a slow link.
 const LONG: Duration = Duration::from_hours(48);
 const BEGIN: Duration = Duration::from_mins(1);
 const VERIFY: &str = "verify";
 
+/// Verifies all backups. Returns `Exit::Differs` if any is damaged.
 pub(super) fn verify(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
     let all = block_on(care(ui, world, names, VERIFY))??;
     for Care { name, told } in &all {
@@ -36,6 +38,7 @@ pub(super) fn verify(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
     Ok(Exit::Differs)
 }
 
+/// Removes expired backups and prints which were removed.
 pub(super) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
     for Care { name, told } in block_on(care(ui, world, names, "expire"))?? {
         ui.json(&json!({ "type": "expired", "name": name, "removed": told }))?;
@@ -45,8 +48,10 @@ pub(super) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
     Ok(Exit::Clean)
 }
 
-/// One host makes it: where they are kept, or whoever leads. On others the unit skips itself.
-/// It goes on where nobody waits for it any more.
+/// Starts a backup of the given `kind` (`full` or `diff`) and waits for it to finish.
+///
+/// The unit is started on every host, but only the repository host or the primary takes the backup;
+/// the others skip it. The backup continues if hacluster stops waiting.
 pub(super) async fn now(ui: &Ui, world: &World, names: &[&str], kind: &str) -> Result<(), Failure> {
     let reached = reached(ui, world, names).await?;
     require_repository_host(world, &reached)?;
@@ -69,7 +74,8 @@ pub(super) async fn now(ui: &Ui, world: &World, names: &[&str], kind: &str) -> R
     Ok(())
 }
 
-/// What those hosts say that make backups now.
+/// Runs the maintenance action `verb` and returns the results of the hosts that currently take
+/// backups.
 async fn care(ui: &Ui, world: &World, names: &[&str], verb: &str) -> Result<Vec<Care>, Failure> {
     let mut all = Vec::new();
     let reached = reached(ui, world, names).await?;
@@ -78,7 +84,7 @@ async fn care(ui: &Ui, world: &World, names: &[&str], verb: &str) -> Result<Vec<
         let work = Work { host, what: &format!("backup {verb}") };
         let output = work.run(ui, link, &cares(verb)).await?;
         let said = Care::read(&output.stdout_text());
-        // What is spoiled makes `verify` end badly, too.
+        // `verify` also exits with an error if it finds a corrupt backup, which is a result.
         if !output.success() && (verb != VERIFY || said.is_empty()) {
             return Err(work.failed(&output.complaint()));
         }
@@ -116,7 +122,7 @@ async fn reached(
     Ok(reached?.ok)
 }
 
-/// What a host does for hours, in view.
+/// A long-running backup operation on one host, shown with a progress line.
 struct Work<'w> {
     host: &'w str,
     what: &'w str,

@@ -1,5 +1,7 @@
-//! Owns `drift-check`: hosts against what was last applied and against the
-//! configuration. Holds probers only; needs no secrets and makes none.
+//! The `drift-check` command, which compares the hosts with the last apply and with the current
+//! configuration.
+//!
+//! The check is read-only. It works without the secrets and never generates any.
 
 use std::time::Instant;
 
@@ -139,7 +141,8 @@ fn check(ui: &Ui, globals: &Globals, args: &DriftCheckArgs, vault: Vault) -> Res
     Ok(Checked::Report(Box::new(report)))
 }
 
-/// What could not be read makes the result partial, as a host that is away does.
+/// Returns the exit status for the findings. An unreadable resource makes the result incomplete, so
+/// it counts like an unreachable host.
 pub(super) fn exit(report: &DriftReport) -> Exit {
     let when = |list: &[Finding], exit: Exit| if list.is_empty() { Exit::Clean } else { exit };
     let unwell = if report.unwell.is_empty() { Exit::Clean } else { Exit::Differs };
@@ -149,7 +152,7 @@ pub(super) fn exit(report: &DriftReport) -> Exit {
         .max(when(&report.unreadable, Exit::Unreachable))
 }
 
-/// The plan, sorted by cause.
+/// Builds the report by classifying each planned change as drift, pending or unreadable.
 pub(super) fn judge(
     world: &World,
     plan: &Plan,
@@ -168,7 +171,7 @@ pub(super) fn judge(
         ..DriftReport::default()
     };
     let blame = Blame::new(world, observed);
-    // What is as it should be needs no ledger, and those are large.
+    // Skip unchanged resources, so that the large ledgers are only parsed if necessary.
     let same = |a: &&Assessment| a.change.is_none() && !a.lacks_secrets;
     for assessment in plan.assessments.iter().filter(covers).filter(|a| !same(a)) {
         let ledger = observed.ledger(&assessment.host);
@@ -200,7 +203,7 @@ fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> Finding {
     Finding { id: assessment.id.to_string(), host: assessment.host.to_string(), what, why, diff: None }
 }
 
-/// Files of others that set units of ours otherwise.
+/// Returns a finding for each unmanaged file that overrides a managed unit.
 fn others(world: &World, observed: &Observed, selection: &Selection) -> Vec<Finding> {
     let found = ownership::others(world, observed).into_iter();
     let chosen = found.filter(|(index, host, _)| selection.covers(&world.resources[*index], host));
@@ -214,7 +217,7 @@ fn others(world: &World, observed: &Observed, selection: &Selection) -> Vec<Find
     chosen.map(say).collect()
 }
 
-/// Restarts and reloads that hosts owe: pending, because an apply was cut.
+/// Returns the restarts and reloads that an interrupted apply left pending.
 fn debts(world: &World, observed: &Observed, selection: &Selection) -> Vec<Finding> {
     let chosen = |host: &str, unit: &str| {
         let is = |resource: &&Resource| match &resource.kind {
@@ -236,7 +239,7 @@ fn debts(world: &World, observed: &Observed, selection: &Selection) -> Vec<Findi
     observed.facts.iter().flat_map(of_host).collect()
 }
 
-/// Servers that run with older settings or older programs than they have.
+/// Returns the services that still run with outdated settings or binaries.
 fn restarts(plan: &Plan, observed: &Observed) -> impl Iterator<Item = Finding> {
     let says =
         |w: Waiting| format!("{} {} -> {}", w.setting, value(&w.setting, &w.from), value(&w.setting, &w.to));
@@ -252,7 +255,7 @@ fn restarts(plan: &Plan, observed: &Observed) -> impl Iterator<Item = Finding> {
     })
 }
 
-/// What a reader must know to judge the result.
+/// Returns notes on orphaned resources and on the limits of this check.
 fn remarks(world: &World, plan: &Plan, observed: &Observed) -> Vec<String> {
     let mut remarks = kept(plan);
     let blind = plan.assessments.iter().filter(|assessment| assessment.lacks_secrets).count();

@@ -104,7 +104,7 @@ impl Job {
     }
 }
 
-/// The absolute directories of `path`, each once.
+/// Returns `path` without relative or duplicate directories, or a default if none remain.
 fn search_path(path: &str) -> String {
     let mut directories: Vec<&str> = Vec::new();
     for directory in path.split(':').filter(|directory| directory.starts_with('/')) {

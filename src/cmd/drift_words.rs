@@ -1,5 +1,4 @@
-//! Owns the clauses of `drift-check` about one resource. Must not know hosts, nor what
-//! is drift and what is pending.
+//! The clauses that `drift-check` prints about one resource.
 
 use super::shown::shown;
 use super::world::World;
@@ -10,7 +9,7 @@ use crate::resource::{
 };
 use crate::veil::veil;
 
-/// How the host moved.
+/// Describes how the resource on the host differs from the last apply.
 pub(super) fn drifted(world: &World, assessment: &Assessment, ledger: Option<&Ledger>) -> Vec<String> {
     match &assessment.change {
         Change::Create(_) if assessment.have.is_none() => return vec!["is gone".to_owned()],
@@ -25,7 +24,7 @@ pub(super) fn drifted(world: &World, assessment: &Assessment, ledger: Option<&Le
         (name, to) => format!("{name} is {to}, was applied as {}", field.from),
     };
     let moved = ledger.map(|ledger| moved(assessment, ledger)).unwrap_or_default();
-    // What was never applied, and stands there.
+    // Fields that exist on the host but were never applied.
     let last = ledger.and_then(|ledger| ledger.resources.get(&*assessment.id));
     let applied = |field: &&Field| last.is_some_and(|last| last.contains_key(&field.name));
     let added = assessment.change.fields().iter().filter(|field| field.to.is_empty() && !applied(field));
@@ -36,7 +35,7 @@ pub(super) fn drifted(world: &World, assessment: &Assessment, ledger: Option<&Le
     moved.iter().filter(setup).map(|field| say(&shown(world, field))).chain(live).chain(added).collect()
 }
 
-/// What an apply would do.
+/// Describes what an apply would do to the resource.
 pub(super) fn wanted(world: &World, assessment: &Assessment) -> Vec<String> {
     let say = |field: &Field| match field.name.as_str() {
         READ => format!("{READ} {}", field.from),
@@ -56,7 +55,7 @@ pub(super) fn wanted(world: &World, assessment: &Assessment) -> Vec<String> {
     }
 }
 
-/// How a unit that runs differs from what is wanted now.
+/// Describes how a running unit differs from its desired state.
 fn runs(world: &World, have: &Fields, kind: &Kind) -> Vec<String> {
     let want = kind.manage().want().unwrap_or_default();
     let differs = |(name, from): (&String, &String)| {

@@ -1,5 +1,4 @@
-//! Owns `drill`: a fault on purpose, and what became of the database meanwhile. Must not know
-//! how a fault is made.
+//! The `drill` command, which injects a fault and measures its effect on database writes.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -21,13 +20,13 @@ use crate::inventory::Host;
 use crate::report::drill::{self as report, Course, Drill, Proof};
 use crate::report::ui::Ui;
 
-/// For one command on a host.
+/// The timeout for one command on a host.
 const SHORT: Duration = Duration::from_mins(1);
-/// Seconds in which all has to be well, before the fault and after it.
+/// The number of seconds for which the cluster must stay healthy, before and after the fault.
 const CALM: f64 = 5.0;
-/// Seconds until members write at first, and until all is well again: machines may take minutes
-/// to start.
+/// The number of seconds to wait for the members' first successful writes.
 const FIRST: f64 = 60.0;
+/// The number of seconds to wait for recovery. A machine can take minutes to boot.
 const LAST: f64 = 1200.0;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DrillArgs) -> Result<Exit, Failure> {
@@ -57,7 +56,8 @@ async fn carry_out(ui: &Ui, world: &World, fault: Fault, confirm: Option<&str>) 
     ui.say(&scenario.says())?;
     consent::name(ui, world.name(), confirm)?;
     let hosts = FreeHosts { links: reached.ok, command: "drill" };
-    // Afterwards they have to be free: the keeper of votes waits while somebody has the lock.
+    // Do not hold the lock during the drill: the service that repairs the etcd quorum waits while a
+    // host is locked.
     hosts.check().await?;
     hosts.run(&scenario.leader.name, &drill::sql(drill::BEGIN, scenario.port()), SHORT).await?;
     let mut members = hosts.links.clone();
@@ -81,15 +81,16 @@ async fn carry_out(ui: &Ui, world: &World, fault: Fault, confirm: Option<&str>) 
     })
 }
 
+/// The result of injecting a fault and waiting for recovery.
 struct Ended {
-    /// When the fault was made.
+    /// The time of the fault, in seconds on the listener's clock.
     at: f64,
-    /// All members are well again.
+    /// Whether all members became healthy again.
     whole: bool,
     proof: Option<Proof>,
 }
 
-/// Makes the fault and waits for its end.
+/// Injects the fault and waits for the cluster to recover.
 async fn hurt(
     ui: &Ui,
     hosts: &FreeHosts,
@@ -116,7 +117,8 @@ async fn hurt(
     Ok(Ended { at, whole: calm(listener, LAST).await, proof })
 }
 
-/// With the last that a member said of its writes.
+/// Returns the error for a cluster that is not writable before the fault, with the last write error
+/// as a hint.
 fn restless(listener: &Listener) -> Failure {
     let said = listener.said();
     let mut errors = said.iter().rev();
@@ -125,7 +127,7 @@ fn restless(listener: &Listener) -> Failure {
     why.into_iter().fold(Failure::new(Reason::Host, message), Failure::hint)
 }
 
-/// Whether all is well within some seconds.
+/// Waits up to `within` seconds for the cluster to be stably healthy, and returns whether it is.
 async fn calm(listener: &Listener, within: f64) -> bool {
     let end = listener.now() + within;
     while listener.now() < end {
@@ -138,7 +140,7 @@ async fn calm(listener: &Listener, within: f64) -> bool {
     false
 }
 
-/// What witnesses wrote and is there, wherever the leader is now.
+/// Returns the numbers of the drill's rows that exist on the current primary.
 async fn rows(ui: &Ui, world: &World) -> Result<HashSet<u64>, Failure> {
     let (reached, observed) = reach::everyone(ui, world, &status::group_needs(world)).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);

@@ -1,5 +1,5 @@
-//! Owns the drills of backups: whether a moment of now comes back, and whether somebody notices a
-//! spoiled file. Must not know how writes went meanwhile.
+//! The backup drills: a point-in-time recovery test, and a test that verification detects a corrupt
+//! backup.
 
 use std::collections::HashSet;
 use std::time::{Duration, Instant};
@@ -15,15 +15,15 @@ use crate::error::Failure;
 use crate::exec::Listener;
 use crate::report::drill::{Course, Proof};
 
-/// Enough for terabytes over a slow link.
+/// The timeout for reading or restoring a backup, long enough for terabytes over a slow link.
 const COPY: Duration = Duration::from_hours(48);
 const SHORT: Duration = Duration::from_mins(2);
-/// So long rows are written before the moment, and after it.
+/// How long rows are written before the restore point, and again after it.
 const APART: Duration = Duration::from_secs(8);
-/// Seconds from the begin of a write to its end.
+/// The longest time, in seconds, from the start of a write to its acknowledgement.
 const WRITE: f64 = 5.0;
 
-/// None for faults that are not about backups.
+/// Runs the backup test of the scenario, or returns `None` if its fault does not involve backups.
 pub(super) async fn prove(
     hosts: &FreeHosts,
     listener: &Listener,
@@ -36,7 +36,9 @@ pub(super) async fn prove(
     })
 }
 
-/// The first line names the backup, and the others are what was found.
+/// Simulates a corrupt backup and checks that verification reports it.
+///
+/// The script prints the backup's label on the first line, followed by the verification results.
 async fn corrupt(hosts: &FreeHosts, scenario: &Scenario<'_>) -> Result<Proof, Failure> {
     let (folder, name) = scenario.backups();
     let said = hosts.run(&scenario.hit[0].name, &spoiled(&folder, &name), COPY).await?;
@@ -53,6 +55,7 @@ fn noticed(backup: &str, found: &[Care]) -> Proof {
     Proof { holds: told.is_some(), says }
 }
 
+/// Creates a restore point while rows are being written, restores to it, and checks the rows.
 async fn restore(hosts: &FreeHosts, listener: &Listener, scenario: &Scenario<'_>) -> Result<Proof, Failure> {
     let (leader, port) = (&scenario.leader.name, scenario.port());
     let point = format!("hacluster_drill_{}", jiff::Timestamp::now().as_second());
@@ -71,7 +74,8 @@ async fn restore(hosts: &FreeHosts, listener: &Listener, scenario: &Scenario<'_>
     Ok(came_back(host, &course, (from, to), &there, begun.elapsed().as_secs()))
 }
 
-/// What was acknowledged before the moment has to be there, and nothing that began later.
+/// Checks that the restore has every row acknowledged before the restore point, and none whose
+/// write began after it.
 fn came_back(host: &str, course: &Course, point: (f64, f64), there: &HashSet<u64>, took: u64) -> Proof {
     let before: Vec<u64> = course.numbers(0.0, point.0).collect();
     let lost = before.iter().filter(|number| !there.contains(number)).count();

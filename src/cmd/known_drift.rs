@@ -1,5 +1,4 @@
-//! Owns which drift may stay for a while: what `[[drift.known]]` names, until its day. Must
-//! not know how drift is found or shown.
+//! Applies the `[[drift.known]]` entries, which accept specific drift until an expiry date.
 
 use std::mem::take;
 
@@ -8,8 +7,9 @@ use crate::report::drift::{DriftReport, Finding};
 use crate::report::problems::line_of;
 use crate::wildcard::matches;
 
-/// Sets apart what is known on `today`. `whole`: everything was looked at, so an entry that
-/// means nothing is told.
+/// Moves drift that an entry accepts on `today` from `report.drift` to `report.known`.
+///
+/// If `is_complete` is set, every resource was checked, so entries that match nothing are reported.
 pub(super) fn set_apart(report: &mut DriftReport, inventory: &Inventory, today: &Date, whole: bool) {
     let known = &inventory.drift.known;
     let idle =
@@ -21,7 +21,7 @@ pub(super) fn set_apart(report: &mut DriftReport, inventory: &Inventory, today: 
     let remarks: Vec<String> = idle.filter(|_| whole).map(remark).collect();
     report.remarks.extend(remarks);
     for mut drift in take(&mut report.drift) {
-        // The entry that lasts longest counts.
+        // If several entries match, the one that expires last applies.
         let entry = known.iter().filter(|one| means(one, &drift)).max_by_key(|one| &one.until);
         let Some(KnownDrift { reason, until, .. }) = entry else {
             report.drift.push(drift);
@@ -41,7 +41,8 @@ fn also(why: &str, more: &str) -> String {
     if why.is_empty() { more.to_owned() } else { format!("{why}; {more}") }
 }
 
-/// By its id, by kind and name, or by its name alone: a path.
+/// Returns whether the entry matches the finding's full id, its `kind:name`, or its name alone
+/// (such as a path).
 fn means(one: &KnownDrift, drift: &Finding) -> bool {
     let label = drift.label();
     let name = label.split_once(':').map_or(label, |(_, name)| name);
