@@ -1,5 +1,6 @@
-//! Owns the look around before an address that moves is taken: whether somebody
-//! else has it or its VRRP id. Asks hosts read-only. Must not know how they look.
+//! Preflight check that no other machine on the LAN uses a VIP or its VRRP router ID.
+//!
+//! The check runs before keepalived first assigns the VIP, and uses read-only probes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,20 +11,21 @@ use crate::inventory::{Host, VirtualRouter};
 use crate::plan::{Assessment, Observed};
 use crate::transport::Prober;
 
-/// Whoever has this role takes addresses.
+/// The role, and the playbook, of the hosts that can hold a VIP.
 const ROLE: &str = "keepalived";
 
-/// What was found, sentences.
+/// The result of the check, as messages for the user.
 #[derive(Debug, Default)]
 pub(super) struct Strangers {
-    /// What stands against any change.
+    /// Conflicts that block the apply.
     pub(super) refusals: Vec<String>,
-    /// What could not be looked at.
+    /// Warnings that the LAN could not be probed.
     pub(super) remarks: Vec<String>,
 }
 
-/// Looks for seconds, and only where an address is to be taken that none of ours
-/// has yet.
+/// Probes the LAN for machines that use one of the cluster's VIPs or VRRP router IDs.
+///
+/// The probe takes several seconds, so it only runs for VIPs that no cluster host holds yet.
 pub(super) async fn look<'a>(
     world: &World,
     observed: &Observed,
@@ -41,7 +43,8 @@ pub(super) async fn look<'a>(
     judge(world, &routers, &probed.ok)
 }
 
-/// Those that would come to a host of ours and are on none.
+/// Returns the virtual routers whose VIP no host holds yet, or none if the plan does not change
+/// keepalived.
 fn taken<'a>(
     world: &World,
     observed: &Observed,
@@ -63,8 +66,11 @@ fn members(world: &World) -> impl Iterator<Item = &Host> {
     world.hosts.iter().filter(|host| host.has(ROLE))
 }
 
-/// A member may have it all the same: one that does not answer us, or one that took
-/// it over since it was read. Then its own address has the same MAC.
+/// Returns the LAN probe for each keepalived host.
+///
+/// The probe also resolves the hosts' own addresses. A host may hold the VIP without our knowledge,
+/// because it is unreachable or took over after the facts were gathered. Its own address then has
+/// the same MAC as the VIP.
 fn needs(world: &World, observed: &Observed, routers: &[VirtualRouter]) -> BTreeMap<String, Needs> {
     let moving = routers.iter().map(|router| router.address);
     let addresses: Vec<String> =
@@ -101,7 +107,7 @@ fn judge(world: &World, routers: &[VirtualRouter], facts: &BTreeMap<String, Fact
     found
 }
 
-/// Somebody else answers for the address.
+/// Returns a message if a machine outside the cluster answers ARP requests for the VIP.
 fn owner(world: &World, router: &VirtualRouter, heard: &BTreeMap<&str, &LanFact>) -> Option<String> {
     let address = router.address.to_string();
     let ours: BTreeSet<String> = members(world).map(|host| host.address.to_string()).collect();
@@ -118,7 +124,8 @@ fn owner(world: &World, router: &VirtualRouter, heard: &BTreeMap<&str, &LanFact>
     ))
 }
 
-/// Somebody else sends adverts with its id.
+/// Returns a message if a machine outside the cluster sends VRRP advertisements with the same
+/// router ID.
 fn same_id(world: &World, router: &VirtualRouter, heard: &BTreeMap<&str, &LanFact>) -> Option<String> {
     let id = router.id;
     let own: BTreeSet<String> = world.hosts.iter().map(|host| host.address.to_string()).collect();
@@ -127,7 +134,8 @@ fn same_id(world: &World, router: &VirtualRouter, heard: &BTreeMap<&str, &LanFac
     let (_, other) = strange().next()?;
     let (address, mac) = (&other.address, &other.mac);
     let from = listed(strange().map(|(host, _)| host));
-    // Only that of the database can be chosen; the other one is the end of its address.
+    // Only the database VIP has a configurable router ID. The other ID is the last octet of the
+    // VIP.
     let (cure, path) = match router.name {
         "database" => ("router_id (1 to 255)", "vip.router_id".to_owned()),
         name => (name, router.path()),
@@ -143,7 +151,8 @@ fn listed<'h>(hosts: impl Iterator<Item = &'h str>) -> String {
     hosts.collect::<BTreeSet<&str>>().into_iter().collect::<Vec<_>>().join(", ")
 }
 
-/// ` (cluster.toml:31)`, where it is written.
+/// Returns the location of an inventory key as ` (cluster.toml:31)`, or an empty string if it has
+/// none.
 fn place(world: &World, path: &str) -> String {
     let place = world.inventory.place_of(path);
     place.map(|place| format!(" ({})", crate::report::problems::line_of(&place))).unwrap_or_default()
@@ -178,7 +187,7 @@ mod tests {
 
     const VIP: &str = "192.168.15.200";
 
-    /// node3 does not answer.
+    /// Assesses the LAN scans of node1, node2 and nas. node3 is unreachable.
     fn judged(dir: &tempfile::TempDir, seen: [Option<Fact<LanFact>>; 3]) -> Strangers {
         let world = world(dir);
         let names = ["node1", "node2", "nas"].into_iter();
@@ -206,7 +215,7 @@ mod tests {
     #[test]
     fn whose_it_is_by_right_is_no_stranger() {
         let dir = tempfile::tempdir().unwrap();
-        // One that is away, and one that took it over a moment ago.
+        // The VIP is held by an unreachable host, and by a host that has just taken it over.
         let ours = [(VIP, "aa"), ("192.168.15.103", "aa"), (VIP, "bb"), ("192.168.15.101", "bb")];
         let found =
             judged(&dir, [Some(lan(&ours, &[(200, "192.168.15.103"), (7, "192.168.15.7")])), None, None]);

@@ -1,5 +1,7 @@
-//! Owns which changed values of the inventory make a resource another than was applied: each
-//! is tried as it was. Must not know how they are shown.
+//! Finds the inventory values that cause a planned change.
+//!
+//! Each value that differs from the last apply is reverted in turn, and the playbooks are expanded
+//! again. A value is a cause if reverting it changes the resource's desired state.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -16,14 +18,15 @@ use crate::plan::{Assessment, Observed, reason};
 use crate::report::problems::line_of;
 use crate::resource::{Fields, ResolveError};
 
-/// Most steps that are made for trials: a second's work or two. Past them a template's names
-/// tell.
+/// The total number of steps that may be expanded for reverted inventories, about one or two
+/// seconds of work. Beyond it, causes are inferred from the variables that a step reads.
 const STEPS: usize = 40_000;
 
-/// Values that are named; more are counted.
+/// The number of causes that are listed by name. The rest are only counted.
 const NAMED: usize = 4;
 
-/// What the file says now, and what its steps would be with older values.
+/// Explains planned changes by comparing the current inventory with copies that have values
+/// reverted.
 #[derive(Debug)]
 pub(super) struct Blame<'a> {
     world: &'a World,
@@ -32,7 +35,7 @@ pub(super) struct Blame<'a> {
     tried: RefCell<BTreeMap<String, Option<Rc<Former>>>>,
 }
 
-/// The file with a value as it was.
+/// A copy of the inventory with some values reverted, and the steps that it expands to.
 #[derive(Debug)]
 struct Former {
     flat: Flat,
@@ -44,7 +47,7 @@ impl<'a> Blame<'a> {
         Self { world, observed, flat: world.flat_inventory(), tried: RefCell::default() }
     }
 
-    /// One clause that says why something is to be changed.
+    /// Returns a clause that explains why the resource will change.
     pub(super) fn reason(&self, assessment: &Assessment, ledger: Option<&Ledger>) -> String {
         let place = |path: &str| self.world.inventory.place_of(path).map(|place| line_of(&place));
         let say = |path: &String| match place(path) {
@@ -60,14 +63,15 @@ impl<'a> Blame<'a> {
         reason(assessment, ledger, &causes)
     }
 
-    /// Paths of the values because of which it is to be another than `ledger` says.
+    /// Returns the paths of the inventory values that make the resource differ from the state in
+    /// `ledger`.
     fn causes(&self, assessment: &Assessment, ledger: &Ledger) -> Vec<String> {
         let mut moved = moved(&ledger.inventory, &self.flat);
-        // An older program did not know it, and nobody wrote it: it was never another.
+        // Skip defaults that an older release did not record: the user has not changed them.
         moved.retain(|one| one.before.is_some() || self.world.inventory.written(&one.path).is_some());
         let read = reads(self.world, assessment.index);
         let named = |one: &Moved| read.iter().any(|name| within(&one.path, name) || within(name, &one.path));
-        // A name with a dot that is not written any more may not be found again.
+        // Reverting can miss a removed key whose name contains a dot, so check that it took effect.
         let taken =
             |one: &Moved, former: &Former| !self::moved(&ledger.inventory, &former.flat).contains(one);
         let differs = |one: &&Moved| match self.former(std::slice::from_ref(*one)) {
@@ -77,7 +81,7 @@ impl<'a> Blame<'a> {
             _ => named(one),
         };
         let mut causes: Vec<&Moved> = moved.iter().filter(differs).collect();
-        // Two values may do together what neither does alone.
+        // Several values together may cause a change that none of them causes alone.
         if causes.is_empty()
             && self.former(&moved).and_then(|all| self.differs(assessment, &all)) == Some(true)
         {
@@ -87,7 +91,7 @@ impl<'a> Blame<'a> {
         causes.iter().filter(|one| !derived(one)).map(|one| one.path.clone()).collect()
     }
 
-    /// A value that nobody wrote: it moved because the other one did.
+    /// Returns whether `change` is a derived default that only changed because `other` did.
     fn follows(&self, one: &Moved, other: &Moved, ledger: &Ledger) -> bool {
         let back = |value: &Moved, with: &Moved| {
             let former = self.former(std::slice::from_ref(with));
@@ -96,14 +100,15 @@ impl<'a> Blame<'a> {
         one != other && back(one, other) && !back(other, one)
     }
 
-    /// Whether its step would be another; `None` where that cannot be told.
+    /// Returns whether the step's desired state differs under the reverted inventory, or `None` if
+    /// that cannot be determined.
     fn differs(&self, assessment: &Assessment, former: &Former) -> Option<bool> {
         let Some(step) = former.steps.get(&*assessment.id) else { return Some(true) };
         let facts = self.observed.facts.get(&*assessment.host)?;
         let now = self.wanted(&self.world.resources[assessment.index], facts).ok()?;
         match self.wanted(step, facts) {
             Ok(wanted) => Some(wanted != now),
-            // It says itself that the value does not fit this host.
+            // The template rejects the old value for this host, so the value matters.
             Err(ResolveError::Render(_)) => Some(true),
             Err(_) => None,
         }
@@ -115,7 +120,8 @@ impl<'a> Blame<'a> {
         Ok(kind.manage().want())
     }
 
-    /// The file with these values as they were; `None` where it does not take them.
+    /// Returns the cached inventory with `values` reverted, or `None` if it is invalid or the
+    /// expansion budget is spent.
     fn former(&self, values: &[Moved]) -> Option<Rc<Former>> {
         let key = format!("{values:?}");
         if let Some(known) = self.tried.borrow().get(&key) {
@@ -137,7 +143,7 @@ impl<'a> Blame<'a> {
     }
 }
 
-/// `path` is `table`, or stands in it.
+/// Returns whether `path` is `table` or a key or element inside it.
 fn within(path: &str, table: &str) -> bool {
     path.strip_prefix(table).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
@@ -154,7 +160,8 @@ mod tests {
         load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into())
     }
 
-    /// Ledgers hold values with their defaults: each must read as what it is.
+    /// Ledgers store values including defaults, so setting any of them explicitly must change
+    /// nothing.
     #[test]
     fn every_value_can_be_written_back() {
         let world = lab();
@@ -166,7 +173,8 @@ mod tests {
         }
     }
 
-    /// What is said of a step on an empty host, whose last apply was with `edits`.
+    /// Returns the causes reported for step `id` on an empty host that was last applied with
+    /// `edits`.
     fn causes(id: &str, edits: &[(&str, Json)]) -> Vec<String> {
         let world = lab();
         let mut ledger = Ledger::new("lab", "salt".into());
@@ -198,7 +206,7 @@ mod tests {
         assert_eq!(causes("node1/file:/etc/security/limits.d/60-hacluster.conf", &edits), [""; 0]);
     }
 
-    /// It cannot be tried, and its template names the table it was in.
+    /// Such a key cannot be reverted, so it is found through the table that the template reads.
     #[test]
     fn a_name_with_a_dot_that_went_is_named_too() {
         let edits = [("postgres.parameters", serde_json::json!({ "pg_stat_statements.max": 7000 }))];

@@ -1,5 +1,6 @@
-//! Owns where data is about to lie for the first time: on a disk that lasts and that is there.
-//! Must not ask hosts itself.
+//! Preflight check that each new data directory is on persistent storage that is mounted.
+//!
+//! This module builds the probe script and assesses its output; the caller runs the probe.
 
 use super::world::World;
 use crate::facts::{Fact, Facts};
@@ -7,8 +8,8 @@ use crate::plan::Observed;
 use crate::resource::{Directory, Kind};
 use crate::shell::words;
 
-/// A line for each folder: the file system it would be on, itself, and a mount point of
-/// /etc/fstab above it where nothing is mounted.
+/// A script that prints one line for each directory: the type of the file system that would hold
+/// it, its path, and the mount point above it in /etc/fstab if that is not mounted.
 const ASK: &str = r#"for folder; do
     there=$folder
     while [ ! -d "$there" ]; do there=${there%/*} there=${there:-/}; done
@@ -17,16 +18,18 @@ const ASK: &str = r#"for folder; do
     printf '%s %s %s\n' "$(stat -f -c %T -- "$there")" "$folder" "$point"
 done"#;
 
-/// A folder for data where nobody's data lies yet.
+/// A data directory that does not hold any data yet.
 #[derive(Debug)]
 pub(super) struct New<'a> {
     path: &'a str,
-    /// Its server makes its data right there, and only where nothing lies.
+    /// Whether PostgreSQL initializes its data directly in this directory, which must then be
+    /// empty.
     bare: bool,
-    /// Where a file system begins there is such a folder.
+    /// Whether the directory contains `lost+found`, which marks the root of a file system.
     lost_and_found: bool,
 }
 
+/// Returns the data directories of `host` that do not hold any data yet.
 pub(super) fn new<'a>(world: &'a World, observed: &Observed, host: &str) -> Vec<New<'a>> {
     let Some(facts) = observed.facts.get(host) else { return Vec::new() };
     let here = world.resources.iter().filter(|resource| resource.host() == Some(host));
@@ -52,12 +55,13 @@ pub(super) fn new<'a>(world: &'a World, observed: &Observed, host: &str) -> Vec<
     all.iter().filter(made).map(new).collect()
 }
 
+/// Returns the probe script for `dirs`, or `None` if there are none.
 pub(super) fn question(folders: &[New<'_>]) -> Option<String> {
     let paths = words(folders.iter().map(|folder| folder.path));
     (!folders.is_empty()).then(|| format!("set -- {paths}\n{ASK}"))
 }
 
-/// A sentence for each folder where data would not last, or could not begin.
+/// Returns a message for each directory that would lose its data or cannot be initialized.
 pub(super) fn against(host: &str, folders: &[New<'_>], facts: &Facts) -> Vec<String> {
     let said = question(folders).and_then(|question| facts.asks.get(&question)?.present());
     let mut against = Vec::new();
@@ -106,7 +110,8 @@ mod tests {
         assert_eq!(against("n1", &[], &facts), Vec::<String>::new());
     }
 
-    /// With this machine's own sh: /proc is no disk, and lies in no fstab.
+    /// Runs the script with the local shell. /proc has its own file system type and is never an
+    /// unmounted fstab entry.
     #[test]
     fn a_folder_that_is_not_there_yet_lies_where_its_parent_does() {
         let question = question(&[New { path: "/proc/no/such", bare: false, lost_and_found: false }]);

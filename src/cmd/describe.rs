@@ -1,5 +1,5 @@
-//! Owns the way from a plan to its report: reasons, places, diffs, secrets
-//! masked. Must not contact a host nor print.
+//! Converts a plan into a `PlanReport`, with a reason and a diff for each change. Secrets are
+//! redacted here, before the report is rendered.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::report::plan::{Action, Deferred, PlanReport, Selected, Sign, Waiting}
 use crate::resource::{Block, Change, Field, Kind, owed, owed_for, sealed};
 use crate::veil::veil;
 
-/// What an action is described from.
+/// Builds the report for a plan from the workspace and the observed state of the hosts.
 #[derive(Debug)]
 pub(super) struct Describe<'a> {
     world: &'a World,
@@ -60,13 +60,15 @@ impl<'a> Describe<'a> {
         }
     }
 
-    /// As `apply` says it, which stops at the first kind.
+    /// Returns all reasons why `apply` would refuse the plan. `apply` itself stops at the first
+    /// kind that it finds.
     fn refusals(&self) -> Vec<String> {
         let foreign = ownership::refuse(self.reading.chosen()).err().map(|failure| failure.message);
         foreign.into_iter().chain(self.reading.refusals.iter().cloned()).collect()
     }
 
-    /// What was selected, and what waits because it was not.
+    /// Returns the selection flags and the steps that they defer, or `None` if the whole plan is
+    /// selected.
     fn selection(&self) -> Option<Selected> {
         let waits = |(index, why): (&usize, &String)| Waiting {
             id: self.world.resources[*index].id.to_string(),
@@ -76,7 +78,7 @@ impl<'a> Describe<'a> {
         words.map(|words| Selected { words, waiting: self.reading.left_out.iter().map(waits).collect() })
     }
 
-    /// Those that answered, in the inventory's order.
+    /// Returns the reachable hosts in inventory order.
     fn hosts(&self) -> Vec<String> {
         let names = self.world.hosts.iter().map(|host| &host.name);
         names.filter(|name| self.reading.observed.facts.contains_key(*name)).cloned().collect()
@@ -100,7 +102,8 @@ impl<'a> Describe<'a> {
         }
     }
 
-    /// What stands for a password: words, never its hash.
+    /// Returns the field as it is displayed. A password is replaced by a description, so that its
+    /// hash is never shown.
     fn field(&self, field: &Field) -> Field {
         if !sealed(&field.name) {
             return shown(self.world, field);
@@ -162,8 +165,8 @@ impl<'a> Describe<'a> {
     }
 }
 
-/// How a file's content would change, secrets hidden; `None` where its content
-/// was not fetched or cannot be rendered here.
+/// Returns the redacted diff of a resource, or `None` if its current content was not fetched or the
+/// new content cannot be rendered yet.
 pub(super) fn changed_text(world: &World, contents: &Contents, assessment: &Assessment) -> Option<String> {
     let Some((path, new)) = assessment.kind.text().map(|(path, text)| (path, text.expose())) else {
         return changed_parts(world, contents, assessment);
@@ -176,7 +179,7 @@ pub(super) fn changed_text(world: &World, contents: &Contents, assessment: &Asse
     Some(diff::changes(path, &veil(&old), &veil(&masked)))
 }
 
-/// The same of things that are no file, as their host foretold it.
+/// Returns the redacted diff of a resource that is not a file, from the output of its dry run.
 fn changed_parts(world: &World, contents: &Contents, assessment: &Assessment) -> Option<String> {
     let manage = assessment.kind.manage();
     let said = contents.get(&(assessment.host.to_string(), manage.dry_run()?.0))?;
@@ -188,6 +191,7 @@ fn changed_parts(world: &World, contents: &Contents, assessment: &Assessment) ->
     (!lines.is_empty()).then(|| diff::shorten(&lines.join("\n")))
 }
 
+/// Returns the redacted diff of one field of an object.
 pub(super) fn changed_field(world: &World, Field { name, from, to }: &Field) -> String {
     let new = world.masked(to);
     let old = diff::hide_alike(&world.masked(from), to, &new);

@@ -1,5 +1,6 @@
-//! Owns what hosts are asked only where something begins there: all of it in one question.
-//! Holds probers only. Must not judge the answers.
+//! Preflight probes for hosts on which the plan installs packages or starts services.
+//!
+//! The package, port and data directory checks share one read-only probe per host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +13,16 @@ use crate::plan::{Assessment, Observed};
 use crate::resource::{Change, Kind};
 use crate::transport::Prober;
 
-/// What begins on one host.
+/// The services and packages that the plan starts or installs on one host.
 #[derive(Debug, Default)]
 struct Begins<'a> {
-    /// Playbooks whose units start.
+    /// The playbooks whose units will be started.
     starts: BTreeSet<&'a str>,
-    /// Packages that come.
+    /// The packages that will be installed or upgraded.
     packages: Vec<&'a str>,
 }
 
-/// What stands against it, a sentence each.
+/// Runs the probes and returns a message for each problem that blocks the apply.
 pub(super) async fn look<'a>(
     world: &'a World,
     observed: &Observed,

@@ -1,5 +1,5 @@
-//! Owns why steps of a run probably failed: playbooks know their programs' words.
-//! Must not know any program.
+//! Suggests likely causes for failed steps by matching their output against the error messages that
+//! playbooks declare.
 
 use std::cmp::Reverse;
 
@@ -7,10 +7,10 @@ use super::world::World;
 use crate::exec::Summary;
 use crate::playbook::{Cause, Playbook};
 
-/// Causes that are named for one step.
+/// The maximum number of causes shown for one step.
 const NAMED: usize = 2;
 
-/// Below what a step said, its likely causes.
+/// Appends the likely causes to the error text of each failed step.
 pub(super) fn causes(world: &World, summary: &mut Summary) {
     let known: Vec<&Cause> = world.playbooks.iter().flat_map(Playbook::causes).collect();
     for (_, why) in &mut summary.failed {
@@ -20,7 +20,8 @@ pub(super) fn causes(world: &World, summary: &mut Summary) {
     }
 }
 
-/// What was said last comes first: a program's last words are why it ended.
+/// Returns the causes that match `why`, latest match first, because a program's last message
+/// usually explains its exit.
 fn likely<'c>(known: &[&'c Cause], why: &str) -> Vec<&'c Cause> {
     let why = why.to_lowercase();
     let said = |cause: &&'c Cause| Some((Reverse(why.rfind(&cause.said.to_lowercase())?), *cause));

@@ -1,5 +1,4 @@
-//! Owns how much may go on at once: `[limits]` against what steps name.
-//! Must not know how a run keeps to it.
+//! Reads the concurrency limits in `[limits]`, and checks them against the limits that steps use.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +7,11 @@ use crate::inventory::{Inventory, nearest};
 use crate::playbook::Playbook;
 use crate::problem::Problem;
 
-/// The limit that no step names: hosts worked on at once.
+/// The built-in limit on the number of hosts that are changed at once. No step refers to it.
 const HOSTS: &str = "hosts";
 
-/// `flag`: hosts at once, from the command line.
+/// Returns the concurrency limits. `flag` is the host limit from the command line, which overrides
+/// the inventory.
 pub(super) fn parallelism(inventory: &Inventory, flag: Option<u32>) -> Parallelism {
     let number = |number: u32| usize::try_from(number).unwrap_or(usize::MAX);
     let hosts = flag.or_else(|| inventory.limits.get(HOSTS).copied()).map(number);
@@ -19,7 +19,7 @@ pub(super) fn parallelism(inventory: &Inventory, flag: Option<u32>) -> Paralleli
     Parallelism { hosts: hosts.unwrap_or(Parallelism::default().hosts), named: named.collect() }
 }
 
-/// Limits that no step of any playbook has.
+/// Returns an error for each limit that no step in any playbook uses.
 pub(super) fn unused(inventory: &Inventory, playbooks: &[Playbook]) -> Vec<Problem> {
     if inventory.limits.is_empty() {
         return Vec::new();

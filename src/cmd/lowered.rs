@@ -1,4 +1,4 @@
-//! Owns the warning that fewer hosts may be lost than before. Must not know who votes.
+//! Warns if an inventory change reduces the number of host failures that a component tolerates.
 
 use serde_json::json;
 
@@ -10,7 +10,8 @@ use crate::exec::{applied, check_journal_formats};
 use crate::inventory::Inventory;
 use crate::report::ui::Ui;
 
-/// Compares the file with what the newest run from this machine applied.
+/// Prints a warning for each component that tolerates less than it did in the last apply from this
+/// machine.
 pub(super) fn warn(ui: &Ui, world: &World) -> Result<(), Failure> {
     let state = state_of(&world.file);
     check_journal_formats(&state, world.name())?;
@@ -25,7 +26,8 @@ pub(super) fn warn(ui: &Ui, world: &World) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What may be lost of each component, now and with the text of before.
+/// Returns each component that tolerates less than with the inventory text `before`, with the
+/// losses that it tolerates now and tolerated before.
 fn lowered(now: &Inventory, before: &str) -> Vec<(&'static str, Vec<String>, Vec<String>)> {
     let changed = before != now.source().text;
     let before = changed.then(|| now.edited(before).ok()).flatten();

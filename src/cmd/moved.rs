@@ -1,5 +1,4 @@
-//! Owns which values of the inventory are not as they were at the last apply. Must not know
-//! what they change.
+//! Flattens the inventory and finds the values that changed since the last apply.
 
 use std::collections::BTreeMap;
 
@@ -8,18 +7,18 @@ use serde_json::Value as Json;
 use crate::inventory::Inventory;
 use crate::ledger::flatten;
 
-/// Paths and their values as JSON.
+/// An inventory as a map from key paths to JSON-encoded values.
 pub(super) type Flat = BTreeMap<String, String>;
 
-/// A value that is not as it was.
+/// An inventory value that changed since the last apply.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct Moved {
     pub(super) path: String,
-    /// `None` where it was not there.
+    /// The previous value, or `None` if the key did not exist.
     pub(super) before: Option<Json>,
 }
 
-/// What is not as it was.
+/// Returns the values that differ between `before` and `now`.
 pub(super) fn moved(before: &Flat, now: &Flat) -> Vec<Moved> {
     let read =
         |flat: &Flat, path: &str| flat.get(path).and_then(|text| serde_json::from_str::<Json>(text).ok());
@@ -37,7 +36,8 @@ pub(super) fn moved(before: &Flat, now: &Flat) -> Vec<Moved> {
     found
 }
 
-/// Of a list of things with names: which came, which went, and what of the others moved.
+/// Compares two lists of named items, and returns the added items, the removed items and the
+/// changed keys of the rest. Returns `None` for other values.
 fn items(path: &str, old: Option<&Json>, new: Option<&Json>) -> Option<Vec<Moved>> {
     let (old, new) = (old?.as_array()?, new?.as_array()?);
     let named = |items: &[Json]| items.iter().all(|item| item["name"].is_string());
@@ -62,7 +62,7 @@ fn items(path: &str, old: Option<&Json>, new: Option<&Json>) -> Option<Vec<Moved
     Some(found)
 }
 
-/// What is written in an inventory, with its defaults, and nothing that follows from it.
+/// Flattens the inventory's values and defaults, leaving out the computed tables.
 pub(super) fn flat(inventory: &Inventory) -> Flat {
     let mut context = inventory.context();
     if let Some(tables) = context.as_object_mut() {
