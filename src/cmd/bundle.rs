@@ -1,5 +1,5 @@
-//! Owns `bundle`: files that an inventory's steps download, and images of its containers, kept
-//! here for hosts without Internet. Contacts no host.
+//! The `bundle` command, which downloads the files and container images that the inventory needs,
+//! for hosts without Internet access. It does not connect to any host.
 
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -19,11 +19,11 @@ use crate::expand::Resource;
 use crate::report::ui::Ui;
 use crate::resource::{ARCHITECTURES, Kind, Pinned, archive};
 
-/// One file of the bundle.
+/// A download or container image that belongs in the offline bundle.
 #[derive(PartialEq, Eq)]
 enum Piece {
     Pinned(Pinned),
-    /// Its name, and the architecture as `uname -m` prints it.
+    /// The image reference, and the architecture as `uname -m` prints it.
     Image(String, &'static str),
 }
 
@@ -35,7 +35,7 @@ impl Piece {
         }
     }
 
-    /// Empty where it is for all.
+    /// Returns the architecture, or an empty string if the artifact is for all architectures.
     fn arch(&self) -> &str {
         match self {
             Self::Pinned(pinned) => &pinned.arch,
@@ -50,7 +50,8 @@ impl Piece {
         }
     }
 
-    /// Whether the whole file lies there. An image takes its place when it is whole.
+    /// Returns whether `path` holds the complete artifact. An image only has to exist, because it
+    /// is renamed into place when it is complete.
     fn is(&self, there: &Path) -> bool {
         match self {
             Self::Pinned(pinned) => is(there, pinned),
@@ -90,7 +91,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &BundleArgs) -> Result<Exit,
     Ok(Exit::Clean)
 }
 
-/// Each that a step of any host needs, once.
+/// Returns the artifacts that the resources need, without duplicates.
 fn pieces(resources: &[Resource]) -> Vec<Piece> {
     let mut pieces = Vec::new();
     for resource in resources {
@@ -107,7 +108,7 @@ fn pieces(resources: &[Resource]) -> Vec<Piece> {
     pieces
 }
 
-/// By skopeo, with the logins that it finds: images may lie behind one.
+/// Pulls an image with skopeo, which uses the user's registry logins for private images.
 fn pull(image: &str, arch: &str, there: &Path) -> Result<(), Failure> {
     let named = ARCHITECTURES.into_iter().find(|(own, _)| *own == arch).map_or(arch, |(_, named)| named);
     let part = there.with_extension("part");
@@ -131,7 +132,7 @@ fn is(path: &Path, file: &Pinned) -> bool {
     digest(path).is_ok_and(|found| found == file.sha256)
 }
 
-/// Piece by piece: images have hundreds of megabytes.
+/// Returns the SHA-256 of a file, read in chunks because it can be hundreds of megabytes.
 fn digest(path: &Path) -> std::io::Result<String> {
     let (mut file, mut hash, mut piece) = (File::open(path)?, Sha256::new(), vec![0; 1 << 16]);
     loop {
@@ -143,7 +144,8 @@ fn digest(path: &Path) -> std::io::Result<String> {
     }
 }
 
-/// By curl, as hosts do it: proxies and certificates are those of this machine.
+/// Downloads a pinned file and verifies its checksum. Like the hosts it uses curl, here with this
+/// machine's proxy settings and CA certificates.
 fn fetch(file: &Pinned, there: &Path) -> Result<(), Failure> {
     let part: PathBuf = there.with_extension("part");
     let mut curl = Command::new("curl");

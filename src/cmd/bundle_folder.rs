@@ -1,4 +1,4 @@
-//! Owns the folder where `bundle` keeps files, and what steps must know of it.
+//! The directory of the offline bundle, and the step settings that depend on its contents.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -7,10 +7,10 @@ use std::path::Path;
 use crate::expand::Resource;
 use crate::resource::Kind;
 
-/// Its name beside the inventory, where `apply` looks for it.
+/// The name of the bundle directory, which `apply` looks for next to the inventory.
 pub(super) const FOLDER: &str = "bundle";
 
-/// Tells each step the images that lie in the bundle beside `inventory`.
+/// Records in each `images` step which images are in the bundle next to `inventory`.
 pub(super) fn know(resources: &mut [Resource], inventory: &Path) {
     let there = fs::read_dir(inventory.with_file_name(FOLDER)).into_iter().flatten().flatten();
     let there: BTreeSet<String> = there.filter_map(|entry| entry.file_name().into_string().ok()).collect();

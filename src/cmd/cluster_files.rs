@@ -1,5 +1,5 @@
-//! Owns which of the operator's files hosts keep a copy of: all that a new machine of his needs.
-//! Must not know where that copy lies.
+//! Collects the files that hosts keep a copy of, so that the cluster can be managed from a new
+//! control machine: the inventory and the user's playbooks and templates.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::resource::Kind;
 use crate::shipped::Files;
 use crate::span::Source;
 
-/// Tells them to each step that keeps a copy.
+/// Gives the file contents to each step that stores a copy on a host.
 pub(super) fn know(resources: &mut [Resource], file: &Path, playbooks: &Files, templates: &Renderer) {
     let copies = resources.iter_mut().filter_map(|resource| match &mut resource.kind {
         Kind::ClusterFiles(copy) => Some(copy),
@@ -23,14 +23,14 @@ pub(super) fn know(resources: &mut [Resource], file: &Path, playbooks: &Files, t
     }
 }
 
-/// By their paths beside the inventory.
+/// Returns the contents of the files, keyed by path relative to the inventory's directory.
 fn texts(file: &Path, playbooks: &Files, templates: &Renderer) -> BTreeMap<String, String> {
     let own = |folder: &str, name: &str, source: &Source| {
         (!source.built_in).then(|| (format!("{folder}/{name}"), source.text.clone()))
     };
     let playbooks = playbooks.iter().filter_map(|(name, source)| own("playbooks", name, source));
     let templates = templates.sources().filter_map(|(name, source)| own("templates", name, source));
-    // It was read a moment ago.
+    // The inventory has just been parsed, so a read error is unlikely.
     let inventory = plain_file::text(file, LIMIT).unwrap_or_default();
     let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
     playbooks.chain(templates).chain([(name, inventory)]).collect()

@@ -1,4 +1,4 @@
-//! Owns `completions`. Must not read a file.
+//! The `completions` command, which prints a shell completion script. It needs no inventory.
 
 use clap::CommandFactory as _;
 use clap_complete::Shell;

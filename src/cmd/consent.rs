@@ -1,10 +1,11 @@
-//! Owns the questions before a change: only a whole word is an answer, and with nobody
-//! to ask nothing is done. Must not know what is changed.
+//! Confirmation prompts that precede a change.
+//!
+//! Only the exact answer confirms. Without a terminal, a required confirmation fails.
 
 use crate::error::{Failure, Reason};
 use crate::report::ui::Ui;
 
-/// Only `yes` confirms.
+/// Asks `question` and fails unless the user types `yes`.
 pub(super) fn yes(ui: &Ui, question: &str) -> Result<(), Failure> {
     let question = format!("{question}\n  Only 'yes' will be accepted: ");
     match ui.ask(&question)?.as_deref() {
@@ -14,12 +15,13 @@ pub(super) fn yes(ui: &Ui, question: &str) -> Result<(), Failure> {
     }
 }
 
-/// Like `yes`, but proceeds without a terminal, for commands that scripts run unattended.
+/// Like `confirm_yes`, but proceeds without a terminal, for commands that scripts run unattended.
 pub(super) fn yes_if_interactive(ui: &Ui, question: &str) -> Result<(), Failure> {
     if ui.is_interactive() { yes(ui, question) } else { Ok(()) }
 }
 
-/// The cluster's name, typed now or `given` on the command line.
+/// Requires the cluster's name as confirmation, either `given` on the command line or typed at a
+/// prompt.
 pub(super) fn name(ui: &Ui, name: &str, given: Option<&str>) -> Result<(), Failure> {
     let typed = match given {
         Some(typed) => Some(typed.to_owned()),

@@ -1,5 +1,5 @@
-//! Owns `destroy`: everything goes that hacluster brought, as if the file asked for nothing.
-//! Must not know in which order.
+//! The `destroy` command, which removes everything that hacluster installed by applying an empty
+//! configuration.
 
 use super::apply::{self, Consent};
 use super::reading::Asked;

@@ -1,5 +1,4 @@
-//! Owns what `explain` says of a table or key of an inventory. Must not know what any of
-//! them does.
+//! Reference output for the inventory: `explain TABLE`, `explain KEY` and `schema`.
 
 use std::sync::Arc;
 
@@ -15,6 +14,7 @@ use crate::inventory::{Key, Schema, nearest};
 use crate::report::ui::Ui;
 use crate::span::Place;
 
+/// Prints the documentation of one inventory key, or of all keys in a table.
 pub(super) fn explain(ui: &Ui, globals: &Globals, word: &str) -> Result<Exit, Failure> {
     let schema = beside::read(globals)?.1.schema();
     let table = schema.tables().find(|(table, _)| *table == word && !table.is_empty());
@@ -44,7 +44,7 @@ pub(super) fn explain(ui: &Ui, globals: &Globals, word: &str) -> Result<Exit, Fa
         };
         ui.say(&format!("{path}: {}\n  needs {}{default}\n", key.doc, key.expects))?;
     }
-    // Whoever asks for keys may have no file yet, or one with faults.
+    // The key reference must also work if the inventory is missing or invalid.
     if table.is_some()
         && let Ok(loaded) = World::load(globals, Vault::Shut)
     {
@@ -53,7 +53,7 @@ pub(super) fn explain(ui: &Ui, globals: &Globals, word: &str) -> Result<Exit, Fa
     Ok(Exit::Clean)
 }
 
-/// What a component leaves to people, with the values of the file.
+/// Prints the manual steps of a component, rendered with the inventory's values.
 fn by_hand(ui: &Ui, world: &World, table: &str) -> Result<(), Failure> {
     let Some(playbook) = world.playbooks.iter().find(|playbook| playbook.name == table) else {
         return Ok(());
@@ -68,6 +68,7 @@ fn by_hand(ui: &Ui, world: &World, table: &str) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Prints the JSON Schema of the inventory.
 pub(super) fn schema(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let schema = beside::read(globals)?.1.schema().json_schema();
     ui.json(&schema)?;

@@ -1,17 +1,17 @@
-//! Owns the word on disks that are nearly full. Must not know what lies on them.
+//! Warnings about disks that are nearly full.
 
 use std::collections::BTreeMap;
 
 use crate::facts::{Disk, Facts};
 
-/// Less is nearly full, where it is also less than a twentieth. A database that finds no room
-/// stops.
+/// A disk is nearly full if its free space is below both this size and 5% of its capacity. A
+/// database stops when its disk is full.
 const LEAST_MIB: u64 = 5 << 10;
 
-/// A sentence for each, by the host's name.
+/// Returns a warning for each nearly full disk, ordered by host name.
 pub(super) fn nearly_full(hosts: &BTreeMap<String, Facts>) -> Vec<String> {
     let on_host = |(host, facts): (&String, &Facts)| {
-        // Many folders share a disk.
+        // Several directories can be on the same disk.
         let disks = facts.identity.disks.iter().map(|disk| (disk.mount.as_str(), disk));
         let disks: BTreeMap<&str, &Disk> = disks.collect();
         let full = disks.into_values().filter(|disk| is_nearly_full(disk));

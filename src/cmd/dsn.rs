@@ -1,4 +1,5 @@
-//! Owns how applications reach the declared databases. Contacts no host, and prints no password.
+//! Connection URLs for the databases in the inventory. They are computed without connecting to a
+//! host, and never contain a password.
 
 use serde_json::{Value, json};
 
@@ -7,6 +8,7 @@ use crate::error::{Failure, Reason};
 use crate::inventory::{Of, PostgresDatabase};
 use crate::report::ui::Ui;
 
+/// Prints the URL of each database and the command that shows its owner's password.
 pub(super) fn show(ui: &Ui, world: &World) -> Result<(), Failure> {
     let inventory = &world.inventory;
     if inventory.postgres.database.is_empty() {
@@ -29,7 +31,7 @@ pub(super) fn show(ui: &Ui, world: &World) -> Result<(), Failure> {
     Ok(())
 }
 
-/// How the superuser reaches the leader, without a password.
+/// Returns the URL for connecting to the primary as the superuser, without a password.
 pub(super) fn administrator(world: &World) -> String {
     way(world, "postgres", "postgres")
 }
@@ -48,7 +50,8 @@ fn url(world: &World, database: &PostgresDatabase) -> String {
     format!("postgresql://{}@{host}:{port}/{}?sslmode=require", database.owner, database.name)
 }
 
-/// The address that follows the leader; else all members, of which a client finds it.
+/// Returns a URL that reaches the primary: through the VIP if there is one, and otherwise by
+/// listing all members for the client to try.
 fn way(world: &World, user: &str, database: &str) -> String {
     let port = world.inventory.postgres.port;
     let members = world.hosts.iter().filter(|host| host.has("postgres"));

@@ -1,4 +1,4 @@
-//! Owns `exec`: one command on many hosts. Must not know what it does.
+//! The `exec` command, which runs a shell command on the selected hosts in parallel.
 
 use std::time::Duration;
 
@@ -43,7 +43,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
     Ok(exit)
 }
 
-/// Of several hosts each line has its host's name before it.
+/// Prints one host's result and returns its exit status. With several hosts, each line is prefixed
+/// with the host name.
 fn tell(ui: &Ui, host: &str, output: &Result<Output, String>, alone: bool) -> Result<Exit, Failure> {
     let before = if alone { String::new() } else { format!("{host}: ") };
     let lines = |text: &str| text.lines().map(|line| format!("{before}{line}\n")).collect::<String>();

@@ -1,6 +1,5 @@
-//! Owns `explain`: what a code stands for, and what follows from the inventory by
-//! arithmetic alone.
-//! Must not contact a host.
+//! The `explain` command, which describes error codes, inventory keys and the cluster's fault
+//! tolerance. It does not connect to any host.
 
 use serde_json::json;
 
@@ -50,6 +49,7 @@ fn faults(world: &World) -> Faults {
     }
 }
 
+/// Prints what happens to each component if the hosts in `names` are lost.
 fn lost(ui: &Ui, world: &World, faults: &Faults, names: &[String]) -> Result<Exit, Failure> {
     let known: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
     if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
@@ -70,7 +70,8 @@ mod tests {
     use super::*;
     use crate::cmd::tests::load;
 
-    /// Each set of hosts, against a count of its votes by hand.
+    /// Compares the outcome for every subset of hosts with an independent count of the remaining
+    /// votes.
     #[test]
     fn every_set_of_lost_hosts_is_judged_by_its_votes() {
         let dir = tempfile::tempdir().unwrap();

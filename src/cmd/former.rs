@@ -1,5 +1,5 @@
-//! Owns who runs `PostgreSQL` on its members before hacluster does, and how they leave. Must not know
-//! what is set up in their place.
+//! Inspects the existing Patroni cluster that `adopt` takes over, and stops its Patroni while
+//! PostgreSQL keeps running.
 
 use std::time::Duration;
 
@@ -14,18 +14,20 @@ use crate::report::ui::Ui;
 
 const SHORT: Duration = Duration::from_mins(2);
 
-/// They can be reached as long as the runtime lasts that asked for it.
+/// Connects to all hosts. The connections only last as long as the async runtime that opened them.
 pub(super) async fn reach(ui: &Ui, world: &World) -> Result<FreeHosts, Failure> {
     let (reached, _) = reach::everyone(ui, world, &status::group_needs(world)).await?;
     Ok(FreeHosts { links: reached.ok, command: "adopt" })
 }
 
+/// A PostgreSQL cluster that is managed by a Patroni which hacluster did not install.
 pub(super) struct Former {
     pub(super) leader: String,
     pub(super) others: Vec<String>,
 }
 
 impl Former {
+    /// Queries every member, and fails if the cluster cannot be adopted safely.
     pub(super) async fn look(ui: &Ui, world: &World) -> Result<Self, Failure> {
         let hosts = reach(ui, world).await?;
         let port = world.inventory.postgres.port;
@@ -42,7 +44,7 @@ impl Former {
         Ok(Self { leader, others })
     }
 
-    /// What is about to happen.
+    /// Returns the description of the adoption that is shown before the confirmation prompt.
     pub(super) fn says(&self) -> String {
         let leader = &self.leader;
         let others = match &self.others[..] {
@@ -57,7 +59,8 @@ impl Former {
         )
     }
 
-    /// The others keep following while nobody looks after them.
+    /// Pauses and stops the existing Patroni on all members. The replicas keep streaming without
+    /// it.
     pub(super) async fn leave(&self, hosts: &FreeHosts, port: u16) -> Result<(), Failure> {
         hosts.run(&self.leader, &adopt::pause(), SHORT).await?;
         let (leave, all) = (adopt::leave(port), self.others.iter().chain([&self.leader]));
@@ -65,7 +68,7 @@ impl Former {
     }
 }
 
-/// Who leads, and the others.
+/// Returns the primary and the replicas, or an error if the cluster cannot be adopted.
 fn sorted(members: &[(String, Seen)]) -> Result<(String, Vec<String>), Failure> {
     let refused = |message: String| Failure::new(Reason::Unsafe, format!("{message}: nothing was done"));
     if members.iter().all(|(_, seen)| seen.patroni == Some(Whose::Ours)) {
@@ -97,7 +100,8 @@ fn sorted(members: &[(String, Seen)]) -> Result<(String, Vec<String>), Failure> 
     }
 }
 
-/// Another Patroni would begin anew elsewhere.
+/// Fails if a member's data directory is not `data`, because the new Patroni would initialize a new
+/// instance there.
 fn in_place(members: &[(String, Seen)], data: &str) -> Result<(), Failure> {
     let Some((name, seen)) = members.iter().find(|(_, seen)| seen.data != data) else { return Ok(()) };
     let message = format!(

@@ -1,5 +1,4 @@
-//! Owns scripts that run on one host while nobody else is at work there. The hosts are free
-//! meanwhile. Must not know what they do.
+//! Runs scripts on individual hosts, and holds a host's lock only while its script runs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,20 +9,21 @@ use crate::error::{Failure, Reason};
 use crate::exec::LockedHosts;
 use crate::transport::Connection;
 
+/// Connections to hosts that stay unlocked between scripts.
 pub(super) struct FreeHosts {
-    /// Those that answered in the beginning.
+    /// The connections to the hosts that were reachable when the command started.
     pub(super) links: BTreeMap<String, Arc<Connection>>,
-    /// Shown to whoever finds them locked.
+    /// The command name that other runs see while a host is locked.
     pub(super) command: &'static str,
 }
 
 impl FreeHosts {
-    /// Nobody else is at work on any of them.
+    /// Fails if another run holds the lock on any host.
     pub(super) async fn check(&self) -> Result<(), Failure> {
         LockedHosts::lock(&self.links, self.command).await.map(drop).map_err(apply::failure)
     }
 
-    /// What the script says.
+    /// Locks `host`, runs `script` on it and returns the script's stdout.
     pub(super) async fn run(&self, host: &str, script: &str, patience: Duration) -> Result<String, Failure> {
         let one = self.links.iter().filter(|(name, _)| *name == host);
         let one = one.map(|(name, link)| (name.clone(), Arc::clone(link))).collect();

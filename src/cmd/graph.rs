@@ -1,5 +1,5 @@
-//! Owns `graph`: the components, or the order of all steps, as a picture's text. Must not
-//! contact a host.
+//! The `graph` command, which prints the dependency graph of the components or of all steps. It
+//! does not connect to any host.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -47,7 +47,8 @@ fn too_many() -> Failure {
         .hint("leave out --steps, or run `hacluster graph --steps | dot -Tsvg`")
 }
 
-/// Dashed edges wait for an end of any kind, the others for success.
+/// Renders the step graph in DOT format. A solid edge requires success; a dashed edge only requires
+/// that the earlier step has finished.
 fn dot(graph: &Graph, resources: &[Resource]) -> String {
     let edge = |edge: &Edge| {
         let style = if edge.soft { ", style=dashed" } else { "" };
@@ -64,7 +65,7 @@ fn dot(graph: &Graph, resources: &[Resource]) -> String {
     format!("{dot:?}")
 }
 
-/// The same for programs: nodes by their number, in an order in which they can run.
+/// Renders the graph as JSON. Nodes are identified by index and listed in a valid execution order.
 fn json(graph: &Graph, resources: &[Resource], components: &[Component]) -> Value {
     let node = |node: &NodeIndex| json!({ "id": node.index(), "label": graph.label(*node, resources) });
     let edge = |edge: EdgeReference<'_, Shared<Edge>>| {

@@ -1,5 +1,5 @@
-//! Owns what a machine that leaves runs and leads, and who takes that over. Must
-//! not know how it is stopped.
+//! Finds the group members that run on a node which is leaving service, and transfers their
+//! leadership to other nodes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,25 +20,28 @@ use crate::report::ui::Ui;
 use crate::resource::{Kind, Script};
 use crate::transport::Connection;
 
-/// A machine, and what is known of it and of the others.
+/// A node that is leaving service, with the observed state of the cluster.
 pub(super) struct Leaving<'a> {
     pub(super) name: &'a str,
-    /// All of it that belongs to a group.
+    /// The node's resources that belong to a group.
     pub(super) members: Vec<Resource>,
-    /// All of its units that belong to a group.
+    /// The node's systemd units that belong to a group.
     pub(super) units: Vec<String>,
     pub(super) reached: Gathered<Arc<Connection>>,
-    /// What all members are asked, its own too.
+    /// The facts to gather from each member, including this node.
     pub(super) needs: BTreeMap<String, Needs>,
     pub(super) observed: Observed,
 }
 
-/// Between two looks, and how many there are: a switchover takes about 3 s.
+/// The interval and the number of polls while waiting for a new leader. A switchover takes about 3
+/// s.
 const LOOK: Duration = Duration::from_millis(500);
 const LOOKS: u32 = 120;
 
-/// What runs its members, the last one started first. Of a machine that is no longer in the file: what another
-/// one has, under its name and address.
+/// Returns the group resources of node `name`, in reverse start order.
+///
+/// If the node is no longer in the inventory, the resources of another node are copied, with `name`
+/// and `address` substituted.
 pub(super) fn members(world: &World, name: &str, address: Option<&str>) -> Vec<Resource> {
     let known = world.hosts.iter().find(|host| host.name == name);
     let Some(like) = known.or_else(|| world.hosts.iter().find(|host| !host.is_nas)) else {
@@ -61,19 +64,20 @@ pub(super) fn members(world: &World, name: &str, address: Option<&str>) -> Vec<R
     of_host.filter(|r| !matches!(&r.kind, Kind::Unit(unit) if unit.masked)).filter_map(own).collect()
 }
 
-/// The same with other names in it.
+/// Returns a copy of `kind` with each pair of strings in `names` substituted.
 fn renamed(kind: &Kind, names: &[(&String, &str)]) -> Option<Kind> {
     let text = serde_json::to_string(kind).ok()?;
     let text = names.iter().fold(text, |text, (from, to)| text.replace(from.as_str(), to));
     serde_json::from_str(&text).ok()
 }
 
-/// What its members are asked.
+/// Returns the facts needed to assess the groups that `members` belong to.
 pub(super) fn member_needs(members: &[Resource]) -> Needs {
     needs(members).into_values().next().unwrap_or_default().of_groups()
 }
 
-/// Some step among the leader's `members` knows how its leadership in `group` is handed over.
+/// Returns the script that transfers the leadership of `group`, taken from the first of the
+/// leader's `members` that provides one.
 pub(super) fn script(
     world: &World,
     members: &[Resource],
@@ -96,19 +100,21 @@ pub(super) fn script(
 }
 
 impl Leaving<'_> {
-    /// Those that there are, each before the ones it leans on: etcd then finds a leader that
-    /// does not lead PostgreSQL too.
+    /// Returns the groups that are formed, each before the groups that it depends on.
+    ///
+    /// In this order, etcd can choose a leader that is not also the PostgreSQL primary.
     pub(super) fn groups(&self) -> Vec<GroupId> {
         let formed = |group: &GroupId| group.formed(&self.observed.view);
         GroupId::ALL.into_iter().rev().filter(formed).collect()
     }
 
-    /// Who takes over what it leads in `group`; an error where nobody can.
+    /// Returns the handover of `group` if this node is its leader, or an error if no member can
+    /// take over.
     pub(super) fn handover(&self, group: GroupId) -> Result<Option<Handover>, Refusal> {
         group.hands_over(self.name, None, &self.observed.view)
     }
 
-    /// Another one leads in every group when this ends.
+    /// Transfers the leadership of every group that this node leads, and waits for each new leader.
     pub(super) async fn hand_over(
         &mut self,
         ui: &Ui,
@@ -160,7 +166,7 @@ mod tests {
     use super::*;
     use crate::cmd::tests::load;
 
-    /// What is stopped, and where its etcd is asked.
+    /// Returns the units that would be stopped on the node, and the URLs of its etcd members.
     fn told(name: &str, address: Option<&str>) -> (Vec<String>, Vec<String>) {
         let file = concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml");
         let members = members(&load(file.into()), name, address);

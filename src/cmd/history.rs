@@ -1,4 +1,5 @@
-//! Owns `history`: earlier runs from this machine. Contacts no host.
+//! The `history` command, which lists earlier runs from this machine. It does not connect to any
+//! host.
 
 use super::beside;
 use super::state::{recorded_runs, state_of};
@@ -9,7 +10,7 @@ use crate::report::plan::tagged;
 use crate::report::table::aligned;
 use crate::report::ui::Ui;
 
-/// Failed steps that are named; more are counted.
+/// The number of failed steps that are listed by name. The rest are only counted.
 const NAMED: usize = 2;
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {

@@ -1,5 +1,5 @@
-//! Owns `hosts trust`: what a host shows, what was pinned, the question, the pin.
-//! Must not know how keys are exchanged or how known-hosts files are written.
+//! The `hosts trust` command, which compares each host's SSH keys with the known-hosts files and
+//! pins a key once it is confirmed.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use crate::plan::{Unreachable, UnreachableKind};
 use crate::report::ui::Ui;
 use crate::transport::{Dialer, Offered, Target, TransportError, offered, pin, recognise};
 
-/// How the known-hosts files stand to what a host shows.
+/// The result of comparing a host's key with the known-hosts files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Standing {
     Known,
@@ -24,7 +24,7 @@ enum Standing {
     Changed { file: PathBuf, line: usize, pinned: String },
 }
 
-/// What is to be done with the offered key of this number.
+/// The action to take for a host. The number is an index into its offered keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Choice {
     Already,
@@ -32,7 +32,7 @@ enum Choice {
     Ask(usize),
 }
 
-/// A host and what it shows.
+/// The keys that a host offers, and how they compare with the known-hosts files.
 struct Sight {
     target: Target,
     offers: Vec<Offered>,
@@ -44,11 +44,13 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &HostsCommand) -> Result<
     trust(ui, &World::load(globals, Vault::Shut)?, args)
 }
 
+/// Scans and trusts the keys of the hosts in `args`. Returns `Exit::Unreachable` if a host could
+/// not be scanned.
 pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Failure> {
     let (targets, strangers) = block_on(reach::ways(world, &args.nodes))??;
     world.check_hosts(&strangers)?;
     let mut exit = Exit::Clean;
-    // One host after the other. One that does not answer leaves the others be.
+    // Hosts are handled one at a time. An unreachable host does not stop the others.
     for target in targets {
         let host = target.name.clone();
         let lines = |failure| place::of_host(world, failure, &host, UnreachableKind::Untrusted);
@@ -94,6 +96,7 @@ async fn look(target: Target, args: &TrustArgs) -> Result<Sight, TransportError>
     Ok(Sight { target, offers, standing })
 }
 
+/// Decides whether to trust a key, prompts if necessary, and pins the key.
 fn settle(ui: &Ui, sight: &Sight, args: &TrustArgs) -> Result<(), Failure> {
     let prints: Vec<&str> = sight.offers.iter().map(|offer| offer.fingerprint.as_str()).collect();
     let choice = decide(&sight.target.name, &sight.standing, &prints, args)?;
@@ -118,8 +121,10 @@ fn settle(ui: &Ui, sight: &Sight, args: &TrustArgs) -> Result<(), Failure> {
     Ok(())
 }
 
-/// A fingerprint decides, whatever was pinned; without one a changed key is
-/// always a question.
+/// Decides which key to trust.
+///
+/// A fingerprint given on the command line overrides a pinned key. Without one, a changed key
+/// always requires a prompt.
 fn decide(node: &str, standing: &Standing, prints: &[&str], args: &TrustArgs) -> Result<Choice, Failure> {
     let named = prints.iter().position(|print| args.fingerprint.iter().any(|given| given == print));
     match (standing, named) {
@@ -158,7 +163,7 @@ fn ask(ui: &Ui, sight: &Sight, number: usize) -> Result<(), Failure> {
 }
 
 impl Sight {
-    /// The file whose pin is replaced.
+    /// Returns the known-hosts file to write: the one with the outdated key, or else the first.
     fn file(&self) -> &Path {
         match &self.standing {
             Standing::Changed { file, .. } => file,
@@ -221,7 +226,7 @@ mod tests {
             ..TrustArgs::default()
         };
         let decide = |standing: &Standing, args: &TrustArgs| decide("n1", standing, &["a", "b"], args);
-        // standing, fingerprints, --accept-new, choice
+        // Columns: key status, --fingerprint, --accept-new, expected decision.
         for (standing, prints, new, choice) in [
             (&Standing::Known, &[][..], false, Choice::Already),
             (&Standing::Known, &["b"], false, Choice::Already),

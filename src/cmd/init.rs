@@ -1,4 +1,5 @@
-//! Owns `init`: from addresses to a first inventory. Must not know what its text says.
+//! The `init` command, which probes the machines at the given addresses and writes a first
+//! inventory.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -19,9 +20,9 @@ use crate::replace::folder_of;
 use crate::report::table::aligned;
 use crate::report::ui::Ui;
 
-/// What git must not see beside an inventory.
+/// The `.gitignore` entry that keeps unencrypted secrets out of git.
 const IGNORED: &str = "secrets.toml\n";
-/// Names that say nothing of a machine.
+/// Default hostnames, which do not identify a machine.
 const NAMELESS: [&str; 4] = ["localhost", "debian", "ubuntu", "raspberrypi"];
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, Failure> {
@@ -95,7 +96,7 @@ fn add_recovery_key(ui: &Ui, sketch: &mut Sketch) -> Option<PathBuf> {
     Some(key.path)
 }
 
-/// Tells the user what must survive the loss of this machine.
+/// Returns advice on the files that must survive the loss of this machine.
 fn backup_advice(sketch: &Sketch, recovery_key: Option<&Path>) -> String {
     let advice = match (&sketch.recipient, &sketch.recovery_recipient, recovery_key) {
         (_, _, Some(path)) => format!(
@@ -136,7 +137,8 @@ fn ask(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
     if machines.is_empty() { Err(usage("no machine is named".to_owned())) } else { Ok(machines) }
 }
 
-/// Two machines cannot tell which of them is cut off.
+/// Rejects duplicate addresses, and a cluster of exactly two machines, which has no quorum after a
+/// network partition.
 fn enough(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure> {
     let all: Vec<&Ipv4Addr> = machines.iter().chain(&args.witness).chain(&args.nas).collect();
     if let Some(twice) = all.iter().enumerate().find(|(at, one)| all[..*at].contains(one)) {
@@ -149,7 +151,7 @@ fn enough(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure> {
     Err(failure.hint("a third one decides. It may be small and needs no data: --witness ADDRESS"))
 }
 
-/// What is known before anybody was asked.
+/// Returns a draft of the inventory from the arguments alone, before any machine is probed.
 fn first(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> Sketch {
     let node =
         |(at, address): (usize, &Ipv4Addr)| Machine { name: format!("node{}", at + 1), address: *address };
@@ -180,7 +182,8 @@ fn is_name(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_lowercase()) && text.chars().all(letter) && !text.ends_with('-')
 }
 
-/// Machines keep the names they have, where those tell them apart. What they are, as a table.
+/// Names the machines after their hostnames if all are valid, specific and unique. Returns a table
+/// that describes the machines.
 fn rename(sketch: &mut Sketch, facts: &BTreeMap<String, Facts>) -> String {
     let own = |machine: &Machine| {
         let name = facts.get(&machine.name)?.identity.hostname.split('.').next()?.to_lowercase();
@@ -208,7 +211,8 @@ fn rename(sketch: &mut Sketch, facts: &BTreeMap<String, Facts>) -> String {
     aligned(&["MACHINE", "ADDRESS", "SYSTEM", "CORES", "MEMORY"], &rows)
 }
 
-/// Somebody may have written one meanwhile: that one stays.
+/// Creates the inventory and adds the secrets file to `.gitignore`. An inventory that was created
+/// in the meantime is not overwritten.
 fn write(file: &Path, text: &str) -> Result<(), Failure> {
     let failed = |path: &Path, error: std::io::Error| {
         Failure::new(Reason::Usage, format!("{} cannot be written: {error}", path.display()))

@@ -1,5 +1,4 @@
-//! Owns what hacluster logs in with: which key files count, and who is asked
-//! for a passphrase. Must not know hosts.
+//! Selects the private keys for SSH logins, and prompts for a passphrase if one is needed.
 
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
@@ -12,24 +11,25 @@ use crate::secret::Secret;
 use crate::transport::identity::{self, KeyError, KeyFile, Locked};
 use crate::transport::{Keyring, PublicKey, agent_keys};
 
-/// An agent answers at once; one that hangs must not hold up everything.
+/// The timeout for listing the keys of the SSH agent, so that a hung agent does not block the run.
 const AGENT_LIMIT: Duration = Duration::from_secs(5);
-/// How often a passphrase may be mistyped, as ssh has it.
+/// The number of attempts to enter a passphrase, the same as in OpenSSH.
 const TRIES: u32 = 3;
 
-/// The files that may hold our key.
+/// The candidate private key files.
 #[derive(Debug)]
 pub(super) struct Files {
     pub(super) paths: Vec<PathBuf>,
-    /// The inventory names it: what is wrong with it is an error.
+    /// Whether the inventory names the key. If so, a problem with the file is an error instead of a
+    /// reason to skip it.
     pub(super) named: bool,
 }
 
-/// Asks a person for the passphrase of a file, perhaps once more; `None` where
-/// nobody can answer.
+/// A callback that prompts for the passphrase of a key file. Its flag is set on a retry, and it
+/// returns `None` if there is no terminal.
 type Ask<'a> = &'a mut dyn FnMut(&Path, bool) -> io::Result<Option<Secret>>;
 
-/// Reads every key once, for all hosts.
+/// Loads the keys once, for use with all hosts.
 pub(super) async fn keyring(files: &Files, agent: Option<PathBuf>) -> Result<Keyring, Failure> {
     let (mut keyring, locked) = read(files, agent.is_some())?;
     let held = match &agent {
@@ -46,7 +46,8 @@ pub(super) async fn keyring(files: &Files, agent: Option<PathBuf>) -> Result<Key
     Ok(keyring)
 }
 
-/// Hosts are not to blame for that.
+/// Returns the error for a control machine without a usable key, so that it is not reported as a
+/// failure of the hosts.
 fn none(files: &Files, keyring: &Keyring) -> Failure {
     let paths: Vec<String> = files.paths.iter().map(|path| path.display().to_string()).collect();
     let agent = match &keyring.agent {
@@ -60,7 +61,8 @@ fn none(files: &Files, keyring: &Keyring) -> Failure {
     failure.hint("`ssh-keygen -t ed25519` makes one; or name yours as `key` in [ssh]")
 }
 
-/// Locked files: those that the agent holds, those to ask for, those to leave.
+/// Handles each encrypted key file: uses it through the agent, prompts for its passphrase, or skips
+/// it.
 fn choose(
     mut keyring: Keyring,
     locked: &[Locked],
@@ -76,20 +78,21 @@ fn choose(
             _ if named || (held.is_empty() && keyring.identities.is_empty()) => {
                 unlock(&mut keyring, file, named, ask)?;
             }
-            // Nobody is asked for a key that another may stand in for.
+            // Do not prompt if another key may work.
             _ => keyring.skipped.push(lock_note(&file.path)),
         }
     }
     Ok(keyring)
 }
 
+/// Reads the key files, and returns the usable keys and the files that need a passphrase.
 fn read(files: &Files, agent: bool) -> Result<(Keyring, Vec<Locked>), Failure> {
     let (mut keyring, mut locked) = (Keyring::default(), Vec::new());
     for path in &files.paths {
         match identity::read(path) {
             Ok(KeyFile::Open(identity)) => keyring.identities.push(identity),
             Ok(KeyFile::Locked(file)) => locked.push(file),
-            // Nothing else may stand in for it.
+            // Without an agent, there is no alternative to the configured key.
             Ok(KeyFile::Absent) if files.named && !agent => {
                 let message = format!("there is no key file {}", path.display());
                 return Err(Failure::new(Reason::Usage, message)
@@ -139,7 +142,7 @@ fn failure(error: &KeyError) -> Failure {
     Failure::new(Reason::Usage, error.to_string()).hint(error.fix())
 }
 
-/// Without echo, on the terminal.
+/// Reads a passphrase from the terminal without echo, or returns `None` if there is no terminal.
 fn ask(path: &Path, again: bool) -> io::Result<Option<Secret>> {
     let terminal = Term::stderr();
     if !io::stdin().is_terminal() || !terminal.is_term() {

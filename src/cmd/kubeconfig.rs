@@ -1,4 +1,5 @@
-//! Owns `kubeconfig`: the way for kubectl from this machine. Holds probers only.
+//! The `kubeconfig` command, which fetches credentials for using kubectl from this machine. It
+//! changes nothing on the hosts.
 
 use std::path::Path;
 
@@ -53,7 +54,8 @@ fn read(ui: &Ui, world: &World, servers: &[&Host]) -> Result<Observed, Failure> 
     observed?
 }
 
-/// Any server's will do: all have the same authority.
+/// Returns the kubeconfig for this machine. Any server's file will do, because all servers share
+/// one CA.
 fn text(world: &World, servers: &[&Host], name: &str, observed: &Observed) -> Result<String, Failure> {
     let own = |host: &&Host| match observed.facts.get(&host.name)?.contents.get(PATH) {
         Some(Fact::Present(text)) => Some((host.address, text.clone())),

@@ -1,5 +1,7 @@
-//! Owns adding a cluster to the file that kubectl reads on this machine. kubectl does it: the
-//! file may have any form, and much that is not ours.
+//! Merges a cluster into the user's kubeconfig.
+//!
+//! kubectl does the merge, because the file may be in any format that kubectl accepts and may
+//! describe other clusters.
 
 use std::env;
 use std::fs;
@@ -9,7 +11,7 @@ use std::process::Command;
 use crate::error::{Failure, Reason};
 use crate::replace::{folder_of, replace};
 
-/// The first that `KUBECONFIG` names, else `~/.kube/config`.
+/// Returns the first path in `KUBECONFIG`, or else `~/.kube/config`.
 pub(super) fn own_file() -> PathBuf {
     let named = env::var_os("KUBECONFIG");
     let named = named.iter().flat_map(env::split_paths).find(|path| !path.as_os_str().is_empty());
@@ -17,8 +19,8 @@ pub(super) fn own_file() -> PathBuf {
     named.unwrap_or_else(home)
 }
 
-/// The file as it is, and `added` in it. What has the same name there is replaced; the cluster
-/// that kubectl asks by default stays.
+/// Returns the contents of `file` with `added` merged in. Entries with the same name are replaced,
+/// and the current context is kept.
 pub(super) fn merged(kubectl: &str, file: &Path, added: &str) -> Result<String, Failure> {
     let failed = |why: String| Failure::new(Reason::Usage, format!("{}: {why}", file.display()));
     let folder = folder_of(file);
@@ -29,12 +31,12 @@ pub(super) fn merged(kubectl: &str, file: &Path, added: &str) -> Result<String, 
     let lines = added.lines().filter(|line| !line.starts_with("current-context:"));
     let beside = folder.join(format!(".hacluster.{}", std::process::id()));
     let written = replace(&beside, &lines.map(|line| format!("{line}\n")).collect::<String>());
-    // The first that has a name wins.
+    // If both files define a name, kubectl uses the first.
     let files = env::join_paths([&*beside, file]).map_err(|error| failed(error.to_string()))?;
     let merged = written.and_then(|()| {
         Command::new(kubectl).args(["config", "view", "--raw"]).env("KUBECONFIG", files).output()
     });
-    // It has a key in it.
+    // The temporary file contains a private key.
     let _ = fs::remove_file(&beside);
     let merged = merged.map_err(|error| {
         let hint = "install kubectl, or write a file of its own with --out FILE";

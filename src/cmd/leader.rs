@@ -1,5 +1,5 @@
-//! Owns what a person asks of PostgreSQL's leader: to hand over, to feed a standby anew, to
-//! stay where it is. Must not know how Patroni does it.
+//! The commands that send a request to Patroni: `switchover`, `restart`, `reinit` and
+//! `maintenance`.
 
 use std::time::{Duration, Instant};
 
@@ -16,12 +16,13 @@ use crate::plan::Observed;
 use crate::report::ui::Ui;
 use crate::shell::quote;
 
-/// A switchover takes seconds, a copy of the data as long as it takes.
+/// The timeout of a request. A switchover takes seconds, but `reinit` copies all the data.
 const LIMIT: Duration = Duration::from_hours(48);
 
+/// An operation that the user requests from Patroni.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Wish<'a> {
-    /// To whom; else to whoever is fit best.
+    /// A switchover to the named node, or to the best candidate.
     Switchover(Option<&'a str>),
     Restart(&'a str),
     Reinit(&'a str),
@@ -49,7 +50,7 @@ fn execute(ui: &Ui, globals: &Globals, wish: Wish<'_>, is_approved: bool) -> Res
 async fn ask(ui: &Ui, world: &World, wish: Wish<'_>, is_approved: bool) -> Result<(), Failure> {
     let (reached, observed) = reach::everyone(ui, world, &status::group_needs(world)).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
-    // Whoever stopped the leader by hand must be able to end that.
+    // Maintenance mode must work without a leader, because the user may have stopped it manually.
     let member =
         || world.hosts.iter().find(|host| host.has("patroni") && reached.ok.contains_key(&host.name));
     let any = matches!(wish, Wish::Maintenance(..)).then(member).flatten().map(|host| host.name.clone());
@@ -71,7 +72,7 @@ async fn ask(ui: &Ui, world: &World, wish: Wish<'_>, is_approved: bool) -> Resul
     }
     let failed = |why: &str| Failure::new(Reason::Host, format!("{leader}: {}", why.trim()));
     let output = hosts.run(&leader, &asked.script, LIMIT).await.map_err(|why| failed(&why))?;
-    // It may end well without having done it.
+    // patronictl can exit with status 0 although the operation failed.
     let said = output.stdout_text();
     if !output.success() || !said.contains(asked.proof) {
         let last = said.lines().rfind(|line| !line.trim().is_empty());
@@ -102,11 +103,11 @@ fn patronictl(call: &str) -> String {
     format!("patronictl -c /etc/patroni/config.yml {call} 2>&1")
 }
 
-/// One request to Patroni.
+/// A request to Patroni, with its confirmation prompt and success message.
 struct Asked {
     word: &'static str,
     script: String,
-    /// Its answer has these words where it was done.
+    /// The text that the output contains if the request succeeded.
     proof: &'static str,
     done: String,
     /// The confirmation to ask for on a terminal.
@@ -114,7 +115,7 @@ struct Asked {
 }
 
 impl Asked {
-    /// A `patronictl` call that needs no confirmation.
+    /// Returns a `patronictl` request that needs no confirmation.
     fn patronictl(word: &'static str, call: &str, done: String) -> Self {
         Self { word, script: patronictl(call), proof: "Success", done, question: None }
     }
@@ -159,7 +160,7 @@ impl Wish<'_> {
     }
 }
 
-/// To `to`, or to whoever is fit best.
+/// Builds the request for a switchover to `to`, or to the best candidate.
 fn switchover(world: &World, observed: &Observed, leader: &str, to: Option<&str>) -> Result<Asked, Failure> {
     let best = GroupId::PATRONI.hands_over(leader, None, &observed.view);
     let best = best.map_err(|refusal| unsafe_now(&refusal.says))?.map(|handover| handover.to);
@@ -180,7 +181,10 @@ fn switchover(world: &World, observed: &Observed, leader: &str, to: Option<&str>
     Ok(Asked { word: "switchover", script, proof: "Successfully switched over", done, question })
 }
 
-/// patronictl needs none of our secrets. But it starts for a second, and clients of a pool wait already.
+/// Returns the script that performs the switchover.
+///
+/// The REST API is preferred, because patronictl takes a second to start while pooled clients are
+/// already paused. patronictl is the fallback, because it does not need the cluster's secrets.
 fn request(world: &World, observed: &Observed, leader: &str, wanted: &Handover) -> String {
     let members = handover::members(world, leader, None);
     let (from, to) = (quote(&wanted.from), quote(&wanted.to));

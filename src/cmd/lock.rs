@@ -1,5 +1,5 @@
-//! Owns `lock status`: who holds the lock of each host, and what a run left
-//! running there. Holds probers only.
+//! The `lock status` command, which shows the holder of each host's lock and any steps that an
+//! interrupted run left running. It changes nothing on the hosts.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<E
     let LockCommand::Status = command;
     let world = World::load(globals, Vault::Shut)?;
     let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
-    // What a host says of itself always comes along.
+    // Every probe returns the host's identity, which includes the lock.
     let needs: BTreeMap<String, Needs> =
         names.iter().map(|name| ((*name).to_owned(), Needs::default())).collect();
     let reporter = Reporter::reading(ui);
@@ -40,7 +40,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<E
     Ok(reached_all(&observed))
 }
 
-/// A host where a run holds the lock or left something running, and whose it is.
+/// Describes the first host on which a run holds the lock or has left a step running.
 pub(super) fn under_way(observed: &Observed) -> Option<String> {
     observed.facts.iter().find_map(|(host, facts)| match (&facts.identity.holder, &facts.identity.running) {
         (Some(holder), _) => Some(format!("{host} ({holder})")),

@@ -1,5 +1,5 @@
-//! Owns a first look at machines: their network, and an address there that nobody has. Holds
-//! probers only.
+//! Read-only discovery for `init`: the machines' network, an existing Patroni cluster, and a free
+//! address for the VIP.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
@@ -16,12 +16,12 @@ use crate::report::Reporter;
 use crate::report::ui::Ui;
 
 const ASK: &str = "ip -o -4 addr show; ip -4 route show default";
-/// The last numbers that are tried first: routers seldom hand them out.
+/// The last octets that are tried first for the VIP, because DHCP servers rarely assign them.
 const USUAL: std::ops::RangeInclusive<u8> = 200..=209;
-/// Addresses that are asked about.
+/// The number of candidate addresses that are probed.
 const ASKED: usize = 10;
 
-/// Where a machine stands in its network.
+/// The interface, subnet and gateway of a machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Seat {
     interface: String,
@@ -29,7 +29,7 @@ struct Seat {
     gateway: Option<Ipv4Addr>,
 }
 
-/// What the machines are; the sketch learns their network and a free address.
+/// Probes the machines, records their network and a free VIP in `draft`, and returns their facts.
 pub(super) fn at(ui: &Ui, world: &World, sketch: &mut Sketch) -> Result<BTreeMap<String, Facts>, Failure> {
     let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
     let needs = Needs { asks: [ASK.to_owned(), found::question()].into(), ..Needs::default() };
@@ -57,6 +57,8 @@ pub(super) fn at(ui: &Ui, world: &World, sketch: &mut Sketch) -> Result<BTreeMap
     looked?
 }
 
+/// Records the shared subnet, the gateway and the default PostgreSQL version in `draft`, and
+/// returns the first machine's network settings.
 fn learn(sketch: &mut Sketch, facts: &BTreeMap<String, Facts>) -> Result<Seat, Failure> {
     let mut seats = Vec::new();
     for machine in sketch.all() {
@@ -82,7 +84,7 @@ fn learn(sketch: &mut Sketch, facts: &BTreeMap<String, Facts>) -> Result<Seat, F
     Ok(seat)
 }
 
-/// The PostgreSQL that leads there already, under a Patroni of somebody else.
+/// Returns the primary of a Patroni cluster that already runs on the machines, if there is one.
 fn leading(facts: &BTreeMap<String, Facts>) -> Result<Option<Found>, Failure> {
     let question = found::question();
     let mut all = Vec::new();
@@ -106,6 +108,7 @@ fn leading(facts: &BTreeMap<String, Facts>) -> Result<Option<Found>, Failure> {
 }
 
 impl Seat {
+    /// Parses the output of `NETWORK_PROBE`. Returns `None` if no interface has `address`.
     fn read(said: &str, address: Ipv4Addr) -> Option<Self> {
         let row = |line: &str| {
             let words: Vec<&str> = line.split_whitespace().collect();
@@ -120,7 +123,8 @@ impl Seat {
     }
 }
 
-/// Addresses of the LAN that no machine of ours has, not even for a while.
+/// Returns candidate VIPs: addresses in the subnet that neither the gateway nor any of the machines
+/// holds, even temporarily.
 fn free(sketch: &Sketch, facts: &BTreeMap<String, Facts>) -> Vec<Ipv4Addr> {
     let (first, last) = (sketch.subnet.network(), sketch.subnet.broadcast());
     let taken: BTreeSet<Ipv4Addr> =
@@ -137,7 +141,8 @@ fn free(sketch: &Sketch, facts: &BTreeMap<String, Facts>) -> Vec<Ipv4Addr> {
     usual.chain(below).filter(fits).take(ASKED).collect()
 }
 
-/// One that nobody answers for, and whose number no other VRRP router has.
+/// Returns the first candidate that no machine answers for and whose last octet is not in use as a
+/// VRRP router ID. Without a LAN scan, returns the first candidate.
 fn unused(free: &[Ipv4Addr], heard: Option<Fact<LanFact>>) -> Option<Ipv4Addr> {
     let Some(Fact::Present(lan)) = heard else { return free.first().copied() };
     let owned = |address: &Ipv4Addr| lan.owners.iter().any(|(owned, _)| *owned == address.to_string());

@@ -1,5 +1,5 @@
-//! Owns the machine that TrueNAS runs: whether it is still to be made, and the trust in it.
-//! Must not know how it is made: a playbook says that.
+//! Detects whether the NAS machine that TrueNAS hosts has yet to be created, and trusts its host
+//! key afterwards. A playbook creates the machine.
 
 use std::time::Duration;
 
@@ -14,13 +14,14 @@ use crate::shell::quote;
 
 const LOOK: Duration = Duration::from_secs(20);
 
-/// It does not answer, and TrueNAS does.
+/// A NAS machine that is unreachable while its TrueNAS host is reachable, and so may not exist yet.
 pub(super) struct Missing {
     truenas: String,
     machine: String,
 }
 
 impl Missing {
+    /// Returns the NAS machine if it may have to be created.
     pub(super) async fn look(world: &World) -> Result<Option<Self>, Failure> {
         let named =
             |is: fn(&Host) -> bool| world.hosts.iter().find(|host| is(host)).map(|host| host.name.clone());
@@ -32,12 +33,12 @@ impl Missing {
         Ok((missing && reached.ok.contains_key(&truenas)).then_some(Self { truenas, machine }))
     }
 
-    /// What makes it.
+    /// Returns the selection of the steps that create the machine: those on the TrueNAS host.
     pub(super) fn steps(&self, world: &World) -> Result<Selection, Unknown> {
         Selection::new(Wish { on: vec![self.truenas.clone()], ..Wish::default() }, &world.hosts)
     }
 
-    /// Its key is the one that TrueNAS has.
+    /// Trusts the machine's host key, verified against the public key that is stored on TrueNAS.
     pub(super) fn trust(self, ui: &Ui, world: &World) -> Result<(), Failure> {
         let fingerprint = vec![block_on(self.fingerprint(world))??];
         let args = TrustArgs { nodes: vec![self.machine], fingerprint, accept_new: false };
@@ -52,7 +53,7 @@ impl Missing {
             reached.ok.get(&self.truenas).ok_or_else(|| failed("does not answer any more".to_owned()))?;
         let said = link.run(&format!("ssh-keygen -lf {}", quote(&key)), LOOK, None).await;
         let said = said.map_err(|why| failed(why.to_string()))?;
-        // `256 SHA256:... comment (ED25519)`
+        // The output has the form `256 SHA256:... comment (ED25519)`.
         let text = said.stdout_text();
         text.split(' ').nth(1).map(str::to_owned).ok_or_else(|| failed(said.complaint()))
     }

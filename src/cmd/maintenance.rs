@@ -1,4 +1,4 @@
-//! Owns the end of a maintenance that somebody forgot. Must not know how it began.
+//! The timer that ends Patroni's maintenance mode automatically.
 
 use std::time::Duration;
 
@@ -10,8 +10,9 @@ use crate::exec::LockedHosts;
 const LIMIT: Duration = Duration::from_secs(30);
 const UNIT: &str = "hacluster-maintenance";
 
-/// Each member allows failovers again by itself, as any of them may be down by then. Without
-/// a time nobody does, whatever was asked before.
+/// Cancels any earlier timer, and starts a new one if `command` has a duration.
+///
+/// Every member gets a timer, because any of them may be down when it expires.
 pub(super) async fn ends_by_itself(
     hosts: &LockedHosts,
     members: impl Iterator<Item = &str>,

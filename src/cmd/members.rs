@@ -1,5 +1,4 @@
-//! Owns stopping all members of PostgreSQL and starting them again, one before the others. Must
-//! not know what is done to their data meanwhile.
+//! Stops and restarts all PostgreSQL members in an order that keeps the same primary.
 
 use std::time::{Duration, Instant};
 
@@ -10,30 +9,33 @@ use crate::error::{Failure, Reason};
 use crate::exec::LockedHosts;
 use crate::report::ui::Ui;
 
-/// A clean stop ends with a checkpoint: the unit allows 120 s.
+/// The timeout for stopping or starting Patroni. A clean stop ends with a checkpoint, for which the
+/// unit allows 120 s.
 const STOP: Duration = Duration::from_mins(5);
-/// Until a member leads or streams; measured 4 s and 10 s where nothing has to be copied.
+/// The number of seconds to wait for a member to run. If no data has to be copied, a primary takes
+/// about 4 s and a replica about 10 s.
 const RUNS: u32 = 120;
 
-/// Members of PostgreSQL that answer.
+/// The reachable PostgreSQL members, locked for an operation that stops all of them.
 pub(super) struct Members<'u> {
     pub(super) ui: &'u Ui,
     pub(super) hosts: LockedHosts,
-    /// It has the data that counts.
+    /// The member with the authoritative data, which stops last and starts first.
     pub(super) first: String,
     pub(super) others: Vec<String>,
-    /// Of Patroni's REST API.
+    /// The port of Patroni's REST API.
     pub(super) port: u16,
 }
 
 impl Members<'_> {
-    /// The first goes last, so that none of the others takes over.
+    /// Stops all members. The primary stops last, so that no replica takes over.
     pub(super) async fn stop(&self) -> Result<(), Failure> {
         self.all("systemctl stop patroni").await?;
         self.on(&self.first, "systemctl stop patroni", STOP).await
     }
 
-    /// The first leads before the others look for a leader; `before` is done on each of those.
+    /// Starts the primary and waits for it to become the leader. Then runs the command `before` on
+    /// each replica and starts it.
     pub(super) async fn start(&self, before: &str) -> Result<(), Failure> {
         let lead = format!(
             "systemctl start patroni\n{} && exit\necho 'Patroni does not lead; journalctl -u patroni says why' >&2\nexit 1",
