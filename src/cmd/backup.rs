@@ -103,8 +103,8 @@ fn with_role<'w>(world: &'w World, role: &str) -> Vec<&'w str> {
 pub(super) fn with_backups<'w>(world: &'w World, globals: &Globals) -> Result<Vec<&'w str>, Failure> {
     let names = with_role(world, "backup");
     if names.is_empty() {
-        let message = format!("{} asks for no backups of PostgreSQL", globals.file.display());
-        return Err(Failure::new(Reason::Usage, message).hint("the table [backup] brings them"));
+        let message = format!("PostgreSQL backups are not configured in {}", globals.file.display());
+        return Err(Failure::new(Reason::Usage, message).hint("add a [backup] table to enable them"));
     }
     Ok(names)
 }
@@ -142,6 +142,6 @@ async fn ask(ui: &Ui, world: &World, name: &str, question: &str) -> Result<Strin
     match observed?.facts.get(name).and_then(|facts| facts.asks.get(question)) {
         Some(Fact::Present(text)) => Ok(text.clone()),
         Some(Fact::Unreadable(why)) => Err(failed(why)),
-        _ => Err(failed("what makes backups is not there yet; `hacluster apply` installs it")),
+        _ => Err(failed("the backup tools are not installed yet; run `hacluster apply`")),
     }
 }

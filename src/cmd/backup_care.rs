@@ -27,14 +27,14 @@ pub(super) fn verify(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
     let all = block_on(care(ui, world, names, VERIFY))??;
     for Care { name, told } in &all {
         ui.json(&json!({ "type": "verified", "name": name, "wrong": told }))?;
-        let good = format!("{name}: all backups were read back, and are good\n");
+        let good = format!("{name}: all backups passed verification\n");
         let wrong = || told.iter().map(|sentence| format!("{name}: {sentence}\n")).collect();
         ui.say(&if told.is_empty() { good } else { wrong() })?;
     }
     if all.iter().all(|care| care.told.is_empty()) {
         return Ok(Exit::Clean);
     }
-    ui.note("`hacluster backup now --full` makes a good one, and then `hacluster backup expire` removes the others");
+    ui.note("Take a new backup with `hacluster backup now --full`, then remove the damaged ones with `hacluster backup expire`.");
     Ok(Exit::Differs)
 }
 
@@ -43,7 +43,7 @@ pub(super) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
     for Care { name, told } in block_on(care(ui, world, names, "expire"))?? {
         ui.json(&json!({ "type": "expired", "name": name, "removed": told }))?;
         let removed = if told.is_empty() { "nothing".to_owned() } else { told.join(", ") };
-        ui.say(&format!("{name}: {removed} was removed\n"))?;
+        ui.say(&format!("{name}: removed {removed}\n"))?;
     }
     Ok(Exit::Clean)
 }
@@ -91,7 +91,7 @@ async fn care(ui: &Ui, world: &World, names: &[&str], verb: &str) -> Result<Vec<
         all.extend(said);
     }
     if all.is_empty() {
-        return Err(Failure::new(Reason::Unreachable, "the host that makes the backups is unreachable"));
+        return Err(Failure::new(Reason::Unreachable, "the host that takes the backups is unreachable"));
     }
     Ok(all)
 }

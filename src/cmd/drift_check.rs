@@ -44,7 +44,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<E
         Ok(Checked::Report(report)) => Some(report),
         Ok(Checked::Skipped { run, exit }) if failures.is_empty() => {
             ui.say(&format!(
-                "A run is under way on {run}: what it changes is no drift. Nothing was judged.\n"
+                "Check skipped: a run is in progress on {run}, and its changes would look like drift.\n"
             ))?;
             return Ok(exit);
         }
@@ -210,7 +210,7 @@ fn others(world: &World, observed: &Observed, selection: &Selection) -> Vec<Find
     let say = |(index, host, path): (usize, String, String)| Finding {
         id: world.resources[index].id.to_string(),
         host,
-        what: vec![format!("{path} sets it otherwise, and is not hacluster's")],
+        what: vec![format!("overridden by {path}, which hacluster does not manage")],
         why: ownership::way_out(&path),
         diff: None,
     };
@@ -230,8 +230,8 @@ fn debts(world: &World, observed: &Observed, selection: &Selection) -> Vec<Findi
         let debt = |(unit, word): (&String, &String)| Finding {
             id: format!("{host}/unit:{unit}"),
             host: host.clone(),
-            what: vec![format!("owes a {word}")],
-            why: "its configuration changed after it was started".to_owned(),
+            what: vec![format!("pending {word}")],
+            why: "its configuration changed after it started".to_owned(),
             diff: None,
         };
         facts.debts.iter().filter(|(unit, _)| chosen(host, unit)).map(debt).collect()
@@ -251,7 +251,7 @@ fn restarts(plan: &Plan, observed: &Observed) -> impl Iterator<Item = Finding> {
         };
         let word = owed(debt)?;
         let why = owed_for(debt).map(str::to_owned).or_else(settings)?;
-        Some(finding(a, vec![format!("owes a {word}")], why))
+        Some(finding(a, vec![format!("pending {word}")], why))
     })
 }
 
@@ -262,8 +262,9 @@ fn remarks(world: &World, plan: &Plan, observed: &Observed) -> Vec<String> {
     if blind > 0 {
         let why = world.blind.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
         remarks.push(format!(
-            "Without {}{why}, {blind} resources were compared with what was last applied only: changes of their configuration may not show",
-            world.secrets_path().display()
+            "Without {}{why}, {} could only be compared with the last apply, so configuration changes may be missed",
+            world.secrets_path().display(),
+            crate::report::page::count(blind, "resource")
         ));
     }
     let fresh: Vec<&str> = observed
@@ -273,13 +274,13 @@ fn remarks(world: &World, plan: &Plan, observed: &Observed) -> Vec<String> {
         .map(|(host, _)| host.as_str())
         .collect();
     if !fresh.is_empty() {
-        remarks.push(format!("Nothing was applied yet on {}: all of it counts as pending", fresh.join(", ")));
+        remarks.push(format!("Nothing has been applied to {} yet, so all changes are pending", fresh.join(", ")));
     }
     let open: Vec<&str> =
         observed.facts.iter().filter(|(_, facts)| !facts.protected).map(|(host, _)| host.as_str()).collect();
     if !open.is_empty() {
         remarks.push(format!(
-            "Nothing keeps a probe from writing on {}: guards of playbooks run there with --trust-guards only",
+            "Probes cannot be made read-only on {}, so playbook guards only run there with --trust-guards",
             open.join(", ")
         ));
     }

@@ -12,16 +12,16 @@ use crate::veil::veil;
 /// Describes how the resource on the host differs from the last apply.
 pub(super) fn drifted(world: &World, assessment: &Assessment, ledger: Option<&Ledger>) -> Vec<String> {
     match &assessment.change {
-        Change::Create(_) if assessment.have.is_none() => return vec!["is gone".to_owned()],
-        Change::Remove => return vec!["is there again".to_owned()],
+        Change::Create(_) if assessment.have.is_none() => return vec!["is missing".to_owned()],
+        Change::Remove => return vec!["exists again after it was removed".to_owned()],
         Change::Refused(why) => return vec![veil(&world.masked(why))],
         _ => {}
     }
     let say = |field: &Field| match (field.name.as_str(), field.to.as_str()) {
-        ("content", _) => "its content was edited".to_owned(),
-        ("password", to) if !to.is_empty() => "its password was changed".to_owned(),
-        (name, "") => format!("{name} is gone"),
-        (name, to) => format!("{name} is {to}, was applied as {}", field.from),
+        ("content", _) => "content was modified".to_owned(),
+        ("password", to) if !to.is_empty() => "password was changed".to_owned(),
+        (name, "") => format!("{name} is missing"),
+        (name, to) => format!("{name} is {to}, but was applied as {}", field.from),
     };
     let moved = ledger.map(|ledger| moved(assessment, ledger)).unwrap_or_default();
     // Fields that exist on the host but were never applied.
@@ -29,7 +29,7 @@ pub(super) fn drifted(world: &World, assessment: &Assessment, ledger: Option<&Le
     let applied = |field: &&Field| last.is_some_and(|last| last.contains_key(&field.name));
     let added = assessment.change.fields().iter().filter(|field| field.to.is_empty() && !applied(field));
     let added = added.map(|field| shown(world, field));
-    let added = added.map(|field| format!("{} is {}, was never applied", field.name, field.from));
+    let added = added.map(|field| format!("{} is {}, which hacluster did not set", field.name, field.from));
     let live = assessment.have.iter().flat_map(|have| runs(world, have, &assessment.kind));
     let setup = |field: &&Field| !runs_otherwise(field);
     moved.iter().filter(setup).map(|field| say(&shown(world, field))).chain(live).chain(added).collect()
@@ -40,8 +40,8 @@ pub(super) fn wanted(world: &World, assessment: &Assessment) -> Vec<String> {
     let say = |field: &Field| match field.name.as_str() {
         READ => format!("{READ} {}", field.from),
         IN_FORCE => differences(&field.from, &field.to).join("; "),
-        name if sealed(name) => format!("its {name} would change"),
-        name => format!("{name} would become {}", field.to),
+        name if sealed(name) => format!("{name} would change"),
+        name => format!("{name} would change to {}", field.to),
     };
     match &assessment.change {
         Change::Update(fields) => {
@@ -49,8 +49,8 @@ pub(super) fn wanted(world: &World, assessment: &Assessment) -> Vec<String> {
             fields.iter().filter(|field| !debt(field)).map(|field| say(&shown(world, field))).collect()
         }
         Change::Remove => vec!["would be removed".to_owned()],
-        Change::Forget(why) => vec![format!("would be forgotten: {why}")],
-        Change::Refused(why) => vec![format!("is refused now: {}", veil(&world.masked(why)))],
+        Change::Forget(why) => vec![format!("would no longer be managed: {why}")],
+        Change::Refused(why) => vec![format!("cannot be applied now: {}", veil(&world.masked(why)))],
         _ => vec!["would be added".to_owned()],
     }
 }

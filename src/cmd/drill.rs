@@ -64,7 +64,7 @@ async fn carry_out(ui: &Ui, world: &World, fault: Fault, confirm: Option<&str>) 
     members.retain(|name, _| world.hosts.iter().any(|host| &host.name == name && host.has("patroni")));
     let (listener, witness) = (Listener::default(), drill::witness(&dsn::administrator(world)));
     let ended = tokio::select! {
-        () = listener.listen(&members, &witness) => Err(Failure::new(Reason::Internal, "there is nobody to listen to")),
+        () = listener.listen(&members, &witness) => Err(Failure::new(Reason::Internal, "no PostgreSQL member is reachable to run test writes")),
         ended = hurt(ui, &hosts, &listener, &scenario) => ended,
     }?;
     Ok(Drill {
@@ -111,7 +111,7 @@ async fn hurt(
     try_join_all(scenario.hit.iter().enumerate().map(hit)).await?;
     let proof = drill_backups::prove(hosts, listener, scenario).await?;
     if proof.is_none() {
-        ui.note("The fault is made. This ends once all members are well again.");
+        ui.note("Fault injected. Waiting for all members to become healthy again.");
     }
     sleep(Duration::from_secs_f64(scenario.least())).await;
     Ok(Ended { at, whole: calm(listener, LAST).await, proof })
@@ -123,7 +123,7 @@ fn restless(listener: &Listener) -> Failure {
     let said = listener.said();
     let mut errors = said.iter().rev();
     let why = errors.find_map(|said| Some(format!("{}: {}", said.host, said.line.strip_prefix("E ")?)));
-    let message = "members cannot write through the database's address: nothing was done";
+    let message = "cannot start the drill: the members cannot write through the database address";
     why.into_iter().fold(Failure::new(Reason::Host, message), Failure::hint)
 }
 
@@ -145,7 +145,7 @@ async fn rows(ui: &Ui, world: &World) -> Result<HashSet<u64>, Failure> {
     let (reached, observed) = reach::everyone(ui, world, &status::group_needs(world)).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     let link = leader.as_ref().and_then(|leader| reached.ok.get(leader));
-    let link = link.ok_or_else(|| Failure::new(Reason::Host, "nobody leads PostgreSQL after the drill"))?;
+    let link = link.ok_or_else(|| Failure::new(Reason::Host, "PostgreSQL has no primary after the drill"))?;
     let output = link.run(&drill::sql(drill::END, world.inventory.postgres.port), SHORT, None).await;
     let output = output.map_err(|error| Failure::new(Reason::Host, error.to_string()))?;
     if !output.success() {

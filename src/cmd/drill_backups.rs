@@ -14,6 +14,7 @@ use crate::component::pgbackrest::{Care, hand_over, rows_at, spoiled};
 use crate::error::Failure;
 use crate::exec::Listener;
 use crate::report::drill::{Course, Proof};
+use crate::report::page::count;
 
 /// The timeout for reading or restoring a backup, long enough for terabytes over a slow link.
 const COPY: Duration = Duration::from_hours(48);
@@ -49,8 +50,8 @@ async fn corrupt(hosts: &FreeHosts, scenario: &Scenario<'_>) -> Result<Proof, Fa
 fn noticed(backup: &str, found: &[Care]) -> Proof {
     let told = found.iter().flat_map(|care| &care.told).find(|told| told.contains(backup));
     let says = match told {
-        Some(told) => format!("Reading the backups back noticed it: {told}."),
-        None => format!("Reading the backups back did not notice that {backup} is spoiled."),
+        Some(told) => format!("Backup verification detected the corruption: {told}."),
+        None => format!("Backup verification did not detect that {backup} is corrupt."),
     };
     Proof { holds: told.is_some(), says }
 }
@@ -82,12 +83,12 @@ fn came_back(host: &str, course: &Course, point: (f64, f64), there: &HashSet<u64
     let later = course.numbers(point.1 + WRITE, f64::MAX).filter(|number| there.contains(number)).count();
     let all = before.len();
     let says = match (lost, later) {
-        _ if all == 0 => "Nothing was written before that moment.".to_owned(),
+        _ if all == 0 => "No rows were written before the restore point.".to_owned(),
         (0, 0) => {
-            format!("All {all} rows of that moment came back on {host} within {took} s, and none of later.")
+            format!("Restored all {all} rows up to the restore point, and no later rows, on {host} in {took} s.")
         }
-        (0, later) => format!("{host} got {later} rows that were written after that moment."),
-        (lost, _) => format!("Of {all} rows of that moment {lost} did not come back on {host}."),
+        (0, later) => format!("The restore on {host} includes {} from after the restore point.", count(later, "row")),
+        (lost, _) => format!("The restore on {host} lacks {lost} of the {all} rows up to the restore point."),
     };
     Proof { holds: all > 0 && lost + later == 0, says }
 }

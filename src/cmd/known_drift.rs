@@ -16,7 +16,7 @@ pub(super) fn set_apart(report: &mut DriftReport, inventory: &Inventory, today: 
         known.iter().enumerate().filter(|(_, one)| !report.drift.iter().any(|drift| means(one, drift)));
     let remark = |(index, one): (usize, &KnownDrift)| {
         let place = inventory.place_of(&format!("drift.known[{index}]")).map(|place| line_of(&place));
-        format!("Nothing drifted that is known as {}: remove it from {}", one.what, place.unwrap_or_default())
+        format!("No drift matches the drift.known entry {}: remove it from {}", one.what, place.unwrap_or_default())
     };
     let remarks: Vec<String> = idle.filter(|_| whole).map(remark).collect();
     report.remarks.extend(remarks);
@@ -28,7 +28,7 @@ pub(super) fn set_apart(report: &mut DriftReport, inventory: &Inventory, today: 
             continue;
         };
         if until < today {
-            drift.why = also(&drift.why, &format!("it was known until {until}, which is over: {reason}"));
+            drift.why = also(&drift.why, &format!("its drift.known entry expired after {until}: {reason}"));
             report.drift.push(drift);
         } else {
             drift.why = format!("until {until}: {reason}");

@@ -43,8 +43,8 @@ async fn drift_and_pending_are_told_apart() {
     let report = check(&folder, &reached(&hosts), false).await;
     assert_eq!(exit(&report), Exit::Differs);
     insta::assert_snapshot!(lines(&report).join("\n"), @"
-    drift n1/file:/etc/route mode is 0600, was applied as 0640 ()
-    pending n1/unit:router.service owes a restart (its configuration changed after it was started)
+    drift n1/file:/etc/route mode is 0600, but was applied as 0640 ()
+    pending n1/unit:router.service pending restart (its configuration changed after it started)
     ");
 
     let hosts = [("n1", but(&converged(&world, "n1"), &[])), ("n2", but(&same, &[]))];
@@ -53,8 +53,8 @@ async fn drift_and_pending_are_told_apart() {
     let report = check(&folder, &reached(&hosts), false).await;
     assert_eq!(exit(&report), Exit::Pending);
     insta::assert_snapshot!(folder.shown(&lines(&report).join("\n")), @"
-    pending n2/file:/etc/route its content would change (because network.gateway changed (cluster.toml:6))
-    pending n1/file:/etc/route its content would change (because network.gateway changed (cluster.toml:6))
+    pending n2/file:/etc/route content would change (because network.gateway changed (cluster.toml:6))
+    pending n1/file:/etc/route content would change (because network.gateway changed (cluster.toml:6))
     ");
 }
 
@@ -79,15 +79,15 @@ async fn known_drift_is_quiet_until_its_day() {
     };
     let (clean, known) = said("/etc/rou*", "2999-12-31").await;
     assert_eq!(clean, Exit::Clean);
-    insta::assert_snapshot!(known, @"known n1/file:/etc/route mode is 0600, was applied as 0640 (until 2999-12-31: a trial)");
+    insta::assert_snapshot!(known, @"known n1/file:/etc/route mode is 0600, but was applied as 0640 (until 2999-12-31: a trial)");
     let (counts, over) = said("n1/file:/etc/route", "2026-09-20").await;
     assert_eq!(counts, Exit::Differs);
-    insta::assert_snapshot!(over, @"drift n1/file:/etc/route mode is 0600, was applied as 0640 (it was known until 2026-09-20, which is over: a trial)");
+    insta::assert_snapshot!(over, @"drift n1/file:/etc/route mode is 0600, but was applied as 0640 (its drift.known entry expired after 2026-09-20: a trial)");
     let (counts, other) = said("n2/file:/etc/route", "2999-12-31").await;
     assert_eq!(counts, Exit::Differs);
     insta::assert_snapshot!(other, @r"
-    drift n1/file:/etc/route mode is 0600, was applied as 0640 ()
-    Nothing drifted that is known as n2/file:/etc/route: remove it from cluster.toml:16
+    drift n1/file:/etc/route mode is 0600, but was applied as 0640 ()
+    No drift matches the drift.known entry n2/file:/etc/route: remove it from cluster.toml:16
     ");
 }
 
@@ -100,8 +100,8 @@ async fn it_needs_no_secrets_and_makes_none() {
     let edited = [("hashes", &*format!("{}  /etc/route", "0".repeat(64)))];
     let hosts = [("n1", but(&converged(&world, "n1"), &edited)), ("n2", but(&converged(&world, "n2"), &[]))];
     let report = check(&folder, &reached(&hosts), false).await;
-    insta::assert_snapshot!(lines(&report).join("\n"), @"drift n1/file:/etc/route its content was edited ()");
-    assert!(report.remarks[0].contains("2 resources were compared"), "{:?}", report.remarks);
+    insta::assert_snapshot!(lines(&report).join("\n"), @"drift n1/file:/etc/route content was modified ()");
+    assert!(report.remarks[0].contains("2 resources could only be compared"), "{:?}", report.remarks);
     assert!(!path.exists());
 }
 
@@ -141,7 +141,7 @@ async fn what_a_confined_guard_could_not_ask_is_unknown() {
     };
     let no = "NONCE item 0\nready\nNONCE done 1";
     insta::assert_snapshot!(says(no, "").await, @"unreadable n1/command:guarded  (its guard says no where it can ask no service: it may need one. --trust-guards lets it; `confined = true` in the step says that it needs none)");
-    insta::assert_snapshot!(says(no, ", confined = true").await, @"drift n1/command:guarded is gone ()");
+    insta::assert_snapshot!(says(no, ", confined = true").await, @"drift n1/command:guarded is missing ()");
     insta::assert_snapshot!(says("NONCE item 0\n\nNONCE done 1", ", confined = true").await, @"unreadable n1/command:guarded  (this host cannot keep its guard from changing anything (that takes unshare, setpriv and lsns); --trust-guards runs it all the same)");
     // `confined = false` is not trusted in a user's playbook, so the guard does not run.
     insta::assert_snapshot!(says("", ", confined = false").await, @"
@@ -173,7 +173,7 @@ async fn a_unit_that_runs_otherwise_is_drift() {
     let report = check(&folder, &reached(&hosts), true).await;
     insta::assert_snapshot!(lines(&report).join("\n"), @"
     drift n1/unit:router has read nothing since /etc/router changed; port is 2, not 1 ()
-    drift n1/unit:router /etc/systemd/system/router.service.d/x.conf sets it otherwise, and is not hacluster's (`apply --adopt /etc/systemd/system/router.service.d/x.conf` removes it; a step `file` of your own keeps it)
+    drift n1/unit:router overridden by /etc/systemd/system/router.service.d/x.conf, which hacluster does not manage (`apply --adopt /etc/systemd/system/router.service.d/x.conf` removes it; a step `file` of your own keeps it)
     unreadable n2/unit:router  (what it uses is not known: the question failed with status 1)
     ");
     // Queries from a user's playbook do not run without --trust-guards.
