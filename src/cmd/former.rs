@@ -49,13 +49,13 @@ impl Former {
         let leader = &self.leader;
         let others = match &self.others[..] {
             [] => String::new(),
-            [one] => format!(", and {one} follows"),
-            others => format!(", and {} follow", others.join(", ")),
+            [one] => format!(" and {one} is a replica"),
+            others => format!(" and {} are replicas", others.join(", ")),
         };
         format!(
-            "{leader} leads PostgreSQL{others}. Another Patroni looks after them.\n\
-             hacluster sets up its own etcd beside it, and then its own Patroni in its place.\n\
-             PostgreSQL goes on. For about a minute nobody would take over from {leader}.\n"
+            "{leader} is the PostgreSQL primary{others}, managed by an existing Patroni.\n\
+             hacluster will set up its own etcd alongside, then replace that Patroni with its own.\n\
+             PostgreSQL keeps running. For about a minute, there is no failover if {leader} fails.\n"
         )
     }
 
@@ -70,33 +70,32 @@ impl Former {
 
 /// Returns the primary and the replicas, or an error if the cluster cannot be adopted.
 fn sorted(members: &[(String, Seen)]) -> Result<(String, Vec<String>), Failure> {
-    let refused = |message: String| Failure::new(Reason::Unsafe, format!("{message}: nothing was done"));
+    let refused = |message: String| Failure::new(Reason::Unsafe, format!("{message}: nothing was changed"));
     if members.iter().all(|(_, seen)| seen.patroni == Some(Whose::Ours)) {
-        let failure = Failure::new(Reason::Usage, "this cluster is hacluster's already");
-        return Err(failure.hint("`hacluster apply` changes it"));
+        let failure = Failure::new(Reason::Usage, "this cluster is already managed by hacluster");
+        return Err(failure.hint("use `hacluster apply` to change it"));
     }
     if members.iter().all(|(_, seen)| seen.leads.is_none()) {
-        let failure = refused("no PostgreSQL answers there".to_owned());
-        return Err(failure.hint("`hacluster apply` makes a new one"));
+        let failure = refused("PostgreSQL is not responding on any node".to_owned());
+        return Err(failure.hint("use `hacluster apply` to create a new cluster"));
     }
     if let Some((name, _)) = members.iter().find(|(_, seen)| seen.leads.is_none()) {
-        return Err(
-            refused(format!("PostgreSQL on {name} does not answer")).hint("all members have to be well")
-        );
+        return Err(refused(format!("PostgreSQL on {name} is not responding"))
+            .hint("all members must be healthy before the cluster can be adopted"));
     }
     if let Some((name, _)) =
         members.iter().find(|(_, seen)| seen.patroni == Some(Whose::Theirs) && !seen.stays)
     {
-        let failure = refused(format!("on {name} PostgreSQL would stop with Patroni"));
+        let failure = refused(format!("stopping Patroni on {name} would also stop PostgreSQL"));
         return Err(failure
-            .hint("write KillMode=process into its patroni.service, and run `systemctl daemon-reload`"));
+            .hint("set KillMode=process in patroni.service on that node, then run `systemctl daemon-reload`"));
     }
     let (leading, others): (Vec<_>, Vec<_>) = members.iter().partition(|(_, seen)| seen.leads == Some(true));
     let names = |all: Vec<&(String, Seen)>| all.into_iter().map(|(name, _)| name.clone()).collect::<Vec<_>>();
     match &names(leading)[..] {
         [leader] => Ok((leader.clone(), names(others))),
-        [] => Err(refused("nobody leads PostgreSQL now".to_owned())),
-        all => Err(refused(format!("{} all lead a PostgreSQL of their own", all.join(", ")))),
+        [] => Err(refused("PostgreSQL has no primary".to_owned())),
+        all => Err(refused(format!("PostgreSQL has more than one primary ({})", all.join(", ")))),
     }
 }
 
@@ -105,11 +104,11 @@ fn sorted(members: &[(String, Seen)]) -> Result<(String, Vec<String>), Failure> 
 fn in_place(members: &[(String, Seen)], data: &str) -> Result<(), Failure> {
     let Some((name, seen)) = members.iter().find(|(_, seen)| seen.data != data) else { return Ok(()) };
     let message = format!(
-        "PostgreSQL on {name} has its data in {}, and the file says {data}: nothing was done",
+        "the PostgreSQL data directory on {name} is {}, but the inventory has {data}: nothing was changed",
         seen.data
     );
     let hint = format!(
-        "write data = \"{}\" into [postgres]; `hacluster init` writes a whole file for what is there",
+        "set data = \"{}\" in [postgres], or generate an inventory for the existing cluster with `hacluster init`",
         seen.data
     );
     Err(Failure::new(Reason::Unsafe, message).hint(hint))
@@ -138,11 +137,11 @@ mod tests {
         assert!(in_place(&there, "/data").is_ok() && in_place(&there, "/elsewhere").is_err());
         for (members, why) in [
             (vec![ours(Some(true)), ours(Some(false))], "already"),
-            (vec![seen(None, None), seen(None, None)], "no PostgreSQL answers"),
-            (vec![theirs(Some(true)), theirs(None)], "on n2 does not answer"),
-            (vec![theirs(Some(false)), theirs(Some(false))], "nobody leads"),
-            (vec![theirs(Some(true)), theirs(Some(true))], "n1, n2 all lead"),
-            (vec![theirs(Some(true)), Seen { stays: false, ..theirs(Some(false)) }], "would stop"),
+            (vec![seen(None, None), seen(None, None)], "not responding on any node"),
+            (vec![theirs(Some(true)), theirs(None)], "on n2 is not responding"),
+            (vec![theirs(Some(false)), theirs(Some(false))], "no primary"),
+            (vec![theirs(Some(true)), theirs(Some(true))], "more than one primary (n1, n2)"),
+            (vec![theirs(Some(true)), Seen { stays: false, ..theirs(Some(false)) }], "also stop"),
         ] {
             let refused = judged(&members).unwrap_err();
             assert!(refused.contains(why), "{refused}");

@@ -114,7 +114,7 @@ fn settle(ui: &Ui, sight: &Sight, args: &TrustArgs) -> Result<(), Failure> {
         let failed =
             |error| Failure::new(Reason::Internal, format!("cannot write {}: {error}", file.display()));
         pin(&sight.target, file, &sight.offers[number]).map_err(failed)?;
-        let said = format!("{}: {} is trusted now ({}).", sight.target.name, prints[number], file.display());
+        let said = format!("{}: trusted host key {} (saved in {}).", sight.target.name, prints[number], file.display());
         ui.say(&format!("{said}\n"))?;
     }
     ui.json(&sight.json(taken))?;
@@ -130,9 +130,9 @@ fn decide(node: &str, standing: &Standing, prints: &[&str], args: &TrustArgs) ->
     match (standing, named) {
         (_, None) if !args.fingerprint.is_empty() => {
             let message =
-                format!("{node} shows none of the fingerprints given; it shows {}", prints.join(", "));
+                format!("no host key of {node} matches --fingerprint; it offers {}", prints.join(", "));
             Err(Failure::new(Reason::Unsafe, message)
-                .hint("somebody may be in between: compare on the host's own console; nothing was trusted"))
+                .hint("possible man-in-the-middle attack: verify the key on the node's console; no key was trusted"))
         }
         (Standing::Known, _) => Ok(Choice::Already),
         (_, Some(number)) => Ok(Choice::Take(number)),
@@ -146,17 +146,17 @@ fn ask(ui: &Ui, sight: &Sight, number: usize) -> Result<(), Failure> {
     let question = format!("Trust the {} key?\n  Only 'yes' will be accepted: ", sight.offers[number].kind);
     match ui.ask(&question)?.as_deref() {
         Some("yes") => Ok(()),
-        Some(_) => Err(Failure::new(Reason::Declined, format!("{node}: nothing was trusted"))),
+        Some(_) => Err(Failure::new(Reason::Declined, format!("{node}: no key was trusted"))),
         None => {
             let failure = Failure::new(
                 Reason::Declined,
-                format!("{node}: nobody can be asked here: nothing was trusted"),
+                format!("{node}: cannot prompt in a non-interactive session: no key was trusted"),
             );
             let print = &sight.offers[number].fingerprint;
             let hint =
-                format!("compare on the host's console, then run this again with --fingerprint {print}");
+                format!("verify the key on the node's console, then run this again with --fingerprint {print}");
             let changed = sight.standing != Standing::New;
-            let never = "--accept-new takes only keys of hosts that were never trusted";
+            let never = "--accept-new does not accept a changed host key";
             Err(if changed { failure.hint(hint).hint(never) } else { failure.hint(hint) })
         }
     }
@@ -174,22 +174,22 @@ impl Sight {
     fn text(&self, choice: Choice) -> String {
         let (node, peer) = (&self.target.name, self.target.peer());
         if choice == Choice::Already {
-            return format!("{node} ({peer}) is trusted already.\n");
+            return format!("{node} ({peer}) is already trusted.\n");
         }
-        let mut text = format!("{node} ({peer}) shows\n");
+        let mut text = format!("{node} ({peer}) offers these host keys:\n");
         for offer in &self.offers {
             text.push_str(&format!("  {} {}\n", offer.kind, offer.fingerprint));
         }
         let file = self.file().display();
         text.push_str(&match &self.standing {
             Standing::Changed { line, pinned, .. } => format!(
-                "{file}:{line} pins\n  {pinned}\nEither the host was installed again, or somebody is in between.\n"
+                "{file}:{line} has a different key:\n  {pinned}\nEither the node was reinstalled, or this is a man-in-the-middle attack.\n"
             ),
-            _ => format!("{file} has no key for it.\n"),
+            _ => format!("{file} has no key for this node.\n"),
         });
         if let Choice::Take(number) | Choice::Ask(number) = choice {
             text.push_str(&format!(
-                "Compare on the host's own console: ssh-keygen -lf {}\nWithout that this is trust on first use.\n",
+                "Verify the fingerprint on the node's console: ssh-keygen -lf {}\nOtherwise, this is trust on first use.\n",
                 self.offers[number].file
             ));
         }
@@ -245,7 +245,7 @@ mod tests {
         }
         for standing in [&Standing::Known, &Standing::New, &changed] {
             let failure = decide(standing, &args(&["c"], true)).unwrap_err();
-            assert!(failure.message.contains("it shows a, b"), "{}", failure.message);
+            assert!(failure.message.contains("it offers a, b"), "{}", failure.message);
         }
     }
 }

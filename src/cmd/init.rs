@@ -28,9 +28,9 @@ const NAMELESS: [&str; 4] = ["localhost", "debian", "ubuntu", "raspberrypi"];
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, Failure> {
     let file = &globals.file;
     if file.exists() {
-        let failure = Failure::new(Reason::Usage, format!("{} is there already", file.display()));
+        let failure = Failure::new(Reason::Usage, format!("{} already exists", file.display()));
         return Err(
-            failure.hint("`hacluster node add` adds a machine to it; `--file FILE` writes another one")
+            failure.hint("add a node with `hacluster node add`, or write a new file with `--file FILE`")
         );
     }
     let machines = if args.machines.is_empty() { ask(ui)? } else { args.machines.clone() };
@@ -40,7 +40,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     let world = World::sketched(globals, &sketch)?;
     let names = sketch.all().map(|machine| machine.name.clone()).collect();
     if hosts::trust(ui, &world, &crate::cli::TrustArgs { nodes: names, ..args.trust() })? != Exit::Clean {
-        let message = "not every machine answers: nothing was written";
+        let message = "some nodes are unreachable: the inventory was not written";
         return Err(Failure::new(Reason::Unreachable, message));
     }
     let facts = look::at(ui, &world, &mut sketch)?;
@@ -54,15 +54,15 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     ui.json(&json!({ "type": "inventory", "file": file, "recovery_key": key }))?;
     ui.say(&format!("\n{table}\n{}\n", backup_advice(&sketch, key.as_deref())))?;
     let next = next_step(&sketch);
-    ui.done(&format!("{} describes them. Read it, and change what you like.\n{next}", file.display()))?;
+    ui.done(&format!("Wrote {}. Review it and edit it as needed.\n{next}", file.display()))?;
     Ok(Exit::Clean)
 }
 
 fn next_step(sketch: &Sketch) -> String {
     match &sketch.found {
         Some(found) => format!(
-            "They run the Patroni cluster {} already.\n\
-             Next: `hacluster adopt`. It takes that over, and PostgreSQL goes on meanwhile.\n",
+            "These nodes already run the Patroni cluster {}.\n\
+             Next: `hacluster adopt`, which takes over the cluster while PostgreSQL keeps running.\n",
             found.scope
         ),
         None => "Next: `hacluster plan`, then `hacluster apply`.\n".to_owned(),
@@ -125,16 +125,16 @@ fn backup_advice(sketch: &Sketch, recovery_key: Option<&Path>) -> String {
 }
 
 fn ask(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
-    let question = "Addresses of your machines, with spaces between them: ";
+    let question = "IP addresses of the nodes, separated by spaces: ";
     let usage = |message: String| {
         Failure::new(Reason::Usage, message)
-            .hint("hacluster init 192.168.15.101 192.168.15.102 192.168.15.103")
+            .hint("example: hacluster init 192.168.15.101 192.168.15.102 192.168.15.103")
     };
-    let said = ui.ask(question)?.ok_or_else(|| usage("no machine is named".to_owned()))?;
+    let said = ui.ask(question)?.ok_or_else(|| usage("no addresses given".to_owned()))?;
     let words = said.split([' ', ',']).filter(|word| !word.is_empty());
-    let machines = words.map(|word| word.parse().map_err(|_| usage(format!("{word:?} is no IPv4 address"))));
+    let machines = words.map(|word| word.parse().map_err(|_| usage(format!("invalid IPv4 address {word:?}"))));
     let machines: Vec<Ipv4Addr> = machines.collect::<Result<_, _>>()?;
-    if machines.is_empty() { Err(usage("no machine is named".to_owned())) } else { Ok(machines) }
+    if machines.is_empty() { Err(usage("no addresses given".to_owned())) } else { Ok(machines) }
 }
 
 /// Rejects duplicate addresses, and a cluster of exactly two machines, which has no quorum after a
@@ -142,13 +142,13 @@ fn ask(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
 fn enough(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure> {
     let all: Vec<&Ipv4Addr> = machines.iter().chain(&args.witness).chain(&args.nas).collect();
     if let Some(twice) = all.iter().enumerate().find(|(at, one)| all[..*at].contains(one)) {
-        return Err(Failure::new(Reason::Usage, format!("{} is named twice", twice.1)));
+        return Err(Failure::new(Reason::Usage, format!("address {} is listed twice", twice.1)));
     }
     if all.len() != 2 {
         return Ok(());
     }
-    let failure = Failure::new(Reason::Usage, "two machines cannot decide which of them is cut off");
-    Err(failure.hint("a third one decides. It may be small and needs no data: --witness ADDRESS"))
+    let failure = Failure::new(Reason::Usage, "two nodes cannot keep a quorum if one of them fails");
+    Err(failure.hint("add a third node with --witness ADDRESS; it can be small and holds no database"))
 }
 
 /// Returns a draft of the inventory from the arguments alone, before any machine is probed.
@@ -208,14 +208,14 @@ fn rename(sketch: &mut Sketch, facts: &BTreeMap<String, Facts>) -> String {
             memory,
         ]);
     }
-    aligned(&["MACHINE", "ADDRESS", "SYSTEM", "CORES", "MEMORY"], &rows)
+    aligned(&["NODE", "ADDRESS", "SYSTEM", "CORES", "MEMORY"], &rows)
 }
 
 /// Creates the inventory and adds the secrets file to `.gitignore`. An inventory that was created
 /// in the meantime is not overwritten.
 fn write(file: &Path, text: &str) -> Result<(), Failure> {
     let failed = |path: &Path, error: std::io::Error| {
-        Failure::new(Reason::Usage, format!("{} cannot be written: {error}", path.display()))
+        Failure::new(Reason::Usage, format!("cannot write {}: {error}", path.display()))
     };
     let new = OpenOptions::new().write(true).create_new(true).open(file);
     new.and_then(|mut new| new.write_all(text.as_bytes())).map_err(|error| failed(file, error))?;

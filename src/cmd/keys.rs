@@ -51,14 +51,14 @@ pub(super) async fn keyring(files: &Files, agent: Option<PathBuf>) -> Result<Key
 fn none(files: &Files, keyring: &Keyring) -> Failure {
     let paths: Vec<String> = files.paths.iter().map(|path| path.display().to_string()).collect();
     let agent = match &keyring.agent {
-        Some(socket) => format!("the agent at {} holds no key", socket.display()),
-        None => "no agent is in use".to_owned(),
+        Some(socket) => format!("the SSH agent at {} has no keys", socket.display()),
+        None => "no SSH agent is in use".to_owned(),
     };
-    let failure = Failure::new(Reason::Usage, "no private key to log in with was found on this machine")
+    let failure = Failure::new(Reason::Usage, "no usable SSH private key was found on this machine")
         .hint(format!("looked for {}; {agent}", paths.join(", ")));
     let failure =
-        keyring.skipped.iter().fold(failure, |failure, why| failure.hint(format!("not used: {why}")));
-    failure.hint("`ssh-keygen -t ed25519` makes one; or name yours as `key` in [ssh]")
+        keyring.skipped.iter().fold(failure, |failure, why| failure.hint(format!("skipped {why}")));
+    failure.hint("create a key with `ssh-keygen -t ed25519`, or set `key` in [ssh] to an existing key")
 }
 
 /// Handles each encrypted key file: uses it through the agent, prompts for its passphrase, or skips
@@ -94,9 +94,9 @@ fn read(files: &Files, agent: bool) -> Result<(Keyring, Vec<Locked>), Failure> {
             Ok(KeyFile::Locked(file)) => locked.push(file),
             // Without an agent, there is no alternative to the configured key.
             Ok(KeyFile::Absent) if files.named && !agent => {
-                let message = format!("there is no key file {}", path.display());
+                let message = format!("SSH key file {} does not exist", path.display());
                 return Err(Failure::new(Reason::Usage, message)
-                    .hint("name the private key that hosts let in, or leave `key` out: ~/.ssh/id_ed25519"));
+                    .hint("set `key` in [ssh] to an authorized private key, or omit it to use ~/.ssh/id_ed25519"));
             }
             Ok(KeyFile::Absent) if files.named => {
                 keyring.skipped.push(format!("{} (no such file)", path.display()));
@@ -113,7 +113,7 @@ fn unlock(keyring: &mut Keyring, file: &Locked, named: bool, ask: Ask<'_>) -> Re
     let shown = file.path.display();
     for left in (0..TRIES).rev() {
         let asked = ask(&file.path, left + 1 < TRIES).map_err(|error| {
-            Failure::new(Reason::Usage, format!("cannot ask for the passphrase of {shown}: {error}"))
+            Failure::new(Reason::Usage, format!("cannot prompt for the passphrase of {shown}: {error}"))
         })?;
         let Some(passphrase) = asked else { break };
         match file.unlock(&passphrase) {
@@ -126,16 +126,16 @@ fn unlock(keyring: &mut Keyring, file: &Locked, named: bool, ask: Ask<'_>) -> Re
         }
     }
     if named {
-        let message = format!("the key {shown} is locked with a passphrase, and nobody can be asked here");
+        let message = format!("cannot prompt for the passphrase of {shown} without a terminal");
         return Err(Failure::new(Reason::Usage, message)
-            .hint(format!("start an agent (`eval $(ssh-agent)`), then `ssh-add {shown}`")));
+            .hint(format!("start an agent (`eval $(ssh-agent)`), then run `ssh-add {shown}`")));
     }
     keyring.skipped.push(lock_note(&file.path));
     Ok(())
 }
 
 fn lock_note(path: &Path) -> String {
-    format!("{0} (locked with a passphrase: `ssh-add {0}`)", path.display())
+    format!("{0} (needs a passphrase: run `ssh-add {0}`)", path.display())
 }
 
 fn failure(error: &KeyError) -> Failure {
@@ -148,8 +148,8 @@ fn ask(path: &Path, again: bool) -> io::Result<Option<Secret>> {
     if !io::stdin().is_terminal() || !terminal.is_term() {
         return Ok(None);
     }
-    let wrong = if again { "That is not it. " } else { "" };
-    terminal.write_str(&format!("{wrong}Passphrase of {}: ", path.display()))?;
+    let wrong = if again { "Incorrect passphrase. " } else { "" };
+    terminal.write_str(&format!("{wrong}Enter passphrase for {}: ", path.display()))?;
     terminal.read_secure_line().map(|typed| Some(Secret::new(typed)))
 }
 

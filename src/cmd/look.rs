@@ -40,7 +40,7 @@ pub(super) fn at(ui: &Ui, world: &World, sketch: &mut Sketch) -> Result<BTreeMap
         let observed = reach::observe(world, &reached, &needs, &reporter).await?;
         if let Some(away) = observed.unreachable.values().next() {
             let failure =
-                Failure::new(Reason::Unreachable, "not every machine can be used: nothing was written");
+                Failure::new(Reason::Unreachable, "cannot probe all nodes: the inventory was not written");
             return Err(failure.hint(away.why.clone()));
         }
         let seat = learn(sketch, &observed.facts)?;
@@ -65,17 +65,17 @@ fn learn(sketch: &mut Sketch, facts: &BTreeMap<String, Facts>) -> Result<Seat, F
         let said = facts.get(&machine.name).and_then(|facts| facts.asks.get(ASK)).and_then(Fact::present);
         let seat = said.and_then(|said| Seat::read(said, machine.address)).ok_or_else(|| {
             let message =
-                format!("{0} says that it has no address {0}: nothing was written", machine.address);
-            Failure::new(Reason::Usage, message).hint("name the address that it has on the LAN")
+                format!("no interface on {0} has the address {0}: the inventory was not written", machine.address);
+            Failure::new(Reason::Usage, message).hint("pass the node's own address on the LAN")
         })?;
         seats.push(seat);
     }
     let seat = seats.remove(0);
     if let Some(other) = seats.iter().find(|other| other.subnet != seat.subnet) {
         let message =
-            format!("the machines are in {} and {}: nothing was written", seat.subnet, other.subnet);
+            format!("the nodes are in different subnets ({}, {}): the inventory was not written", seat.subnet, other.subnet);
         return Err(Failure::new(Reason::Usage, message)
-            .hint("an address that moves needs one LAN; for several write the file by hand, with [[site]]"));
+            .hint("a VIP requires a single LAN; for several, write the inventory manually with [[site]]"));
     }
     (sketch.subnet, sketch.gateway) = (seat.subnet, seat.gateway);
     let first = facts.get(&sketch.machines[0].name);
@@ -94,15 +94,15 @@ fn leading(facts: &BTreeMap<String, Facts>) -> Result<Option<Found>, Failure> {
             said => said.and_then(Fact::present).map_or(Ok(None), |said| found::read(said)),
         };
         all.extend(said.map_err(|why| {
-            let message = format!("Patroni runs on {host}, and cannot be looked at: nothing was written");
+            let message = format!("cannot inspect Patroni on {host}: the inventory was not written");
             Failure::new(Reason::Host, message).hint(why)
         })?);
     }
     let leads = all.iter().position(|found| found.leads);
     if leads.is_none() && !all.is_empty() {
         let failure =
-            Failure::new(Reason::Unsafe, "Patroni runs there, and nobody leads: nothing was written");
-        return Err(failure.hint("`patronictl list` on a machine shows its members"));
+            Failure::new(Reason::Unsafe, "the Patroni cluster has no leader: the inventory was not written");
+        return Err(failure.hint("check the members with `patronictl list` on one of the nodes"));
     }
     Ok(leads.map(|at| all.remove(at)))
 }

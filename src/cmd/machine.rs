@@ -50,7 +50,7 @@ impl Missing {
         let failed = |why: String| Failure::new(Reason::Host, format!("{}: {why}", self.truenas));
         let reached = reach::connections(world, &[&self.truenas], &()).await?;
         let link =
-            reached.ok.get(&self.truenas).ok_or_else(|| failed("does not answer any more".to_owned()))?;
+            reached.ok.get(&self.truenas).ok_or_else(|| failed("the host is no longer reachable".to_owned()))?;
         let said = link.run(&format!("ssh-keygen -lf {}", quote(&key)), LOOK, None).await;
         let said = said.map_err(|why| failed(why.to_string()))?;
         // The output has the form `256 SHA256:... comment (ED25519)`.

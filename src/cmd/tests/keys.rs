@@ -61,7 +61,7 @@ fn shown(keyring: Result<Keyring, Failure>, dir: &TempDir) -> String {
 /// result and the expected number of prompts.
 type Case = (&'static [&'static str], bool, &'static [&'static str], &'static str, usize);
 
-const ABSENT: &str = "there is no key file absent | name the private key that hosts let in, or leave `key` out: ~/.ssh/id_ed25519";
+const ABSENT: &str = "SSH key file absent does not exist | set `key` in [ssh] to an authorized private key, or omit it to use ~/.ssh/id_ed25519";
 
 #[test]
 fn keys_are_used_asked_for_or_left_out() {
@@ -83,14 +83,14 @@ fn keys_are_used_asked_for_or_left_out() {
             &["locked"],
             true,
             &[],
-            "the key locked is locked with a passphrase, and nobody can be asked here | \
-             start an agent (`eval $(ssh-agent)`), then `ssh-add locked`",
+            "cannot prompt for the passphrase of locked without a terminal | \
+             start an agent (`eval $(ssh-agent)`), then run `ssh-add locked`",
             1,
         ),
         (&["locked"], false, &["secret words"], "1 usable; ", 1),
-        (&["locked"], false, &[], "0 usable; locked (locked with a passphrase: `ssh-add locked`)", 1),
+        (&["locked"], false, &[], "0 usable; locked (needs a passphrase: run `ssh-add locked`)", 1),
         // There is no prompt if another key may work.
-        (&["locked", "open"], false, &[], "1 usable; locked (locked with a passphrase: `ssh-add locked`)", 0),
+        (&["locked", "open"], false, &[], "1 usable; locked (needs a passphrase: run `ssh-add locked`)", 0),
         (&["wide"], true, &[], "the key wide has mode 0644: others can read it | chmod 600 wide", 0),
         (
             &["wide", "open"],
@@ -116,13 +116,13 @@ async fn with_no_key_at_all_it_is_this_machine_that_lacks_one() {
     };
     assert_eq!(
         said(None).await,
-        "error: no private key to log in with was found on this machine\n\
-         hint: looked for id, wide; no agent is in use\n\
-         hint: not used: wide (the key wide has mode 0644: others can read it: chmod 600 wide)\n\
-         hint: `ssh-keygen -t ed25519` makes one; or name yours as `key` in [ssh]\n"
+        "error: no usable SSH private key was found on this machine\n\
+         hint: looked for id, wide; no SSH agent is in use\n\
+         hint: skipped wide (the key wide has mode 0644: others can read it: chmod 600 wide)\n\
+         hint: create a key with `ssh-keygen -t ed25519`, or set `key` in [ssh] to an existing key\n"
     );
     let silent = said(Some(dir.path().join("agent"))).await;
-    assert!(silent.contains("looked for id, wide; the agent at agent holds no key\n"), "{silent}");
+    assert!(silent.contains("looked for id, wide; the SSH agent at agent has no keys\n"), "{silent}");
 }
 
 #[test]
