@@ -38,7 +38,7 @@ pub(super) async fn look<'a>(
         return Strangers::default();
     }
     let needs = needs(world, observed, &routers);
-    sink.event(Event::waiting("the network", format!("who has {}?", addresses(&routers))));
+    sink.event(Event::waiting("the network", format!("checking whether {} is in use", addresses(&routers))));
     let probed = probe_all(&reached.ok, &needs, &()).await;
     judge(world, &routers, &probed.ok)
 }
@@ -97,8 +97,8 @@ fn judge(world: &World, routers: &[VirtualRouter], facts: &BTreeMap<String, Fact
     }
     if heard.is_empty() {
         let why: Vec<String> = deaf.iter().map(|(host, why)| format!("{host}: {why}")).collect();
-        let why = if why.is_empty() { "no host says which card it is on".to_owned() } else { why.join("; ") };
-        found.remarks.push(format!("whether somebody else has {} is not known ({why})", addresses(routers)));
+        let why = if why.is_empty() { "cannot determine the network interface".to_owned() } else { why.join("; ") };
+        found.remarks.push(format!("cannot check whether {} is already in use ({why})", addresses(routers)));
     }
     for router in routers {
         found.refusals.extend(owner(world, router, &heard));
@@ -119,8 +119,8 @@ fn owner(world: &World, router: &VirtualRouter, heard: &BTreeMap<&str, &LanFact>
     let from = listed(strange().map(|(host, _)| host));
     let (name, place) = (router.name, place(world, &router.path()));
     Some(format!(
-        "{address} is in use by the machine with the MAC {mac} (seen from {from}): take it from that \
-         machine (`ip neigh`, or the switch, says which it is), or write another free one as {name} in [vip]{place}"
+        "VIP {address} is already in use by MAC {mac} (seen from {from}): remove it from that machine \
+         (find it with `ip neigh` or on the switch), or set `{name}` in [vip] to a free address{place}"
     ))
 }
 
@@ -137,13 +137,13 @@ fn same_id(world: &World, router: &VirtualRouter, heard: &BTreeMap<&str, &LanFac
     // Only the database VIP has a configurable router ID. The other ID is the last octet of the
     // VIP.
     let (cure, path) = match router.name {
-        "database" => ("router_id (1 to 255)", "vip.router_id".to_owned()),
+        "database" => ("router_id", "vip.router_id".to_owned()),
         name => (name, router.path()),
     };
     let place = place(world, &path);
     Some(format!(
-        "the VRRP id {id} is in use by {address}, MAC {mac} (seen from {from}): of two groups with one id \
-         each takes the other's adverts for its own; write another {cure} in [vip]{place}"
+        "VRRP router ID {id} is already in use by {address}, MAC {mac} (seen from {from}): groups that share \
+         an ID accept each other's advertisements; change `{cure}` in [vip] to get another ID (1 to 255){place}"
     ))
 }
 
@@ -206,8 +206,8 @@ mod tests {
         );
         let said = found.refusals.join("\n").replace(&format!("{}/", dir.path().display()), "");
         insta::assert_snapshot!(said, @r"
-        192.168.15.200 is in use by the machine with the MAC 52:54:00:12:34:56 (seen from node1, node2): take it from that machine (`ip neigh`, or the switch, says which it is), or write another free one as database in [vip] (cluster.toml:37)
-        the VRRP id 200 is in use by 192.168.15.7, MAC b (seen from node1): of two groups with one id each takes the other's adverts for its own; write another router_id (1 to 255) in [vip] (cluster.toml:37)
+        VIP 192.168.15.200 is already in use by MAC 52:54:00:12:34:56 (seen from node1, node2): remove it from that machine (find it with `ip neigh` or on the switch), or set `database` in [vip] to a free address (cluster.toml:37)
+        VRRP router ID 200 is already in use by 192.168.15.7, MAC b (seen from node1): groups that share an ID accept each other's advertisements; change `router_id` in [vip] to get another ID (1 to 255) (cluster.toml:37)
         ");
         assert!(found.remarks.is_empty());
     }
@@ -231,7 +231,7 @@ mod tests {
         assert_eq!(
             found.remarks,
             [
-                "whether somebody else has 192.168.15.200 is not known (node1: there is no perl; node2: there is no perl)"
+                "cannot check whether 192.168.15.200 is already in use (node1: there is no perl; node2: there is no perl)"
             ]
         );
         let one = judged(&dir, [deaf(), Some(lan(&[], &[])), None]);

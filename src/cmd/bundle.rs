@@ -81,13 +81,13 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &BundleArgs) -> Result<Exit,
         if fetched {
             piece.fetch(&there)?;
         }
-        let (state, from, arch) = (if fetched { "fetched" } else { "there" }, piece.from(), piece.arch());
+        let (state, from, arch) = (if fetched { "fetched" } else { "present" }, piece.from(), piece.arch());
         ui.json(&json!({ "type": "bundled", "from": from, "file": piece.file(), "fetched": fetched }))?;
         let for_arch = if arch.is_empty() { String::new() } else { format!(" for {arch}") };
         ui.say(&format!("{state}  {from}{for_arch}\n"))?;
     }
-    let (folder, count) = (folder.display(), pieces.len());
-    ui.say(&format!("{folder}: {count} files. `hacluster apply` brings them to hosts.\n"))?;
+    let (folder, count) = (folder.display(), crate::report::page::count(pieces.len(), "file"));
+    ui.say(&format!("{folder}: {count}. `hacluster apply` uploads the bundle to the nodes.\n"))?;
     Ok(Exit::Clean)
 }
 
@@ -116,14 +116,14 @@ fn pull(image: &str, arch: &str, there: &Path) -> Result<(), Failure> {
     let mut skopeo = Command::new("skopeo");
     skopeo.args(["copy", "--quiet", "--override-os", "linux", "--override-arch", named]);
     skopeo.arg(format!("docker://{image}")).arg(format!("docker-archive:{}:{image}", part.display()));
-    let failure = |why: String| Failure::new(Reason::Internal, format!("{image} for {arch}: {why}"));
+    let failure = |why: String| Failure::new(Reason::Internal, format!("cannot pull {image} for {arch}: {why}"));
     let output = skopeo.output().map_err(|error| {
-        failure(format!("skopeo cannot be started: {error}")).hint("install it: apt-get install skopeo")
+        failure(format!("cannot run skopeo: {error}")).hint("install it with `apt-get install skopeo`")
     })?;
     if !output.status.success() {
         let _ = fs::remove_file(&part);
         let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-        return Err(failure(why).hint("with `--arch x86_64` it need be there for such hosts only"));
+        return Err(failure(why).hint("to bundle only one architecture, pass it, as in `--arch x86_64`"));
     }
     fs::rename(&part, there).map_err(|error| failure(error.to_string()))
 }
@@ -150,15 +150,15 @@ fn fetch(file: &Pinned, there: &Path) -> Result<(), Failure> {
     let part: PathBuf = there.with_extension("part");
     let mut curl = Command::new("curl");
     curl.args(["-fsSL", "--retry", "3", "--connect-timeout", "10", "-o"]).arg(&part).arg("--").arg(&file.url);
-    let failure = |why: String| Failure::new(Reason::Internal, format!("{}: {why}", file.url));
-    let output = curl.output().map_err(|error| failure(format!("curl cannot be started: {error}")))?;
+    let failure = |why: String| Failure::new(Reason::Internal, format!("cannot download {}: {why}", file.url));
+    let output = curl.output().map_err(|error| failure(format!("cannot run curl: {error}")))?;
     if !output.status.success() {
         let _ = fs::remove_file(&part);
         return Err(failure(String::from_utf8_lossy(&output.stderr).trim().to_owned()));
     }
     if !is(&part, file) {
         let _ = fs::remove_file(&part);
-        return Err(failure("this is not the file that was pinned: its SHA-256 is another one".to_owned()));
+        return Err(failure("the SHA-256 checksum does not match the pinned checksum".to_owned()));
     }
     fs::rename(&part, there).map_err(|error| failure(error.to_string()))
 }

@@ -10,7 +10,7 @@ pub(super) fn yes(ui: &Ui, question: &str) -> Result<(), Failure> {
     let question = format!("{question}\n  Only 'yes' will be accepted: ");
     match ui.ask(&question)?.as_deref() {
         Some("yes") => Ok(()),
-        Some(_) => Err(declined("you did not say yes")),
+        Some(_) => Err(declined("cancelled because the answer was not 'yes'")),
         None => Err(nobody("--auto-approve")),
     }
 }
@@ -25,11 +25,11 @@ pub(super) fn yes_if_interactive(ui: &Ui, question: &str) -> Result<(), Failure>
 pub(super) fn name(ui: &Ui, name: &str, given: Option<&str>) -> Result<(), Failure> {
     let typed = match given {
         Some(typed) => Some(typed.to_owned()),
-        None => ui.ask(&format!("\nType the cluster's name, {name}, to go on: "))?,
+        None => ui.ask(&format!("\nType the cluster name ({name}) to continue: "))?,
     };
     match typed.as_deref().map(str::trim) {
         Some(typed) if typed == name => Ok(()),
-        Some(_) => Err(declined("that is not its name")),
+        Some(_) => Err(declined("the cluster name does not match")),
         None => Err(nobody(&format!("--confirm {name}"))),
     }
 }
@@ -39,7 +39,8 @@ fn declined(why: &str) -> Failure {
 }
 
 fn nobody(flag: &str) -> Failure {
-    declined("nobody can be asked here").hint(format!("run it in a terminal, or with {flag}"))
+    declined("cannot prompt for confirmation in a non-interactive session")
+        .hint(format!("run the command in a terminal, or pass {flag}"))
 }
 
 #[cfg(test)]

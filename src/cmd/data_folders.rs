@@ -71,17 +71,17 @@ pub(super) fn against(host: &str, folders: &[New<'_>], facts: &Facts) -> Vec<Str
         let point = words.next().unwrap_or_default();
         if !point.is_empty() {
             against.push(format!(
-                "{host}: {path} would not lie on the disk that is meant: {point} stands in /etc/fstab, and nothing is mounted there (`mount {point}`)"
+                "{host}: {path} would be on the wrong disk: {point} is listed in /etc/fstab but is not mounted (run `mount {point}`)"
             ));
         } else if ["tmpfs", "ramfs"].contains(&kind) {
             against.push(format!(
-                "{host}: {path} would lie in memory ({kind}), and its data would be gone after a boot: mount a disk there, or name another folder"
+                "{host}: {path} would be in memory ({kind}) and lose its data on reboot: mount a disk there, or choose another directory"
             ));
         }
     }
     for New { path, .. } in folders.iter().filter(|folder| folder.bare && folder.lost_and_found) {
         against.push(format!(
-            "{host}: a file system begins at {path}, and PostgreSQL wants a folder where nothing lies: name one below it, such as {path}/data"
+            "{host}: {path} is a mount point, but PostgreSQL requires an empty directory: use a subdirectory, such as {path}/data"
         ));
     }
     against
@@ -103,9 +103,9 @@ mod tests {
         let answer = Fact::Present(said.to_owned());
         let facts = Facts { asks: [(question(&folders).unwrap(), answer)].into(), ..Facts::default() };
         insta::assert_snapshot!(against("n1", &folders, &facts).join("\n"), @"
-        n1: /mnt/etcd would lie in memory (tmpfs), and its data would be gone after a boot: mount a disk there, or name another folder
-        n1: /mnt/a/b would not lie on the disk that is meant: /mnt/a stands in /etc/fstab, and nothing is mounted there (`mount /mnt/a`)
-        n1: a file system begins at /srv/pg, and PostgreSQL wants a folder where nothing lies: name one below it, such as /srv/pg/data
+        n1: /mnt/etcd would be in memory (tmpfs) and lose its data on reboot: mount a disk there, or choose another directory
+        n1: /mnt/a/b would be on the wrong disk: /mnt/a is listed in /etc/fstab but is not mounted (run `mount /mnt/a`)
+        n1: /srv/pg is a mount point, but PostgreSQL requires an empty directory: use a subdirectory, such as /srv/pg/data
         ");
         assert_eq!(against("n1", &[], &facts), Vec::<String>::new());
     }

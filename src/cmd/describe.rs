@@ -38,14 +38,14 @@ impl<'a> Describe<'a> {
         let others =
             ownership::others(self.world, &self.reading.observed).into_iter().map(|(index, _, path)| {
                 format!(
-                    "{}: {path} sets it otherwise, and is not hacluster's: {}",
+                    "{}: overridden by {path}, which hacluster does not manage: {}",
                     self.world.resources[index].id,
                     ownership::way_out(&path)
                 )
             });
         let remarks = remarks.chain(others);
         let lost =
-            destroyed(self.reading.chosen()).into_iter().map(|data| format!("destroyed for good: {data}"));
+            destroyed(self.reading.chosen()).into_iter().map(|data| format!("permanently deleted: {data}"));
         PlanReport {
             cluster: self.world.name().to_owned(),
             actions: self.reading.chosen().map(|assessment| self.action(assessment)).collect(),
@@ -108,8 +108,8 @@ impl<'a> Describe<'a> {
         if !sealed(&field.name) {
             return shown(self.world, field);
         }
-        let from = if field.from.is_empty() { "" } else { "another one" };
-        Field { name: field.name.clone(), from: from.to_owned(), to: "as in the secrets file".to_owned() }
+        let from = if field.from.is_empty() { "" } else { "a different value" };
+        Field { name: field.name.clone(), from: from.to_owned(), to: "the value in the secrets file".to_owned() }
     }
 
     fn reason(&self, assessment: &Assessment, sign: Sign) -> String {
@@ -123,7 +123,7 @@ impl<'a> Describe<'a> {
             return owes.to.strip_prefix(AFTER).map_or_else(
                 || {
                     owed_for(&owes.from)
-                        .unwrap_or("its configuration changed after it was started")
+                        .unwrap_or("its configuration changed after it started")
                         .to_owned()
                 },
                 |from| format!("because {} changes", from.split_once('/').map_or(from, |(_, label)| label)),

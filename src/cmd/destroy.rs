@@ -19,7 +19,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit
     let asked = Asked { diff: false, trusted: Trusted::Downloads, allowed, selection: Selection::default() };
     let name = world.name().to_owned();
     let confirm: Consent<'_> = &|lost| {
-        let stays = "\nEvery service of the cluster stops and goes. Its data and its backups stay.\n";
+        let stays = "\nAll cluster services will be stopped and removed. Data and backups are kept.\n";
         ui.say(if lost.is_empty() { stays } else { lost })?;
         consent::name(ui, &name, args.confirm.as_deref())
     };

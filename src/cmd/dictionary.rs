@@ -38,11 +38,11 @@ pub(super) fn explain(ui: &Ui, globals: &Globals, word: &str) -> Result<Exit, Fa
         ui.json(&json!({ "type": "key", "key": path, "rule": key.doc, "needs": key.expects,
             "required": key.required, "default": default }))?;
         let default = match (default, key.required) {
-            (Some(default), _) => format!("; {default} where it is left out"),
-            (None, true) => "; it must be there".to_owned(),
+            (Some(default), _) => format!("; default: {default}"),
+            (None, true) => "; required".to_owned(),
             (None, false) => String::new(),
         };
-        ui.say(&format!("{path}: {}\n  needs {}{default}\n", key.doc, key.expects))?;
+        ui.say(&format!("{path}: {}\n  expects {}{default}\n", key.doc, key.expects))?;
     }
     // The key reference must also work if the inventory is missing or invalid.
     if table.is_some()
@@ -83,11 +83,11 @@ fn path(table: &str, key: &Key) -> String {
 fn unknown(schema: &Schema, word: &str) -> Failure {
     let keys = schema.tables().flat_map(|(table, keys)| keys.iter().map(move |key| path(table, key)));
     let all: Vec<String> = keys.chain(schema.tables().map(|(table, _)| table.to_owned())).collect();
-    let failure = Failure::new(Reason::Usage, format!("an inventory has no table or key `{word}`"));
+    let failure = Failure::new(Reason::Usage, format!("unknown inventory table or key `{word}`"));
     match nearest(word, all.iter().map(String::as_str)) {
         Some(near) => failure.hint(format!("did you mean `{near}`?")),
         None => failure.hint(
-            "`hacluster explain postgres` lists the keys of [postgres]; `faults` and codes are topics too",
+            "`hacluster explain postgres` lists the keys of [postgres]; other topics are `faults` and error codes",
         ),
     }
 }

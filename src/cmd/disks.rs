@@ -25,7 +25,7 @@ fn is_nearly_full(disk: &Disk) -> bool {
 }
 
 fn told(host: &str, Disk { mount, free_mib, mib, .. }: &Disk) -> String {
-    format!("{mount} on {host} is nearly full: {free_mib} of {mib} MiB are free (`df -h {mount}`)")
+    format!("{mount} on {host} is nearly full: {free_mib} of {mib} MiB free (see `df -h {mount}`)")
 }
 
 #[cfg(test)]
@@ -50,6 +50,6 @@ mod tests {
         ];
         let facts = Facts { identity: Identity { disks, ..Identity::default() }, ..Facts::default() };
         let said = nearly_full(&[("node2".to_owned(), facts)].into());
-        assert_eq!(said, ["/ on node2 is nearly full: 900 of 20000 MiB are free (`df -h /`)"]);
+        assert_eq!(said, ["/ on node2 is nearly full: 900 of 20000 MiB free (see `df -h /`)"]);
     }
 }

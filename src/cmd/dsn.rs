@@ -12,7 +12,7 @@ use crate::report::ui::Ui;
 pub(super) fn show(ui: &Ui, world: &World) -> Result<(), Failure> {
     let inventory = &world.inventory;
     if inventory.postgres.database.is_empty() {
-        let failure = Failure::new(Reason::Usage, "no database is declared");
+        let failure = Failure::new(Reason::Usage, "the inventory declares no database");
         return Err(failure.hint("add [[postgres.database]] with a name and an owner"));
     }
     let context = inventory.context();
@@ -26,7 +26,7 @@ pub(super) fn show(ui: &Ui, world: &World) -> Result<(), Failure> {
             .unwrap_or("postgres.superuser")
             .trim_start_matches("secret://");
         ui.json(&json!({ "type": "dsn", "database": &*database.name, "url": url, "secret": secret }))?;
-        ui.say(&format!("{url}\n  its password: hacluster secrets get {secret}\n"))?;
+        ui.say(&format!("{url}\n  password: hacluster secrets get {secret}\n"))?;
     }
     Ok(())
 }

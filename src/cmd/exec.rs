@@ -61,7 +61,7 @@ fn tell(ui: &Ui, host: &str, output: &Result<Output, String>, alone: bool) -> Re
             if output.success() {
                 return Ok(Exit::Clean);
             }
-            ui.note(&format!("{host}: it ended with {}", output.status));
+            ui.note(&format!("{host}: command exited with status {}", output.status));
             Ok(Exit::Error)
         }
         Err(why) => {

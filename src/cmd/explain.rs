@@ -15,8 +15,8 @@ use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit, Failure> {
     if (args.html.is_some() || !args.without.is_empty()) && args.topic != Topic::Faults {
-        let failure = Failure::new(Reason::Usage, "--html and --without are for `explain faults`");
-        return Err(failure.hint("leave them out"));
+        let failure = Failure::new(Reason::Usage, "--html and --without require `explain faults`");
+        return Err(failure.hint("omit these options, or run `hacluster explain faults`"));
     }
     if let Topic::Word(word) = &args.topic {
         return dictionary::explain(ui, globals, word);
@@ -53,8 +53,8 @@ fn faults(world: &World) -> Faults {
 fn lost(ui: &Ui, world: &World, faults: &Faults, names: &[String]) -> Result<Exit, Failure> {
     let known: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
     if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
-        let failure = Failure::new(Reason::Usage, format!("there is no host \"{name}\" in this file"));
-        return Err(failure.hint(format!("there are {}", known.join(", "))));
+        let failure = Failure::new(Reason::Usage, format!("the inventory has no node \"{name}\""));
+        return Err(failure.hint(format!("known nodes: {}", known.join(", "))));
     }
     let hosts: Vec<&str> = names.iter().map(String::as_str).collect();
     let lost = Lost { faults, outcomes: outcomes_without(&world.inventory, &hosts), hosts };

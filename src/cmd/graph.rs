@@ -43,8 +43,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &GraphArgs) -> Result<Exit, 
 }
 
 fn too_many() -> Failure {
-    Failure::new(Reason::Usage, "the steps are too many for hacluster to draw them")
-        .hint("leave out --steps, or run `hacluster graph --steps | dot -Tsvg`")
+    Failure::new(Reason::Usage, "cannot render the step graph as SVG: too many steps")
+        .hint("omit --steps, or run `hacluster graph --steps | dot -Tsvg`")
 }
 
 /// Renders the step graph in DOT format. A solid edge requires success; a dashed edge only requires

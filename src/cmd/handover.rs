@@ -94,8 +94,8 @@ pub(super) fn script(
     };
     let found = members.iter().filter(|resource| resource.group == Some(group)).find_map(of);
     found.ok_or_else(|| {
-        let message = format!("no {} without the cluster's secrets", handover.word);
-        Failure::new(Reason::Secrets, message).hint("copy the secrets file from where the cluster was made")
+        let message = format!("cannot perform a {} without the cluster's secrets", handover.word);
+        Failure::new(Reason::Secrets, message).hint("copy the secrets file from the machine that created the cluster")
     })
 }
 
@@ -144,7 +144,7 @@ impl Leaving<'_> {
             tokio::time::sleep(LOOK).await;
         }
         Err(self.refusal(&format!(
-            "{} does not lead {} after the {}",
+            "{} did not become the leader of {} after the {}",
             handover.to,
             group.word(),
             handover.word

@@ -24,18 +24,18 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
         ui.json(&tagged("operation", one))?;
     }
     if past.is_empty() && operations.is_empty() {
-        ui.done(&format!("No run of {} from this machine yet.\n", &*inventory.cluster.name))?;
+        ui.done(&format!("No runs of {} are recorded on this machine.\n", &*inventory.cluster.name))?;
         return Ok(Exit::Clean);
     }
     let mut rows: Vec<Vec<String>> =
         past.iter().map(row).chain(operations.iter().map(operation_row)).collect();
     rows.sort();
-    ui.say(&aligned(&["RUN", "TOOK", "CHANGED", "FAILED", "COMMAND"], &rows))?;
+    ui.say(&aligned(&["RUN", "DURATION", "CHANGED", "FAILED", "COMMAND"], &rows))?;
     Ok(Exit::Clean)
 }
 
 fn row(past: &Past) -> Vec<String> {
-    let took = past.seconds.map_or_else(|| "was cut".to_owned(), |seconds| format!("{seconds} s"));
+    let took = past.seconds.map_or_else(|| "unfinished".to_owned(), |seconds| format!("{seconds} s"));
     let more = past.failed.len().saturating_sub(NAMED);
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
     let failed = past.failed.iter().take(NAMED).map(String::as_str).collect::<Vec<_>>().join(", ");
@@ -43,7 +43,7 @@ fn row(past: &Past) -> Vec<String> {
 }
 
 fn operation_row(operation: &Operation) -> Vec<String> {
-    let took = operation.seconds.map_or_else(|| "was cut".to_owned(), |seconds| format!("{seconds} s"));
+    let took = operation.seconds.map_or_else(|| "unfinished".to_owned(), |seconds| format!("{seconds} s"));
     let failed = match operation.outcome {
         Some(OperationOutcome::Failed) => "yes",
         Some(OperationOutcome::Interrupted) => "interrupted",

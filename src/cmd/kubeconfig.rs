@@ -22,8 +22,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &KubeconfigArgs) -> Result<E
     let world = World::load(globals, Vault::Shut)?;
     let servers: Vec<&Host> = world.hosts.iter().filter(|host| host.has("k3s")).collect();
     if servers.is_empty() {
-        let message = format!("{} has no Kubernetes", globals.file.display());
-        return Err(Failure::new(Reason::Usage, message).hint("the table [k3s] brings it"));
+        let message = format!("Kubernetes is not configured in {}", globals.file.display());
+        return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable it"));
     }
     let name = args.context.as_deref().unwrap_or(world.name());
     let text = text(&world, &servers, name, &read(ui, &world, &servers)?)?;
@@ -62,8 +62,8 @@ fn text(world: &World, servers: &[&Host], name: &str, observed: &Observed) -> Re
         _ => None,
     };
     let Some((address, own)) = servers.iter().find_map(own) else {
-        let message = format!("no server that answers has {PATH}");
-        return Err(Failure::new(Reason::Usage, message).hint("`hacluster apply` installs K3s"));
+        let message = format!("no reachable K3s server has {PATH}");
+        return Err(Failure::new(Reason::Usage, message).hint("run `hacluster apply` to install K3s"));
     };
     let address = world.inventory.vip.kubernetes.unwrap_or(address);
     let url = format!("https://{address}:{}", world.inventory.k3s.port);
@@ -72,7 +72,7 @@ fn text(world: &World, servers: &[&Host], name: &str, observed: &Observed) -> Re
 
 fn write(ui: &Ui, path: &Path, text: &str) -> Result<(), Failure> {
     let failed = |error: std::io::Error| {
-        Failure::new(Reason::Usage, format!("{} cannot be written: {error}", path.display()))
+        Failure::new(Reason::Usage, format!("cannot write {}: {error}", path.display()))
     };
     replace(path, text).map_err(failed)?;
     Ok(ui.json(&json!({ "type": "kubeconfig", "path": path }))?)

@@ -22,7 +22,7 @@ pub(super) fn own_file() -> PathBuf {
 /// Returns the contents of `file` with `added` merged in. Entries with the same name are replaced,
 /// and the current context is kept.
 pub(super) fn merged(kubectl: &str, file: &Path, added: &str) -> Result<String, Failure> {
-    let failed = |why: String| Failure::new(Reason::Usage, format!("{}: {why}", file.display()));
+    let failed = |why: String| Failure::new(Reason::Usage, format!("cannot update {}: {why}", file.display()));
     let folder = folder_of(file);
     fs::create_dir_all(&folder).map_err(|error| failed(error.to_string()))?;
     if !file.exists() {
@@ -39,11 +39,11 @@ pub(super) fn merged(kubectl: &str, file: &Path, added: &str) -> Result<String, 
     // The temporary file contains a private key.
     let _ = fs::remove_file(&beside);
     let merged = merged.map_err(|error| {
-        let hint = "install kubectl, or write a file of its own with --out FILE";
-        failed(format!("kubectl, which adds to it, did not run: {error}")).hint(hint)
+        let hint = "install kubectl, or write a separate file with --out FILE";
+        failed(format!("cannot run kubectl: {error}")).hint(hint)
     })?;
     if !merged.status.success() {
-        return Err(failed(format!("kubectl says: {}", String::from_utf8_lossy(&merged.stderr).trim())));
+        return Err(failed(format!("kubectl failed: {}", String::from_utf8_lossy(&merged.stderr).trim())));
     }
     String::from_utf8(merged.stdout).map_err(|error| failed(error.to_string()))
 }

@@ -54,7 +54,7 @@ async fn ask(ui: &Ui, world: &World, wish: Wish<'_>, is_approved: bool) -> Resul
     let member =
         || world.hosts.iter().find(|host| host.has("patroni") && reached.ok.contains_key(&host.name));
     let any = matches!(wish, Wish::Maintenance(..)).then(member).flatten().map(|host| host.name.clone());
-    let leader = leader.or(any).ok_or_else(|| unsafe_now("nobody leads PostgreSQL now"))?;
+    let leader = leader.or(any).ok_or_else(|| unsafe_now("PostgreSQL has no primary"))?;
     let asked = wish.asked(world, &observed, &leader)?;
     // Patroni rejects the request if the roles change while the question is open.
     if let Some(question) = asked.question.as_deref().filter(|_| !is_approved) {
@@ -96,7 +96,7 @@ async fn check_data_directory(hosts: &LockedHosts, member: &str) -> Result<(), F
 }
 
 fn unsafe_now(why: &str) -> Failure {
-    Failure::new(Reason::Unsafe, why.to_owned()).hint("`hacluster status` shows the members")
+    Failure::new(Reason::Unsafe, why.to_owned()).hint("check the members with `hacluster status`")
 }
 
 fn patronictl(call: &str) -> String {
@@ -125,7 +125,7 @@ impl Wish<'_> {
     fn asked(self, world: &World, observed: &Observed, leader: &str) -> Result<Asked, Failure> {
         let standby = |name: &str| {
             world.check_hosts([&name.to_owned()])?;
-            if name == leader { Err(unsafe_now(&format!("{name} leads PostgreSQL"))) } else { Ok(()) }
+            if name == leader { Err(unsafe_now(&format!("{name} is the primary"))) } else { Ok(()) }
         };
         Ok(match self {
             Self::Switchover(to) => {
@@ -135,7 +135,7 @@ impl Wish<'_> {
             Self::Restart(name) => {
                 world.check_hosts([&name.to_owned()])?;
                 let call = format!("restart {} {} --force", quote(world.name()), quote(name));
-                Asked::patronictl("restart", &call, format!("{name} runs PostgreSQL anew"))
+                Asked::patronictl("restart", &call, format!("Restarted PostgreSQL on {name}"))
             }
             Self::Reinit(name) => {
                 standby(name)?;
@@ -145,15 +145,15 @@ impl Wish<'_> {
                      Reinitialize {name} in cluster {}?",
                     world.name()
                 ));
-                Asked { question, ..Asked::patronictl("reinit", &call, format!("{name} has its data anew")) }
+                Asked { question, ..Asked::patronictl("reinit", &call, format!("Reinitialized {name}")) }
             }
             Self::Maintenance(MaintenanceCommand::On { minutes }) => {
                 let first = minutes.map_or_else(String::new, |minutes| format!("for {minutes} minutes, or "));
-                let done = format!("no failover {first}until `hacluster maintenance off`");
+                let done = format!("Failover is disabled {first}until `hacluster maintenance off`");
                 Asked::patronictl("maintenance", "pause --wait", done)
             }
             Self::Maintenance(MaintenanceCommand::Off) => {
-                let done = "failovers are allowed again".to_owned();
+                let done = "Failover is enabled again".to_owned();
                 Asked::patronictl("maintenance", "resume --wait", done)
             }
         })
@@ -165,13 +165,13 @@ fn switchover(world: &World, observed: &Observed, leader: &str, to: Option<&str>
     let best = GroupId::PATRONI.hands_over(leader, None, &observed.view);
     let best = best.map_err(|refusal| unsafe_now(&refusal.says))?.map(|handover| handover.to);
     if let Some((to, why)) = to.and_then(|to| Some((to, unfit(to, &observed.view)?))) {
-        return Err(unsafe_now(&format!("{to} cannot take over now: it {why}")));
+        return Err(unsafe_now(&format!("cannot switch over to {to}: it {why}")));
     }
     let member = |host| observed.view.services.patroni.name(host).to_owned();
     let Some(to) = to.map(member).or(best) else {
-        return Err(unsafe_now(&format!("{leader} is the only member")));
+        return Err(unsafe_now(&format!("cannot switch over: {leader} is the only member")));
     };
-    let done = format!("{to} leads PostgreSQL");
+    let done = format!("{to} is now the primary");
     let question = Some(format!(
         "Writes stop for about 1 s, and connections to {leader} are closed.\n\
          Switch the primary of cluster {} from {leader} to {to}?",

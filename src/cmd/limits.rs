@@ -29,10 +29,10 @@ pub(super) fn unused(inventory: &Inventory, playbooks: &[Playbook]) -> Vec<Probl
     let unknown = inventory.limits.keys().filter(|name| !known.contains(name.as_str()));
     let problem = |name: &String| {
         let place = inventory.name_of(&format!("limits.{name}"), name)?;
-        let message = format!("`limits.{name}` limits nothing: no step has `limit = {name:?}`");
+        let message = format!("`limits.{name}` has no effect: no step has `limit = {name:?}`");
         let help = match nearest(name, known.iter().copied()) {
             Some(near) => format!("did you mean `{near}`?"),
-            None => format!("known here: {}", known.iter().copied().collect::<Vec<_>>().join(", ")),
+            None => format!("available limits: {}", known.iter().copied().collect::<Vec<_>>().join(", ")),
         };
         Some(Problem::error(&place.source, "HAC-E043", place.span, message).help(help))
     };
@@ -66,7 +66,7 @@ mod tests {
         let playbooks = playbook::built_in().unwrap();
         assert_eq!(unused(&read("[limits]\nhosts = 3\npackages = 2\n"), &playbooks), []);
         let slip = &unused(&read("[limits]\npackage = 2\n"), &playbooks)[0];
-        insta::assert_snapshot!(slip, @r#"cluster.toml:10:1: error[HAC-E043]: `limits.package` limits nothing: no step has `limit = "package"`"#);
+        insta::assert_snapshot!(slip, @r#"cluster.toml:10:1: error[HAC-E043]: `limits.package` has no effect: no step has `limit = "package"`"#);
         assert_eq!(slip.help.as_deref(), Some("did you mean `packages`?"));
     }
 }

@@ -44,7 +44,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<E
 pub(super) fn under_way(observed: &Observed) -> Option<String> {
     observed.facts.iter().find_map(|(host, facts)| match (&facts.identity.holder, &facts.identity.running) {
         (Some(holder), _) => Some(format!("{host} ({holder})")),
-        (None, Some(left)) => Some(format!("{host} (run {} was cut and left {left} running)", left.run)),
+        (None, Some(left)) => Some(format!("{host} (run {} was interrupted and left {left} running)", left.run)),
         (None, None) => None,
     })
 }

@@ -20,7 +20,7 @@ pub(super) fn warn(ui: &Ui, world: &World) -> Result<(), Failure> {
         ui.json(&json!({ "type": "survives_less", "component": title, "now": now, "before": before }))?;
         let (now, before) = (words(&now), words(&before));
         ui.note(&format!(
-            "{title} will survive less than before: the loss of {now}. Until now it was {before}."
+            "The fault tolerance of {title} will decrease: it will survive the loss of {now} (previously {before})."
         ));
     }
     Ok(())
@@ -37,7 +37,7 @@ fn lowered(now: &Inventory, before: &str) -> Vec<(&'static str, Vec<String>, Vec
 }
 
 fn words(tolerated: &[String]) -> String {
-    if tolerated.is_empty() { "no host".to_owned() } else { tolerated.join(", or ") }
+    if tolerated.is_empty() { "no node".to_owned() } else { tolerated.join(", or ") }
 }
 
 #[cfg(test)]

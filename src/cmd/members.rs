@@ -38,7 +38,7 @@ impl Members<'_> {
     /// each replica and starts it.
     pub(super) async fn start(&self, before: &str) -> Result<(), Failure> {
         let lead = format!(
-            "systemctl start patroni\n{} && exit\necho 'Patroni does not lead; journalctl -u patroni says why' >&2\nexit 1",
+            "systemctl start patroni\n{} && exit\necho 'Patroni did not become the leader; see journalctl -u patroni' >&2\nexit 1",
             runs(RUNS, self.port)
         );
         self.on(&self.first, &lead, STOP).await?;
@@ -51,7 +51,7 @@ impl Members<'_> {
 
     async fn on(&self, host: &str, script: &str, limit: Duration) -> Result<(), Failure> {
         let failed = |why: String| {
-            let hint = "`hacluster apply` starts PostgreSQL again where it is stopped";
+            let hint = "run `hacluster apply` to start PostgreSQL on the nodes where it is stopped";
             Failure::new(Reason::Host, format!("{host}: {why}")).hint(hint)
         };
         let output = self.hosts.run(host, script, limit).await.map_err(failed)?;
