@@ -37,7 +37,8 @@ struct PatroniCluster {
     members: Vec<String>,
 }
 
-/// `agents` and `states` have the same order, and a member is an index into both.
+/// The members of the instance. `agents` and `states` have the same order, and a member is an index
+/// into both.
 #[derive(Default)]
 pub(super) struct Members {
     pub agents: Vec<Agent>,

@@ -7,7 +7,7 @@ use crate::component::pgbackrest::Lsn;
 use crate::error::{Failure, Reason};
 use crate::report::size::bytes;
 
-/// Room for the replayed WAL, and for the live server to keep writing.
+/// Extra space for the replayed WAL, and for the live server to keep writing.
 const HEADROOM: u64 = 512 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,8 +47,10 @@ fn candidates<'s>(
     Ok(all)
 }
 
-/// Prefers a node that can keep its data. Otherwise a replica is overwritten, so that the primary
-/// keeps serving during recovery.
+/// Chooses the node for a restore that replaces the live data.
+///
+/// A node that can keep its old data is preferred. Otherwise a replica is overwritten, so that the
+/// primary keeps serving during recovery.
 pub(super) fn for_replacement(
     states: &[MemberState],
     on: Option<&str>,
@@ -70,7 +72,7 @@ pub(super) fn for_replacement(
     Ok(Placement { member: *member, in_place: obstacle(state) })
 }
 
-/// Prefers a replica with enough room.
+/// Chooses the node for a temporary instance, preferring a replica with enough free space.
 pub(super) fn for_side_restore(
     states: &[MemberState],
     on: Option<&str>,
@@ -91,7 +93,7 @@ mod tests {
 
     const SIZE: u64 = 1 << 30;
 
-    /// The second node is the primary.
+    /// Returns three nodes, of which the second is the primary.
     fn nodes(free_gigabytes: [u64; 3]) -> Vec<MemberState> {
         let node = |(at, free): (usize, u64)| MemberState {
             host: format!("n{at}"),

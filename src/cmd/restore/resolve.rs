@@ -26,7 +26,7 @@ impl From<Unresolvable> for Failure {
     }
 }
 
-/// The target, checked as far as that is possible without a host.
+/// The restore target, validated as far as possible without contacting a host.
 pub(super) struct Request<'a> {
     target: &'a Target,
     /// The instant, if the target is a time.
@@ -38,8 +38,9 @@ pub(super) struct Request<'a> {
 pub(super) struct Resolved {
     pub catalog: Catalog,
     pub plan: RecoveryPlan,
-    /// The target as an argument of `restore`, and in words.
+    /// The target as an argument of `restore`.
     pub argument: String,
+    /// The target as described to the user.
     pub description: String,
     pub warnings: Vec<String>,
 }

@@ -23,7 +23,7 @@ pub(super) struct Session<'a> {
     pub instance: Instance,
     pub members: Members,
     reached: reach::Links,
-    /// Set from `begin` on.
+    /// The lock on the hosts, which `begin` acquires.
     pub locked: Option<LockedHosts>,
     operation: Option<Operation>,
     started: Instant,
@@ -70,7 +70,8 @@ impl<'a> Session<'a> {
         Ok(Self { ui, world, instance, members, reached: reached.ok, locked: None, operation: None, started })
     }
 
-    /// Takes the lock and records the run. From here on, Ctrl-C arrives through the result.
+    /// Takes the lock and records the run. From here on, Ctrl-C is delivered through the returned
+    /// signals.
     pub(super) async fn begin(&mut self, arguments: &str) -> Result<Stops, Failure> {
         self.locked = Some(LockedHosts::lock(&self.reached, "restore").await.map_err(apply::failure)?);
         for begun in

@@ -13,7 +13,7 @@ use crate::error::{Exit, Failure};
 use crate::exec::{Stops, presses};
 use crate::shell::quote;
 
-/// Enough for terabytes over a slow link.
+/// The timeout of the new backup, which allows for terabytes over a slow link.
 const BACKUP_TIMEOUT: Duration = Duration::from_hours(48);
 
 /// A copy that is paused and ready to replace the live data.
@@ -65,7 +65,8 @@ impl Switch {
         Ok(exit)
     }
 
-    /// The period without writes. Returns the new timeline, if the service was started.
+    /// Stops the members and swaps in the recovered data. Writes are unavailable during this call.
+    /// Also returns the new timeline, if the service was started.
     async fn replace_data(
         &self,
         session: &mut Session<'_>,
@@ -106,7 +107,8 @@ impl Switch {
         Ok((replaced, Some(timeline)))
     }
 
-    /// A replica with the old data must not become the primary beside the restored node.
+    /// Keeps the replicas stopped after a failed start, because one with the old data must not
+    /// become a second primary.
     async fn keep_replicas_stopped(&self, session: &mut Session<'_>, failure: Failure) -> Failure {
         join_all(
             session.members.others(self.member).map(|agent| agent.call::<()>("stay_stopped", json!({}))),
@@ -116,7 +118,8 @@ impl Switch {
         failure.hint(format!("repair the cause and run `hacluster apply`, or switch back with `{undo}`"))
     }
 
-    /// The data is restored at this point, so a failure here is a warning.
+    /// Rejoins the replicas and takes a new backup. The data is already restored, so failures are
+    /// only warnings.
     async fn rejoin_and_back_up(&self, session: &mut Session<'_>, timeline: u32) {
         let stall = (3 * session.setting("loop_wait").as_secs() + 5).max(15);
         let fields = json!({ "timeline": timeline, "stall": stall });
@@ -183,8 +186,10 @@ impl Switch {
     }
 }
 
-/// The restoring node may still finish the switch, so the others must not start at once. An agent
-/// whose session is dropped waits for a leader first.
+/// Drops all agent sessions after the connection to the restoring node is lost.
+///
+/// That node may still finish the switch, so the others must not start at once. An agent whose
+/// session is dropped waits for a leader first.
 fn leave_to_the_nodes(session: &mut Session<'_>, failure: Failure) -> Failure {
     session.members.agents.clear();
     failure

@@ -1,5 +1,4 @@
-//! Owns `secrets set`, `rotate` and `rekey`: one change, written in one instant.
-//! Must not know where a value comes from.
+//! `secrets set`, `secrets rotate` and `secrets rekey`. Each rewrites the secrets file atomically.
 
 use super::{Safe, prompt, warn};
 use crate::error::{Failure, Reason};
@@ -44,6 +43,8 @@ pub(super) fn rotate(ui: &Ui, safe: &Safe, names: &[String]) -> Result<(), Failu
     Ok(())
 }
 
+/// Generates the next CA and starts the rotation to it. Fails if a CA rotation is already in
+/// progress.
 fn succeeded(safe: &Safe, secrets: &Secrets) -> Result<Secrets, Failure> {
     if let Some(stage) = secrets.stage() {
         let message = format!("the authority is being replaced already, {}", stage.now());
@@ -76,7 +77,8 @@ const NEXT: &str = "The next `hacluster apply` rolls it out.";
 const COURSE: &str = "It takes three `hacluster apply`, each of which says what the next one does: hosts trust both, \
      certificates are issued anew, hosts trust the new one only.";
 
-/// It is no value: every certificate hangs on it.
+/// Rejects the CA's name. The CA cannot be set like a value, because every certificate depends on
+/// it.
 fn no_authority(name: &str) -> Result<(), Failure> {
     if name != AUTHORITY {
         return Ok(());

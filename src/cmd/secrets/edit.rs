@@ -1,5 +1,7 @@
-//! Owns `secrets edit`: values in a file in memory, for as long as an editor runs.
-//! Must not leave anything behind.
+//! `secrets edit`: opens the secret values in an editor.
+//!
+//! The plaintext is written only to a memory-backed file system, and is deleted when the editor
+//! exits.
 
 use std::fs::{self, File};
 use std::io::{self, IsTerminal as _};
@@ -17,7 +19,7 @@ use crate::report::ui::Ui;
 use crate::secret::Secret;
 use crate::secrets::{GENERATED, Secrets};
 
-/// What the file begins with.
+/// The comment at the top of the file being edited.
 const HEAD: &str = "# One NAME = \"value\" a line. Save and leave the editor to keep it; nothing is\n\
     # changed if you leave without saving. `hacluster apply` rolls it out.\n\n";
 
@@ -43,7 +45,7 @@ pub(super) fn run(ui: &Ui, safe: &Safe) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Names with another value, new ones, and those that went.
+/// Returns the names of the secrets that were changed, added or removed.
 fn differing(before: &Secrets, after: &Secrets) -> Vec<String> {
     let names = before.iter().chain(after.iter()).map(|(name, _)| name);
     let mut names: Vec<String> =
@@ -53,7 +55,7 @@ fn differing(before: &Secrets, after: &Secrets) -> Vec<String> {
     names
 }
 
-/// The cluster's own stay.
+/// Checks that the changed names are valid and that no built-in secret was removed.
 fn allowed(after: &Secrets, names: &[String]) -> Result<(), Failure> {
     for name in names {
         SecretName::of(name)
@@ -66,11 +68,11 @@ fn allowed(after: &Secrets, names: &[String]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// What such folders are called.
+/// The name prefix of scratch directories.
 const DESK: &str = "hacluster-edit.";
 
-/// A folder of one's own in memory, gone when dropped. It is locked as long as its
-/// process lives.
+/// A private, memory-backed directory that is deleted on drop. It stays locked while its process is
+/// alive.
 struct Desk {
     folder: PathBuf,
     file: PathBuf,
@@ -111,18 +113,18 @@ impl Desk {
 }
 
 impl Drop for Desk {
-    /// Also what an editor left beside it.
+    /// Deletes the directory, including any swap or backup files of the editor.
     fn drop(&mut self) {
         let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
-/// Removes what edits left here that were killed: nobody holds their lock any more.
+/// Deletes the scratch directories of killed edits, which are recognized by not being locked.
 fn clear(memory: &Path) {
     let own = fs::metadata("/proc/self").map(|own| own.uid()).ok();
     for path in memory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()) {
         let named = path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(DESK.as_bytes()));
-        // Anybody may put anything into /dev/shm.
+        // `/dev/shm` is world-writable, so check the type and the owner.
         let ours = |found: fs::Metadata| found.is_dir() && Some(found.uid()) == own;
         if named
             && fs::symlink_metadata(&path).is_ok_and(ours)
@@ -133,12 +135,12 @@ fn clear(memory: &Path) {
     }
 }
 
-/// Whether the file system that `path`, a real one, lies on is never on a disk:
-/// the last mount of the longest point that leads to it, in /proc/self/mountinfo.
+/// Returns whether the canonical `path` is on a tmpfs or ramfs. `mounts` is the content of
+/// `/proc/self/mountinfo`, in which the last mount on the longest matching mount point applies.
 fn in_memory(mounts: &str, path: &Path) -> bool {
     let mount = |line: &str| {
         let (mount, system) = line.split_once(" - ")?;
-        // Spaces and such are written in octal; no such point leads to ours.
+        // Octal escapes, such as for spaces, are not decoded: the directories used here have none.
         let point = PathBuf::from(mount.split(' ').nth(4)?);
         path.starts_with(&point).then(|| {
             (
@@ -150,11 +152,12 @@ fn in_memory(mounts: &str, path: &Path) -> bool {
     mounts.lines().filter_map(mount).max_by_key(|(depth, _)| *depth).is_some_and(|(_, memory)| memory)
 }
 
-/// Ctrl-C and a closed terminal are the editor's business: we must live to clean up.
+/// Runs the user's editor on `file`. Signals such as Ctrl-C are left to the editor, because this
+/// process must survive to clean up.
 fn edit(file: &Path) -> Result<(), Failure> {
     let named =
         ["VISUAL", "EDITOR"].into_iter().find_map(|name| std::env::var(name).ok().filter(|v| !v.is_empty()));
-    // What it prints is the values: without a terminal that is somebody's log.
+    // Without a terminal, the editor's output could put the secrets into a log.
     let terminal = io::stdin().is_terminal() && io::stdout().is_terminal();
     if !terminal && named.is_none() {
         return Err(Failure::new(Reason::Usage, "there is no terminal to edit in; nothing was changed")
@@ -167,7 +170,7 @@ fn edit(file: &Path) -> Result<(), Failure> {
             [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup(), SignalKind::quit()];
         let _kept: Vec<_> = kinds.into_iter().map(signal).collect();
         let mut command = tokio::process::Command::new("sh");
-        // As git does: the variable may hold words and quotes.
+        // Use a shell, as git does, because the variable may contain arguments and quotes.
         command.args(["-c", &format!("{editor} \"$1\""), "sh"]).arg(file);
         command.stdin(stdio()).stdout(stdio()).stderr(stdio()).status().await
     })?;

@@ -1,4 +1,4 @@
-//! Owns `secrets get`: the only command that prints a value.
+//! `secrets get`: prints one secret. No other command prints a secret value.
 
 use serde_json::json;
 

@@ -1,5 +1,4 @@
-//! Owns `secrets init`: the first secrets, or plain ones encrypted.
-//! Must not make new ones where hosts may have others.
+//! `secrets init`: creates the secrets file, or encrypts an existing plaintext one.
 
 use crate::cli::Globals;
 use crate::cmd::unlock::Vault;
@@ -44,13 +43,14 @@ fn encrypt(ui: &Ui, world: &World) -> Result<Exit, Failure> {
     Ok(Exit::Clean)
 }
 
-/// A line that somebody can copy.
+/// Returns a `[secrets]` table that the user can paste into the inventory.
 fn whom() -> String {
     let key = own_key::public().unwrap_or_else(|| "age1...".to_owned());
     format!("add to the inventory:\n[secrets]\nrecipients = [\"{key}\"]")
 }
 
-/// As the first plan does: only where no host was set up with others.
+/// Creates the secrets as the first `plan` does: only if no host has been set up with other
+/// secrets.
 fn make(ui: &Ui, mut world: World) -> Result<Exit, Failure> {
     let reporter = Reporter::reading(ui);
     let observed = block_on(async {

@@ -1,5 +1,4 @@
-//! Owns `secrets list`: which there are, and what they are for.
-//! Must not look at a value.
+//! `secrets list`: shows the name and use of each secret, but never its value.
 
 use serde_json::json;
 

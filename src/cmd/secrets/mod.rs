@@ -1,5 +1,10 @@
-//! Owns `secrets`: what each subcommand begins and ends with.
-//! Only `get` prints a value.
+//! The `secrets` subcommands.
+//!
+//! `init` and `recover` create the secrets file and have to probe the hosts. The other subcommands
+//! work locally on `LoadedSecrets`: the inventory and the decrypted file. Those that make changes
+//! hold the store's lock from reading to writing.
+//!
+//! No subcommand changes a host; the next `apply` rolls out new values. Only `get` prints a value.
 
 mod change;
 mod edit;
@@ -39,7 +44,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
     Ok(Exit::Clean)
 }
 
-/// The secrets of one inventory, read; held where they are to be changed.
+/// The decrypted secrets of an inventory, with the store's lock if they are to be changed.
 struct Safe {
     inventory: Inventory,
     store: Store,
@@ -65,14 +70,14 @@ impl Safe {
         self.store.path().display().to_string()
     }
 
-    /// Writes what it shall hold, and says of which names to programs.
+    /// Writes the new secrets, and reports the changed `names` in the JSON output.
     fn keep(&self, ui: &Ui, after: &Secrets, names: &[&str]) -> Result<(), Failure> {
         self.store.replace(after)?;
         ui.json(&json!({ "type": "secrets", "file": self.shown(), "changed": names }))?;
         Ok(())
     }
 
-    /// Every name that means something: kept, or named in the inventory.
+    /// Returns every known secret name: stored, built in, or referred to by the inventory.
     fn names(&self) -> Vec<String> {
         let kept = self.secrets.iter().map(|(name, _)| name.to_owned());
         let mut names: Vec<String> = kept.chain(GENERATED.map(str::to_owned)).collect();
@@ -82,7 +87,7 @@ impl Safe {
         names
     }
 
-    /// A name that means nothing, with the one that was meant.
+    /// Returns the error for an unknown secret name, with a suggestion.
     fn unknown(&self, name: &str) -> Failure {
         let names = self.names();
         let near = nearest(name, names.iter().map(String::as_str));
@@ -97,7 +102,7 @@ impl Safe {
     }
 }
 
-/// A word about what can be guessed, on standard error.
+/// Prints a warning to stderr for each short or reused secret.
 fn warn(ui: &Ui, secrets: &Secrets) {
     for weak in secrets.weak() {
         ui.note(&format!("warning: {weak}"));

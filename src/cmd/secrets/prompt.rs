@@ -1,5 +1,4 @@
-//! Owns reading a value from a person or a pipe, without echo.
-//! Must not know what it is kept as.
+//! Reads a secret value from the terminal, without echo, or from a pipe.
 
 use std::io::{self, IsTerminal as _, Read as _};
 
@@ -8,12 +7,13 @@ use console::Term;
 use crate::error::{Failure, Reason};
 use crate::secret::Secret;
 
-/// Longest value.
+/// The maximum length of a value in bytes.
 const LIMIT: u64 = 64 * 1024;
 
 pub(super) fn value(name: &str) -> Result<Secret, Failure> {
     let terminal = Term::stderr();
-    // With nowhere to ask, what is typed is nothing: it must not be echoed either.
+    // If stderr is not a terminal, the prompt reads an empty value. Falling back to stdin would
+    // echo the secret.
     let read = if io::stdin().is_terminal() { typed(&terminal, name) } else { piped() };
     let value = read.map_err(|error| Failure::new(Reason::Usage, format!("cannot read a value: {error}")))?;
     check(value)
@@ -28,7 +28,7 @@ fn typed(terminal: &Term, name: &str) -> io::Result<Secret> {
     if first == ask("The same again: ")? { Ok(first) } else { Err(io::Error::other("the two differ")) }
 }
 
-/// Up to its end; the line break of `echo` is none of it.
+/// Reads stdin to its end, dropping a byte order mark and the trailing newline that `echo` adds.
 fn piped() -> io::Result<Secret> {
     let mut text = String::new();
     io::stdin().lock().take(LIMIT + 1).read_to_string(&mut text)?;

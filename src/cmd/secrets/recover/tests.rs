@@ -21,7 +21,8 @@ struct Cluster {
 }
 
 impl Cluster {
-    /// Every host has the files that an `apply` with `lost` would have written.
+    /// Builds a cluster whose hosts have the files that an `apply` with the `lost` secrets would
+    /// have written.
     fn new(edit: impl Fn(String) -> String, change: impl Fn(Secrets) -> Secrets) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.toml");
