@@ -1,6 +1,6 @@
-//! Owns the one error for a cluster of which no host can be used: each reason once,
-//! with the hosts and the lines of the inventory it is about.
-//! Must not know how hosts are reached.
+//! Builds the error for a cluster in which no host is usable.
+//!
+//! Hosts that failed for the same reason share one hint, which quotes their inventory lines.
 
 use std::collections::BTreeMap;
 
@@ -9,21 +9,23 @@ use super::world::World;
 use crate::error::{Failure, Reason};
 use crate::plan::{Unreachable, UnreachableKind};
 
-/// Hosts that are named for one reason; more are counted.
+/// The maximum number of causes or inventory lines listed in one hint. The rest are counted.
 const NAMED: usize = 8;
 
-/// What several hosts share.
+/// A group of unreachable hosts that get the same advice.
 #[derive(Debug, Default)]
 struct Shared {
     hosts: Vec<String>,
-    /// What is said of each of them, a line each.
+    /// The first line of each host's connection error.
     said: Vec<String>,
-    /// Their lines of the inventory.
+    /// The inventory lines used to connect to these hosts.
     lines: Vec<String>,
 }
 
+/// Returns one error that covers all unreachable hosts, with a hint for each distinct piece of
+/// advice.
 pub(super) fn failure(world: &World, unreachable: &BTreeMap<String, Unreachable>) -> Failure {
-    // By what is to be done, the host's own name taken out.
+    // The key is the advice with the host's name replaced, so that similar failures are grouped.
     let mut reasons: BTreeMap<String, Shared> = BTreeMap::new();
     for (host, away) in unreachable {
         let lines = place::lines(world, host, away.kind);
@@ -40,7 +42,8 @@ pub(super) fn failure(world: &World, unreachable: &BTreeMap<String, Unreachable>
     reasons.into_iter().fold(failure, |failure, (rest, shared)| failure.hint(shared.text(&rest)))
 }
 
-/// Stands for the names of hosts; no text of ours or of a host has it.
+/// A placeholder for host names. NUL occurs neither in hacluster's messages nor in those from
+/// hosts.
 const HOSTS: &str = "\u{0}";
 
 impl Shared {
@@ -51,6 +54,7 @@ impl Shared {
     }
 }
 
+/// Keeps the first `MAX_LISTED` lines and replaces the rest with their count.
 fn some(mut lines: Vec<String>) -> Vec<String> {
     let more = lines.len().saturating_sub(NAMED);
     if more > 0 {
@@ -60,7 +64,7 @@ fn some(mut lines: Vec<String>) -> Vec<String> {
     lines
 }
 
-/// `text` with each whole word `from` replaced.
+/// Returns `text` with each whole-word occurrence of `from` replaced by `to`.
 fn renamed(text: &str, from: &str, to: &str) -> String {
     let inside = |c: char| c.is_alphanumeric() || "-_./@".contains(c);
     let mut renamed = String::new();
@@ -84,7 +88,7 @@ fn reason(unreachable: &BTreeMap<String, Unreachable>) -> Reason {
     if count(unreachable, UnreachableKind::Untrusted) > 0 { Reason::HostKey } else { Reason::Unreachable }
 }
 
-/// In which way they are away.
+/// Returns a one-line summary of why the hosts are unreachable.
 fn message(unreachable: &BTreeMap<String, Unreachable>) -> String {
     let all = unreachable.len();
     if count(unreachable, UnreachableKind::Silent) == all {
@@ -111,7 +115,7 @@ mod tests {
         load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into())
     }
 
-    /// As it reaches people, the path of the inventory taken out.
+    /// Returns the lines of the rendered error, without the inventory's directory.
     fn said(kind: UnreachableKind, why: impl Fn(&str) -> String) -> Vec<String> {
         let world = lab();
         let away = |host: &str| (host.to_owned(), Unreachable { kind, why: why(host) });

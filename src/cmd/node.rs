@@ -1,5 +1,6 @@
-//! Owns `node add`: a machine into the file, and its host key.
-//! Must not know how the file is read or how keys are shown.
+//! `node add`: appends a node to the inventory and trusts its host key.
+//!
+//! Also holds the helpers that validate and write an edited inventory for other commands.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -44,7 +45,8 @@ pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Fa
     Ok(exit)
 }
 
-/// Where bytes of a file come or go.
+/// An insertion or deletion in the inventory text: its byte offset and the number of bytes added
+/// and removed.
 pub(super) struct Edit {
     pub(super) at: usize,
     pub(super) added: usize,
@@ -52,8 +54,8 @@ pub(super) struct Edit {
 }
 
 impl Edit {
-    /// Places of the edited text, named as people find them in the file that was not
-    /// written. What is about the added bytes is shown as it would be.
+    /// Maps the spans of problems in the edited text back to the unchanged file, where the user can
+    /// find them. A problem that points into the added bytes keeps its location in the edited text.
     pub(super) fn in_file(&self, file: &Arc<Source>, mut failure: Failure) -> Failure {
         let home = |at: usize| match at {
             at if at < self.at => Some(at),
@@ -74,7 +76,7 @@ impl Edit {
     }
 }
 
-/// Writes an edited inventory, unless it would not be valid.
+/// Validates the edited inventory `text` and writes it to `file`.
 pub(super) fn write(inventory: &Inventory, file: &Path, text: &str, how: &str) -> Result<(), Failure> {
     check(inventory, text, how)?;
     let shown = file.display();
@@ -82,7 +84,8 @@ pub(super) fn write(inventory: &Inventory, file: &Path, text: &str, how: &str) -
     replace(file, text).map_err(failed)
 }
 
-/// Whether an edited inventory would be valid.
+/// Fails if the edited inventory `text` is invalid. `change` describes the edit in the error, for
+/// example "without node3".
 pub(super) fn check(inventory: &Inventory, text: &str, how: &str) -> Result<(), Failure> {
     let shown = &inventory.source().name;
     let wrong = |problems| Failure {
@@ -92,7 +95,7 @@ pub(super) fn check(inventory: &Inventory, text: &str, how: &str) -> Result<(), 
     inventory.edited(text).map(drop).map_err(wrong)
 }
 
-/// An even number of votes has a way out that needs no other edit.
+/// Suggests `--role=-etcd` if the new node would make the number of etcd votes even.
 fn even(failure: Failure, args: &AddArgs) -> Failure {
     let votes = failure.problems.iter().any(|problem| problem.code == "HAC-E042");
     if !votes || args.role.iter().any(|role| role == "-etcd") {

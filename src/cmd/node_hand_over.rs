@@ -1,5 +1,4 @@
-//! Owns `node hand-over`: a machine leads nothing more, so that it may go for a while. Must not
-//! know how leadership moves.
+//! `node hand-over`: moves all leader roles off a node, so that it can be restarted or shut down.
 
 use super::unlock::Vault;
 use super::world::World;

@@ -1,6 +1,7 @@
-//! Owns `node remove`: stopping a machine that still answers, taking it out of
-//! the file, and the rest by `apply`. Must not know how etcd lets it go, nor how
-//! leadership moves.
+//! `node remove`: takes a node out of the cluster.
+//!
+//! If the node is reachable, its leader roles are handed over and its services are stopped. The
+//! node is then deleted from the inventory, and an `apply` removes it from the remaining members.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +30,9 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RemoveArgs) -> Result<Exit,
     apply::run(ui, globals, &ApplyArgs { auto_approve: args.auto_approve, ..ApplyArgs::default() })
 }
 
-/// All in one runtime: a connection does not outlive the one it was made in.
+/// Asks for confirmation, hands over the node's leader roles and stops its services.
+///
+/// All of this is one future because a connection cannot outlive the runtime that opened it.
 async fn stop(ui: &Ui, world: &mut World, args: &RemoveArgs) -> Result<(), Failure> {
     let reporter = Reporter::reading(ui);
     let leaving = look(world, &args.name, &reporter).await;
@@ -49,7 +52,7 @@ async fn stop(ui: &Ui, world: &mut World, args: &RemoveArgs) -> Result<(), Failu
     retirement.stop(&leaving.units).await.map_err(apply::failure)
 }
 
-/// Changes on other hosts that wait for any `apply`, and so come with this one.
+/// Returns the ids of unrelated pending changes on other hosts, which the final `apply` also makes.
 async fn pending(ui: &Ui, world: &mut World, leaving: &Leaving<'_>) -> Result<Vec<String>, Failure> {
     let reached = reach::handles(&leaving.reached);
     let reading = reading::read(world, ui, &reached, &reading::Asked::default(), &()).await?;
@@ -57,7 +60,7 @@ async fn pending(ui: &Ui, world: &mut World, leaving: &Leaving<'_>) -> Result<Ve
     Ok(others.filter(|a| !a.kind.manage().takes_members_out()).map(|a| a.id.to_string()).collect())
 }
 
-/// Changes that are named; more are counted.
+/// The maximum number of pending changes listed. The rest are counted.
 const NAMED: usize = 8;
 
 fn also(pending: &[String]) -> String {
@@ -70,7 +73,8 @@ fn also(pending: &[String]) -> String {
     format!("The apply that follows also does what is pending without it:\n{named}{more}")
 }
 
-/// The file without the machine; nothing where it is out of it already.
+/// Returns the inventory text without the node, or `None` if the node has already been deleted from
+/// it.
 fn edited(world: &World, name: &str) -> Result<Option<String>, Failure> {
     let shown = world.file.display();
     let Some(host) = world.hosts.iter().find(|host| host.name == name) else { return Ok(None) };
@@ -95,7 +99,8 @@ fn edited(world: &World, name: &str) -> Result<Option<String>, Failure> {
     Ok(Some(text))
 }
 
-/// What it runs and leads, and what the others say.
+/// Probes the cluster to find the services and leader roles of the node `name`. A node that is no
+/// longer in the inventory is contacted at the address that the other members report for it.
 pub(super) async fn look<'a>(
     world: &World,
     name: &'a str,
@@ -142,7 +147,7 @@ impl Leaving<'_> {
         self.reached.ok.contains_key(self.name)
     }
 
-    /// Stopping it must leave a majority, and somebody who can lead.
+    /// Fails unless every group keeps its quorum and has a candidate for leader without this node.
     pub(super) fn allowed(&self) -> Result<(), Failure> {
         reach::one_cluster(&self.observed)?;
         let view = &self.observed.view;
@@ -159,6 +164,7 @@ impl Leaving<'_> {
         }
     }
 
+    /// Describes what the removal does to the node, for the confirmation prompt.
     fn text(&self) -> String {
         let name = self.name;
         if !self.answers() {
@@ -176,7 +182,7 @@ impl Leaving<'_> {
         )
     }
 
-    /// What others will lead, a line each.
+    /// Describes each leader role that moves to another node, one per line.
     pub(super) fn leads(&self) -> String {
         let leads = self.groups().into_iter().filter_map(|group| {
             let Handover { word, from, to, cost, .. } = self.handover(group).ok()??;

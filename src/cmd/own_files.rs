@@ -1,5 +1,7 @@
-//! Owns the files of this machine that the inventory names: the key, the known hosts.
-//! Must not read what is in them, nor contact a host.
+//! Checks the local files named by the inventory and the command line: private keys and
+//! `known_hosts`.
+//!
+//! Only the file type and permissions are checked. No file is parsed and no host is contacted.
 
 use std::fs::File;
 use std::io::{Error, ErrorKind};
@@ -12,7 +14,7 @@ use crate::cli::Globals;
 use crate::error::{Failure, Reason};
 use crate::problem::Problem;
 
-/// What stands against logging in with what the inventory names.
+/// Returns a problem for `ssh.key` and for `ssh.known_hosts` if the file is unusable.
 pub(super) fn problems(world: &World) -> Vec<Problem> {
     let ssh = &world.inventory.ssh;
     let key = ssh.key.iter().filter_map(|path| Some(("ssh.key", path, key_fault(&local(world, path))?)));
@@ -26,7 +28,7 @@ pub(super) fn problems(world: &World) -> Vec<Problem> {
     key.chain(hosts).filter_map(problem).collect()
 }
 
-/// A key file that was asked for must be there, whether a command opens secrets or not.
+/// Fails if the file given with `--identity` does not exist, even if the command reads no secrets.
 pub(super) fn identity(globals: &Globals) -> Result<(), Failure> {
     let Some(path) = globals.identity.as_ref().filter(|path| !path.exists()) else { return Ok(()) };
     let message = format!("--identity names {}, and there is no such file", path.display());
@@ -34,6 +36,7 @@ pub(super) fn identity(globals: &Globals) -> Result<(), Failure> {
         .hint("name the private key that opens secrets.age (also in HACLUSTER_AGE_KEY_FILE)"))
 }
 
+/// The description of a problem with a file, and the suggested fix.
 type Fault = (String, String);
 
 fn key_fault(path: &Path) -> Option<Fault> {
@@ -61,7 +64,7 @@ fn key_fault(path: &Path) -> Option<Fault> {
     })
 }
 
-/// A file that is not there yet is made when a host is trusted.
+/// Checks the `known_hosts` file. It may be missing, because trusting a host creates it.
 fn hosts_fault(path: &Path) -> Option<Fault> {
     match kind_fault(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => {

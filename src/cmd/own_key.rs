@@ -1,4 +1,4 @@
-//! Owns the key with which an operator reads the secrets. Must not know what it is named for.
+//! Finds the operator's default SSH key, for use as an age recipient of the secrets file.
 
 use std::env;
 use std::fs;
@@ -7,14 +7,14 @@ use crate::age::Age;
 use crate::plain_file::without_bom;
 use crate::transport::identity::{KeyFile, read};
 
-/// The public key of this user, as a file of secrets names it.
+/// Returns the user's `~/.ssh/id_ed25519.pub` in the form that `recipients` accepts.
 pub(super) fn public() -> Option<String> {
     let own = fs::read_to_string(env::home_dir()?.join(".ssh/id_ed25519.pub")).ok()?;
     let own = without_bom(&own);
     own.starts_with("ssh-ed25519 ").then(|| own.trim().to_owned())
 }
 
-/// The same where nothing has to be installed for it, and nobody is asked for a passphrase.
+/// Returns the public key only if `age` is installed and the private key has no passphrase.
 pub(super) fn ready() -> Option<String> {
     let private = env::home_dir()?.join(".ssh/id_ed25519");
     let opens = matches!(read(&private), Ok(KeyFile::Open(_)));

@@ -1,5 +1,5 @@
-//! Owns what commands say and refuse about whose a thing is: what is taken over,
-//! what stays, what data goes. Must not contact a host.
+//! Checks and messages about resource ownership: adopting existing files, keeping or removing
+//! orphaned resources, and deleting data.
 
 use std::collections::BTreeMap;
 
@@ -15,12 +15,12 @@ use crate::problem::Problems;
 use crate::prune::{Wanted, removals};
 use crate::resource::{Change, Kind, Removal};
 
-/// What is named of a longer list.
+/// The maximum number of resources listed in one sentence. The rest are counted.
 const NAMED: usize = 4;
 
 impl World {
-    /// Takes in what hosts' ledgers hold and nothing asks for any more, and tells
-    /// what must be asked about it. `destroy`: data may go too.
+    /// Adds the orphaned resources from the hosts' ledgers to the graph, and returns the facts that
+    /// must be probed for them. If `destroy` is set, resources that hold data may be removed too.
     pub(super) fn prune(
         &mut self,
         observed: &Observed,
@@ -44,12 +44,13 @@ impl World {
     }
 }
 
-/// As on the command line.
+/// Converts the `--allow-destroy` and `--adopt` flags to the planner's permissions.
 pub(super) fn allowed(args: &AllowArgs) -> Allowed {
     Allowed { destroy: args.allow_destroy, adopt: args.adopt.clone() }
 }
 
-/// Lets steps take over what is there, as `replaces = true` in them would.
+/// Applies `--adopt`: lets the matching steps take over existing files, as `replaces = true` would.
+/// Fails if an argument matches nothing.
 pub(super) fn adopt(world: &mut World, paths: &[String]) -> Result<(), Failure> {
     for path in paths {
         let mut found = path == "all";
@@ -60,7 +61,7 @@ pub(super) fn adopt(world: &mut World, paths: &[String]) -> Result<(), Failure> 
                 unit.adopt.push(path.clone());
                 found = true;
             }
-            // Never by `all`: somebody may log in with it.
+            // `all` never revokes a role's privileges, because a client may be using that role.
             if let Kind::PostgresPowers(powers) = &mut resource.kind
                 && !path.contains('/')
                 && path != "all"
@@ -89,7 +90,7 @@ pub(super) fn adopt(world: &mut World, paths: &[String]) -> Result<(), Failure> 
     Ok(())
 }
 
-/// Nothing is applied while something is in the way that was selected.
+/// Fails if any selected change would overwrite a file that hacluster does not manage.
 pub(super) fn refuse<'a>(chosen: impl Iterator<Item = &'a Assessment>) -> Result<(), Failure> {
     let ways: Vec<&Assessment> = chosen.filter(|a| a.foreign == Foreign::InTheWay).collect();
     if ways.is_empty() {
@@ -101,7 +102,8 @@ pub(super) fn refuse<'a>(chosen: impl Iterator<Item = &'a Assessment>) -> Result
     Err(failure.hint("nothing was changed; --adopt PATH takes one over, --adopt all takes over all"))
 }
 
-/// Files of others that set a unit otherwise: its resource, host and the file.
+/// Returns the unmanaged files that override a managed unit's configuration, each as the unit's
+/// resource index, the host and the path.
 pub(super) fn others(world: &World, observed: &Observed) -> Vec<(usize, String, String)> {
     let mut found = Vec::new();
     for (index, resource) in world.resources.iter().enumerate() {
@@ -114,12 +116,12 @@ pub(super) fn others(world: &World, observed: &Observed) -> Vec<(usize, String, 
     found
 }
 
-/// What may be done about such a file.
+/// Returns advice on removing or keeping an unmanaged file that overrides a unit.
 pub(super) fn way_out(path: &str) -> String {
     format!("`apply --adopt {path}` removes it; a step `file` of your own keeps it")
 }
 
-/// Why a file that is not ours gets another content, or does not.
+/// Explains that an existing unmanaged file or directory is adopted, or that it blocks the change.
 pub(super) fn takes_over(assessment: &Assessment, diff: Option<String>) -> String {
     let kept = "its content is kept below /var/lib/hacluster/previous";
     let marked =
@@ -147,7 +149,7 @@ pub(super) fn takes_over(assessment: &Assessment, diff: Option<String>) -> Strin
     }
 }
 
-/// What stays although nothing asks for it any more, a sentence for each reason.
+/// Describes the orphaned resources that are not removed, in one sentence per host and reason.
 pub(super) fn kept(plan: &Plan) -> Vec<String> {
     let mut by_reason: BTreeMap<(&str, &str), Vec<String>> = BTreeMap::new();
     for (host, label, why) in plan.stays() {
@@ -162,7 +164,7 @@ pub(super) fn kept(plan: &Plan) -> Vec<String> {
     by_reason.into_iter().map(say).collect()
 }
 
-/// Hosts that were set up as part of another cluster: nothing is removed there.
+/// Describes the hosts whose ledger belongs to another cluster. Nothing is removed from them.
 pub(super) fn other_clusters(own: &str, observed: &Observed) -> Vec<String> {
     let others = observed.heads().filter(|(_, ledger)| ledger.cluster != own);
     let say = |(host, ledger): (&str, &Head)| {
@@ -171,7 +173,7 @@ pub(super) fn other_clusters(own: &str, observed: &Observed) -> Vec<String> {
     others.map(say).collect()
 }
 
-/// The data that a plan destroys.
+/// Describes the data that the selected changes delete.
 pub(super) fn destroyed<'a>(chosen: impl Iterator<Item = &'a Assessment>) -> Vec<String> {
     let data = |a: &Assessment| {
         let Removal::WithData { lost, .. } = a.kind.manage().removal() else { return None };

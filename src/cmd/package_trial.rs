@@ -1,13 +1,13 @@
-//! Owns what apt itself says against packages that are to come, tried before the first change.
-//! Must not ask hosts itself.
+//! Simulates package installation with apt, to find blockers before the first change is made.
 
 use std::collections::BTreeSet;
 
 use crate::facts::{Fact, Facts};
 use crate::shell::words;
 
-/// Names that apt knows already: others come with sources that a step brings. A line for each
-/// package that is held, then what apt would do.
+/// A script that prints a line for each held package, then simulates the installation.
+///
+/// Packages that apt does not know yet are skipped, because a later step adds their repository.
 const TRY: &str = r#"known=$(apt-cache policy "$@" 2>/dev/null | awk '/^[^ ]/ { name = $1; sub(/:$/, "", name) } $1 == "Candidate:" && $2 != "(none)" { print name }')
 apt-mark showhold | sed 's/^/held /'
 apt-get -s -q -y --no-install-recommends install $known 2>&1
@@ -21,7 +21,7 @@ pub(super) fn question(packages: &[&str]) -> String {
     format!("set -- {}\n{TRY}", words(packages.iter().copied()))
 }
 
-/// A sentence for each thing that no run could get past.
+/// Returns a message for each problem in apt's output that would make every `apply` fail.
 pub(super) fn against(host: &str, packages: &[&str], facts: &Facts) -> Vec<String> {
     let Some(said) = facts.asks.get(&question(packages)).and_then(Fact::present) else { return Vec::new() };
     let mut against = Vec::new();
@@ -52,7 +52,7 @@ pub(super) fn against(host: &str, packages: &[&str], facts: &Facts) -> Vec<Strin
     against
 }
 
-/// The indented lines after a heading.
+/// Returns the indented lines that follow `heading` in apt's output.
 fn below<'s>(said: &'s str, heading: &str) -> Vec<&'s str> {
     let rest = said.lines().skip_while(|line| *line != heading).skip(1);
     rest.take_while(|line| line.starts_with(' ')).collect()
@@ -62,7 +62,7 @@ fn below<'s>(said: &'s str, heading: &str) -> Vec<&'s str> {
 mod tests {
     use super::*;
 
-    /// As apt 3.0 of Debian 13 said it.
+    /// The samples are output of apt 3.0 on Debian 13.
     #[test]
     fn what_apt_would_refuse_is_told_with_the_way_out() {
         let against = |said: &str| {

@@ -1,5 +1,4 @@
-//! Owns a page for a browser as a file: for its owner alone, and never over something else.
-//! Must not know what is in the page.
+//! Writes HTML reports to files that only their owner can read.
 
 use std::path::Path;
 
@@ -8,12 +7,13 @@ use crate::error::{Failure, Reason};
 use crate::plain_file;
 use crate::report::markup::START;
 
-/// When a page is made, for people.
+/// Returns the current time, formatted for display in a report.
 pub(super) fn now() -> String {
     jiff::Timestamp::now().strftime("%Y-%m-%d %H:%M UTC").to_string()
 }
 
-/// Whole or not at all.
+/// Writes `page` to `path` atomically. An existing file is overwritten only if it is a hacluster
+/// report.
 pub(super) fn write(page: &str, path: &Path) -> Result<(), Failure> {
     let old = || plain_file::start(path, START.len() as u64);
     if path.symlink_metadata().is_ok() && !old().is_ok_and(|old| old.starts_with(START.as_bytes())) {

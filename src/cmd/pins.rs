@@ -1,5 +1,4 @@
-//! Owns the versions that a file asks for, against those that steps can install.
-//! Must not know how a version is installed.
+//! Checks the versions pinned in the inventory against the packages and downloads in the playbooks.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +8,7 @@ use crate::problem::Problem;
 use crate::resource::Kind;
 use crate::span::Place;
 
-/// Packages with a version that no step installs.
+/// Returns a problem for each entry of `packages.versions` whose package no step installs.
 pub(super) fn unused(inventory: &Inventory, resources: &[Resource]) -> Vec<Problem> {
     let package = |resource: &Resource| match &resource.kind {
         Kind::Package(package) => Some(package.name.clone()),
@@ -30,7 +29,8 @@ pub(super) fn unused(inventory: &Inventory, resources: &[Resource]) -> Vec<Probl
     unknown.filter_map(problem).collect()
 }
 
-/// Versions for which a step has no pinned file; one word for each place in the file.
+/// Returns a problem for each requested version that has no pinned download, once per inventory
+/// key.
 pub(super) fn unpinned(inventory: &Inventory, resources: &[Resource]) -> Vec<Problem> {
     let mut told = BTreeSet::new();
     let problem = |resource: &Resource| {

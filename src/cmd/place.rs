@@ -1,5 +1,4 @@
-//! Owns the way from what went wrong while running to the line of the inventory that
-//! led to it. Must not know how any of it is shown.
+//! Links runtime failures to the inventory and playbook lines that caused them.
 
 use std::collections::BTreeMap;
 
@@ -11,10 +10,10 @@ use crate::inventory::Host;
 use crate::plan::{Unreachable, UnreachableKind};
 use crate::report::problems::{line_of, quote_of};
 
-/// Lines of the inventory that are named for one step.
+/// The maximum number of inventory lines quoted for one failed step.
 const NAMED: usize = 3;
 
-/// Each host that is away names the lines by which it was looked for.
+/// Attaches to each unreachable host the inventory lines used to connect to it.
 pub(super) fn away(world: &World, hosts: &mut BTreeMap<String, Unreachable>) {
     for (host, away) in hosts {
         for line in lines(world, host, away.kind) {
@@ -26,16 +25,16 @@ pub(super) fn away(world: &World, hosts: &mut BTreeMap<String, Unreachable>) {
     }
 }
 
-/// Whether hacluster makes this machine.
+/// Returns whether `host` is the machine that hacluster creates on TrueNAS.
 fn is_made(world: &World, host: &str) -> bool {
     world.hosts.iter().any(Host::carries)
         && world.hosts.iter().any(|known| known.is_nas && known.name == host)
 }
 
-/// What of the inventory stands behind a host that is away in this way.
+/// Returns the quoted inventory lines that are relevant to a connection failure of this kind.
 pub(super) fn lines(world: &World, host: &str, kind: UnreachableKind) -> Vec<String> {
     let jumps = |known: &Host| known.ssh_jump.iter().any(|jump| jump.to_string() == host);
-    // Else it is a jump host.
+    // A name that is not a host may be a jump host.
     let behind = || Some((world.hosts.iter().position(jumps)?, UnreachableKind::Behind));
     let own = world.hosts.iter().position(|known| known.name == host).map(|index| (index, kind));
     let Some((index, kind)) = own.or_else(behind) else { return Vec::new() };
@@ -61,12 +60,12 @@ pub(super) fn lines(world: &World, host: &str, kind: UnreachableKind) -> Vec<Str
     places.iter().map(quote_of).collect()
 }
 
-/// The same failure with the lines that led to a host.
+/// Adds the inventory lines used to connect to `host` as hints.
 pub(super) fn of_host(world: &World, failure: Failure, host: &str, kind: UnreachableKind) -> Failure {
     lines(world, host, kind).into_iter().fold(failure, Failure::hint)
 }
 
-/// The same failure with the line that names `key`.
+/// Adds the inventory line that sets `key` as a hint, if there is one.
 pub(super) fn hint(world: &World, failure: Failure, key: &str) -> Failure {
     match world.inventory.written(key) {
         Some(place) => failure.hint(quote_of(&place)),
@@ -74,11 +73,11 @@ pub(super) fn hint(world: &World, failure: Failure, key: &str) -> Failure {
     }
 }
 
-/// Each failed step names its place in its playbook, and what of the inventory it
-/// is made of.
+/// Appends to each failed step's error its location in the playbook and the inventory lines that it
+/// reads.
 pub(super) fn failed(world: &World, summary: &mut Summary) {
     let flat = world.flat_inventory();
-    // Packages of one transaction failed together: none of their steps is the place.
+    // Packages in one apt transaction fail together, so no single step is to blame.
     let all = summary.failed.clone();
     let package = |id: &str| id.contains("/package:");
     let together = |id: &str, why: &str| {

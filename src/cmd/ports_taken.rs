@@ -1,4 +1,4 @@
-//! Owns whether somebody else listens where a component is about to. Must not ask hosts itself.
+//! Detects other programs that listen on a port that a component is about to open.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,8 @@ use crate::facts::{Fact, Facts};
 use crate::inventory::{Host, Port, ports};
 use crate::resource::Kind;
 
-/// A line for each program that listens: address, port, its name, its process, its unit.
+/// A script that prints one line per TCP listener: address, port, process name, PID and systemd
+/// unit.
 pub(super) const ASK: &str = r#"ss -Hltnp | sed -n 's/^[^ ]* *[0-9]* *[0-9]* *\([^ ]*\):\([0-9]*\) .*users:(("\([^"]*\)",pid=\([0-9]*\).*/\1 \2 \3 \4/p' |
 while read -r at port name pid; do
     echo "$at $port $name $pid $(sed -n 's|.*/\([^/]*[.]service\).*|\1|p' "/proc/$pid/cgroup" | head -n 1)"
@@ -20,7 +21,7 @@ struct Listener<'s> {
     port: u16,
     name: &'s str,
     pid: &'s str,
-    /// Empty where no unit started it.
+    /// The systemd service that runs the process, or an empty string if there is none.
     unit: &'s str,
 }
 
@@ -32,19 +33,20 @@ impl<'s> Listener<'s> {
         Some(Self { at, port, name, pid, unit: words.next().unwrap_or_default() })
     }
 
-    /// Where our servers listen: everywhere, at the host's own address, or for the host itself.
+    /// Returns whether the listener is bound to an address that managed services also use: a
+    /// wildcard, the host's address or loopback.
     fn is_in_the_way(&self, host: &Host) -> bool {
         ["*", "0.0.0.0", "[::]", "127.0.0.1", "[::1]"].contains(&self.at)
             || self.at == host.address.to_string()
     }
 }
 
-/// A sentence for each port that another program has. `starts` are the playbooks whose
-/// units begin there.
+/// Returns a message for each required port that another program is using. `starts` holds the
+/// playbooks whose units are about to start on the host.
 pub(super) fn taken(world: &World, host: &Host, starts: &BTreeSet<&str>, facts: &Facts) -> Vec<String> {
     let unit = |resource: &Resource| {
         let kind = match &resource.kind {
-            // A playbook that changes its program sees to the port itself.
+            // A playbook that replaces its own service frees the port itself.
             Kind::Gone(gone) if starts.contains(&*resource.playbook) => &gone.kind,
             kind => kind,
         };
@@ -72,16 +74,16 @@ pub(super) fn taken(world: &World, host: &Host, starts: &BTreeSet<&str>, facts: 
     needed(world, host, starts).iter().filter_map(sentence).collect()
 }
 
-/// The ports that the units of `starts` are about to open.
+/// Returns the TCP ports that the playbooks in `starts` are about to open on the host.
 pub(super) fn needed(world: &World, host: &Host, starts: &BTreeSet<&str>) -> Vec<Port> {
-    // Whoever has the login port answers us at this moment, so it is the right one.
+    // The SSH port is skipped: the current connection shows that the right program has it.
     let begins = |port: &Port| {
         port.protocol == "tcp" && port.number != host.ssh_port && starts.contains(starter(port.on))
     };
     ports(&world.inventory, host).into_iter().filter(begins).collect()
 }
 
-/// Whose unit listens for a role: Patroni starts PostgreSQL.
+/// Returns the playbook whose unit listens for `role`. For example, Patroni starts PostgreSQL.
 fn starter(role: &str) -> &str {
     match role {
         "postgres" => "patroni",

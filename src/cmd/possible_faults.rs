@@ -1,4 +1,4 @@
-//! Owns which faults a cluster can have, and whom they hit. Must not know how they are made.
+//! Determines which drill faults apply to a cluster and which hosts each fault targets.
 
 use std::iter;
 
@@ -8,8 +8,8 @@ use super::world::World;
 use crate::cli::Fault;
 use crate::inventory::Host;
 
-/// Every fault that this cluster can have, the harmless ones first. No disk is filled without
-/// being asked for: other programs may be on it.
+/// Returns the faults that apply to this cluster, the least disruptive first. `FillDisk` runs only
+/// on request, because other programs may share the disk.
 pub(super) fn all(world: &World) -> Vec<Fault> {
     let Some(member) = world.hosts.iter().find(|host| host.has("patroni")) else { return Vec::new() };
     let in_turn = world.inventory.etcd.last_man_standing;
@@ -23,7 +23,7 @@ pub(super) fn all(world: &World) -> Vec<Fault> {
     all
 }
 
-/// Whom a fault hits; nobody where the cluster cannot have it.
+/// Returns the hosts that a fault targets, or none if the fault does not apply to this cluster.
 pub(super) fn hit<'w>(world: &'w World, leader: &'w Host, fault: Fault) -> Vec<&'w Host> {
     let with = |role: &'static str| world.hosts.iter().filter(move |host| host.has(role));
     let members = || with("patroni");
@@ -50,7 +50,7 @@ pub(super) fn hit<'w>(world: &'w World, leader: &'w Host, fault: Fault) -> Vec<&
     }
 }
 
-/// Why nobody is hit.
+/// Returns what the cluster is missing if `fault` has no targets.
 pub(super) fn lacks(fault: Fault) -> &'static str {
     match fault {
         Fault::CorruptBackup => "backups on one of its machines",

@@ -1,5 +1,7 @@
-//! Owns what must be true of hosts before anything is changed on them: room and
-//! leave to write, clocks that agree, identities of their own. Must not ask them.
+//! Checks that must pass before any host is changed: writable disks with enough space, synchronized
+//! clocks and unique machine IDs.
+//!
+//! The checks use facts that have already been gathered, and contact no host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,23 +10,25 @@ use crate::facts::{Disk, Identity};
 use crate::plan::{Assessment, Observed};
 use crate::resource::{Change, Kind};
 
-/// Files are written beside the old ones, and those are kept for some runs.
+/// The free space required for files. New files are written next to the old ones, which are kept
+/// for several runs.
 const ROOM_MIB: u64 = 64;
-/// The whole database stack of Debian 13 is 166 MiB of archives and 600 MiB unpacked
-/// (`knowledge/database-recipe.md`).
+/// The free space required to install packages. The database stack of Debian 13 takes 166 MiB as
+/// archives and 600 MiB unpacked.
 const PACKAGES_MIB: u64 = 1024;
-/// Scripts and what they say. It is memory: Debian gives it a tenth of what the machine has.
+/// The free space required in `/run` for scripts and their output. It is a tmpfs, which Debian
+/// limits to a tenth of the RAM.
 const RUN_MIB: u64 = 16;
-/// A directory and some hundred small files.
+/// The free inodes required for a directory and a few hundred small files.
 const ROOM_INODES: u64 = 1000;
-/// Certificates are valid from an hour before they were made; etcd and logs want
-/// seconds, which chrony sees to once it runs.
+/// The largest tolerated clock difference. Certificates are backdated by an hour. etcd and logs
+/// need clocks that agree within seconds, which chrony ensures once it is running.
 const CLOCK_SECONDS: u64 = 300;
 
-/// Hosts with something to do, and whether packages come to them.
+/// The hosts that have changes, each with whether it installs packages.
 type Touched<'a> = BTreeMap<&'a str, bool>;
 
-/// Changes nothing where anything stands against it.
+/// Fails with all `refusals` in one error, if there are any.
 pub(super) fn refuse(refusals: &[String]) -> Result<(), Failure> {
     if refusals.is_empty() {
         return Ok(());
@@ -32,7 +36,7 @@ pub(super) fn refuse(refusals: &[String]) -> Result<(), Failure> {
     Err(Failure::new(Reason::Unsafe, format!("nothing was changed: {}", refusals.join("; "))))
 }
 
-/// What must hold before anything is changed anywhere, also where only a part is asked for.
+/// Returns the failed assertions that block the whole run, even if `--target` does not select them.
 pub(super) fn asserted<'a>(changes: impl Iterator<Item = &'a Assessment>) -> Vec<String> {
     let mut hosts: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for assessment in changes {
@@ -59,7 +63,7 @@ fn touched<'a>(chosen: impl Iterator<Item = &'a Assessment>) -> Touched<'a> {
     touched
 }
 
-/// What stands against these changes on the hosts themselves, a sentence each.
+/// Returns a message for each condition on the hosts that blocks the selected changes.
 pub(super) fn unfit<'a>(observed: &Observed, chosen: impl Iterator<Item = &'a Assessment>) -> Vec<String> {
     against(observed, &touched(chosen))
 }
@@ -78,12 +82,13 @@ fn against(observed: &Observed, touched: &Touched<'_>) -> Vec<String> {
     unfit
 }
 
-/// MiB that must be free there. Packages lie in /usr and /var.
+/// Returns the free space, in MiB, that is required on `disk`. Packages install into `/usr` and
+/// `/var`.
 fn room(disk: &Disk, installs: bool) -> u64 {
     match &*disk.path {
         "/run" => RUN_MIB,
         "/etc" => ROOM_MIB,
-        // Packages lie beside the data that has a disk of its own.
+        // A data directory with its own file system receives no packages.
         path if path.starts_with("/var/lib/") => ROOM_MIB,
         _ if installs => PACKAGES_MIB,
         _ => ROOM_MIB,
@@ -120,7 +125,8 @@ fn clock(host: &str, identity: &Identity, now: u64) -> Option<String> {
     })
 }
 
-/// Each may be near enough to this machine, and two still too far from each other.
+/// Reports two hosts whose clocks are too far apart, even though each is close enough to the local
+/// clock.
 fn spread(observed: &Observed, touched: &Touched<'_>) -> Option<String> {
     let time =
         |host: &&'_ str| observed.facts.get(*host).map(|facts| facts.identity.time).unwrap_or_default();
@@ -136,8 +142,8 @@ fn spread(observed: &Observed, touched: &Touched<'_>) -> Option<String> {
     })
 }
 
-/// Hosts that were cloned with their identity: DHCP, journald and systemd take
-/// them for one.
+/// Reports hosts that share a machine ID, usually after cloning. DHCP, journald and systemd treat
+/// them as one machine.
 fn twins(observed: &Observed) -> Vec<String> {
     let mut by_id: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for (host, facts) in &observed.facts {
@@ -205,7 +211,7 @@ mod tests {
         ");
     }
 
-    /// A machine with 2 GiB of memory has 197 MiB in /run.
+    /// A machine with 2 GiB of RAM has only 197 MiB in `/run`.
     #[test]
     fn packages_want_room_where_they_lie() {
         let there = |path: &str, free_mib| {

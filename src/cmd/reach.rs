@@ -1,5 +1,7 @@
-//! Owns the way to the hosts: where they are, which keys, and reading them.
-//! Hands out probers; only `apply` may keep connections.
+//! Connects to the inventory's hosts: builds their SSH targets, loads the keys and gathers facts.
+//!
+//! Read-only commands get a `Prober` for each host. Only commands that change hosts should keep the
+//! connections.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,19 +21,20 @@ use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Dialer, Keyring, Prober, Target, expand_home};
 
-/// Open connections, by host.
+/// Open connections, by host name.
 pub(super) type Links = BTreeMap<String, Arc<Connection>>;
 
-/// Keys that ssh tries when none is named, in its order.
+/// The key files that are tried, in this order, if the inventory names none.
 const DEFAULT_KEYS: [&str; 3] = ["id_ed25519", "id_ecdsa", "id_rsa"];
 
-/// Host keys an administrator pinned for all users of this machine.
+/// The system-wide file of trusted host keys.
 const GLOBAL_KNOWN_HOSTS: &str = "/etc/ssh/ssh_known_hosts";
 
-/// Most connections that a plan keeps open for its next questions. Each takes 0.15 MB (measured).
+/// The maximum number of connections that a plan keeps open between probes. Each uses about 0.15
+/// MB.
 const KEPT: usize = 32;
 
-/// What the environment tells of the user.
+/// The user's home directory and SSH agent socket.
 #[derive(Debug)]
 struct Home {
     folder: PathBuf,
@@ -45,7 +48,7 @@ impl Home {
     }
 }
 
-/// The ways to hosts; `keyring` is what logs in there.
+/// Returns the SSH targets of the named hosts, which authenticate with `keyring`.
 pub(super) fn targets(world: &World, names: &[&str], keyring: &Arc<Keyring>) -> Vec<Target> {
     let home = Home::read();
     let wanted = |name: &str| names.contains(&name);
@@ -55,7 +58,7 @@ pub(super) fn targets(world: &World, names: &[&str], keyring: &Arc<Keyring>) -> 
 
 fn target(world: &World, host: &Host, home: &Home, keyring: &Arc<Keyring>) -> Target {
     let ssh = &world.inventory.ssh;
-    // A file that is named is the only one that counts; else those of ssh do.
+    // A file named in the inventory replaces OpenSSH's default files.
     let usual = || vec![home.folder.join(".ssh/known_hosts"), PathBuf::from(GLOBAL_KNOWN_HOSTS)];
     let known_hosts = ssh.known_hosts.as_ref().map_or_else(usual, |path| vec![resolve(world, home, path)]);
     let hop = |name: String, address: String, port: u16, user: &str, via: Option<Arc<Target>>| Target {
@@ -77,8 +80,8 @@ fn target(world: &World, host: &Host, home: &Home, keyring: &Arc<Keyring>) -> Ta
     hop(host.name.clone(), host.address.to_string(), host.ssh_port, &host.ssh_user, via)
 }
 
-/// The ways to what is named, a host or a jump host as the inventory writes it,
-/// and the names that mean nothing. Only jump hosts on a way need our keys.
+/// Resolves names of hosts or jump hosts to SSH targets, and also returns the unknown names.
+/// Private keys are loaded only if a jump host requires a login.
 pub(super) async fn ways(world: &World, names: &[String]) -> Result<(Vec<Target>, Vec<String>), Failure> {
     let through = world.hosts.iter().any(|host| !host.ssh_jump.is_empty());
     let keyring = if through { keyring(world).await? } else { Arc::default() };
@@ -91,7 +94,7 @@ pub(super) async fn ways(world: &World, names: &[String]) -> Result<(Vec<Target>
     Ok((names.iter().filter_map(find).collect(), strangers))
 }
 
-/// Reads the keys, and asks for a passphrase where that is needed.
+/// Loads the private keys, prompting for a passphrase if necessary.
 async fn keyring(world: &World) -> Result<Arc<Keyring>, Failure> {
     let (home, ssh) = (Home::read(), &world.inventory.ssh);
     let usual = || DEFAULT_KEYS.iter().map(|name| home.folder.join(".ssh").join(name)).collect();
@@ -101,7 +104,7 @@ async fn keyring(world: &World) -> Result<Arc<Keyring>, Failure> {
     keyring.map(Arc::new).map_err(|failure| place::hint(world, failure, "ssh.key"))
 }
 
-/// A file that the inventory names.
+/// Resolves a path from the inventory to a file on this machine.
 pub(super) fn local(world: &World, path: &str) -> PathBuf {
     resolve(world, &Home::read(), path)
 }
@@ -110,12 +113,13 @@ fn resolve(world: &World, home: &Home, path: &str) -> PathBuf {
     beside(&world.file, &expand_home(Path::new(path), &home.folder))
 }
 
-/// Paths in an inventory are relative to it, wherever one stands.
+/// Resolves `path` against the directory of the inventory `file`, whatever the working directory
+/// is.
 fn beside(file: &Path, path: &Path) -> PathBuf {
     file.parent().map_or_else(|| path.to_owned(), |folder| folder.join(path))
 }
 
-/// Connects, and hands out handles that cannot write: no connection is kept.
+/// Connects to the named hosts and returns only read-only handles.
 pub(super) async fn probers(
     world: &World,
     names: &[&str],
@@ -124,8 +128,10 @@ pub(super) async fn probers(
     Ok(handles(&connections(world, names, sink).await?))
 }
 
-/// The same for a command that probes every one of them. Many hosts are dialled when their turn
-/// comes, so only the probe tells who is away.
+/// Returns probers for a command that probes every named host.
+///
+/// With more than `MAX_OPEN_CONNECTIONS` hosts, each is connected on demand, so an unreachable host
+/// is detected only when it is probed.
 pub(super) async fn survey(
     world: &World,
     names: &[&str],
@@ -139,7 +145,7 @@ pub(super) async fn survey(
     Ok(Gathered { ok: targets.into_iter().map(prober).collect(), failed: BTreeMap::new() })
 }
 
-/// Probers beside connections, for `apply`.
+/// Returns a read-only prober for each open connection.
 pub(super) fn handles(connections: &Gathered<Arc<Connection>>) -> Gathered<Prober> {
     let prober =
         |(host, connection): (&String, &Arc<Connection>)| (host.clone(), Prober::new(Arc::clone(connection)));
@@ -157,7 +163,7 @@ pub(super) async fn connections(
     Ok(gathered)
 }
 
-/// Connections to all hosts that answer, and what those say.
+/// Connects to every host, and returns the connections together with the gathered facts.
 pub(super) async fn everyone(
     ui: &Ui,
     world: &World,
@@ -172,7 +178,7 @@ pub(super) async fn everyone(
     Ok((reached, observed?))
 }
 
-/// Connects to a machine that is no longer in the file, as its first host is reached.
+/// Connects to a node that is no longer in the inventory, using the SSH settings of the first host.
 pub(super) async fn stranger(
     world: &World,
     name: &str,
@@ -186,8 +192,8 @@ pub(super) async fn stranger(
     Ok(connect(&target, sink).await)
 }
 
-/// Probes everybody once, and asks those that answer about those that do not. Fails
-/// where not one host answers.
+/// Probes each host once, then queries the reachable hosts about the unreachable ones. Fails if no
+/// host is reachable.
 pub(super) async fn observe(
     world: &World,
     reached: &Gathered<Prober>,
@@ -209,7 +215,8 @@ pub(super) async fn observe(
     Ok(observed)
 }
 
-/// There must be one cluster to plan for: of two, one would be overwritten.
+/// Fails on a split brain, because a plan would overwrite one of the two clusters. Also fails if a
+/// later release wrote a ledger.
 pub(super) fn one_cluster(observed: &Observed) -> Result<(), Failure> {
     observed.check_ledger_formats()?;
     let divided = observed.view.services.divided();

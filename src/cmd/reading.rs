@@ -1,5 +1,6 @@
-//! Owns one reading of all hosts and the plan made of it. Holds probers only:
-//! nothing here can write to a host.
+//! Takes a snapshot of all hosts and computes the plan from it.
+//!
+//! This module uses only probers, so it cannot change a host.
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::Instant;
@@ -16,30 +17,31 @@ use crate::report::ui::Ui;
 use crate::resource::Change;
 use crate::transport::Prober;
 
-/// What files hold now, by host and path; and what a host said of a dry run, by the question.
+/// Current file contents, keyed by host and path, and dry-run output, keyed by host and query.
 pub(super) type Contents = BTreeMap<(String, String), String>;
 
-/// Hosts as they are, and what would be done about it.
+/// The observed state of the hosts and the plan computed from it.
 #[derive(Debug)]
 pub(super) struct Reading {
     pub(super) observed: Observed,
-    /// When it began.
+    /// The time at which probing began.
     pub(super) read: Instant,
-    /// Of the whole cluster.
+    /// The plan for the whole cluster, regardless of the selection.
     pub(super) plan: Plan,
-    /// What a selection leaves out of it, and what the rest does to the cluster.
+    /// The changes that the selection excludes.
     pub(super) left_out: LeftOut,
+    /// The effects of the selected changes on the cluster.
     pub(super) effects: Vec<String>,
-    /// What the selection was called; empty where everything is meant.
+    /// The selection as shown to the user, or an empty string if everything is selected.
     pub(super) words: String,
-    /// What files hold now whose content would change, by host and path.
+    /// The current contents of the files that would change, and the output of dry runs.
     pub(super) contents: Contents,
-    /// Why none of it may be done now.
+    /// The reasons why the plan cannot be applied now.
     pub(super) refusals: Vec<String>,
 }
 
 impl Reading {
-    /// The same with a selection instead of everything.
+    /// Restricts the snapshot's changes and effects to `selection`.
     fn select(mut self, world: &World, selection: &Selection) -> Self {
         let (planner, view) = (world.planner(), &self.observed.view);
         self.left_out = planner.left_out(selection, &self.plan, view);
@@ -50,29 +52,30 @@ impl Reading {
         self
     }
 
-    /// What would be done.
+    /// Returns the selected changes.
     pub(super) fn chosen(&self) -> impl Iterator<Item = &Assessment> {
         self.plan.chosen(&self.left_out)
     }
 
-    /// Whether every host answered of which something was asked.
+    /// Returns `Exit::Unreachable` if a host that the selection concerns is unreachable.
     pub(super) fn reached(&self, world: &World, selection: &Selection) -> Exit {
         let away = |host: &String| selection.concerns(host, &world.resources);
         if self.observed.unreachable.keys().any(away) { Exit::Unreachable } else { Exit::Clean }
     }
 }
 
-/// What a reading is for.
+/// The options for taking a snapshot.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Asked {
-    /// What files hold is fetched, for their diffs.
+    /// Whether to fetch file contents for diffs.
     pub(super) diff: bool,
     pub(super) trusted: Trusted,
     pub(super) allowed: Allowed,
     pub(super) selection: Selection,
 }
 
-/// Probes, makes missing secrets, plans, and fetches what a diff needs.
+/// Probes the hosts, generates missing secrets, computes the plan and runs the preflight checks.
+/// Also fetches file contents if diffs are requested.
 pub(super) async fn read(
     world: &mut World,
     ui: &Ui,
@@ -82,7 +85,7 @@ pub(super) async fn read(
 ) -> Result<Reading, Failure> {
     let read = Instant::now();
     let mut needs = needs(&world.resources);
-    // Also of whom nothing is asked: its ledger says what it has.
+    // Hosts without resources are probed too, because their ledgers may list orphans.
     for name in names(world) {
         needs.entry(name.to_owned()).or_default().trusted = asked.trusted;
     }
@@ -119,7 +122,7 @@ pub(super) async fn read(
     Ok(reading)
 }
 
-/// Takes in what nothing asks for any more, and reads how it is there.
+/// Adds the orphaned resources to the graph and probes their current state.
 pub(super) async fn prune(
     world: &mut World,
     observed: &mut Observed,
@@ -134,14 +137,15 @@ pub(super) async fn prune(
     Ok(())
 }
 
-/// Names of the hosts that have something to hold; all where the cluster itself goes.
+/// Returns the names of the hosts that have resources, or of all hosts if the cluster is being
+/// destroyed.
 pub(super) fn names(world: &World) -> Vec<&str> {
     let holders: HashSet<&String> = world.resources.iter().flat_map(|resource| &resource.hosts).collect();
     let hosts = world.hosts.iter().filter(|host| world.goes || holders.contains(&host.name));
     hosts.map(|host| host.name.as_str()).collect()
 }
 
-/// What the files hold whose content would change, and what dry runs say.
+/// Fetches the current contents of the files that would change, and the output of dry runs.
 pub(super) async fn contents(plan: &Plan, reached: &Gathered<Prober>) -> Contents {
     let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
     for assessment in plan.changes() {
@@ -155,7 +159,7 @@ pub(super) async fn contents(plan: &Plan, reached: &Gathered<Prober>) -> Content
             needs.entry(assessment.host.to_string()).or_default().contents.insert(path.to_owned());
         }
     }
-    // A host that is lost now only loses its diffs: the plan was read already.
+    // The plan is already computed, so a host that fails now only lacks its diffs.
     let probed = probe_all(&reached.ok, &needs, &()).await;
     let mut contents = BTreeMap::new();
     for (host, facts) in probed.ok {
@@ -168,6 +172,7 @@ pub(super) async fn contents(plan: &Plan, reached: &Gathered<Prober>) -> Content
     contents
 }
 
+/// Returns `Exit::Unreachable` if any host is unreachable.
 pub(super) fn reached_all(observed: &Observed) -> Exit {
     if observed.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable }
 }

@@ -1,5 +1,5 @@
-//! Owns which values of the inventory a resource reads: by its step, its template, its
-//! version. Must not know what is done with them.
+//! Finds the inventory values that a resource reads through its step, its templates or a package
+//! version pin.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,8 @@ use super::world::World;
 use crate::expand::Resource;
 use crate::resource::Kind;
 
-/// Inventory values that resource `index` names itself.
+/// Returns the sorted keys of the flattened inventory `flat` that resource `index` refers to
+/// directly.
 pub(super) fn named_values(world: &World, index: usize, flat: &BTreeMap<String, String>) -> Vec<String> {
     let mut names = reads(world, index);
     names.retain(|name| flat.contains_key(name));
@@ -16,7 +17,7 @@ pub(super) fn named_values(world: &World, index: usize, flat: &BTreeMap<String, 
     names
 }
 
-/// All that its template and its step name.
+/// Returns every name that the step and templates of resource `index` refer to.
 pub(super) fn reads(world: &World, index: usize) -> Vec<String> {
     let resource = &world.resources[index];
     let templates = resource.kind.manage().templates().into_iter();
@@ -28,14 +29,14 @@ pub(super) fn reads(world: &World, index: usize) -> Vec<String> {
     reads
 }
 
-/// The lines of a step in its playbook.
+/// Returns the playbook text of the step that defines the resource.
 fn step_text(resource: &Resource) -> &str {
     let text = resource.place.source.text.get(resource.place.span.start..).unwrap_or_default();
     let body = text.trim_start_matches("[[step]]");
     &body[..body.find("[[step]]").unwrap_or(body.len())]
 }
 
-/// Dotted names between `{{` and `}}`.
+/// Returns the dotted names that appear between `{{` and `}}`.
 fn placeholders(text: &str) -> Vec<String> {
     let inside = text.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
     let name = |c: char| c.is_alphanumeric() || c == '_' || c == '.';

@@ -1,7 +1,8 @@
 //! A session with the recovery agent on one host.
 //!
-//! The agent lives on this session's heartbeat. When the session ends for any reason, the agent
-//! removes an unfinished recovery, restarts what it stopped, and exits.
+//! The agent runs only while it receives this session's heartbeat. When the session ends for any
+//! reason, the agent removes an unfinished recovery, restarts the services that it stopped, and
+//! exits.
 
 use std::time::Duration;
 

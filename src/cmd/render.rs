@@ -1,5 +1,7 @@
-//! Owns `render`: one template as one host would get it. Secrets are masked
-//! always, so it needs none: made-up ones stand in their place.
+//! `render`: prints a template, or the probe script, as one host would receive it.
+//!
+//! Secrets are always masked in the output, so random values are used and the secrets file is not
+//! read.
 
 use std::sync::Arc;
 
@@ -18,7 +20,7 @@ use crate::report::ui::Ui;
 use crate::secrets::Secrets;
 use serde_json::json;
 
-/// One template for one host.
+/// The template to render and the host to render it for.
 struct Wanted<'a> {
     template: &'a str,
     host: &'a str,
@@ -33,7 +35,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RenderArgs) -> Result<Exit,
     }
 }
 
-/// The script that `plan` sends to one host.
+/// Prints the probe script that `plan` sends to `host`.
 fn probe(ui: &Ui, world: &World, host: &str) -> Result<Exit, Failure> {
     world.check_hosts([&host.to_owned()])?;
     let all = needs(&world.resources);
@@ -79,7 +81,8 @@ fn template_for(ui: &Ui, world: &World, args: &Wanted<'_>) -> Result<Exit, Failu
     Ok(Exit::Clean)
 }
 
-/// The resources on the host that use the template; else any, to lend its context.
+/// Returns the host's resources that use the template. If there are none, returns any one resource
+/// of the host to provide a rendering context.
 fn users<'w>(world: &'w World, args: &Wanted<'_>) -> Vec<&'w Resource> {
     let here =
         || world.resources.iter().filter(|resource| resource.hosts.iter().any(|host| host == args.host));
@@ -88,7 +91,7 @@ fn users<'w>(world: &'w World, args: &Wanted<'_>) -> Vec<&'w Resource> {
     if users.is_empty() { here().take(1).collect() } else { users }
 }
 
-/// Whether a template, or one it takes in, may read what is true on its host.
+/// Returns whether the template may read host facts, directly or through another template.
 fn asks_facts(renderer: &Renderer, name: &str) -> bool {
     let text = renderer.text(name).unwrap_or_default();
     ["host.facts", "include", "import", "extends"].iter().any(|word| text.contains(word))

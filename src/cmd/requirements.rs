@@ -1,5 +1,5 @@
-//! Owns what the file asks of machines, against what they turned out to be.
-//! Must not know what is applied to them.
+//! Checks the inventory's requirements against the hosts' facts: watchdog devices, network
+//! interfaces and the PostgreSQL major version.
 
 use std::collections::BTreeSet;
 
@@ -11,13 +11,13 @@ use crate::plan::{Assessment, Observed};
 use crate::problem::Problem;
 use crate::report::problems::line_of;
 
-/// What no apply could make true.
+/// Returns the requirements that no `apply` could satisfy.
 pub(super) fn unmet(world: &World, observed: &Observed) -> Vec<Problem> {
     watchdogs(world, observed).into_iter().collect()
 }
 
-/// Why no change of Patroni may be made: the data is of another major version. `apply` would
-/// start a server that cannot read it.
+/// Returns a refusal if Patroni has selected changes and the data belongs to another PostgreSQL
+/// major version. `apply` would start a server that cannot read the data.
 pub(super) fn other_major<'a>(
     world: &World,
     observed: &Observed,
@@ -31,7 +31,8 @@ pub(super) fn other_major<'a>(
     let patroni = |host: &String| observed.facts.get(host)?.services.patroni.as_ref()?.present();
     let served =
         members().filter_map(patroni).filter_map(PatroniFact::serves).find(|served| *served != wanted);
-    // With all servers stopped, what was started last says it, unless new data is there.
+    // If all servers are stopped, the ledgers have the last applied version. They are ignored if a
+    // data directory for the new version exists.
     let taken_over = members().any(|host| patroni(host).is_some_and(|patroni| patroni.data));
     let applied = |(_, ledger): (&str, Ledger)| {
         let version =
@@ -46,7 +47,8 @@ pub(super) fn other_major<'a>(
     ))
 }
 
-/// Interfaces that the file names and hosts with something to do do not have.
+/// Returns a message for each host that has selected changes and lacks its configured network
+/// interface.
 pub(super) fn interfaces<'a>(
     world: &World,
     observed: &Observed,
@@ -71,7 +73,7 @@ pub(super) fn interfaces<'a>(
     world.hosts.iter().filter(|host| touched.contains(host.name.as_str())).filter_map(lacks).collect()
 }
 
-/// A Patroni that must have a watchdog and finds none never leads.
+/// Reports the members that lack a required watchdog, because Patroni never promotes them.
 fn watchdogs(world: &World, observed: &Observed) -> Option<Problem> {
     if world.inventory.postgres.watchdog != Watchdog::Required {
         return None;
@@ -96,7 +98,7 @@ mod tests {
     use crate::cmd::tests::load;
     use crate::facts::{Fact, Facts, Interface};
 
-    /// A server of the new version could not read it, and would stand there empty.
+    /// A server of the new version could not read the data and would start empty.
     #[test]
     fn data_of_another_major_version_is_not_started() {
         let dir = tempfile::tempdir().unwrap();

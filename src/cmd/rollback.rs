@@ -40,10 +40,10 @@ fn named<'a>(past: &'a [Past], run: &str) -> Result<&'a Past, Failure> {
     found.ok_or_else(|| not_found(format!("no inventory is recorded for run {run}")))
 }
 
-/// The newest run whose settings differ from those of the last run.
+/// Returns the newest run whose settings differ from those of the last run.
 ///
-/// The file on disk plays no part, because it may have been edited since. A run that failed without
-/// changing anything was never in effect, so it is not a state to return to.
+/// The inventory on disk is ignored, because it may have been edited since. A run that failed
+/// without changing anything was never in effect, so it is not a state to return to.
 fn before_last_change(past: &[Past]) -> Result<&Past, Failure> {
     let Some((last, earlier)) = past.split_last() else {
         return Err(not_found("nothing to roll back: no apply is recorded on this machine".to_owned()));

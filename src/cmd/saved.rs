@@ -1,5 +1,4 @@
-//! Owns saved plans as files: written for their owner alone, never over
-//! something else, and refused when stale. Must not know how one is carried out.
+//! Writes and reads saved plan files, and rejects a plan that has become stale.
 
 use std::fs;
 use std::io::Write as _;
@@ -15,12 +14,13 @@ use crate::plain_file;
 use crate::plan::{Allowed, Basis, Parts, Saved, Stale};
 use crate::report::problems::line_of;
 
-/// Most resources that are named; more are counted.
+/// The maximum number of resources or inputs listed in an error. The rest are counted.
 const NAMED: usize = 8;
-/// Most bytes of a plan; one of 1000 hosts has about 20 MB.
+/// The maximum size of a plan file. A plan for 1000 hosts takes about 20 MB.
 const LARGEST: u64 = 64 * 1024 * 1024;
 
-/// Writes what was selected to `path`, whole or not at all.
+/// Saves the selected changes to `path` atomically. An existing file is overwritten only if it is a
+/// saved plan.
 pub(super) fn write(world: &World, reading: &Reading, allowed: Allowed, path: &Path) -> Result<(), Failure> {
     let parts = parts(world);
     let basis = basis(world, &parts)?;
@@ -35,7 +35,7 @@ pub(super) fn write(world: &World, reading: &Reading, allowed: Allowed, path: &P
         .map_err(|error| Failure::new(Reason::Internal, format!("cannot write {}: {error}", path.display())))
 }
 
-/// Readable by its owner alone.
+/// Replaces `path` atomically with a file that only its owner can read.
 pub(super) fn put(path: &Path, text: &str) -> std::io::Result<()> {
     let mut name = path.as_os_str().to_owned();
     name.push(format!(".{}", std::process::id()));
@@ -45,7 +45,7 @@ pub(super) fn put(path: &Path, text: &str) -> std::io::Result<()> {
     done.and_then(|()| fs::rename(&beside, path)).inspect_err(|_| drop(fs::remove_file(&beside)))
 }
 
-/// A plan that was saved by `write`.
+/// Reads a plan that `write_plan` saved.
 pub(super) fn read(path: &Path) -> Result<Saved, Failure> {
     let text = plain_file::text(path, LARGEST).map_err(|error| error.to_string());
     text.and_then(|text| Saved::read(plain_file::without_bom(&text))).map_err(|why| {
@@ -54,7 +54,7 @@ pub(super) fn read(path: &Path) -> Result<Saved, Failure> {
     })
 }
 
-/// The configuration is the one the plan was made of.
+/// Fails if the configuration or the secrets have changed since the plan was saved.
 pub(super) fn check(world: &World, saved: &Saved) -> Result<(), Failure> {
     let parts = parts(world);
     saved.check(basis(world, &parts)?).map_err(|stale| {
@@ -66,7 +66,7 @@ pub(super) fn check(world: &World, saved: &Saved) -> Result<(), Failure> {
     })
 }
 
-/// The hosts are as they were when the plan was made, where it touches them.
+/// Fails if any resource that the plan touches has changed on its host since the plan was saved.
 pub(super) fn fresh(world: &World, saved: &Saved, reading: &Reading) -> Result<(), Failure> {
     let Some(secrets) = &world.secrets else { return Err(no_secrets()) };
     let mut moved = saved.moved(&reading.plan, secrets);
@@ -100,7 +100,8 @@ fn basis<'a>(world: &'a World, parts: &'a Parts) -> Result<Basis<'a>, Failure> {
     Ok(Basis { cluster: world.name(), secrets, parts })
 }
 
-/// Everything a plan is made of but the secrets and the hosts.
+/// Returns the inputs of a plan other than secrets and facts: inventory values, playbooks and
+/// templates.
 fn parts(world: &World) -> Parts {
     let playbooks = world.playbooks.iter().map(|p| (format!("playbook {}", p.name), p.source.text.clone()));
     let template =
@@ -108,7 +109,7 @@ fn parts(world: &World) -> Parts {
     world.flat_inventory().into_iter().chain(playbooks).chain(world.renderer.names().map(template)).collect()
 }
 
-/// Inventory values with their place, as far as they still have one.
+/// Lists the changed inputs, with the location of each that is still in the inventory.
 fn named(world: &World, names: &[String]) -> Vec<String> {
     let place = |name: &String| world.inventory.place_of(name).map(|place| line_of(&place));
     let name = |name: &String| match place(name).filter(|_| !name.contains(' ')) {

@@ -1,4 +1,5 @@
-//! Owns whom a drill hits, how, and what is expected of it. Must not know how it went.
+//! Defines a drill: the hosts it targets, the script that injects the fault, and the expected
+//! downtime.
 
 use super::possible_faults;
 use super::world::World;
@@ -9,10 +10,10 @@ use crate::group::GroupId;
 use crate::inventory::Host;
 use crate::plan::Observed;
 
-/// Seconds without a write where everybody who leads goes on leading.
+/// The write downtime, in seconds, that is allowed for a fault that causes no failover.
 const HARMLESS: u32 = 5;
-/// Seconds from one fault to the next, where they come in turn: the keeper of votes waits for one
-/// minute, and then somebody else has to lead.
+/// The seconds between hosts that are isolated in turn. The etcd vote keeper waits for one minute,
+/// and a failover must then complete.
 const TURN: u32 = 120;
 
 #[derive(Debug)]
@@ -20,18 +21,19 @@ pub(super) struct Scenario<'w> {
     world: &'w World,
     pub(super) fault: Fault,
     pub(super) leader: &'w Host,
-    /// Whom it hits.
+    /// The hosts that the fault is injected into.
     pub(super) hit: Vec<&'w Host>,
-    /// Seconds without a write at most; none where nobody can write until machines are back.
+    /// The longest expected write downtime in seconds, or `None` if writes stop until the hosts
+    /// return.
     pub(super) expected: Option<u32>,
-    /// Seconds that the fault lasts where it does not end at once.
+    /// The duration of the fault in seconds, unless it is instantaneous.
     lasts: u32,
-    /// Seconds from one host to the next.
+    /// The delay in seconds between one target and the next.
     pub(super) turn: u32,
 }
 
 impl<'w> Scenario<'w> {
-    /// Only a cluster that is well is hurt.
+    /// Prepares a drill. Fails if the cluster is unhealthy or the fault does not apply to it.
     pub(super) fn new(world: &'w World, observed: &Observed, fault: Fault) -> Result<Self, Failure> {
         let members: Vec<&Host> = world.hosts.iter().filter(|host| host.has("patroni")).collect();
         let leader = ready(&members, observed)?;
@@ -49,7 +51,7 @@ impl<'w> Scenario<'w> {
             | Fault::CorruptBackup
             | Fault::RestorePitr => Some(HARMLESS),
             Fault::IsolateInTurn => world.inventory.etcd.last_man_standing.then_some(worst),
-            // PostgreSQL ends only once it wants another file for its changes.
+            // PostgreSQL stops only when it needs a new WAL segment.
             Fault::FillDisk => Some(2 * worst),
             _ => survived(world, leader, &hit).then_some(worst),
         };
@@ -60,7 +62,7 @@ impl<'w> Scenario<'w> {
         self.hit.iter().map(|host| host.name.clone()).collect()
     }
 
-    /// What is about to happen.
+    /// Describes the fault and the expected downtime, for the confirmation prompt.
     pub(super) fn says(&self) -> String {
         let (names, lasts) = (self.names().join(", "), self.lasts);
         let what = match self.fault {
@@ -100,8 +102,8 @@ impl<'w> Scenario<'w> {
         format!("{names} {what}.\n{then}.\n")
     }
 
-    /// What makes the fault on the host at this place among those that it hits; none where backups
-    /// are looked at.
+    /// Returns the script that injects the fault on the target at `index`, or `None` for a backup
+    /// drill.
     pub(super) fn script(&self, at: usize) -> Option<String> {
         let (host, inventory) = (self.hit[at], &self.world.inventory);
         Some(match self.fault {
@@ -122,7 +124,7 @@ impl<'w> Scenario<'w> {
         self.world.inventory.postgres.port
     }
 
-    /// Their folder on the host that has them, and the name of the database there.
+    /// Returns the path of the backup repository on the backup host, and the stanza name.
     pub(super) fn backups(&self) -> (String, String) {
         let folder = self.world.inventory.context()["backup"]["path"].as_str().map(str::to_owned);
         (folder.unwrap_or_default(), self.world.name().to_owned())
@@ -132,13 +134,14 @@ impl<'w> Scenario<'w> {
         self.world.inventory.postgres.data.as_deref().unwrap_or_default().to_owned()
     }
 
-    /// Seconds that the host at this place stays alone: all of them come back at the same time.
+    /// Returns the seconds for which the target at `index` stays isolated. All targets return at
+    /// the same time.
     fn until(&self, at: usize) -> u32 {
         let later = u32::try_from(self.hit.len() - 1 - at).unwrap_or_default();
         self.lasts + later * self.turn
     }
 
-    /// Seconds after which the fault is over, or was noticed.
+    /// Returns the seconds after which the fault has either ended or been detected.
     pub(super) fn least(&self) -> f64 {
         match self.fault {
             Fault::KillLeader | Fault::KillTwo | Fault::PowerCut | Fault::WipeStandby => 15.0,
@@ -148,7 +151,7 @@ impl<'w> Scenario<'w> {
     }
 }
 
-/// Whether somebody can write while these hosts are away.
+/// Returns whether the cluster accepts writes while the `targets` are down.
 fn survived(world: &World, leader: &Host, hit: &[&Host]) -> bool {
     let names: Vec<&str> = hit.iter().map(|host| host.name.as_str()).collect();
     let away = |host: &Host| names.contains(&host.name.as_str());
@@ -157,7 +160,7 @@ fn survived(world: &World, leader: &Host, hit: &[&Host]) -> bool {
     world.inventory.votes().survives(&names) && has_primary && !is_restricted
 }
 
-/// Who leads, where all members are well.
+/// Returns the primary, or an error unless all members are healthy.
 fn ready<'w>(members: &[&'w Host], observed: &Observed) -> Result<&'w Host, Failure> {
     let ill = |why: String| {
         let failure = Failure::new(Reason::Unsafe, format!("{why}: nothing was done"));
@@ -187,7 +190,8 @@ mod tests {
     use crate::component::patroni::facts::PatroniFact;
     use crate::facts::{Fact, Facts};
 
-    /// All members follow node2, but for those in `ill`.
+    /// Returns a cluster with node2 as the primary, in which the members in `unhealthy` are still
+    /// starting.
     fn observed(world: &World, ill: &[&str]) -> Observed {
         let role = |host: &Host| if host.name == "node2" { "leader" } else { "replica" };
         let row = |host: &Host| json!({ "name": host.name, "role": role(host), "state": "running", "timeline": 1, "lag": 0 });

@@ -1,5 +1,5 @@
-//! Owns what people see of a field: neither known secrets nor what looks like one.
-//! Must not know what the field is of.
+//! Redacts the fields of a change for display, hiding known secrets and values that look like
+//! secrets.
 
 use super::world::World;
 use crate::resource::Field;
@@ -9,7 +9,8 @@ pub(super) fn shown(world: &World, field: &Field) -> Field {
     masked(field, &|text| world.masked(text))
 }
 
-/// Lines that differ only in what is hidden still differ.
+/// Redacts a field, using `mask_known` for known secrets. An old line that differs from a new one
+/// only in its redacted part is marked, so that the change stays visible.
 fn masked(field: &Field, known: &dyn Fn(&str) -> String) -> Field {
     let hide = |text: &str| value(&field.name, &known(text));
     let to = hide(&field.to);

@@ -1,5 +1,4 @@
-//! Owns `ssh`: the program of that name, told how the inventory reaches a host. Must not know
-//! what is done there.
+//! `ssh`: runs the OpenSSH client with the inventory's connection settings for a host.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
@@ -25,7 +24,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Fa
     let target = reach::targets(&world, &[&name], &Arc::default()).remove(0);
     let key = world.inventory.ssh.key.as_ref();
     let key = key.map(|key| reach::local(&world, key).to_string_lossy().into_owned());
-    // It takes our place, so that a terminal is all its own.
+    // `exec` replaces this process, so that ssh has full control of the terminal.
     let error = Command::new("ssh").args(way(&target, key.as_deref())).args(&args.command).exec();
     Err(Failure::new(Reason::Usage, format!("ssh did not start: {error}")).hint("install openssh-client"))
 }
@@ -39,7 +38,8 @@ fn leader(ui: &Ui, world: &World) -> Result<String, Failure> {
     GroupId::PATRONI.leader_host(&observed.view).ok_or_else(none)
 }
 
-/// What ssh is told of a host; jump hosts are judged by the same known hosts.
+/// Returns the `ssh` arguments that connect to `target`. Jump hosts are verified against the same
+/// `known_hosts` files.
 fn way(target: &Target, key: Option<&str>) -> Vec<String> {
     let files = target.known_hosts.iter().map(|file| file.to_string_lossy());
     let files = files.collect::<Vec<_>>().join(" ");

@@ -1,4 +1,4 @@
-//! Owns where hacluster remembers things on this machine. Must not know what.
+//! Locates the local state directories, which hold journals and other per-cluster records.
 
 use std::path::{Path, PathBuf};
 
@@ -7,14 +7,15 @@ use crate::format_version::NewerFormat;
 use crate::replace::{folder_of, target_of};
 use crate::resource::sha256;
 
-/// It belongs to the user, not to the repository (XDG base directories).
+/// Returns the XDG state directory of hacluster. State belongs to the user, not to the repository.
 fn state_dir() -> PathBuf {
     let xdg = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
     let home = || std::env::home_dir().unwrap_or_default().join(".local/state");
     xdg.unwrap_or_else(home).join("hacluster")
 }
 
-/// Where it remembers the cluster of this file: another one may have the same name.
+/// Returns the state directory of an inventory. It is keyed by the file's path, because two
+/// clusters may have the same name.
 pub(super) fn state_of(inventory: &Path) -> PathBuf {
     let path = std::fs::canonicalize(inventory).unwrap_or_else(|_| inventory.to_owned());
     state_dir().join(&sha256(&path.to_string_lossy())[..16])
@@ -32,8 +33,8 @@ pub(super) fn recorded_runs(inventory: &Path, cluster: &str) -> Result<Vec<Past>
     Ok(runs)
 }
 
-/// Like `state_of`, but does not follow a link in the file name, so the directory stays the same
-/// while the inventory is missing.
+/// Returns the state directory like `inventory_state_dir`, but without following a symlink in the
+/// file name, so that the directory stays the same while the inventory is missing.
 pub(super) fn state_of_name(inventory: &Path) -> PathBuf {
     let path = target_of(&folder_of(inventory)).join(inventory.file_name().unwrap_or_default());
     state_dir().join(&sha256(&path.to_string_lossy())[..16])

@@ -1,5 +1,7 @@
-//! Owns `status`: the fold of all hosts' facts into what components tell, and debts.
-//! Holds probers only.
+//! `status`: combines the facts of all hosts into a report of component health and pending
+//! restarts.
+//!
+//! The command uses only probers, so it cannot change a host.
 
 use std::collections::BTreeMap;
 
@@ -43,7 +45,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool) -> Result<Exit, Failure
     Ok(exit)
 }
 
-/// How it ends, and what people are told.
+/// Returns the exit status and the text to print. With `--quiet`, the text is empty for a healthy
+/// cluster.
 pub(super) fn told(ui: &Ui, status: &Status, reached: Exit) -> (Exit, String) {
     let health = if status.troubles.is_empty() { Exit::Clean } else { Exit::Differs };
     let known = if status.unknown.is_empty() { Exit::Clean } else { Exit::Unreachable };
@@ -52,7 +55,8 @@ pub(super) fn told(ui: &Ui, status: &Status, reached: Exit) -> (Exit, String) {
     (exit, if silent { String::new() } else { status.text(ui.paint()) })
 }
 
-/// What groups and debts are judged by; identity and ledger always come along.
+/// Returns the facts to probe on each host for group health and pending restarts. Every probe also
+/// includes the host's identity and ledger.
 pub(super) fn group_needs(world: &World) -> BTreeMap<String, Needs> {
     let group = |(host, all): (String, Needs)| {
         let mut needs = all.of_groups();
@@ -63,13 +67,14 @@ pub(super) fn group_needs(world: &World) -> BTreeMap<String, Needs> {
     needs(&world.resources).into_iter().map(group).collect()
 }
 
-/// What on `host` owes a restart when its package is updated.
+/// Returns the resources on `host` that need a restart after their package is updated.
 fn servers<'a>(world: &'a World, host: &'a str) -> impl Iterator<Item = &'a Resource> {
     let here = world.resources.iter().filter(move |resource| resource.host() == Some(host));
     here.filter(|resource| !resource.kind.manage().packages().is_empty())
 }
 
-/// Host, server, and the restart it owes to an update.
+/// Returns the restarts that are pending after a package update, each as the host, the service and
+/// a description.
 fn overdue(world: &World, observed: &Observed) -> Vec<(String, String, String)> {
     let of_host = |(host, facts): (&String, &Facts)| {
         let debt = |server: &Resource| {
@@ -114,7 +119,8 @@ pub(super) fn status(world: &World, observed: &Observed) -> Status {
     for section in SECTIONS {
         status.add(section(&cluster));
     }
-    // A host that does not answer is told of once, and nobody else knows its services.
+    // An unreachable host is reported once. Its services are skipped, because their state is
+    // unknown.
     let mut found = Condition::default();
     for Service { host, unit, health, state, .. } in &status.services {
         if !view.unreachable.contains(host) {

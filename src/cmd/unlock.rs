@@ -1,5 +1,4 @@
-//! Owns whether a command reads the secrets, and with what.
-//! Must not make or change any.
+//! Locates and reads the secrets for a command. Nothing here creates or changes them.
 
 use std::path::PathBuf;
 
@@ -7,16 +6,17 @@ use crate::cli::Globals;
 use crate::inventory::Inventory;
 use crate::secrets::{Keys, Secrets, SecretsError, Store};
 
-/// Whether the secrets are read.
+/// Whether a command reads the secrets file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Vault {
     Shut,
     Open,
-    /// Where the means to read them are at hand; what needs none goes on without.
+    /// Reads the secrets if they can be decrypted on this machine, and otherwise continues without
+    /// them.
     IfReadable,
 }
 
-/// Where this inventory's secrets lie.
+/// Returns the store that holds this inventory's secrets.
 pub(super) fn store(globals: &Globals, inventory: &Inventory) -> Store {
     let home = std::env::home_dir().unwrap_or_default();
     let xdg = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
@@ -30,14 +30,16 @@ pub(super) fn store(globals: &Globals, inventory: &Inventory) -> Store {
     Store::beside(&globals.file, recipients, keys)
 }
 
-/// What playbooks see: the inventory, and whether passwords are being rotated.
+/// Returns the playbooks' template context: the inventory, and whether a rotation of secrets is in
+/// progress.
 pub(super) fn context(inventory: &Inventory, secrets: Option<&Secrets>) -> serde_json::Value {
     let mut context = inventory.context();
     context["computed"]["rotating"] = secrets.is_some_and(|secrets| secrets.settled().is_some()).into();
     context
 }
 
-/// The secrets, or why they stay shut.
+/// Reads the secrets as `access` requires. If `IfReadable` skips them, the second value is the
+/// reason.
 pub(super) fn read(store: &Store, vault: Vault) -> Result<(Option<Secrets>, Option<String>), SecretsError> {
     if vault == Vault::Shut {
         return Ok((None, None));

@@ -1,5 +1,7 @@
-//! Owns when secrets are made: by `plan` and `apply`, where nobody can have used
-//! others. Must not know what they are for.
+//! Generates missing secrets during `plan` and `apply`, and completes rotations afterwards.
+//!
+//! A secret is generated only if no host can have been set up with a different value. Otherwise it
+//! is reported as lost, because a new value would lock out the existing clients.
 
 use std::sync::Arc;
 
@@ -15,16 +17,15 @@ use crate::problem::{Problem, Problems};
 use crate::report::ui::Ui;
 use crate::secrets::{Form, GENERATED, RECOVER_HINT, Secrets};
 
-/// The inventory named this secret when the host was last set up.
+/// Returns whether the inventory referred to `secret` when the host was last configured.
 fn knew(ledger: &Ledger, secret: &str) -> bool {
     let value = format!("\"secret://{secret}\"");
     ledger.inventory.values().any(|said| said.contains(&value))
 }
 
 impl World {
-    /// Makes the secrets where there are none and none can have been used: no
-    /// host has a ledger, and most of them were asked. Then the values that the
-    /// inventory asks for and nobody made yet.
+    /// Creates the secrets file if it is missing, then generates the values that the inventory
+    /// requires and the file lacks. Fails if the hosts have already received newer secrets.
     pub(super) fn ensure_secrets(&mut self, observed: &Observed, ui: &Ui) -> Result<(), Failure> {
         if self.secrets.is_none() {
             self.first_secrets(observed, ui)?;
@@ -41,8 +42,8 @@ impl World {
         Ok(())
     }
 
-    /// The first secrets also where others are still to be given: `secrets set` needs a file
-    /// to keep them in.
+    /// Creates the secrets file even if externally supplied values are still missing, because
+    /// `secrets set` needs a file to store them in.
     pub(super) fn init_secrets(&mut self, observed: &Observed, ui: &Ui) -> Result<(), Failure> {
         self.first_secrets(observed, ui)?;
         let held = self.secrets.iter().flat_map(|secrets| secrets.iter()).map(|(name, _)| name);
@@ -55,6 +56,8 @@ impl World {
         if given.is_empty() { self.ensure_secrets(observed, ui) } else { Ok(()) }
     }
 
+    /// Creates the secrets file, provided that most hosts are reachable and none of them has a
+    /// ledger.
     fn first_secrets(&mut self, observed: &Observed, ui: &Ui) -> Result<(), Failure> {
         let path = self.secrets_path();
         let shown = path.display();
@@ -80,8 +83,8 @@ impl World {
         Ok(())
     }
 
-    /// One that a host was set up with is lost, not missing: another operator
-    /// has it in his file.
+    /// Generates the values that the secrets file lacks. Fails if a host was already set up with
+    /// such a value, because another operator's copy of the file must then have it.
     fn missing_secrets(&mut self, observed: &Observed, ui: &Ui) -> Result<(), Failure> {
         let Some(secrets) = &self.secrets else { return Ok(()) };
         let given = self.inventory.secrets_given();
@@ -106,7 +109,7 @@ impl World {
         for (host, facts) in &observed.facts {
             let ledger = Ledger::of(facts).unwrap_or_default();
             let had = |(name, id): &&(String, String)| {
-                // A component may read one that nobody needed before.
+                // A component may have started to use a secret that was not needed before.
                 let new = read.iter().any(|(_, read)| read == name) && !knew(&ledger, name);
                 ledger.resources.contains_key(id) && !new
             };
@@ -132,8 +135,10 @@ impl World {
         Some(Problem::error(&place.source, "HAC-E063", place.span, message).help(help))
     }
 
-    /// Secrets that the file names and nobody made. An encrypted file stays shut: only a
-    /// name that is nearly one of the cluster's own is surely none in there.
+    /// Returns a problem for each secret that the inventory refers to and that does not exist.
+    ///
+    /// An encrypted file is not decrypted, so in that case only near misses of built-in names are
+    /// reported.
     pub(super) fn unmade_secrets(&self) -> Vec<Problem> {
         let referred = self.inventory.secrets_referred();
         let names = referred.iter().map(|one| one.name.as_str());
@@ -155,7 +160,8 @@ impl World {
         }
     }
 
-    /// With older ones hosts would be given back what somebody replaced.
+    /// Fails if the hosts have received newer secrets, because applying the older ones would revert
+    /// them.
     pub(super) fn newest_secrets(&self, observed: &Observed) -> Result<(), Failure> {
         let outdated = self.secrets.as_ref().and_then(|secrets| observed.outdated(secrets));
         let Some(outdated) = outdated else { return Ok(()) };
@@ -164,8 +170,8 @@ impl World {
         Err(failure)
     }
 
-    /// Those that the file names itself are somebody's own: a misspelt one must not
-    /// become a new password.
+    /// Returns a problem for each missing secret that the inventory names explicitly. These are
+    /// never generated, so that a misspelled name does not become a new password.
     fn unknown(&self, lacking: &[&str], known: &[&str]) -> Vec<Problem> {
         let referred = self.inventory.secrets_referred();
         let written = referred.iter().filter(|one| one.written && lacking.contains(&one.name.as_str()));
@@ -185,14 +191,14 @@ impl World {
         written.filter_map(problem).collect()
     }
 
-    /// Every host has the new values: those of before are of no more use. An authority
-    /// that is being replaced goes on to its next stage.
+    /// Discards the previous values and advances a CA rotation to its next stage. Call this once
+    /// every host has the new secrets.
     pub(super) fn settle_secrets(&self, ui: &Ui) -> Result<(), Failure> {
         if self.secrets.as_ref().is_none_or(|secrets| secrets.settled().is_none()) {
             return Ok(());
         }
         let _held = self.store.lock()?;
-        // One that was rotated meanwhile is not on any host yet.
+        // If the file changed during the run, its new values have not reached any host yet.
         if let Some(now) = self.store.load()?.filter(|now| Some(now) == self.secrets.as_deref())
             && let Some(settled) = now.settled()
         {
