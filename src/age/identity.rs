@@ -1,5 +1,4 @@
-//! Owns what files are read with: where a private key may lie, who may read it,
-//! and what may stand in it. Must not know what it opens.
+//! Finds and validates identities, which are the private keys that age decrypts with.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -10,19 +9,19 @@ use super::AgeError;
 use crate::plain_file;
 use crate::secret::Secret;
 
-/// No key is larger; a device or a log named by mistake is not read to its end.
+/// The maximum number of bytes read from a key file, in case a device or a log is named by mistake.
 const LIMIT: u64 = 64 * 1024;
 
-/// A private key that passed every check.
+/// A private key file whose permissions and content have been validated.
 #[derive(Debug)]
 pub struct Identity {
     pub(super) path: PathBuf,
-    /// Of age's own kind; an SSH key is read by age itself, which asks for its
-    /// passphrase.
+    /// The content of a native age key. `None` for an SSH key, which age reads itself so that it
+    /// can prompt for the passphrase.
     pub(super) native: Option<Secret>,
 }
 
-/// Where keys are looked for: the named file, else those of this user.
+/// Returns the key files to try: the named file if there is one, otherwise the user's default keys.
 pub fn candidates(named: Option<&Path>, config: &Path, home: &Path) -> Vec<PathBuf> {
     match named {
         Some(path) => vec![path.to_owned()],
@@ -31,7 +30,7 @@ pub fn candidates(named: Option<&Path>, config: &Path, home: &Path) -> Vec<PathB
 }
 
 impl Identity {
-    /// `Ok(None)` where there is no such file.
+    /// Reads and validates a key file. Returns `Ok(None)` if it does not exist.
     pub fn read(path: &Path) -> Result<Option<Self>, AgeError> {
         let shown = || path.display().to_string();
         let failed = |source| AgeError::Io { path: shown(), source };
@@ -64,7 +63,7 @@ fn is_ssh(text: &str) -> bool {
     text.starts_with("-----BEGIN OPENSSH PRIVATE KEY-----")
 }
 
-/// A line that is no native key could name a plugin: a program to be run.
+/// Accepts only native age keys, because any other line could name a plugin that age would execute.
 fn vet(text: &str) -> Result<(), &'static str> {
     let mut lines =
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).peekable();

@@ -1,5 +1,10 @@
-//! Owns encryption at rest: who may read a file, what it is read with, and the
-//! `age` program that does both. Must not know what is encrypted.
+//! Encryption at rest, using the external `age` program.
+//!
+//! A file is encrypted to recipients (public keys) and decrypted with an `Identity` (a private
+//! key). `Age` locates and runs the program, and known failures are translated to `AgeError`.
+//!
+//! Plaintext passes only through pipes. Plugins are never executed: recipients and identities that
+//! name one are rejected, and age runs without a `PATH`.
 
 mod identity;
 mod program;
@@ -9,7 +14,7 @@ pub use identity::{Identity, candidates};
 pub use program::{Age, generate_key, open, seal};
 pub use recipient::check as check_recipient;
 
-/// Why something cannot be encrypted or read.
+/// An error from encrypting or decrypting with age.
 #[derive(Debug, thiserror::Error)]
 pub enum AgeError {
     #[error(
@@ -32,13 +37,14 @@ pub enum AgeError {
     Locked { key: String },
     #[error("it was changed or cut since it was encrypted; restore it from git or a backup")]
     Damaged,
-    /// The program's own words. It never repeats what it encrypts.
+    /// Any other failure, with age's own message. age never includes the plaintext in a message.
     #[error("age says: {0}")]
     Said(String),
 }
 
 impl AgeError {
-    /// Whether only the means to read are lacking: what needs no secrets goes on.
+    /// Returns whether only a key, a passphrase or the program is missing. Commands that do not
+    /// require secrets can then continue.
     pub fn lacks_key(&self) -> bool {
         matches!(
             self,

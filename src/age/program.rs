@@ -1,5 +1,6 @@
-//! Owns calls of the `age` program: plaintext goes through pipes only.
-//! Must not run anything else: age itself finds no plugin, as it gets no PATH.
+//! Runs the `age` program.
+//!
+//! Plaintext passes only through pipes. age gets no `PATH`, so it cannot find and run plugins.
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -10,19 +11,19 @@ use super::AgeError;
 use super::identity::Identity;
 use crate::secret::Secret;
 
-/// The program, found once.
+/// The path of the `age` executable.
 #[derive(Debug)]
 pub struct Age(PathBuf);
 
 impl Age {
-    /// In the folders of PATH.
+    /// Searches the absolute directories in `path`, a value of `PATH`, for the executable.
     pub fn find(path: Option<&std::ffi::OsStr>) -> Result<Self, AgeError> {
         let folders = path.map(std::env::split_paths).into_iter().flatten();
         let mut programs = folders.filter(|folder| folder.is_absolute()).map(|folder| folder.join("age"));
         programs.find(|program| program.is_file()).map(Self).ok_or(AgeError::NoProgram)
     }
 
-    /// With `input` on its standard input; nothing of our environment.
+    /// Runs the program with `input` on its stdin and an empty environment.
     fn run(&self, arguments: &[&str], input: &str) -> Result<Output, AgeError> {
         let failed = |source| AgeError::Io { path: self.0.display().to_string(), source };
         let mut child = Command::new(&self.0)
@@ -35,7 +36,8 @@ impl Age {
             .map_err(failed)?;
         let stdin = child.stdin.take();
         thread::scope(|scope| {
-            // It may answer before it has read everything.
+            // Write from another thread, because age may produce output before it has read all
+            // input.
             scope.spawn(|| stdin.map(|mut stdin| stdin.write_all(input.as_bytes())));
             child.wait_with_output().map_err(failed)
         })
@@ -51,7 +53,7 @@ pub fn generate_key(age: &Age) -> Result<(String, Secret), AgeError> {
     Ok((public.to_owned(), key))
 }
 
-/// The text encrypted to all recipients, as printable lines.
+/// Encrypts `text` to all recipients and returns it ASCII-armored.
 pub fn seal(age: &Age, recipients: &[&str], text: &Secret) -> Result<String, AgeError> {
     let mut arguments = vec!["--encrypt", "--armor"];
     arguments.extend(recipients.iter().flat_map(|recipient| ["--recipient", recipient]));
@@ -62,7 +64,7 @@ pub fn seal(age: &Age, recipients: &[&str], text: &Secret) -> Result<String, Age
     String::from_utf8(output.stdout).map_err(|_| AgeError::Said("something that is no text".to_owned()))
 }
 
-/// What a file holds, by the first of the keys that opens it.
+/// Decrypts `file` with the first identity that matches one of its recipients.
 pub fn open(age: &Age, identities: &[Identity], file: &Path) -> Result<Secret, AgeError> {
     for identity in identities {
         match open_with(age, identity, file) {
@@ -75,7 +77,7 @@ pub fn open(age: &Age, identities: &[Identity], file: &Path) -> Result<Secret, A
 }
 
 fn open_with(age: &Age, identity: &Identity, file: &Path) -> Result<Secret, AgeError> {
-    // Absolute, so that no name is taken for an option.
+    // An absolute path cannot be mistaken for an option.
     let file = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
     let (file, path) = (file.to_string_lossy(), identity.path.to_string_lossy());
     let (from, input) = match &identity.native {
@@ -84,20 +86,20 @@ fn open_with(age: &Age, identity: &Identity, file: &Path) -> Result<Secret, AgeE
     };
     let output = age.run(&["--decrypt", "--identity", from, file.as_ref()], input)?;
     if output.status.success() {
-        // What is no text was not written by us.
+        // hacluster encrypts only UTF-8 text, so anything else is corrupt.
         return String::from_utf8(output.stdout).map(Secret::new).map_err(|_| AgeError::Damaged);
     }
     Err(explain(&said(&output), &identity.shown()))
 }
 
-/// The first line of its complaint.
+/// Returns the first error message in age's stderr.
 fn said(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stderr);
     let line = text.lines().find(|line| line.contains("error: ")).unwrap_or("nothing");
     line.split_once("error: ").map_or(line, |(_, why)| why).to_owned()
 }
 
-/// Its words in ours, where they are known (age 1.0 to 1.2).
+/// Translates a known error message of age 1.0 to 1.2 to an `AgeError`.
 fn explain(said: &str, key: &str) -> AgeError {
     let has = |words: &[&str]| words.iter().any(|word| said.contains(word));
     if has(&["no identity matched", "incorrect identity"]) {

@@ -1,5 +1,7 @@
-//! Owns how secrets change, and which came of which: every change is a generation
-//! that knows all those before it. Must not know who was given one.
+//! Changes to the secrets, and their history.
+//!
+//! Each change creates a generation. The file lists all of its earlier generations, so that an
+//! outdated or diverged copy can be detected.
 
 use std::collections::BTreeMap;
 
@@ -7,14 +9,15 @@ use super::{GENERATED, Secrets, disk, values};
 use crate::scram::keyed;
 use crate::secret::Secret;
 
-/// Values of before that are kept of one name: so often may it change without an apply.
+/// The number of previous values kept per secret, and so how often it may change between applies.
 const KEPT: usize = 5;
-/// Characters of a digest: tells apart what two people made of the same secrets.
+/// The length of the digest in a generation's name. It distinguishes different changes to the same
+/// parent.
 const DIGEST: usize = 8;
 
 impl Secrets {
-    /// The newest generation's name: its number and a keyed digest of what it holds.
-    /// `None` where nothing was changed since they were made.
+    /// Returns the name of the newest generation: its number and a keyed digest of its content.
+    /// Returns `None` if the secrets have not changed since they were created.
     pub fn generation(&self) -> Option<&str> {
         self.generations.last().map(String::as_str)
     }
@@ -26,8 +29,8 @@ impl Secrets {
         (1..first).contains(&number(Some(generation))) || self.generations.iter().any(|own| own == generation)
     }
 
-    /// These as a change of `before`, if anything is otherwise. Whoever makes the same
-    /// of the same gets the same name.
+    /// Starts a new generation if these secrets differ from `before`. The same change to the same
+    /// parent always yields the same name.
     pub(super) fn following(self, before: &Self) -> Self {
         let next = number(self.generation()).saturating_add(1);
         if self == *before { self } else { self.with_generation(next) }
@@ -40,7 +43,7 @@ impl Secrets {
         self
     }
 
-    /// These, and new values of these names where they have none.
+    /// Returns a copy with a random value for each of the `names` that has none.
     #[must_use]
     pub fn with(&self, names: &[&str]) -> Self {
         let mut all = values(names);
@@ -48,26 +51,27 @@ impl Secrets {
         Self { values: all, ..self.clone() }.following(self)
     }
 
-    /// These, with one value that somebody chose.
+    /// Returns a copy in which `name` has the given value.
     #[must_use]
     pub fn set(&self, name: &str, value: Secret) -> Self {
         self.holding([(name.to_owned(), value)]).following(self)
     }
 
-    /// These, with new values of these names.
+    /// Returns a copy with a new random value for each of the `names`.
     #[must_use]
     pub fn rotated(&self, names: &[&str]) -> Self {
         self.holding(values(names)).following(self)
     }
 
-    /// These, with the values of an edited text; else the line that is wrong.
+    /// Returns a copy with the values from an edited text, or the number of the first invalid line.
     pub fn edited(&self, text: &str) -> Result<Self, usize> {
         let values = disk::parse_values(text)?;
         let changed = self.holding(values.clone());
         Ok(Self { values, ..changed }.following(self))
     }
 
-    /// Once an `apply` ended on every host; `None` where nothing waits for that.
+    /// Returns the secrets to store once an `apply` has completed on every host: without previous
+    /// values, and with a CA rotation advanced by one stage. Returns `None` if nothing is pending.
     pub fn settled(&self) -> Option<Self> {
         if self.previous.is_empty() && self.succession.is_none() && !self.recovered {
             return None;
@@ -78,6 +82,7 @@ impl Secrets {
         Some(settled.following(self))
     }
 
+    /// Returns a copy with these values, remembering the previous values of built-in secrets.
     fn holding(&self, values: impl IntoIterator<Item = (String, Secret)>) -> Self {
         let mut all = self.clone();
         for (name, value) in values {
@@ -96,7 +101,7 @@ impl Secrets {
     }
 }
 
-/// The number in a generation's name; 0 where there is none.
+/// Returns the number in a generation's name, or 0 if there is none.
 pub fn number(generation: Option<&str>) -> u64 {
     generation.and_then(|name| name.split('-').next()?.parse().ok()).unwrap_or_default()
 }
@@ -142,7 +147,8 @@ mod tests {
         assert!(same.iter().all(|same| *same == user));
     }
 
-    /// Whoever settles the same did not go another way; whoever makes a value of his own did.
+    /// Completing the same rotation twice gives equal secrets, but two independent rotations
+    /// diverge.
     #[test]
     fn what_two_make_of_the_same_is_told_apart_by_what_it_is() {
         let base = Secrets::generate("cold", NOW).unwrap().rotated(&["etcd.root"]);

@@ -1,5 +1,4 @@
-//! Owns the text that secrets are kept as.
-//! Must not know where it lies, nor whether it is encrypted there.
+//! The TOML format of the secrets file, before any encryption.
 
 use std::collections::BTreeMap;
 
@@ -29,21 +28,21 @@ struct OnDisk {
     version: u32,
     authority_certificate: String,
     authority_key: String,
-    /// Names of those they came of and of themselves.
+    /// The names of all generations up to the current one, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     generations: Vec<String>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     recovered: bool,
     values: Values,
-    /// Until every host knows the new ones.
+    /// The replaced values, which are kept until every host has the new ones.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     previous: BTreeMap<String, Vec<String>>,
-    /// Until one authority has followed another.
+    /// The state of a CA rotation, while one is in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     succession: Option<Other>,
 }
 
-/// The authority that is to come, or that was.
+/// The stage of a CA rotation, with the CA that is not issuing: the next or the previous one.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Other {
@@ -54,7 +53,8 @@ struct Other {
 
 type Values = BTreeMap<String, String>;
 
-/// The line that is wrong, counted from 1. The parser's own words may quote it.
+/// Parses TOML. The error is only a 1-based line number, because the parser's message could quote a
+/// secret.
 fn read<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, usize> {
     // The parser keeps CRLF inside multi-line strings, which would change the CA's certificate.
     let text = Secret::new(plain_file::normalized(text));

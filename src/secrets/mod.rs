@@ -1,5 +1,16 @@
-//! Owns a cluster's secrets: which there are, new values, hiding them in texts.
-//! Must not know what a secret is used for, nor how files are written.
+//! A cluster's secrets: passwords, tokens and the CA.
+//!
+//! `Secrets` is the content of the secrets file. Its methods return changed copies, and each change
+//! starts a new generation. Hosts record the generation that they received, which prevents an
+//! outdated file from being applied.
+//!
+//! A rotation completes only after an `apply` has succeeded on every host. Until then the previous
+//! values of built-in secrets are kept, because some hosts may still require them. A CA rotation
+//! takes three such applies, one for each `CaRotationStage`.
+//!
+//! `SecretsStore` keeps the file next to the inventory, in plaintext or encrypted with age.
+//! `SecretMask` removes secret values from output, and `Salvage` rebuilds a lost file from the
+//! hosts. No error message includes a secret value.
 
 mod change;
 mod disk;
@@ -24,7 +35,7 @@ use crate::format_version::{NewerFormat, UPGRADE_HINT};
 use crate::pki::{Authority, PkiError};
 use crate::secret::Secret;
 
-/// Passwords and tokens that are made when the file is.
+/// The built-in secrets, which are generated when the file is created.
 pub const GENERATED: [&str; 6] = [
     "etcd.root",
     "etcd.patroni",
@@ -33,10 +44,10 @@ pub const GENERATED: [&str; 6] = [
     "postgres.rewind",
     "patroni.rest",
 ];
-/// What the certificate authority is called among them.
+/// The name under which the CA appears among the secrets.
 pub const AUTHORITY: &str = "authority";
 
-/// What the cluster's own are for.
+/// Returns a description of a built-in secret, or `None` for any other name.
 pub fn purpose(name: &str) -> Option<&'static str> {
     Some(match name {
         "etcd.root" => "etcd's root, which only hacluster logs in as",
@@ -49,10 +60,10 @@ pub fn purpose(name: &str) -> Option<&'static str> {
     })
 }
 
-/// 32 alphanumeric characters carry 190 bits.
+/// The length of a generated value. 32 alphanumeric characters carry 190 bits.
 const LENGTH: usize = 32;
 
-/// What a person chooses himself is guessed in no time when it is shorter.
+/// The length below which a user-chosen value is reported as easy to guess.
 const SHORT: usize = 12;
 
 #[derive(Debug, thiserror::Error)]
@@ -61,7 +72,7 @@ pub enum SecretsError {
     Io { path: String, source: std::io::Error },
     #[error("{path}: readable by others (mode {mode:04o}); run `chmod 600 {path}`")]
     Permissions { path: String, mode: u32 },
-    /// The parser's own words may quote a line, so they are not shown.
+    /// The file cannot be parsed. The parser's message is omitted, because it could quote a secret.
     #[error("{path}:{line}: not a secrets file; restore it from a backup")]
     Format { path: String, line: usize },
     #[error("there are both {plain} and {sealed}: nobody can tell which one counts; remove the older one")]
@@ -81,7 +92,7 @@ pub enum SecretsError {
 }
 
 impl SecretsError {
-    /// Whether only the means to read them are lacking.
+    /// Returns whether the file is unreadable only because a key, a passphrase or `age` is missing.
     pub fn lacks_key(&self) -> bool {
         matches!(self, Self::Age { source, .. } if source.lacks_key())
     }
@@ -110,7 +121,7 @@ impl SecretsError {
 pub const RECOVER_HINT: &str =
     "if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts";
 
-/// A new value for each name.
+/// Generates a random value for each name.
 fn values(names: &[&str]) -> BTreeMap<String, Secret> {
     let mut rng = rand::rng();
     let value = |name: &&str| ((*name).to_owned(), Secret::new(Alphanumeric.sample_string(&mut rng, LENGTH)));
@@ -122,11 +133,11 @@ fn values(names: &[&str]) -> BTreeMap<String, Secret> {
 pub struct Secrets {
     pub authority: Authority,
     values: BTreeMap<String, Secret>,
-    /// What some host may still know instead, the newest first.
+    /// The replaced values that some hosts may still use, newest first.
     previous: BTreeMap<String, Vec<Secret>>,
-    /// While one authority is being replaced by another.
+    /// The state of a CA rotation, while one is in progress.
     succession: Option<Succession>,
-    /// Names of those they came of and of themselves, the oldest first.
+    /// The names of all generations up to the current one, oldest first.
     generations: Vec<String>,
     /// Set from `secrets recover` until an `apply` has completed on every host.
     recovered: bool,
@@ -144,23 +155,24 @@ impl Secrets {
         })
     }
 
-    /// Every value of a name that some host may know, the newest first.
+    /// Returns the current and previous values of a secret, newest first. A host may have any of
+    /// them.
     pub fn known(&self, name: &str) -> Vec<Secret> {
         let previous = self.previous.get(name).into_iter().flatten();
         self.get(name).into_iter().chain(previous).cloned().collect()
     }
 
-    /// All values as lines that a person edits.
+    /// Returns the values as TOML for `secrets edit`.
     pub fn editable(&self) -> std::io::Result<Secret> {
         disk::values(self)
     }
 
-    /// All of them as a file that is not encrypted.
+    /// Returns the plaintext content of the secrets file.
     pub fn file(&self) -> std::io::Result<Secret> {
         disk::text(self)
     }
 
-    /// What is easy to guess, or given away by another, a sentence each.
+    /// Returns a warning for each value that is short or that two secrets share.
     pub fn weak(&self) -> Vec<String> {
         let mut said = Vec::new();
         let mut seen: BTreeMap<&str, &str> = BTreeMap::new();
@@ -179,18 +191,18 @@ impl Secrets {
         self.values.get(name)
     }
 
-    /// Every value with its name, for masking what people read.
+    /// Returns the name and current value of each secret.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Secret)> {
         self.values.iter().map(|(k, v)| (k.as_str(), v))
     }
 
-    /// Hides all of them, also those of before.
+    /// Returns a mask for the current values, the previous values and the CA keys.
     pub fn mask(&self) -> Mask {
         let values = self.iter().map(|(name, value)| (name.to_owned(), value.expose()));
         let previous = self.previous.iter().flat_map(|(name, list)| {
             list.iter().map(move |value| (format!("{name}, before"), value.expose()))
         });
-        // A key is printed line by line where it is printed at all.
+        // Output is handled line by line, so each line of a key is masked separately.
         let other = self.succession.iter().map(|succession| &succession.other);
         let key = other.chain([&self.authority]).flat_map(|authority| authority.key_pem.expose().lines());
         let key = key.filter(|line| !line.starts_with("-----"));

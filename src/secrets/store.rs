@@ -1,5 +1,5 @@
-//! Owns where secrets lie: a 0600 file or an encrypted one beside the inventory,
-//! replaced in one instant. Must not know what is in them.
+//! Stores the secrets next to the inventory, in a file with mode 0600 or one encrypted with age.
+//! Every write is atomic.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -14,15 +14,15 @@ use crate::plain_file::{self, LIMIT};
 use crate::replace::{create_untracked_directory, folder_of, replace};
 use crate::secret::Secret;
 
-/// What an encrypted file is read with.
+/// The locations of the keys and the program that decrypt the secrets file.
 #[derive(Debug, Clone, Default)]
 pub struct Keys {
-    /// The key file that was named.
+    /// The key file given with `--identity`.
     pub named: Option<PathBuf>,
-    /// Folders of this user.
+    /// The user's XDG configuration directory.
     pub config: PathBuf,
     pub home: PathBuf,
-    /// PATH, where `age` is looked for.
+    /// The value of `PATH`, which is searched for `age`.
     pub path: Option<OsString>,
 }
 
@@ -34,7 +34,7 @@ pub enum Form {
     Sealed,
 }
 
-/// The place of one cluster's secrets.
+/// The location and encryption settings of one cluster's secrets file.
 #[derive(Debug, Clone)]
 pub struct Store {
     plain: PathBuf,
@@ -48,7 +48,8 @@ fn io(path: &Path, source: io::Error) -> SecretsError {
 }
 
 impl Store {
-    /// `secrets.toml` or `secrets.age` beside `cluster.toml`, `NAME.secrets.*` beside `NAME.toml`.
+    /// Returns the store of an inventory: `secrets.toml` or `secrets.age` for `cluster.toml`, and
+    /// `NAME.secrets.*` for `NAME.toml`.
     pub fn beside(inventory: &Path, recipients: Vec<String>, keys: Keys) -> Self {
         let stem = inventory.file_stem().and_then(|s| s.to_str()).unwrap_or("cluster");
         let prefix = if stem == "cluster" { String::new() } else { format!("{stem}.") };
@@ -56,7 +57,8 @@ impl Store {
         Self { plain: file("toml"), sealed: file("age"), recipients, keys }
     }
 
-    /// How they are kept; `None` where there are none.
+    /// Returns the form of the existing file, or `None` if there is no file. Fails if both forms
+    /// exist.
     pub fn form(&self) -> Result<Option<Form>, SecretsError> {
         let there = |path: &Path| fs::exists(path).map_err(|error| io(path, error));
         match (there(&self.plain)?, there(&self.sealed)?) {
@@ -70,7 +72,7 @@ impl Store {
         }
     }
 
-    /// Encrypted as soon as somebody is named who may read it.
+    /// Returns the form for a new file, which is encrypted if the inventory lists any recipient.
     fn wanted(&self) -> Form {
         if self.recipients.is_empty() { Form::Plain } else { Form::Sealed }
     }
@@ -82,12 +84,12 @@ impl Store {
         }
     }
 
-    /// The file that is there, else the one that would be made.
+    /// Returns the path of the existing file, or else of the file that would be created.
     pub fn path(&self) -> &Path {
         self.file(self.form().ok().flatten().unwrap_or_else(|| self.wanted()))
     }
 
-    /// `Ok(None)` where there is no file.
+    /// Reads the secrets. Returns `Ok(None)` if there is no file.
     pub fn load(&self) -> Result<Option<Secrets>, SecretsError> {
         let Some(form) = self.form()? else { return Ok(None) };
         self.read(form).map(Some)
@@ -131,7 +133,7 @@ impl Store {
         Ok(found)
     }
 
-    /// Writes a new file; never beside an existing one.
+    /// Creates the file, and fails if one already exists in either form.
     pub fn create(&self, secrets: &Secrets) -> Result<(), SecretsError> {
         match self.form()? {
             Some(form) => Err(SecretsError::There { path: self.file(form).display().to_string() }),
@@ -139,7 +141,7 @@ impl Store {
         }
     }
 
-    /// Puts other content into the file that is there.
+    /// Overwrites the file, keeping its current form.
     pub fn replace(&self, secrets: &Secrets) -> Result<(), SecretsError> {
         let form = self.form()?.unwrap_or_else(|| self.wanted());
         self.write(form, secrets)
@@ -166,8 +168,8 @@ impl Store {
         Ok(Some(copy))
     }
 
-    /// Plain secrets become encrypted ones. The plain file goes only when the
-    /// other one was read back.
+    /// Replaces the plaintext file with an encrypted one. The plaintext is deleted only after a
+    /// test decryption has succeeded.
     pub fn encrypt(&self, secrets: &Secrets) -> Result<(), SecretsError> {
         self.write(Form::Sealed, secrets)?;
         fs::remove_file(&self.plain).map_err(|error| io(&self.plain, error))
@@ -183,7 +185,8 @@ impl Store {
         replace(path, sealed.as_deref().unwrap_or(text.expose())).map_err(|error| io(path, error))
     }
 
-    /// Encrypted, and read back: what nobody here can read is not kept.
+    /// Encrypts `text` and verifies that this machine can decrypt it, so that users cannot lock
+    /// themselves out.
     fn seal(&self, text: &Secret) -> Result<String, SecretsError> {
         let path = self.sealed.display().to_string();
         let age = |source| SecretsError::Age { path: path.clone(), source };
@@ -202,7 +205,8 @@ impl Store {
         if same { Ok(sealed) } else { Err(age(AgeError::Damaged)) }
     }
 
-    /// Holds others off until it is dropped, also when this process dies.
+    /// Locks the file's directory against other hacluster processes. The lock is released when the
+    /// result is dropped or the process dies.
     pub fn lock(&self) -> Result<File, SecretsError> {
         let folder = folder_of(&self.plain);
         let file = File::open(&folder).map_err(|error| io(&folder, error))?;

@@ -1,24 +1,26 @@
-//! Owns how one authority follows another: three applies, after any part of which
-//! every host still trusts every other. Must not know where certificates lie.
+//! CA rotation, which takes three applies.
+//!
+//! Every host trusts the certificates of every other host throughout, even if an apply stops
+//! partway.
 
 use serde::{Deserialize, Serialize};
 
 use super::Secrets;
 use crate::pki::Authority;
 
-/// What the next `apply` is to make of the hosts. Only one that ended on every host
-/// leads to the next.
+/// The stage of a CA rotation that the next `apply` rolls out. The stage advances only after an
+/// `apply` has completed on every host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Stage {
-    /// The next one is trusted too; the present one issues.
+    /// Hosts also trust the new CA, while the old CA still issues certificates.
     Trust,
     /// Takes the place of `Trust` if the former CA's key is lost. Valid certificates stay, and
     /// the new CA issues any that cannot wait for the next stage.
     Recover,
-    /// The new one issues; the former one is still trusted.
+    /// The new CA issues all certificates, and hosts still trust the old CA.
     Issue,
-    /// The former one is trusted no more.
+    /// Hosts stop trusting the old CA.
     Drop,
 }
 
@@ -31,7 +33,7 @@ impl Stage {
         }
     }
 
-    /// What an `apply` does now.
+    /// Describes what an `apply` does in this stage.
     pub fn now(self) -> &'static str {
         match self {
             Self::Trust | Self::Recover => {
@@ -42,7 +44,7 @@ impl Stage {
         }
     }
 
-    /// What is true once an `apply` of it ended on every host, and what comes then.
+    /// Describes the state after this stage has completed on every host, and the next action.
     pub fn done(self) -> &'static str {
         match self {
             Self::Trust | Self::Recover => {
@@ -56,7 +58,8 @@ impl Stage {
     }
 }
 
-/// An authority that follows, or one that was followed.
+/// A CA rotation in progress. `other` is the new CA in the `Trust` stage, and the old CA in the
+/// other stages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Succession {
     pub stage: Stage,
@@ -64,7 +67,7 @@ pub struct Succession {
 }
 
 impl Secrets {
-    /// These, with an authority to come.
+    /// Returns a copy that starts a rotation to the CA `other`.
     #[must_use]
     pub fn succeeded_by(&self, other: Authority) -> Self {
         let succession = Some(Succession { stage: Stage::Trust, other });
@@ -75,8 +78,8 @@ impl Secrets {
         self.succession.as_ref().map(|succession| succession.stage)
     }
 
-    /// Certificates of all that hosts are to trust, the oldest first: while the same two
-    /// are trusted, the same text.
+    /// Returns the PEM bundle of the CAs that hosts must trust. The oldest comes first, so that the
+    /// text stays the same while the same two CAs are trusted.
     pub fn trusted(&self) -> String {
         let own = self.authority.cert_pem.trim_end();
         match &self.succession {
@@ -90,12 +93,12 @@ impl Secrets {
         }
     }
 
-    /// The other one while one follows another.
+    /// Returns the CA that is not issuing certificates, if a rotation is in progress.
     pub fn other_authority(&self) -> Option<&Authority> {
         self.succession.as_ref().map(|succession| &succession.other)
     }
 
-    /// After an `apply` that ended on every host.
+    /// Returns the issuing CA and the rotation state after the current stage has completed.
     pub(super) fn advanced(&self) -> (Authority, Option<Succession>) {
         let (own, Some(Succession { stage, other })) = (self.authority.clone(), self.succession.clone())
         else {
@@ -114,7 +117,7 @@ mod tests {
 
     const NOW: u64 = 1_790_000_000;
 
-    /// Secrets before, in every stage, and after.
+    /// Returns the secrets before a CA rotation, in each stage, and afterwards.
     fn course() -> Vec<Secrets> {
         let first = Secrets::generate("cold", NOW).unwrap();
         let begun = first.succeeded_by(Authority::generate("cold", NOW).unwrap());
@@ -125,7 +128,7 @@ mod tests {
         all
     }
 
-    /// Whether a host with all of `one` trusts a leaf that is issued with `other`.
+    /// Returns whether a host configured from `one` trusts a certificate issued from `other`.
     fn trusts(one: &Secrets, other: &Secrets) -> bool {
         let leaf = LeafSpec { common_name: None, names: vec!["n1".into()], usages: vec![], days: 1 };
         let leaf = describe(&other.authority.issue(&leaf, NOW).unwrap().0).unwrap();
@@ -147,7 +150,7 @@ mod tests {
         }
         let (first, last) = (&course[0], &course[4]);
         assert!(!trusts(first, last) && !trusts(last, first));
-        // Nobody restarts for a bundle that says the same in another order.
+        // Reordering the bundle would restart services for no reason.
         assert_eq!(course[1].trusted(), course[2].trusted());
     }
 

@@ -1,4 +1,4 @@
-//! Owns the tests of how secrets are kept, with the `age` program itself.
+//! Tests of the secrets store, using the real `age` program.
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
@@ -8,7 +8,7 @@ use tempfile::TempDir;
 use super::*;
 use crate::secrets::{GENERATED, Stage, purpose};
 
-/// A user's folder with a key; its public half.
+/// Generates an age key file in `dir` and returns its public key.
 fn key(dir: &TempDir, name: &str) -> String {
     let path = dir.path().join(name);
     let made = Command::new("age-keygen").arg("-o").arg(&path).output().unwrap();
@@ -27,7 +27,7 @@ fn made() -> Secrets {
     Secrets::generate("cold", 1_790_000_000).unwrap()
 }
 
-/// Everything in the folder but keys.
+/// Returns the names of the secrets files and temporary files in `dir`.
 fn files(dir: &TempDir) -> Vec<String> {
     let names =
         fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
@@ -88,7 +88,7 @@ fn an_encrypted_file_is_read_by_each_recipient_and_nobody_else() {
     assert!(error.contains("--identity FILE or HACLUSTER_AGE_KEY_FILE (looked for "), "{error}");
 }
 
-/// What could not be read back is not kept; what was there stays.
+/// A write that this machine could not decrypt fails and leaves the existing file unchanged.
 #[test]
 fn nobody_locks_himself_out() {
     let dir = tempfile::tempdir().unwrap();
@@ -104,7 +104,7 @@ fn nobody_locks_himself_out() {
     assert_eq!(files(&dir), ["secrets.age"]);
 }
 
-/// F86: no byte of what was encrypted is let out.
+/// The error for a corrupt file must not include any of its content.
 #[test]
 fn damage_is_told_and_nothing_is_let_out() {
     let dir = tempfile::tempdir().unwrap();
@@ -151,7 +151,7 @@ fn one_at_a_time() {
     store.lock().unwrap();
 }
 
-/// Hosts that were not reached yet know an older one: none is forgotten.
+/// Hosts that have not been updated yet still use an older value, so each one is kept.
 #[test]
 fn old_values_of_the_clusters_own_are_kept_until_they_are_settled() {
     let dir = tempfile::tempdir().unwrap();
