@@ -1,5 +1,4 @@
-//! Owns how a command ends: the exit codes, and one failure with what to do
-//! about it. Must not print, nor know which command failed.
+//! Exit codes, and the error type that every command returns.
 
 use std::io;
 
@@ -14,22 +13,25 @@ use crate::report::problems;
 use crate::report::ui::Paint;
 use crate::secrets::{RECOVER_HINT, SecretsError};
 
-/// How a command ends. A later one outweighs an earlier one.
+/// The exit status of a command. If several apply, the variant that is declared later takes
+/// precedence.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Exit {
-    /// Nothing to report.
+    /// The command succeeded and found nothing to report.
     Clean,
-    /// Only configuration that was not applied yet (`drift-check`).
+    /// `drift-check` found only configuration that has not been applied yet.
     Pending,
-    /// Changes (`plan --detailed-exitcode`), drift, or an unhealthy cluster.
+    /// There are changes (`plan --detailed-exitcode`), drift was found, or the cluster is
+    /// unhealthy.
     Differs,
-    /// Some host does not answer, or could not be read whole.
+    /// A host is unreachable or could not be probed completely.
     Unreachable,
-    /// Usage, configuration, lock held.
+    /// The command failed, for example because of invalid usage, invalid configuration or a held
+    /// lock.
     Error,
-    /// Ended between two steps; the next run goes on there.
+    /// The run stopped between two steps, and the next run resumes from there.
     Interrupted,
-    /// A second Ctrl-C.
+    /// The user pressed Ctrl-C a second time.
     Aborted,
 }
 
@@ -47,31 +49,31 @@ impl Exit {
     }
 }
 
-/// Why a command failed; `--json` carries the word.
+/// The category of a failure, which `--json` reports as `reason`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
     Usage,
-    /// Inventory, playbooks or templates.
+    /// The inventory, a playbook or a template is invalid.
     Configuration,
     Secrets,
-    /// Not one host answers.
+    /// No host is reachable.
     Unreachable,
-    /// Not one host can be used, and some show a host key that is not trusted.
+    /// No host is usable, and at least one presents an untrusted host key.
     HostKey,
-    /// It would do harm: cost a majority, or trust a key that nobody named.
+    /// The operation would do harm, such as losing quorum or trusting an unconfirmed host key.
     Unsafe,
     /// The hosts belong to more than one cluster.
     Divided,
     Locked,
-    /// The hosts moved since the plan was shown.
+    /// The hosts or the configuration have changed since the plan was made.
     Stale,
-    /// A host did not do what it was told.
+    /// An operation failed on a host.
     Host,
-    /// Files that are not hacluster's are in the way.
+    /// Files that hacluster does not manage would be overwritten.
     Foreign,
-    /// Nobody said yes.
+    /// The user did not confirm the operation.
     Declined,
-    /// The reader of our output went away.
+    /// The process reading the output closed the pipe.
     BrokenPipe,
     /// A later release wrote the data.
     NewerFormat,
@@ -100,14 +102,14 @@ impl Reason {
     }
 }
 
-/// One failure, as shown at the edge.
+/// The error that ends a command, in the form shown to the user.
 #[derive(Debug)]
 pub struct Failure {
     pub reason: Reason,
-    /// A sentence without a period.
+    /// The error message, in lower case and without a final period.
     pub message: String,
     pub problems: Vec<Problem>,
-    /// What to do next, a sentence each.
+    /// Suggested next actions, one sentence each.
     pub hints: Vec<String>,
 }
 
@@ -130,7 +132,7 @@ impl Failure {
         }
     }
 
-    /// What people see.
+    /// Renders the problems, the message and the hints for the terminal.
     pub fn text(&self, paint: Paint) -> String {
         let mut text = problems::text(&self.problems, paint);
         if !self.message.is_empty() {
@@ -142,7 +144,7 @@ impl Failure {
         text
     }
 
-    /// What programs see: the problems, then the error itself.
+    /// Returns the `--json` records: one for each problem, then one for the error itself.
     pub fn json(&self) -> Vec<Value> {
         let error = json!({
             "type": "error",
@@ -168,7 +170,7 @@ impl From<Problems> for Failure {
 }
 
 impl From<clap::Error> for Failure {
-    /// What clap draws, its paragraphs apart.
+    /// Uses the first paragraph of clap's error as the message and the others as hints.
     fn from(error: clap::Error) -> Self {
         let text = error.to_string();
         let mut parts = text.split("\n\n").map(str::trim).filter(|part| !part.is_empty());
@@ -205,7 +207,8 @@ impl From<SecretsError> for Failure {
     }
 }
 
-/// Only our own pages come here: what users write has places.
+/// Converts an error in a built-in report template. Errors in user templates are reported as
+/// problems with a location instead.
 impl From<minijinja::Error> for Failure {
     fn from(error: minijinja::Error) -> Self {
         Self::new(Reason::Internal, format!("cannot fill in a page: {error:#}"))
@@ -225,7 +228,7 @@ impl From<io::Error> for Failure {
 mod tests {
     use super::*;
 
-    /// The table of the design: 130 > 5 > 1 > 4 > 2 > 3 > 0.
+    /// The precedence of exit codes is 130 > 5 > 1 > 4 > 2 > 3 > 0.
     #[test]
     fn precedence() {
         let all = [130, 5, 1, 4, 2, 3, 0];

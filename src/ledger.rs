@@ -1,5 +1,6 @@
-//! Owns the ledger: what hacluster last applied on a host and owns there, kept
-//! on that host. Contents stand in it as keyed HMAC. Must not know how it gets there.
+//! The ledger: a record, stored on each host, of what hacluster last applied and owns there.
+//!
+//! File contents and passwords are recorded only as HMACs, with a key that is specific to the host.
 
 use std::collections::BTreeMap;
 
@@ -12,30 +13,30 @@ use crate::facts::Facts;
 use crate::group::GroupId;
 use crate::resource::{Change, Fields, Kind, OnChange, runs_otherwise, sealed};
 
-/// Format of the file; a newer one is refused, an older one is read: 1 had no
-/// `owned`, 2 held its own key.
+/// The format version of the ledger. Newer formats are rejected and older ones are read: version 1
+/// lacks `owned`, and version 2 contains its own HMAC key.
 pub const VERSION: u32 = 3;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ledger {
     pub version: u32,
     pub cluster: String,
-    /// Key of the HMACs, made for this host; in a file of its own there.
+    /// The host's HMAC key, which is stored in a separate file on the host.
     #[serde(default, skip_serializing)]
     pub salt: String,
-    /// What each resource was last applied as, by id.
+    /// The last applied fields of each resource, by id.
     pub resources: BTreeMap<String, Fields>,
-    /// What hacluster owns there, by id, written down before it is made.
+    /// The resources that hacluster owns on the host, by id. Each is recorded before it is created.
     #[serde(default)]
     pub owned: BTreeMap<String, Owned>,
-    /// Flat inventory values at that time, for `because ... changed`.
+    /// The flattened inventory at the last apply, used to explain which setting caused a change.
     pub inventory: BTreeMap<String, String>,
-    /// Name of the newest secrets that the host was given something of.
+    /// The newest generation of secrets from which the host has received any value.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets: Option<String>,
 }
 
-/// What is asked of every ledger: reading no more than this takes a tenth of the time.
+/// The ledger fields that every command needs. Parsing only these takes a tenth of the time.
 #[derive(Debug, Deserialize)]
 pub struct Head {
     pub version: u32,
@@ -54,24 +55,25 @@ impl Head {
     }
 }
 
-/// How something came to be hacluster's, and what undoes it.
+/// The record of an owned resource: its state before hacluster managed it, and the data needed to
+/// remove it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owned {
-    /// The kind with what must be known to remove it.
+    /// The resource kind, reduced to the fields that its removal needs.
     pub kind: serde_json::Value,
     pub playbook: String,
-    /// It was on the host before hacluster was: never removed.
+    /// Whether the resource existed before hacluster managed it. If so, it is never removed.
     #[serde(default, skip_serializing_if = "is_false")]
     pub before: bool,
-    /// The live value of a setting before it was set.
+    /// The runtime value of a sysctl before hacluster set it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub was: Option<String>,
-    /// It is a member of this group, or runs one.
+    /// The group that the resource is a member of, or runs a member of.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<GroupId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub item: Option<String>,
-    /// Units that owe something when it changes.
+    /// The units to restart or reload when the resource changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notifies: Vec<(String, OnChange)>,
 }
@@ -82,8 +84,8 @@ fn is_false(value: &bool) -> bool {
 }
 
 impl Owned {
-    /// What is to be written down of a resource that was judged for the first
-    /// time; `None` for what nothing can undo.
+    /// Builds the record for a resource that is assessed for the first time. Returns `None` if the
+    /// resource cannot be removed.
     pub fn new(resource: &Resource, change: &Change, have: Option<&Fields>) -> Option<Self> {
         let sysctl = matches!(resource.kind, Kind::Sysctl(_));
         Some(Self {
@@ -97,16 +99,19 @@ impl Owned {
         })
     }
 
-    /// The same from its step as it stands now: how it came stays.
+    /// Updates the record from the step's current definition, keeping the original `before` and
+    /// `was`.
     #[must_use]
     pub fn renewed(&self, newer: Self) -> Self {
         Self { before: self.before, was: self.was.clone(), ..newer }
     }
 }
 
-/// A unit or a setting that had to be changed is not as it was before, but for a
-/// unit that only reads its files again: sshd ran. Anything else was there if it
-/// only differed.
+/// Returns whether the resource counts as having existed before hacluster managed it.
+///
+/// A resource that needs no change or only an update does, except for sysctls and units. A unit
+/// with an update counts only if it merely has to reload its configuration, like an sshd that was
+/// already running.
 fn was_there(kind: &Kind, change: &Change) -> bool {
     match (change, kind) {
         (Change::None | Change::Unreadable(_), _) => true,
@@ -121,19 +126,19 @@ impl Ledger {
         self.owned.contains_key(id) || self.resources.contains_key(id)
     }
 
-    /// Whether it holds a thing of this kind and name, whatever its host was called.
+    /// Returns whether the ledger has a resource with this `kind:name` label, under any host name.
     pub fn knows(&self, label: &str) -> bool {
         let named = |id: &String| id.split_once('/').is_some_and(|(_, rest)| rest == label);
         self.owned.keys().chain(self.resources.keys()).any(named)
     }
 
-    /// The one that a host showed.
+    /// Parses the ledger in a host's facts.
     pub fn of(host: &Facts) -> Option<Self> {
         Self::read(Some(&host.ledger.as_ref()?.text()))
     }
 
-    /// Its text with its key behind. `None` where there is none or it cannot be read:
-    /// then nothing is known of the last apply, which is no error.
+    /// Parses a ledger followed by its HMAC key. Returns `None` if the text is missing or
+    /// unreadable, which is not an error: the last apply is then unknown.
     pub fn read(text: Option<&str>) -> Option<Self> {
         let mut texts = serde_json::Deserializer::from_str(text?).into_iter::<Self>();
         let mut ledger = texts.next()?.ok().filter(|ledger| ledger.version <= VERSION)?;
@@ -142,7 +147,7 @@ impl Ledger {
             key.clone_into(&mut ledger.salt);
         }
         if ledger.salt.is_empty() {
-            // Nothing can be compared with hashes whose key is lost.
+            // Without the key, the stored HMACs cannot be compared with anything.
             ledger.resources.values_mut().for_each(|fields| fields.retain(|name, _| !sealed(name)));
         }
         Some(ledger)
@@ -152,7 +157,8 @@ impl Ledger {
         Self { version: VERSION, cluster: cluster.to_owned(), salt, ..Self::default() }
     }
 
-    /// The fields as they may lie on a disk: hashes of contents are keyed.
+    /// Returns the fields in a form that is safe to store, with content and password hashes
+    /// replaced by HMACs.
     pub fn protect(&self, fields: &Fields) -> Fields {
         let protect = |(name, value): (&String, &String)| {
             let value = if sealed(name) { self.keyed(value) } else { value.clone() };
@@ -168,7 +174,7 @@ impl Ledger {
     }
 }
 
-/// Every leaf of the inventory by its dotted name.
+/// Returns every leaf value of the inventory, keyed by its dotted name.
 pub fn flatten(context: &serde_json::Value) -> BTreeMap<String, String> {
     let mut flat = BTreeMap::new();
     walk("", context, &mut flat);
@@ -210,7 +216,7 @@ mod tests {
         let text = serde_json::to_string(&ledger).unwrap();
         assert!(!text.contains("5a17") && !text.contains("salt"), "{text}");
         assert_eq!(Ledger::read(Some(&format!("{text}\n5a17\n"))), Some(ledger.clone()));
-        // As it was until format 2.
+        // Up to version 2, the key was a field of the ledger.
         let old = text.replacen('{', "{\"salt\":\"5a17\",", 1);
         assert_eq!(Ledger::read(Some(&old)), Some(ledger));
         let lost = Ledger::read(Some(&text)).unwrap();

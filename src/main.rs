@@ -1,5 +1,4 @@
-//! Owns the process: arguments in, exit code out.
-//! Must not know any command.
+//! The `hacluster` binary: passes the arguments to the library and returns its exit code.
 
 use std::process::ExitCode;
 

@@ -1,20 +1,20 @@
-//! Owns reading a file that a person wrote, when it might be anything: a pipe, a
-//! device, a folder, or endless. Must not know what it holds.
+//! Reads user-supplied files safely, rejecting pipes, devices, directories and oversized files.
 
 use std::fs::{self, File};
 use std::io::{Error, ErrorKind, Read as _, Result};
 use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 
-/// Most bytes of a file that a person wrote.
+/// The maximum size in bytes of a user-written file.
 pub const LIMIT: u64 = 1024 * 1024;
 
-/// `/dev/null`, which people name for an empty file: major number 1, minor 3.
+/// The device number of `/dev/null` (major 1, minor 3), which is accepted as an empty file.
 const NULL: u64 = 0x103;
 
-/// All its bytes; at most one more than `limit`, which tells that it is too long.
+/// Reads at most `limit + 1` bytes. The extra byte lets the caller detect that the file is too
+/// long.
 pub fn start(path: &Path, limit: u64) -> Result<Vec<u8>> {
-    // Opening a pipe that nobody writes to would wait for ever.
+    // Check the type first, because opening a pipe that has no writer blocks forever.
     let found = fs::metadata(path)?;
     let other = match found.file_type() {
         kind if kind.is_file() || found.rdev() == NULL => None,
@@ -31,7 +31,7 @@ pub fn start(path: &Path, limit: u64) -> Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// All its bytes, unless there are more than `limit`.
+/// Reads the whole file, and fails if it is longer than `limit` bytes.
 pub fn whole(path: &Path, limit: u64) -> Result<Vec<u8>> {
     let bytes = start(path, limit)?;
     if bytes.len() as u64 <= limit {
@@ -40,7 +40,7 @@ pub fn whole(path: &Path, limit: u64) -> Result<Vec<u8>> {
     Err(Error::new(ErrorKind::InvalidData, format!("it has more than {} MiB, the limit", limit >> 20)))
 }
 
-/// As [`whole`], a text.
+/// Reads the whole file like [`read_limited`], and fails unless it is valid UTF-8.
 pub fn text(path: &Path, limit: u64) -> Result<String> {
     String::from_utf8(whole(path, limit)?)
         .map_err(|_| Error::new(ErrorKind::InvalidData, "it is no text in UTF-8"))

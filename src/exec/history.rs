@@ -1,4 +1,4 @@
-//! Owns what is remembered of earlier runs: from their journals. Must not know how one goes on.
+//! Summarizes earlier runs from their journals.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -10,22 +10,22 @@ use super::journal::{Record, VERSION, records, runs};
 use super::operation;
 use crate::format_version::NewerFormat;
 
-/// An earlier run of this user.
+/// The summary of an earlier run by this user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Past {
-    /// Its name begins with its time: `20261220T222112Z-fdf4`.
+    /// The run id, which starts with the time: `20261220T222112Z-fdf4`.
     pub run: String,
-    /// `None` where it was cut, and never ended.
+    /// The duration of the run, or `None` if it did not finish.
     pub seconds: Option<u64>,
     pub changed: usize,
-    /// Steps that failed, by their ids.
+    /// The ids of the steps that failed.
     pub failed: Vec<String>,
-    /// The inventory that it applied; empty where it was not kept.
+    /// The text of the applied inventory, or an empty string if it was not recorded.
     #[serde(skip)]
     pub text: String,
 }
 
-/// The newest last. One that did not get as far as its first record did nothing.
+/// Returns the recorded runs, oldest first. Journals without any record are skipped.
 pub fn history(state: &Path, cluster: &str) -> Vec<Past> {
     let files = fs::read_dir(runs(state, cluster)).into_iter().flatten().flatten();
     let mut past: Vec<Past> = files.filter_map(|file| read(&fs::read(file.path()).ok()?)).collect();
@@ -33,10 +33,10 @@ pub fn history(state: &Path, cluster: &str) -> Vec<Past> {
     past
 }
 
-/// The inventory that the newest run applied.
+/// Returns the text of the inventory that the newest run applied.
 pub fn applied(state: &Path, cluster: &str) -> Option<String> {
     let files = fs::read_dir(runs(state, cluster)).ok()?.flatten().map(|file| file.path());
-    // Its first record has it; megabytes may follow.
+    // Only the first record is needed, and megabytes may follow it.
     Some(read(&first_line(&files.max()?)?)?.text).filter(|text| !text.is_empty())
 }
 

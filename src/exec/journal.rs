@@ -1,6 +1,7 @@
-//! Owns the journal: one JSON line before and after everything that changes a
-//! host, synced. A hint for people and resume; the hosts are the truth.
-//! Must not hold a secret.
+//! The journal of a run: a JSON line, synced to disk, before and after each change to a host.
+//!
+//! The journal feeds the history and reports where an interrupted run stopped. It is only advisory,
+//! because the hosts are the source of truth. It must never contain a secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
@@ -25,11 +26,11 @@ pub(super) enum Record {
         run: String,
         cluster: String,
         time: u64,
-        /// The inventory that was applied; it names secrets and has none.
+        /// The text of the applied inventory, which refers to secrets only by name.
         #[serde(default)]
         text: String,
     },
-    /// Steps that are about to run on a host, as one unit.
+    /// A batch of steps is about to run on a host, in one systemd unit.
     BatchStarted {
         host: String,
         unit: String,
@@ -41,8 +42,8 @@ pub(super) enum Record {
         outcome: String,
         time: u64,
     },
-    /// How the steps ended that an earlier run had left running on a host; none
-    /// where that is not known.
+    /// The exit codes of steps that an earlier run left running on a host, with `None` if one is
+    /// unknown.
     Adopted {
         host: String,
         run: String,
@@ -54,19 +55,20 @@ pub(super) enum Record {
     },
 }
 
-/// Where an earlier run was cut.
+/// An earlier run that did not finish.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Cut {
     pub run: String,
-    /// Steps that were started and of which no end is known.
+    /// The steps that started and have no recorded result.
     pub steps: Vec<String>,
 }
 
-/// So many of the steps are named.
+/// The maximum number of steps listed. The rest are counted.
 const NAMED: usize = 4;
 
 impl Cut {
-    /// In words: the first step of each host, then how many more there are.
+    /// Describes where the run stopped: the first unfinished step of each host, and a count of the
+    /// rest.
     pub fn place(&self) -> String {
         let mut hosts = BTreeSet::new();
         let first = self.steps.iter().filter(|step| hosts.insert(step.split('/').next()));
@@ -86,7 +88,8 @@ pub(super) struct Journal {
 }
 
 impl Journal {
-    /// Opens `STATE/CLUSTER/runs/RUN.jsonl`, 0600 in 0700 directories.
+    /// Opens `STATE/CLUSTER/runs/RUN.jsonl`, creating the file with mode 0600 and its directories
+    /// with 0700.
     pub(super) fn open(state: &Path, cluster: &str, run: &str) -> io::Result<Self> {
         let dir = runs(state, cluster);
         let mut folder = fs::DirBuilder::new();
@@ -99,14 +102,13 @@ impl Journal {
         Ok(Self { file })
     }
 
-    /// Writes one record and waits until it, and what was noted before, is on
-    /// the disk.
+    /// Appends a record and waits until it and all earlier records are on disk.
     pub(super) fn write(&mut self, record: &Record) -> io::Result<()> {
         self.note(record)?;
         self.commit()
     }
 
-    /// Writes one record of many: a batch's ends are committed together.
+    /// Appends a record without syncing, so that the results of a batch can be committed together.
     pub(super) fn note(&mut self, record: &Record) -> io::Result<()> {
         #[cfg(test)]
         kill::point();
@@ -123,7 +125,7 @@ impl Journal {
     }
 }
 
-/// Ends a test's thread around a record, as a killed process ends.
+/// Simulates a killed process in tests, by parking the thread before a write or after a sync.
 #[cfg(test)]
 pub(super) mod kill {
     use std::cell::RefCell;
@@ -133,7 +135,7 @@ pub(super) mod kill {
         static LEFT: RefCell<Option<(usize, Sender<bool>)>> = const { RefCell::new(None) };
     }
 
-    /// This thread stops at the point of this number, and tells so.
+    /// Makes this thread stop at the kill point with this index, and signal `stopped` when it does.
     pub(in crate::exec) fn at(point: usize, told: Sender<bool>) {
         LEFT.set(Some((point, told)));
     }
@@ -159,7 +161,7 @@ pub(super) fn runs(state: &Path, cluster: &str) -> PathBuf {
     state.join(cluster).join("runs")
 }
 
-/// The word the journal keeps of an outcome.
+/// Returns the name under which the journal stores an outcome.
 pub(super) fn word(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Changed => "changed",
@@ -170,8 +172,8 @@ pub(super) fn word(outcome: &Outcome) -> &'static str {
     }
 }
 
-/// The newest run of this cluster, if it never ended. One that did not get as far
-/// as its first record did nothing, and hides no earlier one.
+/// Returns the cluster's newest run if it did not finish. A journal without any record is skipped,
+/// because that run changed nothing.
 pub(super) fn last_cut(state: &Path, cluster: &str) -> Option<Cut> {
     let mut files: Vec<PathBuf> =
         fs::read_dir(runs(state, cluster)).ok()?.flatten().map(|e| e.path()).collect();
@@ -181,13 +183,13 @@ pub(super) fn last_cut(state: &Path, cluster: &str) -> Option<Cut> {
     replay(&newest)
 }
 
-/// The whole lines of a journal: one that is torn counts as not written.
+/// Parses the records of a journal, skipping torn or invalid lines.
 pub(super) fn records(bytes: &[u8]) -> impl Iterator<Item = Record> {
     bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok())
 }
 
-/// What a journal says of a run that never ended. Any bytes may be torn off or wrong:
-/// a step counts as ended only where a whole line says so.
+/// Returns the run in a journal if it did not finish. The journal may be truncated or corrupt, so a
+/// step counts as ended only if an intact record shows it.
 pub fn replay(bytes: &[u8]) -> Option<Cut> {
     let mut found: Option<Cut> = None;
     for record in records(bytes) {

@@ -1,4 +1,4 @@
-//! Owns the tests of what a journal keeps of a run that was cut.
+//! Tests of what the journal records about an interrupted run.
 
 use super::*;
 
@@ -17,7 +17,8 @@ fn a_cut_run_names_what_it_was_doing() {
     journal.write(&ended).unwrap();
     let cut = Some(Cut { run, steps: vec!["node1/b".into()] });
     assert_eq!(last_cut(dir.path(), "cold"), cut);
-    // Torn within a character, and a newer run that was killed before its first record.
+    // Add a line that is torn inside a character, and a newer run that was killed before its first
+    // record.
     std::io::Write::write_all(&mut journal.file, b"{\"record\":\"step_ended\",\"id\":\"\xc3").unwrap();
     Journal::open(dir.path(), "cold", "run2").unwrap();
     assert_eq!(last_cut(dir.path(), "cold"), cut);

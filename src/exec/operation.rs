@@ -1,6 +1,7 @@
 //! The record of a run that applies no plan, such as a restore.
 //!
-//! Records lie apart from the journals, so that they never count as the last apply.
+//! These records are stored separately from the journals, so that they never count as the last
+//! apply.
 
 use std::fs;
 use std::io;
@@ -31,7 +32,7 @@ pub struct Operation {
     /// The command, with its resolved arguments.
     pub command: String,
     pub started: u64,
-    /// Both are `None` if the process was killed.
+    /// The duration. It and `outcome` are `None` if the process was killed.
     pub seconds: Option<u64>,
     pub outcome: Option<OperationOutcome>,
     #[serde(skip)]
