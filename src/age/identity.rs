@@ -68,11 +68,11 @@ fn vet(text: &str) -> Result<(), &'static str> {
     let mut lines =
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).peekable();
     if lines.peek().is_none() {
-        return Err("holds no key; `age-keygen -o FILE` makes one");
+        return Err("contains no key; create one with `age-keygen -o FILE`");
     }
     for line in lines {
         if line.starts_with("AGE-PLUGIN-") {
-            return Err("names a plugin; plugins are programs, and hacluster runs none of them");
+            return Err("requires an age plugin, and hacluster does not run plugins");
         }
         if line.starts_with("-----BEGIN AGE ENCRYPTED FILE") || line.starts_with("age-encryption.org") {
             return Err(
@@ -100,8 +100,8 @@ mod tests {
         let cases = [
             (0o644, "AGE-SECRET-KEY-1X", "mode 0644"),
             (0o640, "-----BEGIN OPENSSH PRIVATE KEY-----\n", "chmod 600"),
-            (0o600, "# only a comment\n", "holds no key"),
-            (0o600, "AGE-SECRET-KEY-1X\nAGE-PLUGIN-EVIL-1X\n", "names a plugin"),
+            (0o600, "# only a comment\n", "contains no key"),
+            (0o600, "AGE-SECRET-KEY-1X\nAGE-PLUGIN-EVIL-1X\n", "requires an age plugin"),
             (0o600, "age-encryption.org/v1\n-> scrypt\n", "itself encrypted"),
             (0o600, "hunter2\n", "neither an age key file"),
         ];

@@ -18,11 +18,11 @@ pub use recipient::check as check_recipient;
 #[derive(Debug, thiserror::Error)]
 pub enum AgeError {
     #[error(
-        "the program age is not installed here; it encrypts and decrypts (Debian, Ubuntu: apt-get install age)"
+        "age is required for encrypted secrets but is not installed (Debian, Ubuntu: apt-get install age)"
     )]
     NoProgram,
     #[error(
-        "no key to read it with; name one with --identity FILE or HACLUSTER_AGE_KEY_FILE (looked for {looked})"
+        "no decryption key found; specify one with --identity FILE or HACLUSTER_AGE_KEY_FILE (looked for {looked})"
     )]
     NoIdentity { looked: String },
     #[error("{path}: readable by others (mode {mode:04o}), so it is not used; run `chmod 600 {path}`")]
@@ -31,14 +31,14 @@ pub enum AgeError {
     BadIdentity { path: String, why: &'static str },
     #[error("{path}: {source}")]
     Io { path: String, source: std::io::Error },
-    #[error("it is encrypted to none of the keys here ({keys})")]
+    #[error("cannot decrypt: no key matches a recipient (tried {keys})")]
     NotForUs { keys: String },
-    #[error("the key {key} is locked with a passphrase that nobody gave")]
+    #[error("the key {key} requires a passphrase, which was missing or incorrect")]
     Locked { key: String },
-    #[error("it was changed or cut since it was encrypted; restore it from git or a backup")]
+    #[error("the encrypted file is corrupt or truncated; restore it from git or a backup")]
     Damaged,
     /// Any other failure, with age's own message. age never includes the plaintext in a message.
-    #[error("age says: {0}")]
+    #[error("age failed: {0}")]
     Said(String),
 }
 

@@ -61,7 +61,7 @@ pub fn seal(age: &Age, recipients: &[&str], text: &Secret) -> Result<String, Age
     if !output.status.success() {
         return Err(AgeError::Said(said(&output)));
     }
-    String::from_utf8(output.stdout).map_err(|_| AgeError::Said("something that is no text".to_owned()))
+    String::from_utf8(output.stdout).map_err(|_| AgeError::Said("its output is not valid UTF-8".to_owned()))
 }
 
 /// Decrypts `file` with the first identity that matches one of its recipients.
@@ -95,7 +95,7 @@ fn open_with(age: &Age, identity: &Identity, file: &Path) -> Result<Secret, AgeE
 /// Returns the first error message in age's stderr.
 fn said(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stderr);
-    let line = text.lines().find(|line| line.contains("error: ")).unwrap_or("nothing");
+    let line = text.lines().find(|line| line.contains("error: ")).unwrap_or("no error message");
     line.split_once("error: ").map_or(line, |(_, why)| why).to_owned()
 }
 
@@ -128,11 +128,11 @@ mod tests {
     #[test]
     fn its_words_in_ours() {
         let cases = [
-            ("no identity matched any of the recipients", "none of the keys here (k)"),
-            ("failed to read header: parsing age header: unexpected intro: \"junk\"", "changed or cut"),
-            ("failed to decrypt and authenticate payload chunk", "changed or cut"),
-            ("failed to obtain passphrase: could not read passphrase for \"-\"", "nobody gave"),
-            ("out of cheese", "age says: out of cheese"),
+            ("no identity matched any of the recipients", "no key matches a recipient (tried k)"),
+            ("failed to read header: parsing age header: unexpected intro: \"junk\"", "corrupt or truncated"),
+            ("failed to decrypt and authenticate payload chunk", "corrupt or truncated"),
+            ("failed to obtain passphrase: could not read passphrase for \"-\"", "requires a passphrase"),
+            ("out of cheese", "age failed: out of cheese"),
         ];
         for (theirs, ours) in cases {
             let said = explain(theirs, "k").to_string();

@@ -28,15 +28,15 @@ pub fn check(text: &str) -> Result<(), NoRecipient> {
     match (first, second) {
         ("ssh-ed25519", Some(key)) => ssh(key),
         ("ssh-ed25519", None) => {
-            no("an SSH key without the key itself", "copy the whole line of the .pub file")
+            no("an SSH key type without the key data", "copy the whole line of the .pub file")
         }
         (word, None) if word.starts_with("age1") => native(word),
         (word, _) if ["ssh-", "ecdsa-", "sk-"].iter().any(|kind| word.starts_with(kind)) => {
-            no("an SSH key of another type", "write an ed25519 key; `ssh-keygen -t ed25519` makes one")
+            no("an unsupported type of SSH key", "use an Ed25519 key; create one with `ssh-keygen -t ed25519`")
         }
         _ => no(
-            "no recipient",
-            "write the public key that `age-keygen` prints (age1...), or an ssh-ed25519 one",
+            "not a valid age recipient",
+            "use the public key that `age-keygen` prints (age1...), or an ssh-ed25519 public key",
         ),
     }
 }
@@ -44,7 +44,7 @@ pub fn check(text: &str) -> Result<(), NoRecipient> {
 fn ssh(key: &str) -> Result<(), NoRecipient> {
     match BASE64.decode(key.as_bytes()) {
         Ok(bytes) if bytes.len() == SSH_BYTES && bytes[4..15] == *b"ssh-ed25519" => Ok(()),
-        _ => no("a damaged SSH key", "copy the whole line of the .pub file"),
+        _ => no("a malformed SSH key", "copy the whole line of the .pub file"),
     }
 }
 
@@ -53,12 +53,12 @@ fn native(word: &str) -> Result<(), NoRecipient> {
     if hrp != HRP {
         return no(
             "a plugin's key",
-            "write a plain age1... key: a plugin is a program, and hacluster runs none",
+            "use a native age1... key; hacluster does not run age plugins",
         );
     }
     match bech32(hrp, data) {
         Some(KEY_BYTES) => Ok(()),
-        _ => no("a damaged age key: its check characters do not fit", "copy it again"),
+        _ => no("an age key with an invalid checksum", "copy the key again"),
     }
 }
 
@@ -99,15 +99,15 @@ mod tests {
         let typo = NATIVE.replacen("q93", "p93", 1);
         let short = &SSH[..SSH.len() - 4];
         let cases = [
-            (typo.as_str(), "check characters"),
-            (&NATIVE[..40], "check characters"),
+            (typo.as_str(), "invalid checksum"),
+            (&NATIVE[..40], "invalid checksum"),
             ("age1yubikey1qwertyuiop", "plugin"),
-            ("ssh-rsa AAAAB3NzaC1yc2E=", "another type"),
-            ("sk-ssh-ed25519@openssh.com AAAA", "another type"),
+            ("ssh-rsa AAAAB3NzaC1yc2E=", "unsupported type"),
+            ("sk-ssh-ed25519@openssh.com AAAA", "unsupported type"),
             ("ssh-ed25519", "without the key"),
-            (short, "damaged SSH key"),
-            ("me@example.org", "no recipient"),
-            ("", "no recipient"),
+            (short, "malformed SSH key"),
+            ("me@example.org", "not a valid age recipient"),
+            ("", "not a valid age recipient"),
         ];
         for (bad, why) in cases {
             let said = check(bad).unwrap_err().why;

@@ -33,7 +33,7 @@ impl World {
         self.newest_secrets(observed)?;
         self.missing_secrets(observed, ui)?;
         if let Some(stage) = self.secrets.as_ref().and_then(|secrets| secrets.stage()) {
-            ui.note(&format!("The certificate authority is being replaced, {}.", stage.now()));
+            ui.note(&format!("CA rotation is in progress, {}.", stage.now()));
         }
         for weak in self.secrets.iter().flat_map(|secrets| secrets.weak()) {
             ui.note(&format!("warning: {weak}"));
@@ -51,7 +51,7 @@ impl World {
         let mut given = self.inventory.secrets_given();
         given.retain(|one| !held.contains(&one.name.as_str()));
         for Referred { name, path, .. } in &given {
-            ui.note(&format!("`{path}` is given by somebody else: `hacluster secrets set {name}` keeps it."));
+            ui.note(&format!("`{path}` cannot be generated. Enter its value with `hacluster secrets set {name}`."));
         }
         if given.is_empty() { self.ensure_secrets(observed, ui) } else { Ok(()) }
     }
@@ -62,22 +62,22 @@ impl World {
         let path = self.secrets_path();
         let shown = path.display();
         if let Some((host, _)) = observed.facts.iter().find(|(_, facts)| facts.ledger.is_some()) {
-            return Err(self.lost(format!("{shown} is missing, and {host} was set up with it")));
+            return Err(self.lost(format!("{shown} is missing, but {host} was set up with it")));
         }
         if observed.facts.len() <= observed.unreachable.len() {
             let (lack, all) = (observed.unreachable.len(), self.hosts.len());
             return Err(self.lost(format!(
-                "{shown} is missing, and {lack} of {all} hosts do not answer: nobody can tell whether they use it"
+                "{shown} is missing and may be in use on unreachable hosts ({lack} of {all})"
             )));
         }
         let _held = self.store.lock()?;
         let secrets = Secrets::generate(self.name(), now())?;
         self.store.create(&secrets)?;
         let keep = match self.store.form()? {
-            Some(Form::Sealed) => "Keep it with the inventory; it is encrypted",
+            Some(Form::Sealed) => "It is encrypted, so keep it with the inventory",
             _ => "Keep it safe and out of git",
         };
-        ui.note(&format!("Made {shown}: the cluster's secrets. {keep}."));
+        ui.note(&format!("Created {shown} with the cluster's secrets. {keep}."));
         recovery_key::warn_if_single_recipient(ui, &self.inventory);
         self.hold(secrets);
         Ok(())
@@ -122,7 +122,7 @@ impl World {
         let _held = self.store.lock()?;
         let more = self.store.load()?.unwrap_or_else(|| secrets.as_ref().clone()).with(&names);
         self.store.replace(&more)?;
-        ui.note(&format!("Made {} in {}.", names.join(", "), path.display()));
+        ui.note(&format!("Generated {} in {}.", names.join(", "), path.display()));
         self.hold(more);
         Ok(())
     }
@@ -130,8 +130,8 @@ impl World {
     fn not_given(&self, one: &Referred) -> Option<Problem> {
         let (place, path, name) = (self.inventory.place_of(&one.path)?, self.secrets_path(), &one.name);
         let message =
-            format!("`{}` is given by somebody else, and {} does not hold it", one.path, path.display());
-        let help = format!("`hacluster secrets set {name}` keeps it");
+            format!("`{}` cannot be generated and is missing from {}", one.path, path.display());
+        let help = format!("enter its value with `hacluster secrets set {name}`");
         Some(Problem::error(&place.source, "HAC-E063", place.span, message).help(help))
     }
 
@@ -178,11 +178,11 @@ impl World {
         let problem = |one: &Referred| {
             let place = self.inventory.place_of(&one.path)?;
             let path = self.secrets_path();
-            let message = format!("`{}` names a secret that {} does not hold", one.path, path.display());
+            let message = format!("`{}` refers to a secret that is not in {}", one.path, path.display());
             let help = match nearest(&one.name, known.iter().copied()) {
                 Some(near) => format!("did you mean \"secret://{near}\"?"),
                 None => format!(
-                    "`hacluster secrets set {0}` keeps a value, `secrets rotate {0}` makes one",
+                    "enter a value with `hacluster secrets set {0}`, or generate one with `hacluster secrets rotate {0}`",
                     one.name
                 ),
             };
@@ -205,8 +205,8 @@ impl World {
             self.store.replace(&settled)?;
             let shown = self.secrets_path().display().to_string();
             match now.stage() {
-                Some(stage) => ui.note(&format!("{} {shown} was brought up to that.", stage.done())),
-                None => ui.note(&format!("{shown} keeps the new values only: every host has them.")),
+                Some(stage) => ui.note(&format!("{} Updated {shown}.", stage.done())),
+                None => ui.note(&format!("Every host has the new secrets. Removed the previous values from {shown}.")),
             }
         }
         Ok(())
@@ -221,14 +221,14 @@ impl World {
 
     fn lost_value(&self, name: &str, host: &str, id: &str) -> Failure {
         let path = self.secrets_path();
-        self.lost(format!("{} has no {name}, and {host} was set up with it ({id})", path.display()))
+        self.lost(format!("{} does not contain {name}, but {host} was set up with it ({id})", path.display()))
             .hint(format!("if you know the value, enter it with `hacluster secrets set {name}`"))
     }
 
     fn lost(&self, message: String) -> Failure {
         Failure::new(Reason::Secrets, message)
             .hint(format!(
-                "copy {} from where this cluster was made; new secrets would lock everybody out",
+                "copy {} from the machine that set up this cluster; new secrets would lock out all clients",
                 self.secrets_path().display()
             ))
             .hint(RECOVER_HINT)

@@ -50,12 +50,12 @@ pub const AUTHORITY: &str = "authority";
 /// Returns a description of a built-in secret, or `None` for any other name.
 pub fn purpose(name: &str) -> Option<&'static str> {
     Some(match name {
-        "etcd.root" => "etcd's root, which only hacluster logs in as",
-        "etcd.patroni" => "Patroni logs in to etcd",
-        "postgres.superuser" => "postgres, the superuser over the network",
-        "postgres.replication" => "replicator: replicas log in to the leader",
-        "postgres.rewind" => "rewind_user: pg_rewind logs in to the leader",
-        "patroni.rest" => "what changes anything through Patroni's REST API",
+        "etcd.root" => "etcd root user, used only by hacluster",
+        "etcd.patroni" => "Patroni's etcd user",
+        "postgres.superuser" => "superuser postgres, for network connections",
+        "postgres.replication" => "role replicator, for streaming replication",
+        "postgres.rewind" => "role rewind_user, for pg_rewind",
+        "patroni.rest" => "write access to Patroni's REST API",
         _ => return None,
     })
 }
@@ -75,15 +75,15 @@ pub enum SecretsError {
     /// The file cannot be parsed. The parser's message is omitted, because it could quote a secret.
     #[error("{path}:{line}: not a secrets file; restore it from a backup")]
     Format { path: String, line: usize },
-    #[error("there are both {plain} and {sealed}: nobody can tell which one counts; remove the older one")]
+    #[error("both {plain} and {sealed} exist; remove the older one")]
     Both { plain: String, sealed: String },
-    #[error("{path} is there already; nothing was written")]
+    #[error("{path} already exists; nothing was written")]
     There { path: String },
-    #[error("{path}: nobody could read it: [secrets] in the inventory has no recipients")]
+    #[error("cannot encrypt {path}: [secrets] in the inventory has no recipients")]
     NoRecipients { path: String },
     #[error("{path}: {source}")]
     Age { path: String, source: AgeError },
-    #[error("{path}: another hacluster changes the secrets right now; nothing was written")]
+    #[error("{path}: another hacluster process is changing the secrets; nothing was written")]
     Busy { path: String },
     #[error(transparent)]
     Pki(#[from] PkiError),
@@ -178,10 +178,10 @@ impl Secrets {
         let mut seen: BTreeMap<&str, &str> = BTreeMap::new();
         for (name, value) in self.iter() {
             if value.expose().chars().count() < SHORT {
-                said.push(format!("{name} has fewer than {SHORT} characters: it can be guessed"));
+                said.push(format!("{name} has fewer than {SHORT} characters and is easy to guess"));
             }
             if let Some(first) = seen.insert(value.expose(), name) {
-                said.push(format!("{first} and {name} have the same value: who learns one has both"));
+                said.push(format!("{first} and {name} have the same value, so leaking one exposes both"));
             }
         }
         said
@@ -200,13 +200,13 @@ impl Secrets {
     pub fn mask(&self) -> Mask {
         let values = self.iter().map(|(name, value)| (name.to_owned(), value.expose()));
         let previous = self.previous.iter().flat_map(|(name, list)| {
-            list.iter().map(move |value| (format!("{name}, before"), value.expose()))
+            list.iter().map(move |value| (format!("{name}, previous value"), value.expose()))
         });
         // Output is handled line by line, so each line of a key is masked separately.
         let other = self.succession.iter().map(|succession| &succession.other);
         let key = other.chain([&self.authority]).flat_map(|authority| authority.key_pem.expose().lines());
         let key = key.filter(|line| !line.starts_with("-----"));
-        Mask::new(values.chain(previous).chain(key.map(|line| ("authority key".to_owned(), line))))
+        Mask::new(values.chain(previous).chain(key.map(|line| ("CA key".to_owned(), line))))
     }
 }
 
@@ -220,7 +220,7 @@ mod tests {
         let value = made.get("etcd.root").unwrap().expose().to_owned();
         assert_eq!(made.mask().hide(&format!("password: {value}\n")), "password: (etcd.root)\n");
         let key = made.authority.key_pem.expose().lines().nth(1).unwrap();
-        assert_eq!(made.mask().hide(key), "(authority key)");
+        assert_eq!(made.mask().hide(key), "(CA key)");
         let two = made.set("a", Secret::new("beginning")).set("b", Secret::new("beginning and end"));
         assert_eq!(two.mask().hide("beginning and end, beginning"), "(b), (a)");
     }
@@ -237,8 +237,8 @@ mod tests {
         assert_eq!(
             weak,
             [
-                "postgres-app has fewer than 12 characters: it can be guessed",
-                "etcd.root and postgres.rewind have the same value: who learns one has both",
+                "postgres-app has fewer than 12 characters and is easy to guess",
+                "etcd.root and postgres.rewind have the same value, so leaking one exposes both",
             ]
         );
     }

@@ -37,10 +37,10 @@ impl Stage {
     pub fn now(self) -> &'static str {
         match self {
             Self::Trust | Self::Recover => {
-                "1 of 3: every host learns to trust the next one too; certificates stay"
+                "stage 1 of 3: hosts start trusting the new CA and keep their certificates"
             }
-            Self::Issue => "2 of 3: every certificate comes from the new one; the former one is trusted too",
-            Self::Drop => "3 of 3: hosts stop trusting the former one",
+            Self::Issue => "stage 2 of 3: the new CA reissues all certificates; the old CA is still trusted",
+            Self::Drop => "stage 3 of 3: hosts stop trusting the old CA",
         }
     }
 
@@ -48,12 +48,12 @@ impl Stage {
     pub fn done(self) -> &'static str {
         match self {
             Self::Trust | Self::Recover => {
-                "Every host trusts both authorities. Before the next `apply`, which issues all certificates anew, give /etc/hacluster/pki/ca.crt of any host to every client that checks the database's certificate."
+                "Every host trusts both CAs. Before the next `apply`, which reissues all certificates, copy /etc/hacluster/pki/ca.crt from any host to every client that verifies the database's certificate."
             }
             Self::Issue => {
-                "Every certificate is the new authority's. The next `apply` makes hosts stop trusting the former one."
+                "All certificates are now issued by the new CA. The next `apply` makes the hosts stop trusting the old CA."
             }
-            Self::Drop => "No host trusts the former authority any more.",
+            Self::Drop => "The CA rotation is complete. No host trusts the old CA.",
         }
     }
 }
@@ -160,7 +160,7 @@ mod tests {
             let keys = secrets.succession.iter().map(|succession| &succession.other.key_pem);
             for key in keys.chain([&secrets.authority.key_pem]) {
                 let line = key.expose().lines().nth(1).unwrap();
-                assert_eq!(secrets.mask().hide(line), "(authority key)");
+                assert_eq!(secrets.mask().hide(line), "(CA key)");
             }
         }
     }

@@ -47,7 +47,7 @@ fn a_plain_file_is_closed_whole_and_never_overwritten_as_new() {
     store.create(&made).unwrap();
     assert_eq!(fs::metadata(store.path()).unwrap().permissions().mode() & 0o777, 0o600);
     assert_eq!(store.load().unwrap(), Some(made.clone()));
-    assert!(store.create(&made).unwrap_err().to_string().contains("is there already"));
+    assert!(store.create(&made).unwrap_err().to_string().contains("already exists"));
     let more = made.with(&["postgres-app", "etcd.root"]);
     assert_eq!(more.get("etcd.root"), made.get("etcd.root"));
     store.replace(&more).unwrap();
@@ -82,7 +82,7 @@ fn an_encrypted_file_is_read_by_each_recipient_and_nobody_else() {
         assert_eq!(store(&dir, &[], reader).load().unwrap(), Some(made.clone()), "{reader}");
     }
     let error = store(&dir, &recipients, "stranger").load().unwrap_err().to_string();
-    assert!(error.contains("secrets.age: it is encrypted to none of the keys here ("), "{error}");
+    assert!(error.contains("secrets.age: cannot decrypt: no key matches a recipient ("), "{error}");
     assert!(error.contains("/stranger)"), "{error}");
     let error = store(&dir, &recipients, "absent").load().unwrap_err().to_string();
     assert!(error.contains("--identity FILE or HACLUSTER_AGE_KEY_FILE (looked for "), "{error}");
@@ -97,7 +97,7 @@ fn nobody_locks_himself_out() {
     store(&dir, &[&mine], "mine").create(&made).unwrap();
     let before = fs::read(dir.path().join("secrets.age")).unwrap();
     let error = store(&dir, &[&theirs], "mine").replace(&made).unwrap_err();
-    assert!(error.to_string().contains("none of the keys here"), "{error}");
+    assert!(error.to_string().contains("no key matches a recipient"), "{error}");
     let error = store(&dir, &[], "mine").replace(&made).unwrap_err();
     assert!(error.to_string().contains("has no recipients"), "{error}");
     assert_eq!(fs::read(dir.path().join("secrets.age")).unwrap(), before);
@@ -120,7 +120,7 @@ fn damage_is_told_and_nothing_is_let_out() {
     for bytes in [&flipped[..], &whole[..at], b"", b"hunter2\n"] {
         fs::write(&path, bytes).unwrap();
         let error = format!("{0} {0:?}", store.load().unwrap_err());
-        assert!(error.contains("changed or cut") && !error.contains("hunter2"), "{error}");
+        assert!(error.contains("corrupt or truncated") && !error.contains("hunter2"), "{error}");
         assert!(made.iter().all(|(_, value)| !error.contains(value.expose())));
     }
 }
@@ -167,7 +167,7 @@ fn old_values_of_the_clusters_own_are_kept_until_they_are_settled() {
     assert_eq!(chosen.known("postgres-app").len(), 1);
     store.create(&chosen).unwrap();
     assert_eq!(store.load().unwrap(), Some(chosen.clone()));
-    assert_eq!(chosen.mask().hide(first.expose()), "(etcd.root, before)");
+    assert_eq!(chosen.mask().hide(first.expose()), "(etcd.root, previous value)");
     let settled = chosen.settled().unwrap();
     assert_eq!(settled.known("etcd.root"), [Secret::new("chosen by somebody")]);
     assert!(settled.settled().is_none());
@@ -205,8 +205,8 @@ fn a_name_that_an_editor_took_out_is_gone() {
 #[test]
 fn each_stage_of_a_new_authority_says_where_it_is() {
     let stages = [Stage::Trust, Stage::Issue, Stage::Drop];
-    assert_eq!(stages.map(|stage| &stage.now()[..6]), ["1 of 3", "2 of 3", "3 of 3"]);
-    let done = ["trusts both", "is the new authority's", "No host trusts"];
+    assert_eq!(stages.map(|stage| &stage.now()[..12]), ["stage 1 of 3", "stage 2 of 3", "stage 3 of 3"]);
+    let done = ["trusts both", "issued by the new CA", "No host trusts"];
     assert!(stages.iter().zip(done).all(|(stage, words)| stage.done().contains(words)));
 }
 

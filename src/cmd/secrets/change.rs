@@ -5,18 +5,19 @@ use crate::error::{Failure, Reason};
 use crate::exec::now;
 use crate::inventory::SecretName;
 use crate::pki::Authority;
+use crate::report::page::count;
 use crate::report::ui::Ui;
 use crate::secrets::{AUTHORITY, Form, Secrets, SecretsError};
 
 pub(super) fn set(ui: &Ui, safe: &Safe, name: &str) -> Result<(), Failure> {
-    SecretName::of(name).map_err(|why| Failure::new(Reason::Usage, format!("the name {why}")))?;
+    SecretName::of(name).map_err(|why| Failure::new(Reason::Usage, format!("the secret name {why}")))?;
     no_authority(name)?;
     let value = prompt::value(name)?;
     let after = safe.secrets.set(name, value);
     safe.keep(ui, &after, &[name])?;
-    ui.done(&format!("{} holds {name}. {NEXT}\n", safe.shown()))?;
+    ui.done(&format!("Saved {name} in {}. {NEXT}\n", safe.shown()))?;
     if !safe.names().iter().any(|known| known == name) {
-        ui.note(&format!("Nothing uses it yet: the inventory names it as \"secret://{name}\"."));
+        ui.note(&format!("This secret is not used yet. Refer to it in the inventory as \"secret://{name}\"."));
     }
     warn(ui, &after);
     Ok(())
@@ -35,10 +36,10 @@ pub(super) fn rotate(ui: &Ui, safe: &Safe, names: &[String]) -> Result<(), Failu
     }
     safe.keep(ui, &after, &names)?;
     if !values.is_empty() {
-        ui.done(&format!("{} has new values for {}. {NEXT}\n", safe.shown(), values.join(", ")))?;
+        ui.done(&format!("Rotated {} in {}. {NEXT}\n", values.join(", "), safe.shown()))?;
     }
     if !authority.is_empty() {
-        ui.done(&format!("{} has the next authority. {COURSE}\n", safe.shown()))?;
+        ui.done(&format!("Added a new CA to {}. {COURSE}\n", safe.shown()))?;
     }
     Ok(())
 }
@@ -47,9 +48,9 @@ pub(super) fn rotate(ui: &Ui, safe: &Safe, names: &[String]) -> Result<(), Failu
 /// progress.
 fn succeeded(safe: &Safe, secrets: &Secrets) -> Result<Secrets, Failure> {
     if let Some(stage) = secrets.stage() {
-        let message = format!("the authority is being replaced already, {}", stage.now());
+        let message = format!("a CA rotation is already in progress, {}", stage.now());
         return Err(Failure::new(Reason::Unsafe, message)
-            .hint("`hacluster apply` goes on with it; after the last one it can be replaced again"));
+            .hint("run `hacluster apply` until the rotation is complete, then rotate the CA again"));
     }
     let next = Authority::generate(&safe.inventory.cluster.name, now()).map_err(SecretsError::from)?;
     Ok(secrets.succeeded_by(next))
@@ -58,24 +59,24 @@ fn succeeded(safe: &Safe, secrets: &Secrets) -> Result<Secrets, Failure> {
 pub(super) fn rekey(ui: &Ui, safe: &Safe) -> Result<(), Failure> {
     if safe.store.form()? != Some(Form::Sealed) {
         let message = format!("{} is not encrypted", safe.shown());
-        return Err(Failure::new(Reason::Secrets, message).hint("`hacluster secrets init` encrypts it"));
+        return Err(Failure::new(Reason::Secrets, message).hint("encrypt it with `hacluster secrets init`"));
     }
     safe.keep(ui, &safe.secrets, &[])?;
     let recipients = &safe.inventory.secrets.recipients;
-    ui.done(&format!("{} is encrypted to {} recipients:\n", safe.shown(), recipients.len()))?;
+    ui.done(&format!("{} is encrypted to {}:\n", safe.shown(), count(recipients.len(), "recipient")))?;
     for recipient in recipients {
         ui.done(&format!("  {recipient}\n"))?;
     }
     ui.note(
-        "Whoever could read it before knows the values of before: rotate them too if that was somebody else.",
+        "A removed recipient may still know the current values. Rotate them if you have revoked someone's access.",
     );
     Ok(())
 }
 
-const NEXT: &str = "The next `hacluster apply` rolls it out.";
+const NEXT: &str = "Run `hacluster apply` to roll out the change.";
 
-const COURSE: &str = "It takes three `hacluster apply`, each of which says what the next one does: hosts trust both, \
-     certificates are issued anew, hosts trust the new one only.";
+const COURSE: &str = "The rotation takes three runs of `hacluster apply`: first the hosts trust both CAs, \
+     then the certificates are reissued, and finally the hosts trust only the new CA.";
 
 /// Rejects the CA's name. The CA cannot be set like a value, because every certificate depends on
 /// it.
@@ -83,6 +84,6 @@ fn no_authority(name: &str) -> Result<(), Failure> {
     if name != AUTHORITY {
         return Ok(());
     }
-    Err(Failure::new(Reason::Unsafe, "the certificate authority is made here, not set")
-        .hint("`hacluster secrets rotate authority` makes the next one"))
+    Err(Failure::new(Reason::Unsafe, "cannot set the CA: hacluster generates it")
+        .hint("to replace the CA, run `hacluster secrets rotate authority`"))
 }

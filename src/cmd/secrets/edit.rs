@@ -20,18 +20,18 @@ use crate::secret::Secret;
 use crate::secrets::{GENERATED, Secrets};
 
 /// The comment at the top of the file being edited.
-const HEAD: &str = "# One NAME = \"value\" a line. Save and leave the editor to keep it; nothing is\n\
-    # changed if you leave without saving. `hacluster apply` rolls it out.\n\n";
+const HEAD: &str = "# Write one NAME = \"value\" per line. Save and quit to store your changes, or quit\n\
+    # without saving to discard them. `hacluster apply` rolls out the new values.\n\n";
 
 pub(super) fn run(ui: &Ui, safe: &Safe) -> Result<(), Failure> {
-    let before = safe.secrets.editable().map_err(|error| failed("write down the values", &error))?;
+    let before = safe.secrets.editable().map_err(|error| failed("serialize the secrets", &error))?;
     let desk = Desk::new(&Secret::new(format!("{HEAD}{}", before.expose())))?;
     edit(&desk.file)?;
     let text =
-        fs::read_to_string(&desk.file).map(Secret::new).map_err(|error| failed("read the file", &error))?;
+        fs::read_to_string(&desk.file).map(Secret::new).map_err(|error| failed("read the edited file", &error))?;
     drop(desk);
     let edited = safe.secrets.edited(text.expose()).map_err(|line| {
-        Failure::new(Reason::Secrets, format!("line {line} is no NAME = \"value\"; nothing was changed"))
+        Failure::new(Reason::Secrets, format!("syntax error on line {line}: expected NAME = \"value\"; nothing was changed"))
     })?;
     if edited == safe.secrets {
         ui.done("Nothing was changed.\n")?;
@@ -40,7 +40,7 @@ pub(super) fn run(ui: &Ui, safe: &Safe) -> Result<(), Failure> {
     let names = differing(&safe.secrets, &edited);
     allowed(&edited, &names)?;
     safe.keep(ui, &edited, &names.iter().map(String::as_str).collect::<Vec<_>>())?;
-    ui.done(&format!("{} was changed: {}.\n", safe.shown(), names.join(", ")))?;
+    ui.done(&format!("Changed {} in {}.\n", names.join(", "), safe.shown()))?;
     warn(ui, &edited);
     Ok(())
 }
@@ -59,10 +59,10 @@ fn differing(before: &Secrets, after: &Secrets) -> Vec<String> {
 fn allowed(after: &Secrets, names: &[String]) -> Result<(), Failure> {
     for name in names {
         SecretName::of(name)
-            .map_err(|why| Failure::new(Reason::Usage, format!("the name {why}; nothing was changed")))?;
+            .map_err(|why| Failure::new(Reason::Usage, format!("the secret name {why}; nothing was changed")))?;
     }
     if let Some(name) = GENERATED.iter().find(|name| after.get(name).is_none()) {
-        let message = format!("the cluster cannot do without {name}; nothing was changed");
+        let message = format!("cannot remove the required secret {name}; nothing was changed");
         return Err(Failure::new(Reason::Secrets, message));
     }
     Ok(())
@@ -93,21 +93,21 @@ impl Desk {
         let Some(memory) = memory.first() else {
             return Err(Failure::new(
                 Reason::Usage,
-                "there is no folder in memory to edit in: neither $XDG_RUNTIME_DIR nor /dev/shm is a tmpfs",
+                "cannot edit the secrets without writing them to disk: neither $XDG_RUNTIME_DIR nor /dev/shm is a tmpfs",
             )
             .hint("`hacluster secrets set NAME` changes one value without an editor"));
         };
         let folder = memory.join(format!("{DESK}{:08x}", rand::random::<u32>()));
         let file = folder.join("secrets.toml");
         let made = fs::DirBuilder::new().mode(0o700).create(&folder).and_then(|()| File::open(&folder));
-        let lock = made.map_err(|error| failed("make a folder", &error))?;
+        let lock = made.map_err(|error| failed("create a temporary directory", &error))?;
         let desk = Self { folder, file, held: lock };
-        desk.held.lock().map_err(|error| failed("lock the folder", &error))?;
+        desk.held.lock().map_err(|error| failed("lock the temporary directory", &error))?;
         let mut options = fs::OpenOptions::new();
         let opened = options.write(true).create_new(true).mode(0o600).open(&desk.file);
         opened
             .and_then(|mut file| std::io::Write::write_all(&mut file, text.expose().as_bytes()))
-            .map_err(|error| failed("write the file", &error))?;
+            .map_err(|error| failed("write the temporary file", &error))?;
         Ok(desk)
     }
 }
@@ -160,8 +160,8 @@ fn edit(file: &Path) -> Result<(), Failure> {
     // Without a terminal, the editor's output could put the secrets into a log.
     let terminal = io::stdin().is_terminal() && io::stdout().is_terminal();
     if !terminal && named.is_none() {
-        return Err(Failure::new(Reason::Usage, "there is no terminal to edit in; nothing was changed")
-            .hint("`hacluster secrets set NAME <FILE` changes one value; an editor with a window of its own is named by $EDITOR"));
+        return Err(Failure::new(Reason::Usage, "cannot start an editor without a terminal; nothing was changed")
+            .hint("change one value with `hacluster secrets set NAME <FILE`, or set $EDITOR to a graphical editor"));
     }
     let stdio = || if terminal { Stdio::inherit() } else { Stdio::null() };
     let editor = named.unwrap_or_else(|| "vi".to_owned());
@@ -177,7 +177,7 @@ fn edit(file: &Path) -> Result<(), Failure> {
     match ended {
         Ok(status) if status.success() => Ok(()),
         Ok(status) => {
-            let message = format!("the editor ended with {status}; nothing was changed");
+            let message = format!("the editor failed ({status}); nothing was changed");
             Err(Failure::new(Reason::Usage, message))
         }
         Err(error) => Err(failed("start the editor", &error)),

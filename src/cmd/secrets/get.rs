@@ -10,7 +10,7 @@ pub(super) fn run(ui: &Ui, safe: &Safe, name: &str) -> Result<(), Failure> {
     let Some(value) = safe.secrets.get(name) else {
         if safe.names().iter().any(|known| known == name) {
             let failure = Failure::new(Reason::Secrets, format!("{name} has no value yet"));
-            return Err(failure.hint("the next `hacluster plan` makes one"));
+            return Err(failure.hint("the next `hacluster plan` generates it"));
         }
         return Err(safe.unknown(name));
     };

@@ -14,9 +14,9 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let world = World::load(globals, Vault::Open)?;
     match (&world.secrets, world.store.form()?) {
         (Some(_), Some(Form::Sealed)) => {
-            let message = format!("{} is there already; nothing was changed", world.secrets_path().display());
+            let message = format!("{} already exists; nothing was changed", world.secrets_path().display());
             Err(Failure::new(Reason::Secrets, message)
-                .hint("`hacluster secrets rekey` encrypts it to the recipients as they are now"))
+                .hint("to encrypt it to the current recipients, run `hacluster secrets rekey`"))
         }
         (Some(_), Some(Form::Plain)) => encrypt(ui, &world),
         _ => make(ui, world),
@@ -27,7 +27,7 @@ fn encrypt(ui: &Ui, world: &World) -> Result<Exit, Failure> {
     let (from, to) = (world.store.file(Form::Plain), world.store.file(Form::Sealed));
     if world.inventory.secrets.recipients.is_empty() {
         let message =
-            format!("{} is there already, and [secrets] names nobody to encrypt it to", from.display());
+            format!("{} already exists and cannot be encrypted: [secrets] has no recipients", from.display());
         return Err(Failure::new(Reason::Secrets, message).hint(whom()));
     }
     let _held = world.store.lock()?;
@@ -35,7 +35,7 @@ fn encrypt(ui: &Ui, world: &World) -> Result<Exit, Failure> {
         world.store.encrypt(&now)?;
     }
     ui.done(&format!(
-        "{} holds what {} held, which is gone. Earlier copies of it (backups, git) are not encrypted.\n",
+        "Encrypted the secrets to {} and deleted {}. Earlier copies (backups, git) are not encrypted.\n",
         to.display(),
         from.display()
     ))?;

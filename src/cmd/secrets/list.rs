@@ -25,8 +25,8 @@ pub(super) fn run(ui: &Ui, safe: &Safe) -> Result<(), Failure> {
         }))?;
     }
     let cells = rows.iter().map(|row| {
-        let uses = if row.uses.is_empty() { "nothing uses it".to_owned() } else { row.uses.join("; ") };
-        let missing = if row.kept { "" } else { " (not made yet)" };
+        let uses = if row.uses.is_empty() { "unused".to_owned() } else { row.uses.join("; ") };
+        let missing = if row.kept { "" } else { " (no value yet)" };
         vec![row.name.clone(), row.kind.clone(), format!("{uses}{missing}")]
     });
     ui.say(&aligned(&["NAME", "KIND", "USED FOR"], &cells.collect::<Vec<_>>()))?;
@@ -54,7 +54,7 @@ fn rows(safe: &Safe) -> Vec<Row> {
 }
 
 fn replaced(safe: &Safe) -> &'static str {
-    if safe.secrets.stage().is_some() { "; is being replaced" } else { "" }
+    if safe.secrets.stage().is_some() { "; rotation in progress" } else { "" }
 }
 
 fn used(safe: &Safe, one: &Referred) -> String {

@@ -58,9 +58,9 @@ impl Safe {
         let store = unlock::store(globals, &inventory);
         let held = if changes { Some(store.lock()?) } else { None };
         let Some(secrets) = store.load()? else {
-            let message = format!("{} is not there", store.path().display());
+            let message = format!("{} does not exist", store.path().display());
             return Err(Failure::new(Reason::Secrets, message)
-                .hint("copy it from where this cluster was made; a new cluster's is made by `hacluster secrets init` or the first plan")
+                .hint("copy it from the machine that set up this cluster; for a new cluster, `hacluster secrets init` or the first `plan` creates it")
 .hint(RECOVER_HINT));
         };
         Ok(Self { inventory, store, secrets, _held: held })
@@ -92,12 +92,12 @@ impl Safe {
         let names = self.names();
         let near = nearest(name, names.iter().map(String::as_str));
         let message = format!(
-            "there is no secret {name}: {} does not hold it, and the inventory does not name it",
+            "unknown secret {name}: it is neither in {} nor in the inventory",
             self.shown()
         );
         Failure::new(Reason::Usage, message).hint(match near {
             Some(near) => format!("did you mean {near}?"),
-            None => format!("there are {}", names.join(", ")),
+            None => format!("known secrets: {}", names.join(", ")),
         })
     }
 }

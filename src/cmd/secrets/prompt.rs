@@ -25,7 +25,7 @@ fn typed(terminal: &Term, name: &str) -> io::Result<Secret> {
         terminal.read_secure_line().map(Secret::new)
     };
     let first = ask(&format!("Value of {name}: "))?;
-    if first == ask("The same again: ")? { Ok(first) } else { Err(io::Error::other("the two differ")) }
+    if first == ask("Repeat the value: ")? { Ok(first) } else { Err(io::Error::other("the entries do not match")) }
 }
 
 /// Reads stdin to its end, dropping a byte order mark and the trailing newline that `echo` adds.
@@ -49,9 +49,9 @@ fn check(value: Secret) -> Result<Secret, Failure> {
     let wrong = if text.is_empty() {
         "the value is empty"
     } else if text.len() as u64 > LIMIT {
-        "the value has more than 64 KiB"
+        "the value is larger than 64 KiB"
     } else if text.contains('\0') {
-        "the value has a NUL character"
+        "the value contains a NUL character"
     } else {
         return Ok(value);
     };

@@ -131,7 +131,7 @@ impl Report<'_> {
     fn warnings(&self) -> Vec<String> {
         let unreachable = self.observed.unreachable.iter();
         let mut warnings: Vec<String> =
-            unreachable.map(|(host, away)| format!("{host} was not read: {}", away.why)).collect();
+            unreachable.map(|(host, away)| format!("cannot read from {host}: {}", away.why)).collect();
         for (name, outcome) in &self.recovery.outcomes {
             if let Outcome::ReadBack { conflicting, .. } = outcome
                 && !conflicting.is_empty()
