@@ -31,14 +31,14 @@ fn absent_warnings(session: &Session<'_>) -> String {
 
 pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Result<Exit, Failure> {
     let newest = kept_directories(session).pop().ok_or_else(|| {
-        Failure::new(Reason::Usage, "no reachable node has a data directory that a restore kept")
+        Failure::new(Reason::Usage, "nothing to undo: no reachable node has a data directory kept by a restore")
             .hint("restore to a time just before that restore instead; `hacluster history` shows when it ran")
     })?;
     let (slot, member, ttl) = (&newest.0, newest.1, session.setting("ttl"));
     session.members.check_switchable(member, ttl).await?;
     session.ui.say(&format!(
         "Switch {title} of {} back to {}.\n\n\
-         Commits since that restore are removed. The current data is kept in turn.\n\
+         Commits since that restore are removed. The current data is kept, so you can switch back.\n\
          {title} stops briefly for the switch.\n{}\n",
         session.world.name(),
         path(session, &newest),
@@ -59,13 +59,13 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
 pub(super) async fn discard(session: &mut Session<'_>, args: &RestoreArgs) -> Result<Exit, Failure> {
     let (all, warnings) = (kept_directories(session), absent_warnings(session));
     if all.is_empty() {
-        session.ui.done(&format!("No restore has kept a data directory.\n{warnings}"))?;
+        session.ui.done(&format!("There are no data directories kept by restores.\n{warnings}"))?;
         return Ok(Exit::Clean);
     }
     let paths: Vec<String> = all.iter().map(|kept| path(session, kept)).collect();
     let lines: String = paths.iter().map(|path| format!("  {path}\n")).collect();
     session.ui.say(&format!(
-        "Delete these directories; their restores can then not be undone:\n{lines}{warnings}\n"
+        "Delete these directories. The restores that kept them can then no longer be undone:\n{lines}{warnings}\n"
     ))?;
     consent::name(session.ui, session.world.name(), args.confirm.as_deref())?;
     let mut stops = session.begin("--discard").await?;

@@ -70,7 +70,7 @@ impl Members {
                 let message =
                     format!("cannot stop Patroni on {running}: it is running, but unreachable over SSH");
                 return Err(
-                    Failure::new(Reason::Unsafe, message).hint("repair the connection, or switch it off")
+                    Failure::new(Reason::Unsafe, message).hint("repair the connection, or shut the node down")
                 );
             }
             tokio::time::sleep(Duration::from_secs(1)).await;

@@ -52,7 +52,7 @@ fn instance(world: &World, args: &RestoreArgs) -> Result<Instance, Failure> {
     let instance = Instance::all(&world.inventory).into_iter().find(|instance| instance.component() == of);
     let instance = instance.ok_or_else(|| {
         let message = format!("{} does not have a PostgreSQL instance with backups", of.unwrap_or_default());
-        Failure::new(Reason::Usage, message).hint("leave out --of to restore the cluster")
+        Failure::new(Reason::Usage, message).hint("omit --of to restore the cluster")
     })?;
     let hosts = world.hosts.iter().filter(|host| instance.runs_on(host));
     let names: Vec<&str> = hosts.map(|host| host.name.as_str()).collect();

@@ -65,7 +65,7 @@ pub(super) fn for_replacement(
     let best = candidates.iter().min_by_key(|(_, state)| obstacle(state).map(|_| state.is_primary));
     let (member, state) = best.ok_or_else(|| {
         let message =
-            "the restored node becomes the primary, and the available nodes have failover_priority = 0";
+            "the restored node must become the primary, but all available nodes have failover_priority = 0";
         Failure::new(Reason::Unsafe, message)
             .hint("choose another node with --on, or raise failover_priority")
     })?;

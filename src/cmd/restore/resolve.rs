@@ -147,10 +147,10 @@ fn check_restorable(catalog: &Catalog, version: u64) -> Result<(), Unresolvable>
     if catalog.version != version.to_string() {
         return Err(Unresolvable {
             message: format!(
-                "the backups are of PostgreSQL {}, and the inventory has {version}",
+                "the backups are from PostgreSQL {}, but the inventory has {version}",
                 catalog.version
             ),
-            hint: format!("write version = {} in the inventory", catalog.version),
+            hint: format!("set version = {} in the inventory", catalog.version),
         });
     }
     if catalog.backups.is_empty() {

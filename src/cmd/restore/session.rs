@@ -64,7 +64,7 @@ impl<'a> Session<'a> {
         if members.agents.is_empty() {
             let failure = Failure::new(Reason::Unreachable, format!("no node can run {}", instance.title()));
             let failure = members.absent.into_iter().fold(failure, |failure, (_, cause)| failure.hint(cause));
-            return Err(failure.hint("a new machine needs `hacluster apply` first"));
+            return Err(failure.hint("set up a new node with `hacluster apply` first"));
         }
         let started = Instant::now();
         Ok(Self { ui, world, instance, members, reached: reached.ok, locked: None, operation: None, started })

@@ -43,7 +43,7 @@ impl Switch {
         let second_press = async {
             presses(stops, 1).await;
             ui.complain(
-                "the switch is under way and will be finished; press Ctrl-C again to leave it to the nodes",
+                "finishing the switch; press Ctrl-C again to exit and let the nodes finish or revert it",
             );
             presses(stops, 1).await;
         };
@@ -74,7 +74,7 @@ impl Switch {
     ) -> Result<(Replaced, Option<u32>), Failure> {
         let (began, title, run_id) = (Instant::now(), session.instance.title(), session.run_id());
         let unchanged =
-            |failure: Failure| failure.hint(format!("{title} is started again with the data it had"));
+            |failure: Failure| failure.hint(format!("{title} is being restarted with its previous data"));
         let seen = session.members.stop(leader, self.member).await.map_err(unchanged)?;
         session.report(&format!("stopped {title}"));
         let highest = seen.max(self.highest_timeline);
@@ -193,5 +193,5 @@ impl Switch {
 fn leave_to_the_nodes(session: &mut Session<'_>, failure: Failure) -> Failure {
     session.members.agents.clear();
     failure
-        .hint("the nodes either finish the switch or start with the data they had: check `hacluster status`")
+        .hint("the nodes either finish the switch or start with their previous data; check `hacluster status`")
 }
