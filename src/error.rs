@@ -211,7 +211,7 @@ impl From<SecretsError> for Failure {
 /// problems with a location instead.
 impl From<minijinja::Error> for Failure {
     fn from(error: minijinja::Error) -> Self {
-        Self::new(Reason::Internal, format!("cannot fill in a page: {error:#}"))
+        Self::new(Reason::Internal, format!("cannot render the report: {error:#}"))
     }
 }
 
@@ -219,7 +219,7 @@ impl From<io::Error> for Failure {
     fn from(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::BrokenPipe => Self::new(Reason::BrokenPipe, ""),
-            _ => Self::new(Reason::Internal, format!("cannot write: {error}")),
+            _ => Self::new(Reason::Internal, format!("cannot write output: {error}")),
         }
     }
 }

@@ -18,7 +18,7 @@ pub fn start(path: &Path, limit: u64) -> Result<Vec<u8>> {
     let found = fs::metadata(path)?;
     let other = match found.file_type() {
         kind if kind.is_file() || found.rdev() == NULL => None,
-        kind if kind.is_dir() => Some("folder"),
+        kind if kind.is_dir() => Some("directory"),
         kind if kind.is_fifo() => Some("pipe"),
         kind if kind.is_socket() => Some("socket"),
         _ => Some("device"),
@@ -37,13 +37,13 @@ pub fn whole(path: &Path, limit: u64) -> Result<Vec<u8>> {
     if bytes.len() as u64 <= limit {
         return Ok(bytes);
     }
-    Err(Error::new(ErrorKind::InvalidData, format!("it has more than {} MiB, the limit", limit >> 20)))
+    Err(Error::new(ErrorKind::InvalidData, format!("the file exceeds the size limit of {} MiB", limit >> 20)))
 }
 
 /// Reads the whole file like [`read_limited`], and fails unless it is valid UTF-8.
 pub fn text(path: &Path, limit: u64) -> Result<String> {
     String::from_utf8(whole(path, limit)?)
-        .map_err(|_| Error::new(ErrorKind::InvalidData, "it is no text in UTF-8"))
+        .map_err(|_| Error::new(ErrorKind::InvalidData, "the file is not valid UTF-8"))
 }
 
 /// Returns the text without a leading byte order mark, which some Windows editors add.
@@ -64,7 +64,7 @@ mod tests {
     fn nothing_but_a_file_of_a_fair_size_is_read() {
         let why = |path: &str| text(Path::new(path), LIMIT).unwrap_err().to_string();
         assert_eq!(why("/dev/zero"), "it is a device, not a file");
-        assert_eq!(why("/"), "it is a folder, not a file");
+        assert_eq!(why("/"), "it is a directory, not a file");
         assert_eq!(text(Path::new("/dev/null"), LIMIT).unwrap(), "");
         let folder = tempfile::tempdir().unwrap();
         let at = |name: &str| folder.path().join(name);
@@ -73,9 +73,9 @@ mod tests {
         assert!(std::process::Command::new("mkfifo").arg(at("pipe")).status().unwrap().success());
         assert_eq!(text(&at("pipe"), LIMIT).unwrap_err().to_string(), "it is a pipe, not a file");
         fs::write(at("long"), vec![b' '; 1024 * 1024 + 1]).unwrap();
-        assert_eq!(text(&at("long"), LIMIT).unwrap_err().to_string(), "it has more than 1 MiB, the limit");
+        assert_eq!(text(&at("long"), LIMIT).unwrap_err().to_string(), "the file exceeds the size limit of 1 MiB");
         fs::write(at("latin1"), b"\xe9").unwrap();
-        assert_eq!(text(&at("latin1"), LIMIT).unwrap_err().to_string(), "it is no text in UTF-8");
+        assert_eq!(text(&at("latin1"), LIMIT).unwrap_err().to_string(), "the file is not valid UTF-8");
         fs::write(at("fine"), vec![b' '; 1024 * 1024]).unwrap();
         assert_eq!(text(&at("fine"), LIMIT).unwrap().len(), 1024 * 1024);
     }

@@ -92,7 +92,7 @@ fn reason(unreachable: &BTreeMap<String, Unreachable>) -> Reason {
 fn message(unreachable: &BTreeMap<String, Unreachable>) -> String {
     let all = unreachable.len();
     if count(unreachable, UnreachableKind::Silent) == all {
-        return "no host answers".to_owned();
+        return "no host is reachable".to_owned();
     }
     if count(unreachable, UnreachableKind::NoRoute) == all {
         return "this machine has no route to any host".to_owned();
@@ -103,7 +103,7 @@ fn message(unreachable: &BTreeMap<String, Unreachable>) -> String {
         some => Some(format!("{some} of {all} {}", kind.of_many())),
     };
     let said: Vec<String> = UnreachableKind::ALL.into_iter().filter_map(said).collect();
-    format!("no host can be used: {}", said.join(", "))
+    format!("no usable host: {}", said.join(", "))
 }
 
 #[cfg(test)]
@@ -132,7 +132,7 @@ mod tests {
         assert_eq!(
             silent,
             [
-                "error: no host answers",
+                "error: no host is reachable",
                 "hint: nas: no answer",
                 "node1: no answer",
                 "node2: no answer",
@@ -160,12 +160,12 @@ mod tests {
                 kinds.iter().enumerate().map(|(n, kind)| (n.to_string(), away(kind))).collect();
             (message(&away), reason(&away))
         };
-        assert_eq!(said(&[Silent, Silent]), ("no host answers".to_owned(), Reason::Unreachable));
+        assert_eq!(said(&[Silent, Silent]), ("no host is reachable".to_owned(), Reason::Unreachable));
         let here = "this machine has no route to any host".to_owned();
         assert_eq!(said(&[NoRoute, NoRoute]), (here, Reason::Unreachable));
-        let refused = "no host can be used: 2 of 2 accept none of our keys".to_owned();
+        let refused = "no usable host: 2 of 2 accept none of our keys".to_owned();
         assert_eq!(said(&[Refused, Refused]), (refused, Reason::Unreachable));
-        let mixed = "no host can be used: 1 of 3 does not answer, 1 of 3 shows a host key that is not trusted, 1 of 3 accepts none of our keys";
+        let mixed = "no usable host: 1 of 3 does not answer, 1 of 3 shows a host key that is not trusted, 1 of 3 accepts none of our keys";
         assert_eq!(said(&[Refused, Silent, Untrusted]), (mixed.to_owned(), Reason::HostKey));
     }
 

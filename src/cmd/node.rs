@@ -18,13 +18,13 @@ pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Fa
     let shown = file.display();
     let inventory = beside::inventory(globals)?;
     if inventory.hosts().iter().any(|host| host.name == *name) {
-        let failure = Failure::new(Reason::Usage, format!("{name} stands in {shown} already"));
-        return Err(failure.hint(format!("`hacluster hosts trust {name}` trusts its host key")));
+        let failure = Failure::new(Reason::Usage, format!("{name} is already in {shown}"));
+        return Err(failure.hint(format!("to trust its host key, run `hacluster hosts trust {name}`")));
     }
     let block = node_block(name, args.address, &args.role);
     let Some(text) = inventory.with_node(&block) else {
-        let message = format!("{shown} does not write its nodes as [[node]]: nothing was written");
-        return Err(Failure::new(Reason::Usage, message).hint(format!("add it by hand:\n{block}")));
+        let message = format!("cannot add {name}: {shown} does not use [[node]] tables; nothing was changed");
+        return Err(Failure::new(Reason::Usage, message).hint(format!("add the node manually:\n{block}")));
     };
     let source = inventory.source();
     let added = text.len() - source.text.len();
@@ -32,15 +32,15 @@ pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Fa
     let change = Edit { at, added, taken: 0 };
     write(&inventory, file, &text, &format!("with {name}"))
         .map_err(|failure| even(change.in_file(source, failure), args))?;
-    ui.done(&format!("{shown} has a new node:\n\n{block}\n"))?;
+    ui.done(&format!("Added a node to {shown}:\n\n{block}\n"))?;
     let trust = format!("`hacluster hosts trust {name}`");
     let later = |failure: Failure| {
-        failure.hint(format!("{name} stands in {shown} now, and its host key is not trusted; next: {trust}"))
+        failure.hint(format!("{name} was added to {shown}, but its host key is not trusted yet; run {trust}"))
     };
     let exit = hosts::run(ui, globals, &HostsCommand::Trust(args.trust())).map_err(later)?;
     ui.done(&match exit {
         Exit::Clean => "Next: `hacluster plan`, then `hacluster apply`.\n".to_owned(),
-        _ => format!("Next: {trust} once it answers, then `hacluster plan`.\n"),
+        _ => format!("Next: {trust} once the node is reachable, then `hacluster plan`.\n"),
     })?;
     Ok(exit)
 }
@@ -89,7 +89,7 @@ pub(super) fn write(inventory: &Inventory, file: &Path, text: &str, how: &str) -
 pub(super) fn check(inventory: &Inventory, text: &str, how: &str) -> Result<(), Failure> {
     let shown = &inventory.source().name;
     let wrong = |problems| Failure {
-        message: format!("{shown} would not be valid {how}: nothing was changed"),
+        message: format!("{shown} would be invalid {how}; nothing was changed"),
         ..Failure::from(problems)
     };
     inventory.edited(text).map(drop).map_err(wrong)
@@ -102,7 +102,7 @@ fn even(failure: Failure, args: &AddArgs) -> Failure {
         return failure;
     }
     failure.hint(format!(
-        "`hacluster node add {} {} --role=-etcd` adds it without a vote",
+        "to add the node without an etcd member, run `hacluster node add {} {} --role=-etcd`",
         args.name, args.address
     ))
 }

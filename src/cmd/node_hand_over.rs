@@ -22,12 +22,12 @@ async fn hand_over(ui: &Ui, world: &World, name: &str) -> Result<(), Failure> {
     reporter.finish();
     let mut leaving = leaving?;
     leaving.allowed()?;
-    let away = || Failure::new(Reason::Unreachable, format!("{name} does not answer, so it leads nothing"));
+    let away = || Failure::new(Reason::Unreachable, format!("cannot hand over: {name} is unreachable"));
     let retirement = Retirement::begin(&leaving.reached.ok, name, "node hand-over").await;
     let retirement = retirement.map_err(apply::failure)?.ok_or_else(away)?;
     ui.say(&leaving.leads())?;
     leaving.hand_over(ui, world, &retirement).await?;
     Ok(ui.done(&format!(
-        "{name} leads nothing, and the others can do without it. You may restart it or switch it off.\n"
+        "{name} has no leader role, and the cluster can run without it. You can restart it or shut it down.\n"
     ))?)
 }

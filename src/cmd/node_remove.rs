@@ -25,7 +25,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RemoveArgs) -> Result<Exit,
     block_on(stop(ui, &mut world, args))??;
     if let Some(text) = text {
         node::write(&world.inventory, &globals.file, &text, &format!("without {}", args.name))?;
-        ui.say(&format!("{} is no longer in {}.\n\n", args.name, globals.file.display()))?;
+        ui.say(&format!("Removed {} from {}.\n\n", args.name, globals.file.display()))?;
     }
     apply::run(ui, globals, &ApplyArgs { auto_approve: args.auto_approve, ..ApplyArgs::default() })
 }
@@ -70,7 +70,7 @@ fn also(pending: &[String]) -> String {
     let more = pending.len().saturating_sub(NAMED);
     let more = if more > 0 { format!("  and {more} more\n") } else { String::new() };
     let named: String = pending.iter().take(NAMED).map(|id| format!("  {}\n", clean_line(id))).collect();
-    format!("The apply that follows also does what is pending without it:\n{named}{more}")
+    format!("The following apply also makes these unrelated pending changes:\n{named}{more}")
 }
 
 /// Returns the inventory text without the node, or `None` if the node has already been deleted from
@@ -80,13 +80,13 @@ fn edited(world: &World, name: &str) -> Result<Option<String>, Failure> {
     let Some(host) = world.hosts.iter().find(|host| host.name == name) else { return Ok(None) };
     let by_hand = |message: String| {
         Err(Failure::new(Reason::Usage, message)
-            .hint("edit the file by hand, then run this again for the machine"))
+            .hint("remove the node from the inventory manually, then run this command again"))
     };
     if host.is_nas {
-        return by_hand(format!("{name} is the table [truenas] of {shown}, and no [[node]]"));
+        return by_hand(format!("cannot remove {name}: {shown} defines it in [truenas], not in a [[node]] table"));
     }
     let Some(text) = world.inventory.without_node(name) else {
-        return by_hand(format!("{shown} does not write its nodes as [[node]]"));
+        return by_hand(format!("cannot remove {name}: {shown} does not use [[node]] tables"));
     };
     node::check(&world.inventory, &text, &format!("without {name}")).map_err(|failure| {
         let source = world.inventory.source();
@@ -94,7 +94,7 @@ fn edited(world: &World, name: &str) -> Result<Option<String>, Failure> {
         let table = index.and_then(|index| world.inventory.written(&format!("node[{index}]")));
         let at = table.map_or(0, |table| table.span.start);
         let edit = node::Edit { at, added: 0, taken: source.text.len().saturating_sub(text.len()) };
-        edit.in_file(source, failure).hint(format!("edit all of it in one go, then `hacluster node remove {name}` again, or `hacluster apply` if it is dead"))
+        edit.in_file(source, failure).hint(format!("remove the node and fix these problems in one edit, then run `hacluster node remove {name}` again, or `hacluster apply` if the node is dead"))
     })?;
     Ok(Some(text))
 }
@@ -116,7 +116,7 @@ pub(super) async fn look<'a>(
             Failure::new(
                 Reason::Usage,
                 format!(
-                    "nobody knows {name}: it is not in {}, and no service has it as a member",
+                    "unknown node {name}: it is not in {} and is not a member of any service",
                     world.file.display()
                 ),
             )
@@ -169,14 +169,14 @@ impl Leaving<'_> {
         let name = self.name;
         if !self.answers() {
             let away = self.reached.failed.get(name).map(|away| (away.kind.words(), away.why.as_str()));
-            let (words, why) = away.unwrap_or(("is not asked", ""));
+            let (words, why) = away.unwrap_or(("was not contacted", ""));
             let why = why.lines().map(|line| format!("  {line}\n")).collect::<String>();
             return format!(
-                "{name} {words}: it leaves through the machines that stay.\n{why}  Wipe its disk before it is switched on here again: it would come back as it was.\n"
+                "{name} {words}, so the remaining nodes will remove it from the cluster.\n{why}  Wipe its disk before starting it on this network again, or it will come back with its old configuration and data.\n"
             );
         }
         format!(
-            "{name} answers:\n{}  {} stop there and do not start again\n  its data stays on its disk\n",
+            "{name} is reachable:\n{}  services to stop permanently: {}\n  its data stays on its disk\n",
             self.leads(),
             self.units.join(", ")
         )
@@ -187,7 +187,7 @@ impl Leaving<'_> {
         let leads = self.groups().into_iter().filter_map(|group| {
             let Handover { word, from, to, cost, .. } = self.handover(group).ok()??;
             let cost = if cost.is_empty() { String::new() } else { format!(", {cost}") };
-            Some(format!("  {from} leads {}: {word} to {to}{cost}\n", group.word()))
+            Some(format!("  {}: {word} from {from} to {to}{cost}\n", group.word()))
         });
         leads.collect()
     }

@@ -31,9 +31,9 @@ pub(super) fn problems(world: &World) -> Vec<Problem> {
 /// Fails if the file given with `--identity` does not exist, even if the command reads no secrets.
 pub(super) fn identity(globals: &Globals) -> Result<(), Failure> {
     let Some(path) = globals.identity.as_ref().filter(|path| !path.exists()) else { return Ok(()) };
-    let message = format!("--identity names {}, and there is no such file", path.display());
+    let message = format!("the --identity file {} does not exist", path.display());
     Err(Failure::new(Reason::Usage, message)
-        .hint("name the private key that opens secrets.age (also in HACLUSTER_AGE_KEY_FILE)"))
+        .hint("set --identity or HACLUSTER_AGE_KEY_FILE to the private key that decrypts secrets.age"))
 }
 
 /// The description of a problem with a file, and the suggested fix.
@@ -41,25 +41,25 @@ type Fault = (String, String);
 
 fn key_fault(path: &Path) -> Option<Fault> {
     let shown = path.display();
-    let another = || "name the private key that hosts know".to_owned();
+    let another = || "use a private key that the hosts accept".to_owned();
     match kind_fault(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let fix =
-                format!("`ssh-keygen -t ed25519 -f {shown}` makes one; or name the key that hosts know");
-            return Some((format!("there is no file {shown}"), fix));
+                format!("use a key that the hosts accept, or create one with `ssh-keygen -t ed25519 -f {shown}`");
+            return Some((format!("{shown} does not exist"), fix));
         }
         Err(error) => return Some((error.to_string(), another())),
         Ok(()) => {}
     }
     let mode = path.metadata().ok()?.permissions().mode() & 0o7777;
     if mode & 0o077 != 0 {
-        return Some((format!("others can read it (mode {mode:04o})"), format!("run `chmod 600 {shown}`")));
+        return Some((format!("the file is accessible by other users (mode {mode:04o})"), format!("run `chmod 600 {shown}`")));
     }
     path.extension().is_some_and(|ending| ending == "pub").then(|| {
         let private = path.with_extension("");
         (
-            "it is the public key, and the private one logs in".to_owned(),
-            format!("name {}", private.display()),
+            "this is a public key, but SSH needs the private key".to_owned(),
+            format!("use {}", private.display()),
         )
     })
 }
@@ -68,7 +68,7 @@ fn key_fault(path: &Path) -> Option<Fault> {
 fn hosts_fault(path: &Path) -> Option<Fault> {
     match kind_fault(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
-            Some((error.to_string(), "name a file that this user can read".to_owned()))
+            Some((error.to_string(), "use a file that the current user can read".to_owned()))
         }
         _ => None,
     }
@@ -77,13 +77,13 @@ fn hosts_fault(path: &Path) -> Option<Fault> {
 fn kind_fault(path: &Path) -> Result<(), Error> {
     let kind = path.metadata()?.file_type();
     if kind.is_dir() {
-        return Err(Error::other("it is a folder, not a file"));
+        return Err(Error::other("it is a directory, not a file"));
     }
     if !kind.is_file() {
         return Err(Error::other("it is a pipe or device, not a file"));
     }
     File::open(path).map(drop).map_err(|error| match error.kind() {
-        ErrorKind::PermissionDenied => Error::other("this user cannot read it"),
+        ErrorKind::PermissionDenied => Error::other("the current user cannot read it"),
         _ => error,
     })
 }

@@ -13,6 +13,7 @@ use crate::ledger::Head;
 use crate::plan::{Allowed, Assessment, Foreign, Observed, Plan};
 use crate::problem::Problems;
 use crate::prune::{Wanted, removals};
+use crate::report::page::count;
 use crate::resource::{Change, Kind, Removal};
 
 /// The maximum number of resources listed in one sentence. The rest are counted.
@@ -82,9 +83,9 @@ pub(super) fn adopt(world: &mut World, paths: &[String]) -> Result<(), Failure> 
         if !found {
             return Err(Failure::new(
                 Reason::Usage,
-                format!("no step makes a file, link or data folder {path}, and no unit of ours reads it"),
+                format!("cannot adopt {path}: no step creates this file, link or data directory, and no managed unit reads it"),
             )
-            .hint("`hacluster plan` names what is in the way; --adopt all takes over all of it"));
+            .hint("`hacluster plan` lists the conflicting files; --adopt all adopts all of them"));
         }
     }
     Ok(())
@@ -96,10 +97,10 @@ pub(super) fn refuse<'a>(chosen: impl Iterator<Item = &'a Assessment>) -> Result
     if ways.is_empty() {
         return Ok(());
     }
-    let message = format!("{} of the files to write are there and are not hacluster's", ways.len());
+    let message = format!("refusing to overwrite {} that hacluster does not manage", count(ways.len(), "file"));
     let failure = Failure::new(Reason::Foreign, message);
     let failure = ways.iter().fold(failure, |failure, a| failure.hint(a.id.to_string()));
-    Err(failure.hint("nothing was changed; --adopt PATH takes one over, --adopt all takes over all"))
+    Err(failure.hint("nothing was changed; use --adopt PATH to adopt one file, or --adopt all to adopt all of them"))
 }
 
 /// Returns the unmanaged files that override a managed unit's configuration, each as the unit's
@@ -118,12 +119,12 @@ pub(super) fn others(world: &World, observed: &Observed) -> Vec<(usize, String, 
 
 /// Returns advice on removing or keeping an unmanaged file that overrides a unit.
 pub(super) fn way_out(path: &str) -> String {
-    format!("`apply --adopt {path}` removes it; a step `file` of your own keeps it")
+    format!("remove the file with `apply --adopt {path}`, or keep it by declaring it in a `file` step")
 }
 
 /// Explains that an existing unmanaged file or directory is adopted, or that it blocks the change.
 pub(super) fn takes_over(assessment: &Assessment, diff: Option<String>) -> String {
-    let kept = "its content is kept below /var/lib/hacluster/previous";
+    let kept = "saving a copy in /var/lib/hacluster/previous";
     let marked =
         |line: &&str| line.starts_with(['+', '-']) || (!line.starts_with(' ') && line.contains(" -> "));
     let lines = diff.map(|diff| diff.lines().filter(marked).count()).filter(|count| *count > 0);
@@ -135,16 +136,16 @@ pub(super) fn takes_over(assessment: &Assessment, diff: Option<String>) -> Strin
     let path = assessment.id.split_once(':').map_or("PATH", |(_, path)| path);
     if matches!(assessment.kind, Kind::Directory(_)) {
         return match assessment.foreign {
-            Foreign::TakenOver => "takes over the folder; what lies in it stays".to_owned(),
+            Foreign::TakenOver => "adopts the existing directory and keeps its contents".to_owned(),
             _ => format!(
-                "it holds data that is not hacluster's: name another folder, or `apply --adopt {path}`"
+                "contains data that hacluster does not manage; choose another directory, or run `apply --adopt {path}`"
             ),
         };
     }
     match assessment.foreign {
-        Foreign::TakenOver => format!("takes over what is there: {differs}, {kept}"),
+        Foreign::TakenOver => format!("adopts the existing file ({differs}), {kept}"),
         _ => format!(
-            "it is there and is not hacluster's: {differs}; `apply --adopt {path}` takes it over, {kept}"
+            "exists but is not managed by hacluster ({differs}); `apply --adopt {path}` overwrites it, {kept}"
         ),
     }
 }
@@ -159,7 +160,7 @@ pub(super) fn kept(plan: &Plan) -> Vec<String> {
         let more = labels.len().saturating_sub(NAMED);
         let named = labels[..labels.len() - more].join(", ");
         let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-        format!("{host} keeps {named}{more}, which nothing asks for any more: {why}")
+        format!("{host} keeps {named}{more} (no longer declared): {why}")
     };
     by_reason.into_iter().map(say).collect()
 }
@@ -168,7 +169,7 @@ pub(super) fn kept(plan: &Plan) -> Vec<String> {
 pub(super) fn other_clusters(own: &str, observed: &Observed) -> Vec<String> {
     let others = observed.heads().filter(|(_, ledger)| ledger.cluster != own);
     let say = |(host, ledger): (&str, &Head)| {
-        format!("{host} was set up as part of cluster {}: nothing is removed there", ledger.cluster)
+        format!("{host} was set up as part of cluster {}, so nothing is removed from it", ledger.cluster)
     };
     others.map(say).collect()
 }

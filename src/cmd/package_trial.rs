@@ -28,7 +28,7 @@ pub(super) fn against(host: &str, packages: &[&str], facts: &Facts) -> Vec<Strin
     if said.contains(UNREAD) {
         let first = said.lines().find_map(|line| line.strip_prefix("E: ")).unwrap_or_default();
         against
-            .push(format!("{host}: apt cannot read its sources: {first}. Correct that entry, or remove it"));
+            .push(format!("{host}: apt cannot read its sources: {first}. Correct or remove that entry"));
     }
     let unmet = below(said, UNMET);
     let names = |lines: &[&str]| -> BTreeSet<String> {
@@ -42,11 +42,11 @@ pub(super) fn against(host: &str, packages: &[&str], facts: &Facts) -> Vec<Strin
         let held = held.join(" ");
         let why = if lacks.is_empty() { String::new() } else { format!(" ({lacks})") };
         against.push(format!(
-            "{host}: {held} is held as it is, and must change{why}: `apt-mark unhold {held}` there lets it"
+            "{host}: apt must change held packages: {held}{why}; run `apt-mark unhold {held}` on that host"
         ));
     } else if said.contains("--fix-broken install") {
         against.push(format!(
-            "{host}: apt installs nothing while a package lacks another ({lacks}): `apt-get --fix-broken install` there mends it"
+            "{host}: apt cannot install packages because of unmet dependencies ({lacks}); run `apt-get --fix-broken install` on that host"
         ));
     }
     against
@@ -74,22 +74,22 @@ mod tests {
                     0 upgraded, 1 newly installed, 0 to remove and 0 not upgraded.\n1 not fully installed or removed.\n";
         assert_eq!(against(fine), "");
         let later = "Reading package lists...\nE: Unable to locate package etcd-server\n";
-        assert_eq!(against(later), "", "its source comes with a step");
+        assert_eq!(against(later), "", "a later step adds its repository");
         insta::assert_snapshot!(against(
             "held etcd-server\nThe following NEW packages will be installed:\n  etcd-server patroni\n\
              The following held packages will be changed:\n  etcd-server\n0 upgraded, 1 newly installed\n"
-        ), @"node1: etcd-server is held as it is, and must change: `apt-mark unhold etcd-server` there lets it");
+        ), @"node1: apt must change held packages: etcd-server; run `apt-mark unhold etcd-server` on that host");
         insta::assert_snapshot!(against(
             "held libpq5\nThe following packages have unmet dependencies:\n postgresql-17 : Depends: libpq5 (>= 17) but 15.8 is to be installed\n\
              E: Unable to correct problems, you have held broken packages.\n"
-        ), @"node1: libpq5 is held as it is, and must change (postgresql-17 : Depends: libpq5 (>= 17) but 15.8 is to be installed): `apt-mark unhold libpq5` there lets it");
+        ), @"node1: apt must change held packages: libpq5 (postgresql-17 : Depends: libpq5 (>= 17) but 15.8 is to be installed); run `apt-mark unhold libpq5` on that host");
         insta::assert_snapshot!(against(
             "E: Malformed entry 1 in list file /etc/apt/sources.list.d/bad.list (Component)\nE: The list of sources could not be read.\n"
-        ), @"node1: apt cannot read its sources: Malformed entry 1 in list file /etc/apt/sources.list.d/bad.list (Component). Correct that entry, or remove it");
+        ), @"node1: apt cannot read its sources: Malformed entry 1 in list file /etc/apt/sources.list.d/bad.list (Component). Correct or remove that entry");
         insta::assert_snapshot!(against(
             "You might want to run 'apt --fix-broken install' to correct these.\nThe following packages have unmet dependencies:\n \
              oddneeds : Depends: nosuchthing but it is not installable\n\
              E: Unmet dependencies. Try 'apt --fix-broken install' with no packages (or specify a solution).\n"
-        ), @"node1: apt installs nothing while a package lacks another (oddneeds : Depends: nosuchthing but it is not installable): `apt-get --fix-broken install` there mends it");
+        ), @"node1: apt cannot install packages because of unmet dependencies (oddneeds : Depends: nosuchthing but it is not installable); run `apt-get --fix-broken install` on that host");
     }
 }

@@ -18,8 +18,8 @@ pub(super) fn write(page: &str, path: &Path) -> Result<(), Failure> {
     let old = || plain_file::start(path, START.len() as u64);
     if path.symlink_metadata().is_ok() && !old().is_ok_and(|old| old.starts_with(START.as_bytes())) {
         let message =
-            format!("{} is there and is no page of hacluster: it was not written over", path.display());
-        return Err(Failure::new(Reason::Usage, message).hint("name another file with --html"));
+            format!("refusing to overwrite {}: it is not a hacluster report", path.display());
+        return Err(Failure::new(Reason::Usage, message).hint("choose another file with --html"));
     }
     saved::put(path, page)
         .map_err(|error| Failure::new(Reason::Internal, format!("cannot write {}: {error}", path.display())))

@@ -19,10 +19,10 @@ pub(super) fn unused(inventory: &Inventory, resources: &[Resource]) -> Vec<Probl
     let problem = |name: &String| {
         let path = format!("packages.versions.{name}");
         let place = inventory.name_of(&path, name)?;
-        let message = format!("`{path}` is the version of nothing: no step installs {name:?}");
+        let message = format!("`{path}` has no effect: no step installs {name:?}");
         let help = match nearest(name, known.iter().map(String::as_str)) {
             Some(near) => format!("did you mean {near:?}?"),
-            None => format!("installed are: {}", known.iter().cloned().collect::<Vec<_>>().join(", ")),
+            None => format!("the playbooks install these packages: {}", known.iter().cloned().collect::<Vec<_>>().join(", ")),
         };
         Some(Problem::error(&place.source, "HAC-E043", place.span, message).help(help))
     };
@@ -42,8 +42,8 @@ pub(super) fn unpinned(inventory: &Inventory, resources: &[Resource]) -> Vec<Pro
         let place = inventory.written(&path).unwrap_or_else(|| Place::clone(&resource.place));
         let mut there: Vec<&str> = download.files.iter().map(|file| &*file.version).collect();
         there.dedup();
-        let message = format!("hosts cannot fetch {asked}: \"{}\" has no pinned file for it", resource.step);
-        let help = format!("write one of {}, or add its SHA-256 to the playbook", there.join(", "));
+        let message = format!("cannot download version {asked}: step \"{}\" has no pinned checksum for it", resource.step);
+        let help = format!("use one of {}, or add this version's SHA-256 to the playbook", there.join(", "));
         Some(Problem::error(&place.source, "HAC-E099", place.span, message).help(help))
     };
     resources.iter().filter_map(problem).collect()
@@ -69,7 +69,7 @@ mod tests {
         let (inventory, resources) =
             read("postgresql-17 = \"17.6-0+deb13u1\"\n\"etcd-sever\" = \"3.5.16-4\"\n");
         let [slip] = &unused(&inventory, &resources)[..] else { panic!("not one problem") };
-        insta::assert_snapshot!(slip, @r#"cluster.toml:121:2: error[HAC-E043]: `packages.versions.etcd-sever` is the version of nothing: no step installs "etcd-sever""#);
+        insta::assert_snapshot!(slip, @r#"cluster.toml:121:2: error[HAC-E043]: `packages.versions.etcd-sever` has no effect: no step installs "etcd-sever""#);
         assert_eq!(slip.help.as_deref(), Some("did you mean \"etcd-server\"?"));
         let pinned = |r: &&Resource| matches!(&r.kind, Kind::Package(p) if p.version.as_deref() == Some("17.6-0+deb13u1"));
         let found: Vec<&str> = resources.iter().filter(pinned).map(|r| r.id.as_str()).collect();

@@ -20,7 +20,7 @@ pub(super) fn away(world: &World, hosts: &mut BTreeMap<String, Unreachable>) {
             away.why = format!("{}\n{line}", away.why);
         }
         if away.kind == UnreachableKind::Silent && is_made(world, host) {
-            away.why.push_str("\nTrueNAS runs this machine: `hacluster apply` makes it, or starts it again");
+            away.why.push_str("\nthis node runs on TrueNAS; run `hacluster apply` to create or start it");
         }
     }
 }
@@ -96,7 +96,7 @@ pub(super) fn failed(world: &World, summary: &mut Summary) {
             .collect();
         places.dedup();
         places.truncate(NAMED);
-        places.insert(0, format!("{}, the step", line_of(step)));
+        places.insert(0, format!("{}: the step is defined here", line_of(step)));
         *why = format!("{}\n{}", why.trim_end(), places.join("\n"));
     }
 }

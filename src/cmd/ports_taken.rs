@@ -59,16 +59,16 @@ pub(super) fn taken(world: &World, host: &Host, starts: &BTreeSet<&str>, facts: 
     let strangers: Vec<Listener<'_>> = said.lines().filter_map(Listener::read).filter(strange).collect();
     let sentence = |port: &Port| {
         let who = strangers.iter().find(|listener| listener.port == port.number)?;
-        let unit = if who.unit.is_empty() { String::new() } else { format!(" of {}", who.unit) };
+        let unit = if who.unit.is_empty() { String::new() } else { format!(", {}", who.unit) };
         let stop = if who.unit.is_empty() {
-            "end it there".to_owned()
+            "stop that process".to_owned()
         } else {
-            format!("`systemctl disable --now {}` there stops it", who.unit)
+            format!("run `systemctl disable --now {}` on that host", who.unit)
         };
-        let other = if port.settable { format!(", or write another {}", port.path) } else { String::new() };
+        let other = if port.settable { format!(", or change {}", port.path) } else { String::new() };
         Some(format!(
-            "{}: {} needs port {}, and {}{unit} has it (process {}): {stop}{other}",
-            host.name, port.service, port.number, who.name, who.pid
+            "{}: port {} for {} is in use by {} (PID {}{unit}); {stop}{other}",
+            host.name, port.number, port.service, who.name, who.pid
         ))
     };
     needed(world, host, starts).iter().filter_map(sentence).collect()
@@ -113,8 +113,8 @@ mod tests {
             taken(&world, &world.hosts[0], &starts.iter().copied().collect(), &facts).join("\n")
         };
         insta::assert_snapshot!(taken(&["patroni", "etcd", "dns"]), @"
-        node1: etcd's clients needs port 2479, and etcd has it (process 77): end it there, or write another etcd.client_port
-        node1: PostgreSQL needs port 5432, and postgres of postgresql@17-main.service has it (process 812): `systemctl disable --now postgresql@17-main.service` there stops it, or write another postgres.port
+        node1: port 2479 for etcd's clients is in use by etcd (PID 77); stop that process, or change etcd.client_port
+        node1: port 5432 for PostgreSQL is in use by postgres (PID 812, postgresql@17-main.service); run `systemctl disable --now postgresql@17-main.service` on that host, or change postgres.port
         ");
         assert_eq!(taken(&["base"]), "", "we are logged in through port 22");
     }

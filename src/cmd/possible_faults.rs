@@ -53,9 +53,9 @@ pub(super) fn hit<'w>(world: &'w World, leader: &'w Host, fault: Fault) -> Vec<&
 /// Returns what the cluster is missing if `fault` has no targets.
 pub(super) fn lacks(fault: Fault) -> &'static str {
     match fault {
-        Fault::CorruptBackup => "backups on one of its machines",
+        Fault::CorruptBackup => "backup repository on any of its nodes",
         Fault::RestorePitr => "backups",
-        Fault::WipeStandby => "standby",
+        Fault::WipeStandby => "replica",
         _ => "NAS",
     }
 }

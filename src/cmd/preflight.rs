@@ -99,17 +99,17 @@ fn cramped(host: &str, disk: &Disk, room: u64) -> Option<String> {
     let Disk { path, mount, free_mib, free_inodes, read_only, .. } = disk;
     if *read_only {
         return Some(format!(
-            "{host}: {path} cannot be written, {mount} is mounted read-only (`dmesg` on the host says why)"
+            "{host}: cannot write to {path} because {mount} is mounted read-only (check `dmesg` on the host)"
         ));
     }
     if *free_mib < room {
         return Some(format!(
-            "{host}: {path} has {free_mib} MiB free, and {room} are needed (`df -h {path}`)"
+            "{host}: {path} has {free_mib} MiB free, but {room} MiB are required (`df -h {path}`)"
         ));
     }
     free_inodes.filter(|free| *free < ROOM_INODES).map(|free| {
         format!(
-            "{host}: {path} has room for {free} more files, and {ROOM_INODES} are needed (`df -i {path}`)"
+            "{host}: {path} has {free} free inodes, but {ROOM_INODES} are required (`df -i {path}`)"
         )
     })
 }
@@ -119,8 +119,8 @@ fn clock(host: &str, identity: &Identity, now: u64) -> Option<String> {
     let way = if identity.time < now { "behind" } else { "ahead of" };
     (identity.time > 0 && apart > CLOCK_SECONDS).then(|| {
         format!(
-            "{host}: its clock is {apart} s {way} this machine's, so certificates would not be valid; \
-             set the one that is wrong (`date -s @SECONDS`), chrony keeps it later"
+            "{host}: the clock is {apart} s {way} the local clock, so certificates would be invalid; \
+             correct the wrong clock with `date -s @SECONDS` (chrony keeps it in sync afterwards)"
         )
     })
 }
@@ -136,8 +136,8 @@ fn spread(observed: &Observed, touched: &Touched<'_>) -> Option<String> {
     let apart = time(last) - time(first);
     (apart > CLOCK_SECONDS).then(|| {
         format!(
-            "{last}: its clock is {apart} s ahead of that of {first}; \
-             set the one that is wrong (`date -s @SECONDS`), chrony keeps it later"
+            "{last}: the clock is {apart} s ahead of the clock on {first}; \
+             correct the wrong clock with `date -s @SECONDS` (chrony keeps it in sync afterwards)"
         )
     })
 }
@@ -153,7 +153,7 @@ fn twins(observed: &Observed) -> Vec<String> {
     let say = |(id, hosts): (&str, BTreeSet<&str>)| {
         let hosts: Vec<&str> = hosts.into_iter().collect();
         format!(
-            "{} have one machine-id ({id}): are they one machine, or clones? On a clone: \
+            "{} have the same machine-id ({id}), so they are either one machine or clones. On a clone, run \
              `rm /etc/machine-id; systemd-machine-id-setup`, then reboot",
             hosts.join(" and ")
         )
@@ -201,13 +201,13 @@ mod tests {
         observed.view.services.etcd.alarms.insert("NOSPACE".to_owned());
         let touched = ["a", "b", "c", "d", "e", "f", "g"].map(|host| (host, host == "a")).into();
         insta::assert_snapshot!(against(&observed, &touched).join("\n"), @r"
-        a and g have one machine-id (id of a): are they one machine, or clones? On a clone: `rm /etc/machine-id; systemd-machine-id-setup`, then reboot
+        a and g have the same machine-id (id of a), so they are either one machine or clones. On a clone, run `rm /etc/machine-id; systemd-machine-id-setup`, then reboot
         etcd takes no writes, its alarm is NOSPACE: make room with `etcdctl compact REVISION` and `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (CORRUPT: remove that member, and `hacluster apply` joins it anew)
-        a: /var/lib has 80 MiB free, and 1024 are needed (`df -h /var/lib`)
-        b: /var/lib has 63 MiB free, and 64 are needed (`df -h /var/lib`)
-        c: /var/lib has room for 10 more files, and 1000 are needed (`df -i /var/lib`)
-        d: /var/lib cannot be written, /var is mounted read-only (`dmesg` on the host says why)
-        e: its clock is 301 s behind this machine's, so certificates would not be valid; set the one that is wrong (`date -s @SECONDS`), chrony keeps it later
+        a: /var/lib has 80 MiB free, but 1024 MiB are required (`df -h /var/lib`)
+        b: /var/lib has 63 MiB free, but 64 MiB are required (`df -h /var/lib`)
+        c: /var/lib has 10 free inodes, but 1000 are required (`df -i /var/lib`)
+        d: cannot write to /var/lib because /var is mounted read-only (check `dmesg` on the host)
+        e: the clock is 301 s behind the local clock, so certificates would be invalid; correct the wrong clock with `date -s @SECONDS` (chrony keeps it in sync afterwards)
         ");
     }
 
@@ -239,7 +239,7 @@ mod tests {
             against(&observed, &["a", "b", "c"].map(|host| (host, false)).into())
         };
         assert_eq!(at(150), Vec::<String>::new());
-        insta::assert_snapshot!(at(151).join("\n"), @"b: its clock is 301 s ahead of that of a; set the one that is wrong (`date -s @SECONDS`), chrony keeps it later");
-        assert_eq!(at(301).len(), 1, "of the one that is told nothing else is");
+        insta::assert_snapshot!(at(151).join("\n"), @"b: the clock is 301 s ahead of the clock on a; correct the wrong clock with `date -s @SECONDS` (chrony keeps it in sync afterwards)");
+        assert_eq!(at(301).len(), 1, "a host is reported only once");
     }
 }

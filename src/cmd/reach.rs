@@ -223,9 +223,9 @@ pub(super) fn one_cluster(observed: &Observed) -> Result<(), Failure> {
     if divided.is_empty() {
         return Ok(());
     }
-    let failure = Failure::new(Reason::Divided, "the hosts are not one cluster: nothing is done to them");
+    let failure = Failure::new(Reason::Divided, "split brain: the hosts do not form a single cluster; nothing was changed");
     let failure = divided.into_iter().fold(failure, Failure::hint);
-    Err(failure.hint("stop what must not be there, by hand and with a copy of its data; then run this again"))
+    Err(failure.hint("copy the data of the members that do not belong, stop them manually, then run this command again"))
 }
 
 #[cfg(test)]

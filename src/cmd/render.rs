@@ -31,7 +31,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RenderArgs) -> Result<Exit,
     match (&args.probe, &args.template, &args.host) {
         (Some(host), _, _) => probe(ui, &world, host),
         (None, Some(template), Some(host)) => template_for(ui, &world, &Wanted { template, host }),
-        _ => Err(Failure::new(Reason::Usage, "name a template and a host".to_owned())),
+        _ => Err(Failure::new(Reason::Usage, "specify a template and a host".to_owned())),
     }
 }
 
@@ -65,7 +65,7 @@ fn template_for(ui: &Ui, world: &World, args: &Wanted<'_>) -> Result<Exit, Failu
     if found.is_empty() {
         return Err(Failure::new(
             Reason::Usage,
-            format!("{} holds nothing, so nothing is rendered for it", args.host),
+            format!("cannot render a template for {}: the host has no resources", args.host),
         ));
     }
     let named = found.len() > 1;
@@ -117,11 +117,11 @@ fn failure(error: RenderError) -> Failure {
 }
 
 fn unknown(world: &World, name: &str) -> Failure {
-    let failure = Failure::new(Reason::Usage, format!("there is no template {name}"));
+    let failure = Failure::new(Reason::Usage, format!("unknown template {name}"));
     let near = |known: &&str| strsim::jaro_winkler(known, name) > 0.8;
     let mut near: Vec<&str> = world.renderer.names().filter(near).collect();
     if near.is_empty() {
         near = world.renderer.names().collect();
     }
-    failure.hint(format!("there are {}", near.join(", ")))
+    failure.hint(format!("available templates include {}", near.join(", ")))
 }

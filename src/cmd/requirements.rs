@@ -43,7 +43,7 @@ pub(super) fn other_major<'a>(
     let has = served.or_else(|| if taken_over { None } else { before() })?;
     let place = world.inventory.place_of("postgres.version").map(|place| line_of(&place)).unwrap_or_default();
     Some(format!(
-        "the data is of PostgreSQL {has}, and version = {wanted} is asked for ({place}): `hacluster upgrade` takes it over"
+        "the data is from PostgreSQL {has}, but the inventory has version = {wanted} ({place}); run `hacluster upgrade` to upgrade it"
     ))
 }
 
@@ -62,13 +62,13 @@ pub(super) fn interfaces<'a>(
             return None;
         }
         let way = identity.interface_of(&host.address.to_string()).map_or_else(
-            || "leave `interface` out".to_owned(),
-            |own| format!("{} is on {own}: write interface = \"{own}\", or leave it out", host.address),
+            || "remove the `interface` setting".to_owned(),
+            |own| format!("{} is on {own}, so set interface = \"{own}\" or remove the setting", host.address),
         );
         let places = [format!("{}.interface", host.path), "network.interface".to_owned()];
         let place = places.iter().find_map(|path| world.inventory.written(path));
         let place = place.map(|place| format!(" ({})", line_of(&place))).unwrap_or_default();
-        Some(format!("{}: there is no interface {named}{place}; {way}", host.name))
+        Some(format!("{}: network interface {named} does not exist{place}; {way}", host.name))
     };
     world.hosts.iter().filter(|host| touched.contains(host.name.as_str())).filter_map(lacks).collect()
 }
@@ -83,10 +83,10 @@ fn watchdogs(world: &World, observed: &Observed) -> Option<Problem> {
     let names: Vec<&str> = members.map(|host| host.name.as_str()).collect();
     let place = world.inventory.place_of("postgres.watchdog").filter(|_| !names.is_empty())?;
     let message = format!(
-        "`postgres.watchdog` is \"required\", and there is no /dev/watchdog on {}: Patroni would never lead there",
+        "`postgres.watchdog` is \"required\", but /dev/watchdog is missing on {}; Patroni never promotes a node without it",
         names.join(", ")
     );
-    let help = "load a watchdog module there (softdog), or write watchdog = \"automatic\"";
+    let help = "load a watchdog kernel module such as softdog, or set watchdog = \"automatic\"";
     Some(Problem::error(&place.source, "HAC-E052", place.span, message).help(help))
 }
 
@@ -123,7 +123,7 @@ mod tests {
             other_major(&world, &observed, plan.changes())
         };
         let why = refused(Some(15), "15", false).unwrap();
-        assert!(why.starts_with("the data is of PostgreSQL 15, and version = 17 is asked for ("), "{why}");
+        assert!(why.starts_with("the data is from PostgreSQL 15, but the inventory has version = 17 ("), "{why}");
         assert!(refused(None, "15", false).is_some(), "all servers are stopped");
         assert_eq!(refused(None, "15", true), None, "`upgrade` took it over");
         assert_eq!(refused(Some(17), "17", true), None);
@@ -145,7 +145,7 @@ mod tests {
             let said = interfaces(&world, &observed, plan.changes()).join("\n");
             said.replace(&format!("{}/", dir.path().display()), "")
         };
-        insta::assert_snapshot!(refused("bond0.15"), @r#"node1: there is no interface bond9 (cluster.toml:8); 192.168.15.101 is on bond0.15: write interface = "bond0.15", or leave it out"#);
+        insta::assert_snapshot!(refused("bond0.15"), @r#"node1: network interface bond9 does not exist (cluster.toml:8); 192.168.15.101 is on bond0.15, so set interface = "bond0.15" or remove the setting"#);
         assert_eq!(refused("bond9"), "");
     }
 
@@ -168,8 +168,8 @@ mod tests {
         let said = problem.to_string().replace(&place, "");
         assert_eq!(
             said,
-            "cluster.toml:44:12: error[HAC-E052]: `postgres.watchdog` is \"required\", and there is no /dev/watchdog on \
-             node2, nas: Patroni would never lead there"
+            "cluster.toml:44:12: error[HAC-E052]: `postgres.watchdog` is \"required\", but /dev/watchdog is missing on \
+             node2, nas; Patroni never promotes a node without it"
         );
         let all = Observed::new([host("node1", true)].into(), BTreeMap::new(), 1);
         assert_eq!(unmet(&world, &all), []);

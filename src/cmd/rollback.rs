@@ -29,7 +29,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> R
         replace(&saved, current).map_err(|error| {
             Failure::new(Reason::Internal, format!("cannot write {}: {error}", saved.display()))
         })?;
-        node::write(&inventory, file, &target.text, "any more")?;
+        node::write(&inventory, file, &target.text, "after the rollback")?;
         ui.done(&format!("Restored {shown}. Its previous content is in {}.\n\n", saved.display()))?;
     }
     apply::run(ui, globals, &ApplyArgs { auto_approve: yes, ..ApplyArgs::default() })
@@ -51,7 +51,7 @@ fn before_last_change(past: &[Past]) -> Result<&Past, Failure> {
     let took_effect = |past: &&Past| past.changed > 0 || past.failed.is_empty();
     let found = earlier.iter().filter(took_effect).rfind(|past| !has_same_settings(&past.text, &last.text));
     found.ok_or_else(|| {
-        not_found("nothing to roll back: no earlier run on this machine applied other settings".to_owned())
+        not_found("nothing to roll back: no earlier run on this machine applied different settings".to_owned())
             .hint(format!("to discard edits that were not applied, run `hacluster rollback {}`", last.run))
     })
 }

@@ -28,8 +28,8 @@ pub(super) fn write(world: &World, reading: &Reading, allowed: Allowed, path: &P
     let salt = HEXLOWER.encode(&rand::random::<[u8; 16]>());
     let saved = Saved::new(reading.chosen(), allowed, basis, salt, made);
     if path.symlink_metadata().is_ok() && read(path).is_err() {
-        let message = format!("{} is there and is no saved plan: it was not written over", path.display());
-        return Err(Failure::new(Reason::Usage, message).hint("name another file with --out"));
+        let message = format!("refusing to overwrite {}: it is not a saved plan", path.display());
+        return Err(Failure::new(Reason::Usage, message).hint("choose another file with --out"));
     }
     put(path, &saved.text())
         .map_err(|error| Failure::new(Reason::Internal, format!("cannot write {}: {error}", path.display())))
@@ -50,7 +50,7 @@ pub(super) fn read(path: &Path) -> Result<Saved, Failure> {
     let text = plain_file::text(path, LARGEST).map_err(|error| error.to_string());
     text.and_then(|text| Saved::read(plain_file::without_bom(&text))).map_err(|why| {
         let failure = Failure::new(Reason::Usage, format!("{}: {why}", path.display()));
-        failure.hint("make one with `hacluster plan --out FILE`")
+        failure.hint("create a plan with `hacluster plan --out FILE`")
     })
 }
 
@@ -82,17 +82,17 @@ pub(super) fn fresh(world: &World, saved: &Saved, reading: &Reading) -> Result<(
     let more = moved.len().saturating_sub(NAMED);
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
     moved.truncate(NAMED);
-    Err(refused(&format!("what it would change is otherwise by now: {}{more}", moved.join(", "))))
+    Err(refused(&format!("these resources have changed since it was saved: {}{more}", moved.join(", "))))
 }
 
 fn refused(why: &str) -> Failure {
-    let failure = Failure::new(Reason::Stale, format!("the saved plan is stale, nothing was done: {why}"));
-    failure.hint("make a new one with `hacluster plan --out FILE` and read it")
+    let failure = Failure::new(Reason::Stale, format!("the saved plan is stale, so nothing was changed: {why}"));
+    failure.hint("create a new plan with `hacluster plan --out FILE` and review it")
 }
 
 fn no_secrets() -> Failure {
-    Failure::new(Reason::Secrets, "a plan is bound to the cluster's secrets, and there are none here")
-        .hint("copy the secrets file from where the plan was made")
+    Failure::new(Reason::Secrets, "a saved plan requires the cluster's secrets file, which is missing")
+        .hint("copy the secrets file from the machine on which the plan was created")
 }
 
 fn basis<'a>(world: &'a World, parts: &'a Parts) -> Result<Basis<'a>, Failure> {

@@ -39,7 +39,7 @@ impl<'w> Scenario<'w> {
         let leader = ready(&members, observed)?;
         let hit = possible_faults::hit(world, leader, fault);
         if hit.is_empty() {
-            let message = format!("this cluster has no {}", possible_faults::lacks(fault));
+            let message = format!("cannot run this drill: the cluster has no {}", possible_faults::lacks(fault));
             return Err(Failure::new(Reason::Usage, message));
         }
         let worst = losses::worst(&world.inventory);
@@ -67,37 +67,37 @@ impl<'w> Scenario<'w> {
         let (names, lasts) = (self.names().join(", "), self.lasts);
         let what = match self.fault {
             Fault::KillLeader | Fault::KillTwo | Fault::PowerCut => {
-                "will restart at once, as after a power cut. All that runs there stops".to_owned()
+                "will reboot immediately, as after a power cut, which stops all services there".to_owned()
             }
-            Fault::IsolateLeader | Fault::IsolateNas => format!("will hear nobody but you for {lasts} s"),
+            Fault::IsolateLeader | Fault::IsolateNas => format!("will be cut off from the network, except for SSH, for {lasts} s"),
             Fault::IsolateInTurn => {
                 format!(
-                    "will hear nobody but you, one after another, every {TURN} s. After {} s all do again",
+                    "will be cut off from the network, except for SSH, one every {TURN} s. All are reconnected after {} s",
                     self.until(0)
                 )
             }
-            Fault::PauseLeader => format!("will have a PostgreSQL that stands still for {lasts} s"),
-            Fault::PauseEtcd => format!("will have an etcd that stands still for {lasts} s"),
+            Fault::PauseLeader => format!("will have Patroni and PostgreSQL frozen for {lasts} s"),
+            Fault::PauseEtcd => format!("will have etcd frozen for {lasts} s"),
             Fault::WipeStandby => {
-                "will lose its copy of the data, and take a new one from the leader".to_owned()
+                "will have its data directory wiped and cloned again from the primary".to_owned()
             }
             Fault::FillDisk => {
                 format!(
-                    "will have no room where its data is for {lasts} s. All that writes to that disk fails"
+                    "will have its data disk filled for {lasts} s. All writes to that disk will fail"
                 )
             }
-            Fault::CutInternet => format!("will reach your own networks only for {lasts} s"),
+            Fault::CutInternet => format!("will lose internet access for {lasts} s. Your own networks stay reachable"),
             Fault::CorruptBackup => {
-                "will read all backups back, as if a file of the newest were spoiled. Nothing is changed"
+                "will verify all backups, with simulated corruption in the newest one. No backup is changed"
                     .to_owned()
             }
             Fault::RestorePitr => {
-                "will get the data of now from the backups, beside its own, and remove it again".to_owned()
+                "will restore the current data from the backups into a temporary instance, then remove that instance".to_owned()
             }
         };
         let then = self.expected.map_or_else(
-            || "Nobody can write until machines are back".to_owned(),
-            |most| format!("Nobody may be able to write for up to {most} s"),
+            || "Writes will be unavailable until the nodes are back".to_owned(),
+            |most| format!("Writes may be unavailable for up to {most} s"),
         );
         format!("{names} {what}.\n{then}.\n")
     }
@@ -163,18 +163,18 @@ fn survived(world: &World, leader: &Host, hit: &[&Host]) -> bool {
 /// Returns the primary, or an error unless all members are healthy.
 fn ready<'w>(members: &[&'w Host], observed: &Observed) -> Result<&'w Host, Failure> {
     let ill = |why: String| {
-        let failure = Failure::new(Reason::Unsafe, format!("{why}: nothing was done"));
-        failure.hint("a drill begins with a cluster that is well; `hacluster status` shows it")
+        let failure = Failure::new(Reason::Unsafe, format!("cannot start the drill: {why}; nothing was changed"));
+        failure.hint("a drill requires a healthy cluster; check `hacluster status`")
     };
     let (group, view) = (GroupId::PATRONI, &observed.view);
     let leader = group.leader_host(view);
     let leader = members.iter().copied().find(|host| Some(&host.name) == leader.as_ref());
-    let leader = leader.ok_or_else(|| ill("nobody leads PostgreSQL now".to_owned()))?;
+    let leader = leader.ok_or_else(|| ill("PostgreSQL has no primary".to_owned()))?;
     if let Some(refusal) = group.refuses(&leader.name, None, view) {
         return Err(ill(refusal.says));
     }
     match members.iter().find(|host| !group.member_healthy(&host.name, None, view)) {
-        Some(host) => Err(ill(format!("PostgreSQL on {} is not well", host.name))),
+        Some(host) => Err(ill(format!("PostgreSQL on {} is unhealthy", host.name))),
         None => Ok(leader),
     }
 }
@@ -242,7 +242,7 @@ mod tests {
     fn only_a_cluster_that_is_well_is_hurt() {
         let world = world(LAB);
         let refused = Scenario::new(&world, &observed(&world, &["node3"]), Fault::KillLeader).unwrap_err();
-        assert_eq!(refused.message, "PostgreSQL on node3 is not well: nothing was done");
+        assert_eq!(refused.message, "cannot start the drill: PostgreSQL on node3 is unhealthy; nothing was changed");
         let refused = Scenario::new(&world, &observed(&world, &["node2"]), Fault::KillLeader).unwrap_err();
         assert_eq!(refused.reason, Reason::Unsafe);
     }

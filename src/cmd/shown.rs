@@ -18,7 +18,7 @@ fn masked(field: &Field, known: &dyn Fn(&str) -> String) -> Field {
         let shown = hide(line);
         let differs = shown != line && !field.to.lines().any(|other| other == line);
         let alike = differs && to.lines().any(|other| other == shown);
-        if alike { format!("{shown} (another one)") } else { shown }
+        if alike { format!("{shown} (different value)") } else { shown }
     };
     let from = field.from.lines().map(line).collect::<Vec<_>>().join("\n");
     Field { name: veil(&known(&field.name)), from, to }
@@ -40,7 +40,7 @@ mod tests {
         assert_eq!(shown(rule, "", "in force"), "host all all ldap ldapbindpasswd=(hidden)||in force");
         assert_eq!(
             shown("in force", "a 1\nradiussecrets=x1", "a 1\nradiussecrets=x2"),
-            "in force|a 1\nradiussecrets=(hidden) (another one)|a 1\nradiussecrets=(hidden)"
+            "in force|a 1\nradiussecrets=(hidden) (different value)|a 1\nradiussecrets=(hidden)"
         );
         assert_eq!(shown("archive_command", "", "put known"), "archive_command||put (a.name)");
         assert_eq!(shown("a.auth_token", "x1", ""), "a.auth_token|(hidden)|");

@@ -26,14 +26,14 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Fa
     let key = key.map(|key| reach::local(&world, key).to_string_lossy().into_owned());
     // `exec` replaces this process, so that ssh has full control of the terminal.
     let error = Command::new("ssh").args(way(&target, key.as_deref())).args(&args.command).exec();
-    Err(Failure::new(Reason::Usage, format!("ssh did not start: {error}")).hint("install openssh-client"))
+    Err(Failure::new(Reason::Usage, format!("cannot run ssh: {error}")).hint("install openssh-client"))
 }
 
 fn leader(ui: &Ui, world: &World) -> Result<String, Failure> {
     let (_, observed) = block_on(reach::everyone(ui, world, &status::group_needs(world)))??;
     let none = || {
-        Failure::new(Reason::Unsafe, "nobody leads PostgreSQL now")
-            .hint("`hacluster status` shows the members")
+        Failure::new(Reason::Unsafe, "PostgreSQL has no primary")
+            .hint("check the members with `hacluster status`")
     };
     GroupId::PATRONI.leader_host(&observed.view).ok_or_else(none)
 }
