@@ -1,8 +1,13 @@
-//! Owns the cases that are data: one runner for resources, facts and groups,
-//! and the shell behind them. Must not know any single case.
+//! Data-driven tests, and tests of the shell code that runs on hosts.
 //!
-//! A case is a TOML file whose last table, `[expect]`, is what must come out.
-//! `HACLUSTER_CASES=update cargo test --test integration cases` writes it anew.
+//! A case is a TOML file in `tests/cases/SUITE/CATEGORY/`. Its last table, `[expect]`, holds the
+//! expected result, and everything before it is the input. Each suite has a module whose
+//! `render_result` function turns a [`Case`] into the text of that table, and `run_suite` compares
+//! the two texts. `HACLUSTER_CASES=update cargo test --test integration cases` rewrites the
+//! expected results.
+//!
+//! Most other modules run the probe or the shell prelude on this machine, in a temporary directory,
+//! with stubs for programs such as `apt-get` and `systemctl`.
 
 #![expect(clippy::unwrap_used, reason = "a case that cannot be read ends its test")]
 
@@ -43,14 +48,15 @@ use std::path::{Path, PathBuf};
 use hacluster::resource::Kind;
 use similar::TextDiff;
 
-/// Seconds since 1970 for every case: 2026-09-21.
+/// The current time in every case, as a Unix timestamp (2026-09-21).
 const NOW: u64 = 1_790_000_000;
 
 fn root(suite: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases").join(suite)
 }
 
-/// One case: its folder (a kind, a section, a group) and its text.
+/// One case file. Its category is the name of its directory, such as a resource kind, a probe
+/// section or a group.
 struct Case {
     folder: String,
     path: PathBuf,
@@ -58,7 +64,7 @@ struct Case {
 }
 
 impl Case {
-    /// Everything before `[expect]`.
+    /// Parses the input of the case, which is everything before `[expect]`.
     fn given<T: serde::de::DeserializeOwned>(&self) -> T {
         toml::from_str(self.split().0).unwrap_or_else(|e| panic!("{}: {e}", self.path.display()))
     }
@@ -87,7 +93,8 @@ fn sorted(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// The runner: what `actual` makes of each case must be what the case expects.
+/// Checks that `actual` renders the expected result for every case of a suite, and that each listed
+/// category has its minimum number of cases.
 fn run(suite: &str, least: &[(&str, usize)], actual: fn(&Case) -> String) {
     let cases = all(suite);
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
@@ -115,7 +122,7 @@ fn run(suite: &str, least: &[(&str, usize)], actual: fn(&Case) -> String) {
     assert!(wrong.is_empty(), "{} of {} cases:\n\n{}", wrong.len(), cases.len(), wrong.join("\n"));
 }
 
-/// A TOML string on one line.
+/// Formats text as a TOML string, preferring a quoting style that needs no escapes.
 fn line(text: &str) -> String {
     let simple = |quote: char| !text.contains(quote) && !text.contains('\n');
     if simple('"') && simple('\\') {

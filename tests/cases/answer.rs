@@ -1,5 +1,4 @@
-//! Owns the making of a probe's answer from a case's sections, so that a case
-//! goes through `facts::parse`. Must not know what the facts are used for.
+//! Builds a probe response from the sections of a case, so that cases exercise `facts::parse`.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -11,12 +10,14 @@ use toml::{Table, Value};
 
 pub(crate) const NONCE: &str = "b7c1e0";
 
-/// A host that says nothing unusual of itself.
+/// The `identity` section of an ordinary host, used if a case has none.
 const IDENTITY: &str = "os=debian\nos_version=13\narch=x86_64\ncpus=2\nhostname=node1\nsystemd=yes";
 
-/// The answer a host would have sent. A section is its text, or `{ text, status }`;
-/// one that is not in the case was never answered. `cut = "NAME"` ends the
-/// answer within that section.
+/// Returns the probe response that a host with these sections would send.
+///
+/// A section is given as its text or as `{ text, status }`. A section that the case omits is
+/// missing from the response, except for `identity`, `debts` and `ledger`, which have defaults.
+/// `cut = "NAME"` truncates the response within that section.
 pub(crate) fn answer(sections: &Table, needs: &Needs) -> String {
     let mut out = String::new();
     let default =
@@ -45,7 +46,7 @@ fn frame(out: &mut String, name: &str, value: &Value, needs: &Needs) {
         "entries" => Some(&needs.entries),
         _ => None,
     };
-    // Of the only server that is asked.
+    // A bare `postgres` section belongs to the only server that is queried.
     let port = needs.services.postgres.keys().next().filter(|_| name == "postgres");
     let name = &port.map_or_else(|| name.to_owned(), |port| format!("postgres:{port}"));
     let (body, status) = match keys {
@@ -55,11 +56,11 @@ fn frame(out: &mut String, name: &str, value: &Value, needs: &Needs) {
     let _ = write!(out, "{NONCE} begin {name}\n{body}\n{NONCE} end {name} {status}\n");
 }
 
-/// Items by key; one that the case leaves out is not there (66).
+/// Renders one item for each key. An item that the case omits gets status 66, which means absent.
 fn items(keys: &BTreeSet<String>, value: &Value) -> String {
     let mut body = String::new();
     for (index, key) in keys.iter().enumerate() {
-        // One text is the answer to all: a question may be a whole script.
+        // A single string answers every key, because a key can be a whole script.
         let answer = if value.is_str() { Some(value) } else { value.get(key) };
         let (text, status) = answer.map_or((String::new(), 66), text_status);
         let _ = write!(body, "{NONCE} item {index}\n{text}\n{NONCE} done {status}\n");
@@ -78,7 +79,8 @@ fn text_status(value: &Value) -> (String, i64) {
     }
 }
 
-/// Facts from a case's sections. REST sections say by their name what was asked.
+/// Parses the sections of a case into facts. Sections for etcd, K3s and Patroni implicitly add the
+/// matching query to `needs`.
 pub(super) fn facts(sections: &Table, needs: &Needs) -> Result<Facts, ParseError> {
     let mut needs = needs.clone();
     for name in sections.keys() {

@@ -1,13 +1,12 @@
-//! Owns the trial of etcd's shell functions against a `curl` that answers from
-//! a list, with texts as Debian 13's etcd 3.5.16 sent them.
-//! Must not know resource kinds.
+//! Tests of the shell functions for the etcd and Patroni APIs, against a `curl` stub that replays a
+//! list of responses. The etcd responses come from etcd 3.5.16 on Debian 13.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// Takes the next answer, and keeps its own arguments and input.
+/// A `curl` stub that prints the next response and records its arguments and input.
 const CURL: &str = r#"#!/bin/sh
 cd "${0%/*}" || exit 1
 printf '%s\n' "$*" >>arguments
@@ -90,7 +89,7 @@ fn what_is_there_already_is_fine_and_other_errors_are_not() {
     assert!(String::from_utf8_lossy(&failed.stderr).contains("permission denied"));
 }
 
-/// A learner that lags is refused with words that begin like those for a voter.
+/// The error for a lagging learner starts with the same text as the error for a voting member.
 #[test]
 fn a_learner_is_promoted_once_it_has_caught_up() {
     let folder = tempfile::tempdir().unwrap();
@@ -108,7 +107,7 @@ fn a_learner_is_promoted_once_it_has_caught_up() {
     assert!(run(folder.path(), &[STATUS, OFF, LEADS, votes], script).status.success());
 }
 
-/// etcd protects its majority: a live member stays until a dead one is out.
+/// etcd protects its quorum: it refuses to remove a live member until a dead one has been removed.
 #[test]
 fn members_leave_in_the_order_that_etcd_allows() {
     let folder = tempfile::tempdir().unwrap();
@@ -122,8 +121,8 @@ fn members_leave_in_the_order_that_etcd_allows() {
     assert_eq!(left(folder.path()).trim(), "");
 }
 
-/// Right after a rotation etcd may know the password of before, and is given the new
-/// one once; those who log in with it keep their tokens meanwhile.
+/// Right after a rotation, etcd may still have the previous password. The new password is set only
+/// once, so that clients that already use it keep their tokens.
 #[test]
 fn an_older_password_of_root_opens_and_a_new_one_is_set_once() {
     let folder = tempfile::tempdir().unwrap();
@@ -139,15 +138,16 @@ fn an_older_password_of_root_opens_and_a_new_one_is_set_once() {
     let arguments = fs::read_to_string(folder.path().join("arguments")).unwrap();
     assert_eq!(arguments.matches("/v3/auth/user/changepw").count(), 1);
     assert!(!arguments.contains("fresh"), "{arguments}");
-    // It is the user's already.
+    // The user already has the new password.
     let again = run(folder.path(), &[STATUS, ON, token, token], script);
     assert!(again.status.success(), "{}", String::from_utf8_lossy(&again.stderr));
-    // etcd says that it took it, and did not.
+    // etcd reports success, but the new password does not work.
     let lied = run(folder.path(), &[STATUS, ON, token, wrong, OFF, wrong], script);
     assert!(String::from_utf8_lossy(&lied.stderr).contains("did not take the new password of patroni"));
 }
 
-/// A member says itself where it answers, and the others' scripts make words of it.
+/// Each member reports its own API URL, and scripts on other hosts use it as an unquoted shell
+/// word.
 #[test]
 fn what_a_member_says_of_its_place_is_an_address_or_nothing() {
     let folder = tempfile::tempdir().unwrap();
@@ -169,7 +169,7 @@ fn what_a_member_says_of_its_place_is_an_address_or_nothing() {
     assert_eq!(told, "https://10.0.0.1:8008/patroni\nhttps://[fe80::1]:8008/patroni\n");
 }
 
-/// Only a member that runs knows what it waits for: others take it along when they start.
+/// Only running members count, because other members apply pending settings when they start.
 #[test]
 fn members_that_run_say_whether_they_wait_to_restart() {
     let folder = tempfile::tempdir().unwrap();
@@ -185,7 +185,8 @@ fn members_that_run_say_whether_they_wait_to_restart() {
         (member("running", ""), member("running", pending), member("starting", pending));
     assert!(!says(&[&idle, &sick], "patroni_owes ca a b"));
     assert!(says(&[&idle, &waits], "patroni_owes ca a b"));
-    // The sick one is not waited for; one that waits for the same as before is.
+    // Do not wait for the starting member, but wait for a member whose pending restart is
+    // unchanged.
     let taken = "start=$(date +%s); patroni_taken 2 ca \"$(patroni_owing ca a)\" a; [ $(($(date +%s) - start)) -lt 2 ]";
     assert!(says(&[&sick, &sick], taken));
     assert!(says(&[&waits, &idle], taken));

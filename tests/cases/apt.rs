@@ -1,5 +1,5 @@
-//! Owns the trial of whose turn it is at apt, of what is asked before it installs a
-//! version, and of what packages' scripts find meanwhile. Must not know apt.
+//! Tests of the apt shell functions with stub programs: waiting for the lock, checking a pinned
+//! version, progress output, and keeping maintainer scripts from restarting held units.
 
 use std::fs;
 use std::io::Read as _;
@@ -11,7 +11,7 @@ use hacluster::resource::PRELUDE;
 
 const SHELLS: [&str; 2] = ["dash", "bash"];
 
-/// Tools that only say what they were asked, before all others.
+/// Creates a stub program in `bin/`, which `run` puts first in `PATH`.
 pub(super) fn tool(folder: &Path, name: &str, text: &str) {
     let path = folder.join("bin").join(name);
     fs::create_dir_all(folder.join("bin")).unwrap();
@@ -57,7 +57,8 @@ fn only_a_version_that_apt_has_and_no_older_one() {
     }
 }
 
-/// What a package's script calls, and what its tool is asked then.
+/// Runs a maintainer script's `call` while two units are held, and returns the output, including
+/// the calls that reach the real tools.
 fn held(call: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     for name in ["deb-systemd-invoke", "invoke-rc.d"] {
@@ -101,7 +102,7 @@ fn scripts_of_packages_start_units_and_stop_none_that_is_held() {
     }
 }
 
-/// Left behind by a run that was killed, it is in nobody's way.
+/// The wrappers that a killed run leaves behind must not affect later commands.
 #[test]
 fn what_is_left_behind_holds_nothing() {
     let folder = tempfile::tempdir().unwrap();
@@ -112,7 +113,7 @@ fn what_is_left_behind_holds_nothing() {
     assert_eq!(said(&later), "asked: patroni restart\n");
 }
 
-/// Holds a lock as apt does, as long as it lives; its own name is `unattended-upgr`.
+/// A process named `unattended-upgr` that holds a lock the way apt does, until it is dropped.
 struct Holder(std::process::Child);
 
 impl Holder {
@@ -136,14 +137,15 @@ impl Drop for Holder {
     }
 }
 
-/// Whoever is at apt is named and left alone; a file that lies there holds nobody up.
+/// The process that holds the apt lock is reported and left running. A lock file that no process
+/// holds causes no wait.
 #[test]
 fn whoever_is_at_apt_is_waited_for_and_named() {
     for shell in SHELLS {
         let folder = tempfile::tempdir().unwrap();
         let lock = folder.path().join("lock");
         tool(folder.path(), "apt-get", "echo \"asked: $*\"");
-        // Waiting costs no time here.
+        // Stub out `sleep` so that waiting takes no time.
         tool(folder.path(), "sleep", "[ ! -e \"$HAC_STATE/end\" ] || kill \"$(cat \"$HAC_STATE/end\")\"");
         fs::create_dir(folder.path().join("state")).unwrap();
         let script = format!(
@@ -173,7 +175,8 @@ fn whoever_is_at_apt_is_waited_for_and_named() {
     }
 }
 
-/// At which package apt is, of how many; what else it says comes along, and how it ended.
+/// Progress lines name the current package and the total. Other output and the exit status of apt
+/// are passed through.
 #[test]
 fn how_far_apt_is_is_told() {
     for shell in SHELLS {

@@ -1,11 +1,11 @@
-//! Owns the trial of what a host's packages and sources may be like before we come: texts as
-//! Debian 13's apt and dpkg said them. Must not know apt.
+//! Tests of the apt shell functions on hosts whose packages or sources are already broken. The
+//! messages come from apt and dpkg on Debian 13.
 
 use std::fs;
 
 use super::apt::{run, said, tool};
 
-/// The line that says what went wrong first.
+/// Returns the `cause` line that `hac_apt` prints when apt fails with the given output.
 fn cause(says: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     tool(folder.path(), "apt-get", &format!("cat <<'END'\n{says}\nEND\nexit 100"));
@@ -36,7 +36,7 @@ fn what_went_wrong_first_is_told() {
     );
 }
 
-/// Somebody was asked about a file, and went away.
+/// An earlier dpkg run was abandoned at a prompt about a configuration file.
 #[test]
 fn what_dpkg_was_left_in_is_ended_without_a_question() {
     let folder = tempfile::tempdir().unwrap();
@@ -45,7 +45,7 @@ fn what_dpkg_was_left_in_is_ended_without_a_question() {
     assert_eq!(told, "dpkg --force-confdef --force-confold --configure -a\n");
 }
 
-/// Somebody else's package that cannot be set up stops none of ours.
+/// An unrelated package that cannot be configured does not fail the requested packages.
 #[test]
 fn what_fails_beside_ours_is_no_failure() {
     let folder = tempfile::tempdir().unwrap();
@@ -56,7 +56,7 @@ fn what_fails_beside_ours_is_no_failure() {
     assert!(!there("etcd=3.6") && !there("etcd odd") && !there("etcd patroni"));
 }
 
-/// A source that fails stops only what comes from it.
+/// A failing source blocks only the packages that come from it.
 #[test]
 fn a_source_that_fails_is_named_with_its_line() {
     let folder = tempfile::tempdir().unwrap();
@@ -84,7 +84,7 @@ fn a_source_that_fails_is_named_with_its_line() {
     assert!(elsewhere.ends_with(&format!("N cause {place}\n")), "{elsewhere}");
 }
 
-/// The proxy that the file names is for apt, and for downloads.
+/// The proxy from the inventory is passed to apt for both HTTP and HTTPS.
 #[test]
 fn packages_come_through_the_proxy() {
     let folder = tempfile::tempdir().unwrap();
@@ -97,7 +97,7 @@ fn packages_come_through_the_proxy() {
     );
 }
 
-/// Its older lists would still offer packages.
+/// The source's older package lists would otherwise still offer packages.
 #[test]
 fn a_source_that_is_not_trusted_stops_all() {
     for why in [
@@ -106,7 +106,7 @@ fn a_source_that_is_not_trusted_stops_all() {
     ] {
         let folder = tempfile::tempdir().unwrap();
         let at = folder.path().display();
-        // Another one failed before it.
+        // A different source fails first.
         let first = "Failed to fetch http://b.example/debian/dists/trixie/InRelease";
         let update =
             format!("case \"$*\" in *update) echo 'E: {first}'; echo \"E: {why}\"; exit 100 ;; esac");

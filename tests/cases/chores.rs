@@ -1,12 +1,14 @@
-//! Owns the trial of the chores that are done once for all packages. Stand-ins for apt and
-//! systemctl say what they were asked. The lab's first apply has the real ones.
+//! Tests of the tasks that are deferred and run once per apt transaction: `daemon-reload` and
+//! Python compilation. Stubs for apt and systemctl print their arguments; the lab's first apply
+//! covers the real programs.
 
 use std::fs;
 use std::path::Path;
 
 use super::apt::{run, said, tool};
 
-/// Installs with an apt whose package runs `script`. It says `done` when that has ended.
+/// Installs a package whose maintainer script is `script`, and returns the output on one line. The
+/// apt stub prints `done` after the script has finished.
 fn installed(folder: &Path, script: &str) -> String {
     let systemctl = r#"case "$*" in
         show*old) echo NeedDaemonReload=yes ;;

@@ -1,5 +1,5 @@
-//! Owns the trial of changes that must be confirmed: by a timer, or when the host
-//! starts, wherever its power was cut. Must not know resource kinds.
+//! Tests of changes that are rolled back unless they are confirmed, either by a timer or at the
+//! next boot after a power cut at any point.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -12,11 +12,12 @@ use std::time::{Duration, Instant};
 use super::put::{SHELLS, good, run, start};
 use super::put_back::{UNIT, act, fresh, read};
 
-/// The timer's script: the same functions.
+/// Arms a one-second rollback timer, whose script loads the same prelude as the test.
 const ARM: &str = "hac_arm id1 1 <<END\n. $here/prelude\n\
                    systemctl() { echo \"\\$*\" >>$here/calls; }\nhac_revert \"\\$@\"\nEND\n";
 
-/// Where what is noted must not wait for a slow disk.
+/// Disables `sync`, so that a slow disk cannot delay the change past the timer, and restores the
+/// real `sleep`.
 const QUICK: &str = "sync() { :; }; unset -f sleep;";
 
 fn folder() -> tempfile::TempDir {
@@ -51,7 +52,7 @@ fn what_is_confirmed_stays() {
     for shell in SHELLS {
         let folder = folder();
         let at = folder.path();
-        // A busy machine needs more than a second for all of it.
+        // A busy machine needs more than one second for these steps.
         let arm = ARM.replace("id1 1 ", "id1 3 ");
         assert!(act(shell, at, &format!("{QUICK} {arm}put a.conf new")).1);
         assert_eq!(act(shell, at, "hac_confirm id2").0, "nothing\n");
@@ -62,8 +63,8 @@ fn what_is_confirmed_stays() {
     }
 }
 
-/// A host with systemd, whose timer never comes. Its power is cut at the command of
-/// the number in `$cut` among those that change or sync what is on its disk.
+/// Shell stubs for a systemd host whose rollback timer never fires. They count the commands that
+/// modify or sync the disk, and simulate a power cut at command number `$cut`.
 const HOST: &str = r#"
 here=${HAC_STATE%/state} PATH=$here/bin:$PATH
 hac_systemd() { :; }
@@ -93,7 +94,8 @@ fn host() -> tempfile::TempDir {
     folder
 }
 
-/// What a script said until the power was cut, and whether it came to its end.
+/// Runs a script with a power cut at disk command number `cut`, or without one if `cut` is 0.
+/// Returns the output and whether the script finished.
 fn act_until(at: &Path, cut: usize, script: &str) -> (String, bool) {
     let _ = fs::remove_file(at.join("ticks"));
     let mut dash = Command::new("dash");
@@ -103,7 +105,8 @@ fn act_until(at: &Path, cut: usize, script: &str) -> (String, bool) {
     (String::from_utf8_lossy(&output.stdout).into_owned(), output.status.success())
 }
 
-/// The host starts: /run is empty, and what is enabled runs, perhaps not to its end.
+/// Simulates a boot: empties `/run` and runs the rollback unit if it is enabled, with a power cut
+/// at disk command number `cut`. Returns whether the boot finished.
 fn boot(at: &Path, cut: usize) -> bool {
     let _ = fs::remove_dir_all(at.join("run"));
     let Ok(unit) = fs::read_to_string(at.join(LINK)) else { return true };
@@ -121,7 +124,8 @@ fn ensure_old(at: &Path) {
     assert!(!read(at, "calls").contains("or-restart"), "units read it as they start");
 }
 
-/// At each of its commands until there are no more; so many there are at least.
+/// Calls `check` with each power cut position until it returns true, and asserts that more than
+/// `minimum` positions were tried.
 fn each(least: usize, check: impl Fn(usize) -> bool) {
     let count = (1..200).find(|number| check(*number)).unwrap();
     assert!(count > least, "{count}");

@@ -1,5 +1,5 @@
-//! Owns the cases of how a file's change is told: a file, and what is said of each edit.
-//! Must not know languages.
+//! The `diffs` suite: each case has a file, a list of edits, and the diff that is shown for each
+//! edit.
 
 use std::fmt::Write as _;
 

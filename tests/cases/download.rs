@@ -1,5 +1,4 @@
-//! Owns the trial of downloads: a pinned file comes whole, or not at all. Must not know
-//! resource kinds.
+//! Tests of `hac_download`, which installs a file with a pinned checksum completely or not at all.
 
 use std::fs;
 use std::process::Command;
@@ -10,7 +9,7 @@ use hacluster::shell::quote;
 use super::host::read;
 use super::put::{SHELLS, good, run};
 
-/// SHA-256 of `new`.
+/// The SHA-256 checksum of the text `new`.
 const NEW: &str = "11507a0e2f5e69d5dfa40a62a1bd7b6ee57e6bcd85c67c9b8431b36fff21c437";
 
 #[test]
@@ -67,7 +66,7 @@ fn of_an_archive_one_member_is_taken() {
     }
 }
 
-/// The sum that was written down counts until the file changes.
+/// The probe uses the checksum recorded at download time until the file changes.
 #[test]
 fn what_was_downloaded_is_not_read_again() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,10 +1,10 @@
-//! Owns how a case says that nothing asks for its resource any more.
-//! Must not know what follows from it.
+//! The `gone` table of a resource case, which marks the case's resource as orphaned.
 
 use hacluster::resource::{Fate, Gone, Kind};
 use serde::Deserialize;
 
-/// What becomes of it; removed where neither is said.
+/// The action for an orphaned resource. The resource is removed unless `kept` or `forgotten` is
+/// set.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Ending {

@@ -1,5 +1,5 @@
-//! Owns the trial of what is done in folders that somebody else may write in, who
-//! plants links and swaps names all the while. Must not know resource kinds.
+//! Tests of file operations in directories that other users can write to, while another process
+//! plants symlinks and swaps names.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
@@ -11,8 +11,8 @@ use tempfile::TempDir;
 
 use super::put::{SHELLS, good, run};
 
-/// `open` is a folder that others may write in; `victim` and the file in it are
-/// what they would like to have changed.
+/// A world-writable directory `open`, and a directory `victim` with a file that no operation in
+/// `open` may change.
 struct Trial {
     folder: TempDir,
     open: PathBuf,
@@ -43,19 +43,20 @@ impl Trial {
         (output.status.success(), String::from_utf8_lossy(&output.stderr).into_owned())
     }
 
-    /// Nothing is refused or done: it ends well.
+    /// Asserts that a script succeeds.
     fn done(&self, shell: &str, script: &str) {
         let (well, said) = self.run(shell, script);
         assert!(well, "{shell}: {script}: {said}");
     }
 
+    /// Asserts that a script fails with the `expected` message and leaves the victim untouched.
     fn refused(&self, shell: &str, script: &str, words: &str) {
         let (well, said) = self.run(shell, script);
         assert!(!well && said.contains(words), "{shell}: {script}: {said}");
         self.untouched(script);
     }
 
-    /// The victim is as it was, and no desk is left.
+    /// Asserts that the victim is unchanged and that no scratch directory is left in `open`.
     fn untouched(&self, script: &str) {
         assert_eq!(mode(&self.victim), DIRECTORY, "{script}");
         assert_eq!(mode(&self.file), FILE, "{script}");
@@ -87,7 +88,7 @@ fn a_folder_is_made_with_those_above_it() {
         let trial = Trial::new();
         trial.done(shell, "umask 027; hac_folder \"$open/a/b c/\" 02750 \"$me\" \"$mine\"");
         assert_eq!((mode(&trial.open.join("a")), mode(&trial.open.join("a/b c"))), (0o755, 0o2750));
-        // With four digits it would stay setgid.
+        // With a four-digit mode, `chmod` would keep the directory's setgid bit.
         trial.done(shell, "hac_folder \"$open/a/b c\" 00700 \"$me\" \"$mine\"");
         assert_eq!(mode(&trial.open.join("a/b c")), 0o700);
         trial.done(shell, "hac_rmdir \"$open/a/b c\"");
@@ -138,7 +139,7 @@ fn a_second_name_of_a_file_is_not_changed() {
     }
 }
 
-/// The names of what is new until it is whole are known: somebody may be first.
+/// The temporary name of a new file is predictable, so another user can create it first.
 #[test]
 fn what_lies_in_the_way_of_a_new_file_is_not_written_through() {
     for shell in SHELLS {
@@ -156,7 +157,7 @@ fn what_lies_in_the_way_of_a_new_file_is_not_written_through() {
     }
 }
 
-/// Somebody who swaps `name` without rest, between one's own, and a link.
+/// A process that keeps swapping a name between a real file or directory and a symlink.
 struct Swapping(Child, PathBuf);
 
 impl Swapping {
@@ -175,14 +176,15 @@ impl Swapping {
 }
 
 impl Drop for Swapping {
-    /// Killed, it would leave the last move to a child of its own.
+    /// Asks the process to stop, because killing it could leave a child `mv` running.
     fn drop(&mut self) {
         let _ = fs::write(&self.1, "");
         let _ = self.0.wait();
     }
 }
 
-/// Each step fails or does its work, as it meets it.
+/// Runs `step` repeatedly while `name` is being swapped. Each attempt may fail or succeed, but the
+/// victim must stay untouched.
 fn contested(own: &str, name: &str, to_file: bool, step: &str) {
     let trial = Trial::new();
     let swapping = Swapping::new(&trial, own, name, if to_file { &trial.file } else { &trial.victim });
@@ -204,7 +206,8 @@ fn whoever_swaps_names_meanwhile_wins_nothing() {
     contested("mkdir .own; echo x >.own/file", "data", false, "hac_erase $open/data/file");
 }
 
-/// The server's own user plants links in its data, and its server swaps what it finds.
+/// The server's user plants symlinks in the data directory, and the server binary replaces the
+/// output file with a symlink.
 #[test]
 fn a_dry_start_reads_and_writes_as_the_server_only() {
     let trial = Trial::new();

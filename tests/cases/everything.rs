@@ -1,11 +1,10 @@
-//! Owns what a host asked everything would be asked, names with odd characters among
-//! it. Must not know what becomes of it; the fuzz targets ask it too.
+//! A broad probe request that is shared by the probe tests and the fuzz targets.
 
 use hacluster::component::etcd::facts::EtcdEndpoint;
 use hacluster::component::patroni::facts::PatroniEndpoint;
 use hacluster::facts::{LanNeeds, Needs};
 
-/// What a host asked everything would be asked.
+/// Returns a probe request that covers most sections, including paths with special characters.
 pub(crate) fn everything() -> Needs {
     let mut needs = Needs::default();
     for name in ["/etc/a b", "/etc/it's", r"/etc/x\x2dy"] {

@@ -1,5 +1,5 @@
-//! Owns the cases of facts: what commands print, and the exact facts that
-//! follow. Must not know any single case.
+//! The `facts` suite: each case has the output of the probe's commands and the exact facts that are
+//! parsed from it.
 
 use std::collections::BTreeMap;
 use std::fmt::{Debug, Write as _};
@@ -41,7 +41,7 @@ pub(super) const SECTIONS: [&str; 23] = [
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Given {
-    /// What was asked of the section that the folder names.
+    /// The keys to query in the section that the case's directory is named after.
     #[serde(default)]
     ask: Vec<String>,
     #[serde(default)]
@@ -84,8 +84,9 @@ fn needs(section: &str, ask: Vec<String>) -> Needs {
     needs
 }
 
-/// `powers`, `in_force NAME...`, `role NAME`, `holdings NAME`, `database NAME`, `extension DATABASE NAME`, or a grant:
-/// `tables USER DATABASE SCHEMA OWNER`.
+/// Adds PostgreSQL queries to `needs`. Each line is `powers`, `in_force NAME...`, `role NAME`,
+/// `holdings NAME`, `database NAME`, `extension DATABASE NAME`, or a grant such as `tables USER
+/// DATABASE SCHEMA OWNER`.
 fn postgres(needs: &mut Needs, ask: &[String]) {
     let server = PostgresServer { psql: String::new(), port: String::new() };
     let needs = needs.services.postgres(&server);
@@ -118,7 +119,7 @@ fn rows<V: Debug>(out: &mut String, rows: &BTreeMap<impl AsRef<str>, V>) {
     }
 }
 
-/// Rust's own words for the value, a line for each of its own.
+/// Writes a value in its multi-line `Debug` format.
 fn whole(out: &mut String, value: &impl Debug) {
     let _ = writeln!(out, "facts = '''\n{value:#?}\n'''");
 }
@@ -162,7 +163,7 @@ pub(super) fn actual(case: &Case) -> String {
     out
 }
 
-/// A second instance on another port has users of its own.
+/// A second instance on another port has its own facts.
 #[test]
 fn two_servers_of_a_host_are_two() {
     let mut needs = Needs::default();

@@ -1,5 +1,5 @@
-//! Owns the cases of groups: who is up, and what may be disturbed.
-//! Must not know any single case.
+//! The `groups` suite: each case has the state of the etcd or Patroni members, and expects which
+//! members are healthy and which may be disrupted.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -13,12 +13,15 @@ use serde_json::{Value, json};
 
 use super::{Case, NOW, line};
 
-/// `etcd = { members, leader }`, and a word for each member on each host:
-/// `healthy`, `alone` (data, but no quorum), `other` (of another cluster),
-/// `empty`, `unread`. Patroni's words: `leader`, `streaming`, `lagging` (not
-/// streaming), `starting`, `silent` (data, but no answer), `stranger` (leads another
-/// database), `empty`, `unread`. Of Patroni 3.0.2: `master`, which tells who streams,
-/// and `told`, which it tells of.
+/// The input of a group case. `hosts` gives the state of each member on each host.
+///
+/// An etcd member is `healthy`, `alone` (has data but no quorum), `other` (belongs to another
+/// cluster), `empty` or `unread`.
+///
+/// A Patroni member is `leader`, `streaming`, `lagging` (not streaming), `starting`, `silent` (has
+/// data but does not respond), `stranger` (leads another database), `empty` or `unread`. Two more
+/// states model Patroni 3.0.2: `master` is a leader that lists its streaming replicas, and `told`
+/// is a replica in that list.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Given {
@@ -28,16 +31,17 @@ struct Given {
     learners: Vec<String>,
     #[serde(default)]
     leader: String,
-    /// Patroni's name of a host, where it is not the host's.
+    /// The Patroni member name of each host whose member name differs from its host name.
     #[serde(default)]
     names: BTreeMap<String, String>,
-    /// What each host's member waits to restart for: setting, from, to.
+    /// The settings for which each host's member has a pending restart, with their old and new
+    /// values.
     #[serde(default)]
     pending: BTreeMap<String, BTreeMap<String, [String; 2]>>,
-    /// Tags of Patroni's member on a host.
+    /// The Patroni tags of each host's member.
     #[serde(default)]
     tags: BTreeMap<String, Value>,
-    /// Bytes; 0 where none is named.
+    /// The replication lag of each host in bytes. The default is 0.
     #[serde(default)]
     lag: BTreeMap<String, u64>,
     #[serde(default)]
@@ -191,7 +195,7 @@ pub(super) fn actual(case: &Case) -> String {
         if let Some(why) = group.refuses(host, None, &view) {
             let _ = writeln!(out, "refuses.{host} = {}", line(&format!("{:?}: {why}", why.reason)));
         }
-        // Where it differs: a host with several votes.
+        // The two results differ only for a host with several votes.
         if let Some(why) = group.misses(host, &view).filter(|_| group.refuses(host, None, &view).is_none()) {
             let _ = writeln!(out, "misses.{host} = {}", line(&format!("{:?}: {why}", why.reason)));
         }

@@ -1,4 +1,4 @@
-//! Owns the trial of how a host is read, by this machine. Must not know what is done with it.
+//! Tests of the probe script, run on this machine.
 
 use std::fs;
 use std::io::Write as _;
@@ -11,14 +11,15 @@ use hacluster::facts::{Fact, Facts, Needs, STATE, parse, probe_body};
 
 const NONCE: &str = "b7c1e0";
 
-/// Programs in `folder` count before all others. What a host remembers is there, too, and systemd's socket.
+/// Runs the probe on this machine with a shortened timeout. The directory `dir` comes first in
+/// `PATH`, and replaces both the state directory and the directory of systemd's socket.
 pub(super) fn read(needs: &Needs, folder: &Path) -> Facts {
     let here = folder.to_str().unwrap();
     let body = probe_body(needs, NONCE).replace(STATE, here).replace("/run/systemd", here);
     let short = body.replacen(", 10, ", ", 1, ", 1);
     assert!(short != body);
     let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
-    // It may be longer than an argument.
+    // The script can be longer than the limit for a command-line argument.
     let script = folder.join("body");
     fs::write(&script, short).unwrap();
     let said = Command::new("sh").arg(&script).env("PATH", path).output().unwrap();
@@ -76,8 +77,8 @@ fn a_program_that_fails_or_hangs_leaves_its_part_unknown_and_no_other() {
     }
 }
 
-/// The state of a unit, where a stand-in for systemd's socket says no more than `said`.
-/// The drill `systemd-answers` asks the real one.
+/// Returns the load state of a unit when a mock systemd socket sends only `reply`. The
+/// `systemd-answers` drill covers the real socket.
 fn state_after(said: &'static [u8]) -> Option<String> {
     let folder = tempfile::tempdir().unwrap();
     program(folder.path(), "systemctl", "echo Id=x.service; echo LoadState=told-by-systemctl");
@@ -107,7 +108,7 @@ fn a_silent_systemd_leaves_units_unknown_and_nothing_else() {
     assert_eq!(state_after(b"OK 1\r\n"), None);
 }
 
-/// Once each file was as much work as there were files: this took 86 s then, and takes 0.4 s.
+/// Guards against quadratic run time, which would take over a minute instead of about 0.4 s.
 #[test]
 fn thousands_of_files_are_no_more_work_each_than_a_few() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,5 +1,5 @@
-//! Owns the trial of what a probe reads without a program: this machine's own programs must
-//! say the same.
+//! Tests that the facts which the probe reads directly match the output of this machine's
+//! `dpkg-query`, `ip` and `stat`.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -15,7 +15,7 @@ fn sh(script: &str) -> String {
     String::from_utf8(Command::new("sh").arg(file.path()).output().unwrap().stdout).unwrap()
 }
 
-/// What a probe reads with these words of its text replaced.
+/// Runs the probe on this machine after applying the given replacements to its script.
 fn read(needs: &Needs, replaced: &[(&str, &str)]) -> Facts {
     let replace = |body: String, (from, to): &(&str, &str)| {
         assert!(body.contains(from), "the probe knows no {from}");
@@ -55,7 +55,7 @@ fn dpkg_query_is_asked_about_all_that_is_unusual() {
     assert_eq!(version(&format!("{well}\n{well}"), ""), None);
 }
 
-/// In a network of its own: an address with a label, one with a peer, and IPv6.
+/// Runs in its own network namespace, with a labelled address, a peer address and an IPv6 address.
 #[test]
 fn addresses_are_as_ip_says() {
     let needs = Needs::default();
@@ -71,7 +71,7 @@ fn addresses_are_as_ip_says() {
     assert_eq!(own.addresses.iter().map(String::as_str).collect::<BTreeSet<_>>(), shown);
 }
 
-/// Free room changes meanwhile.
+/// The comparison is approximate, because free space changes between the two probes.
 #[test]
 fn disks_are_as_stat_says() {
     let disks = |from, to| read(&Needs::default(), &[(from, to)]).identity.disks;
@@ -85,7 +85,8 @@ fn disks_are_as_stat_says() {
     }
 }
 
-/// A program that hangs stands first in a pipe, whose status is that of its last.
+/// The hanging program is the first command of a pipeline, whose exit status is that of the last
+/// command.
 #[test]
 fn a_program_that_runs_out_of_time_gives_no_answer() {
     let asked = BTreeSet::from(["/etc/passwd".to_owned()]);

@@ -1,5 +1,5 @@
-//! Owns what a probe's answer may be at its worst: noise, cut anywhere, or
-//! written to deceive. Must not know any single section's form.
+//! Tests of the probe and its parser with bad input: noise, truncated responses and awkward file
+//! names.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -15,7 +15,8 @@ use hacluster::facts::{Fact, Facts, Needs, PathType, parse, probe_body};
 use super::answer::{NONCE, answer};
 use super::everything::everything;
 
-/// An answer in which some of everything is there and some is not.
+/// Returns a complete probe response in which some items of each section are present and others are
+/// not.
 pub(crate) fn whole() -> String {
     let sections = r#"
         debts = "one.service=restart"
@@ -38,7 +39,7 @@ pub(crate) fn whole() -> String {
     answer(&toml::from_str(&sections).unwrap(), &everything())
 }
 
-/// What the fuzz target begins with.
+/// The fuzz target for the probe parser starts from this seed.
 #[test]
 fn the_fuzz_seed_is_a_whole_answer() {
     let seed = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fuzz/seeds/probe/whole");
@@ -58,6 +59,8 @@ fn same_or_unread<K: Debug + Ord, T: Debug + PartialEq>(
     }
 }
 
+/// Asserts that each fact of a truncated response is either unreadable or equal to the fact of the
+/// full response.
 pub(crate) fn no_more_than(cut: &Facts, full: &Facts) {
     same_or_unread(&cut.paths, &full.paths);
     same_or_unread(&cut.hashes, &full.hashes);
@@ -108,7 +111,7 @@ fn ten_megabytes_of_nonsense_are_read_in_time() {
     }
 }
 
-/// Time this thread has had on a processor: others' load does not count.
+/// Returns the CPU time of this thread, which is independent of other load on the machine.
 fn worked() -> Duration {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     Duration::from_nanos(text.split(' ').next().unwrap().parse().unwrap())
@@ -121,7 +124,7 @@ fn probed(needs: &Needs) -> String {
     String::from_utf8(child.wait_with_output().unwrap().stdout).unwrap()
 }
 
-/// The probe itself, run here: what it asks is what is read.
+/// Runs the real probe on this machine and checks that the parser reads its output correctly.
 #[test]
 fn a_real_probe_of_awkward_files_is_read_right() {
     let folder = tempfile::tempdir().unwrap();

@@ -1,5 +1,4 @@
-//! Owns the certificates that lie on the hosts of cases, made when a case runs.
-//! Must not know what is judged by them.
+//! Issues the certificates that resource cases expect to find on their hosts.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -13,7 +12,7 @@ use super::NOW;
 pub(super) static OURS: LazyLock<Authority> = LazyLock::new(|| Authority::generate("cold", NOW).unwrap());
 static OTHER: LazyLock<Authority> = LazyLock::new(|| Authority::generate("other", NOW).unwrap());
 
-/// A certificate that lies on the host; made when the case runs.
+/// The description of a certificate on the host, which is issued when the case runs.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Leaf {
@@ -21,7 +20,7 @@ pub(super) struct Leaf {
     names: Vec<String>,
     usages: Vec<String>,
     common_name: Option<String>,
-    /// Days from now on.
+    /// The remaining validity in days.
     days: u64,
     #[serde(default)]
     foreign: bool,
@@ -29,7 +28,7 @@ pub(super) struct Leaf {
     wrong_key: bool,
 }
 
-/// Puts the certificates of a case where its host would have shown them.
+/// Issues the certificates of a case and adds them to its `contents` and `public_keys` sections.
 pub(super) fn issue(certificates: &BTreeMap<String, Leaf>, facts: &mut Table) {
     for (path, leaf) in certificates {
         let spec = LeafSpec {

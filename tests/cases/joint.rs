@@ -1,4 +1,5 @@
-//! Owns the trial of what one process does for many steps: files, directories, starts of units.
+//! Tests of bulk operations, in which one process creates many files and directories or starts many
+//! units.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, symlink};
@@ -9,7 +10,8 @@ use hacluster::secret::Secret;
 
 use super::put::{SHELLS, run};
 
-/// The script that makes these below `folder`; a name without a content is a directory.
+/// Returns the script that creates the given entries below `dir`. An entry without content is a
+/// directory.
 pub(super) fn creates(folder: &Path, all: &[(&str, Option<&str>)]) -> String {
     let paths: Vec<String> = all.iter().map(|(name, _)| format!("{}/{name}", folder.display())).collect();
     let contents: Vec<Option<Secret>> = all.iter().map(|(_, content)| content.map(Secret::new)).collect();
@@ -57,7 +59,7 @@ fn it_stops_at_a_link_and_at_a_file_that_is_there() {
     }
 }
 
-/// Whoever sends them may be killed.
+/// The process that sends the contents can be killed midway.
 #[test]
 fn half_a_content_gets_no_name() {
     let folder = tempfile::tempdir().unwrap();
@@ -66,7 +68,8 @@ fn half_a_content_gets_no_name() {
     assert!(!folder.path().join("b").exists());
 }
 
-/// The unit `bad` fails. `STATES` is what systemd says before.
+/// A `systemctl` stub for which the unit `bad` fails. Tests replace `STATES` with the unit
+/// properties before the start.
 const SYSTEMD: &str = r#"mkdir -p "$HAC_RUNTIME" "$HAC_STATE/debt"; echo restart >"$HAC_STATE/debt/good"
 systemctl() {
     case $* in
@@ -79,7 +82,8 @@ systemctl() {
 journalctl() { :; }
 "#;
 
-/// What was printed, then the calls of systemctl, what is to be enabled, and debts.
+/// Runs a script and returns its output, followed by the `systemctl` calls, the units to enable and
+/// the pending restarts.
 fn started(states: &str, script: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let rest =

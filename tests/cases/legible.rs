@@ -1,7 +1,8 @@
-//! Owns how a script stands in a case: no secret, nothing made by chance, and
-//! the shared functions by their file's name. Must not know resource kinds.
+//! Normalizes generated scripts for the expected results of cases: removes secrets and random
+//! values, and replaces shared shell functions with their file name.
 
-/// Secrets that every case has, with values that can be found again.
+/// The secrets that every case has. Their values are predictable, so they can be found and
+/// redacted.
 pub(super) const NAMES: [&str; 4] = ["etcd.root", "etcd.patroni", "postgres.rewind", "patroni.rest"];
 
 pub(super) fn masked(name: &str) -> String {
@@ -15,22 +16,22 @@ pub(super) fn legible(script: &str) -> String {
     for name in NAMES {
         text = text.replace(&masked(name), &format!("<{name}>"));
     }
-    // How psql is called stands once, in component/postgres/facts/query.rs.
+    // Omit the `psql` command line, which is the same in every script.
     while let Some(begin) = text.find("setpriv ") {
         let end = text[begin..].find(" -d ").map_or(text.len(), |at| begin + at);
         text.replace_range(begin..end, "psql");
     }
-    // A verifier's salt follows from the authority's key.
+    // The salt of a SCRAM verifier is derived from the CA key, which differs in every run.
     for begin in text.match_indices("'SCRAM-SHA-256$").map(|(at, _)| at).collect::<Vec<_>>().into_iter().rev()
     {
         let end = text[begin + 1..].find('\'').map_or(text.len(), |at| begin + 1 + at);
         text.replace_range(begin + 1..end, "<verifier>");
     }
-    // So does a mark of what was set last.
+    // The marker of the last etcd password that was set also depends on the CA key.
     for (at, _) in script.match_indices(" | hac_put /var/lib/hacluster/etcd-password-") {
         text = text.replace(&script[at.saturating_sub(64)..at], "<mark>");
     }
-    // Nor are the secrets that a copy holds the same in two runs, and its mark.
+    // The secrets in a copy of the cluster files, and the marker of that copy, differ in every run.
     for (before, after) in
         [("printf %s ", " | base64 -d | age "), ("printf %s '", "\n' | hac_put /srv/dumps/")]
     {
@@ -39,7 +40,7 @@ pub(super) fn legible(script: &str) -> String {
             text.replace_range(begin..end, "<keyed>");
         }
     }
-    // The authority of the cases is made anew in every run.
+    // The cluster token is derived from the CA, which is generated again in every run.
     if let Some((before, after)) = text.split_once("CLUSTER_TOKEN=") {
         let rest = after.split_once('\n').map_or("", |(_, rest)| rest);
         text = format!("{before}CLUSTER_TOKEN=<of the authority>\n{rest}");
@@ -53,7 +54,7 @@ pub(super) fn legible(script: &str) -> String {
     text
 }
 
-/// As TOML's text of several lines, with as few escapes as it takes.
+/// Formats text as a multi-line TOML string, with as few escapes as possible.
 pub(super) fn block(text: &str) -> String {
     let text = text.trim_end();
     if text.contains("'''") {

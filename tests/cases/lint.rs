@@ -1,5 +1,5 @@
-//! Owns the cases of our own checks of rendered files: a good one of each format, and
-//! what each edit of it must be refused for. Must not know any single rule.
+//! The `lint` suite: each case has a valid file of one format, a list of edits, and the findings
+//! that the built-in linter reports for each edit.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -13,7 +13,7 @@ use super::{Case, line};
 #[serde(deny_unknown_fields)]
 struct Given {
     text: String,
-    /// What must be read, by dotted name.
+    /// The values that the file must contain, by dotted name.
     #[serde(default)]
     holds: BTreeMap<String, String>,
     #[serde(default)]
@@ -69,7 +69,7 @@ fn a_file_cut_at_any_line_is_refused() {
         let given: Given = case.given();
         assert_eq!(found(lint(case), &given.text, &given.holds), []);
         let ends: Vec<usize> = given.text.match_indices('\n').map(|(at, _)| at).collect();
-        // What is left after the last line that matters is whole.
+        // Truncating only trailing whitespace leaves a complete file.
         let last = given.text.trim_end().len();
         for at in ends.into_iter().filter(|at| *at < last) {
             for cut in [&given.text[..at], &given.text[..=at]] {

@@ -1,5 +1,5 @@
-//! Owns the trial of the shared shell functions on real files.
-//! Must not know resource kinds.
+//! Tests of `hac_put` and other prelude functions on real files, and helpers that run a script with
+//! the prelude.
 
 use std::fs;
 use std::io::Write as _;
@@ -14,6 +14,7 @@ use tempfile::TempDir;
 
 pub(super) const SHELLS: [&str; 2] = ["dash", "bash"];
 
+/// Runs a script after the prelude, with the state, runtime and unit directories inside `dir`.
 pub(super) fn run(shell: &str, folder: &Path, script: &str) -> Output {
     start(Command::new(shell).arg("-s"), folder, script)
 }
@@ -90,7 +91,7 @@ fn a_new_file_takes_one_process() {
 
 #[test]
 fn a_large_content_passes() {
-    // Over 128 KiB no argument of a program can carry it; `printf` is built in.
+    // A program argument is limited to 128 KiB, so this works only because `printf` is a builtin.
     let content = "0123456789abcde\n".repeat(64 * 1024);
     for shell in SHELLS {
         let folder = tempfile::tempdir().unwrap();
@@ -144,13 +145,13 @@ fn previous_contents_of_ten_runs_are_kept() {
         let mut kept: Vec<String> =
             previous.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         kept.sort();
-        // The first of them had nothing before it.
+        // The first run had no previous content to keep.
         let expected: Vec<String> = (13..23).map(|number| format!("r{number}")).collect();
         assert_eq!(kept, expected, "{shell}");
     }
 }
 
-/// An `apt-get` that says what its removal takes, and writes down what it did.
+/// An `apt-get` stub that lists the packages of a simulated removal and records a real one.
 const APT: &str = "#!/bin/sh
 case \" $* \" in
 *' -s '*) printf 'Remv %s [1]\\n' game libapp ;;

@@ -1,13 +1,13 @@
-//! Owns the trial of what goes back: files of a unit that is not well with them.
-//! Must not know resource kinds, nor what must be confirmed.
+//! Tests of the automatic rollback of a unit's files when the unit becomes unhealthy after a
+//! change.
 
 use std::fs;
 use std::path::Path;
 
 use super::put::{SHELLS, run};
 
-/// A unit that dies of a file with the word `bad`, or that runs and is not well
-/// with the word `ill`; nobody waits.
+/// Shell stubs for a unit that fails to start if one of its files contains `bad`. Sleeping and the
+/// clock are simulated, so tests do not wait.
 pub(super) const UNIT: &str = r#"
 here=${HAC_STATE%/state}
 systemctl() {
@@ -45,7 +45,7 @@ pub(super) fn read(folder: &Path, name: &str) -> String {
     fs::read_to_string(folder.join(name)).unwrap_or_else(|_| "(none)".to_owned())
 }
 
-/// What was said, and whether it went well.
+/// Runs a script with the unit stubs, and returns its output and whether it succeeded.
 pub(super) fn act(shell: &str, folder: &Path, script: &str) -> (String, bool) {
     let output = run(shell, folder, &format!("{UNIT}\n{script}"));
     let text = String::from_utf8_lossy(&output.stdout).replace(&*folder.to_string_lossy(), "");
@@ -112,7 +112,8 @@ fn a_unit_is_watched_for_as_long_as_its_step_says() {
         let script = format!("sleep() {{ printf '%s ' \"$1\"; }}\n{setting}\nhac_well a.service 5 true");
         assert_eq!(act("dash", folder.path(), &script), (pauses, true), "{setting}");
     }
-    // One look is still one: a check that does not pass ends it.
+    // The health check runs once even with `hac_min_healthy 0`, so a failing check is still an
+    // error.
     assert!(!act("dash", fresh("active").path(), "hac_min_healthy 0\nhac_well a.service 2 false").1);
 }
 

@@ -1,5 +1,5 @@
-//! Owns what writing a file meets that keeps it from being written: the old one
-//! stays whole, nothing is left behind, and the words say why. Must not know kinds.
+//! Tests of failed file writes: the old file stays intact, no temporary file is left, and the error
+//! gives the cause.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, symlink};
@@ -16,7 +16,8 @@ fn said(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// In a mount namespace, where `$there` is a file system of 64 KiB with a file.
+/// Runs a script in a mount namespace in which `$there` is a 64 KiB file system that contains the
+/// file `$target`.
 fn on_small(shell: &str, folder: &TempDir, script: &str) -> Output {
     let root = fs::metadata(folder.path()).unwrap().uid() == 0;
     let mut command = Command::new("unshare");
@@ -51,7 +52,8 @@ fn nothing_stays_of_a_new_file_that_does_not_fit() {
     assert!(said.ends_with("is full (0 KiB are free); make room there\nx.conf\nold\n"), "{said}");
 }
 
-/// A default ACL as the kernel keeps it: owner, the user 65534, group, mask, others.
+/// A Python script that sets a default ACL in the kernel's format. Its entries are the owner, user
+/// 65534, the group, the mask and others.
 const DEFAULT_ACL: &str = "import os, struct, sys
 rows = [(1, 7, -1), (2, 7, 65534), (4, 0, -1), (16, 7, -1), (32, 0, -1)]
 acl = struct.pack(\"<I\", 2) + b\"\".join(struct.pack(\"<HHi\", *row) for row in rows)

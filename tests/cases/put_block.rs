@@ -1,4 +1,4 @@
-//! Owns the trial of `hac_block` on real files. Must not know resource kinds.
+//! Tests of `hac_block` on real files.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,7 +11,8 @@ fn at(path: &std::path::Path) -> &str {
     path.to_str().unwrap()
 }
 
-/// What others wrote in a file stays; ours comes first, and goes whole.
+/// The managed block goes at the top of the file and is removed completely. The rest of the file is
+/// preserved.
 #[test]
 fn a_part_of_a_file_comes_changes_and_goes() {
     for shell in SHELLS {

@@ -1,5 +1,5 @@
-//! Owns the cases of what nothing asks for any more: ledgers against playbooks,
-//! what becomes of each entry, and in which order. Must not know any single case.
+//! The `removals` suite: each case has ledgers and playbooks, and expects the action for each
+//! orphaned resource and the order of the removals.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -18,7 +18,7 @@ use toml::Table;
 
 use super::{Case, line};
 
-/// Two hosts without a database, `n1` and `n2`.
+/// The default inventory, with the hosts `n1` and `n2` and no database.
 const TINY: &str = r#"
 cluster = { name = "tiny" }
 network = { subnet = "10.0.0.0/24", gateway = "10.0.0.1" }
@@ -30,16 +30,16 @@ postgres = { enabled = false }
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Given {
-    /// Data may go too.
+    /// Whether resources that hold data may be removed too.
     #[serde(default)]
     destroy: bool,
-    /// The cluster itself goes.
+    /// Whether the whole cluster is removed.
     #[serde(default)]
     whole: bool,
     inventory: Option<String>,
-    /// Instead of the built-in ones.
+    /// The playbooks to use instead of the built-in ones.
     playbooks: Option<BTreeMap<String, String>>,
-    /// As they lie on each host; version, cluster and salt where a case names none.
+    /// The ledger of each host. The version, cluster name and salt have defaults.
     ledgers: BTreeMap<String, Table>,
 }
 
@@ -88,7 +88,8 @@ pub(super) fn actual(case: &Case) -> String {
     out + &stays + "]\n"
 }
 
-/// Beside what goes, units of a case's own playbooks stand in their order too.
+/// Appends a line for an orphaned resource to the removal order or to the resources that stay. If
+/// the case has its own playbooks, their units are listed in the order too.
 fn told(resource: &Resource, own: bool, out: &mut String, stays: &mut String) {
     let id = &resource.id;
     let rolls = if resource.rolling { ", one at a time" } else { "" };

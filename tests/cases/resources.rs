@@ -1,6 +1,5 @@
-//! Owns the cases of resource kinds: a table as in a playbook, what hosts
-//! answered, and the change and script that must follow.
-//! Must not know any single case.
+//! The `resources` suite: each case has a resource as written in a playbook and the probe responses
+//! of the hosts, and expects the resulting change and script.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -25,21 +24,21 @@ struct Given {
     #[serde(default = "first")]
     host: String,
     resource: Table,
-    /// Of a unit: files that hacluster keeps beside it.
+    /// For a unit, the related files that hacluster manages.
     #[serde(default)]
     ours: Vec<String>,
-    /// Files of others that may go.
+    /// For a unit, the unmanaged files that may be removed.
     #[serde(default)]
     adopt: Vec<String>,
-    /// Nothing asks for it any more.
+    /// Marks the resource as orphaned.
     #[serde(default)]
     gone: Option<Ending>,
     #[serde(default)]
     templates: BTreeMap<String, String>,
-    /// Secrets are at hand; `drift-check` runs without.
+    /// Whether secrets are available. `drift-check` runs without them.
     #[serde(default = "yes")]
     secrets: bool,
-    /// Values instead of those that are masked.
+    /// Secret values that override the planted ones.
     #[serde(default)]
     secret_values: BTreeMap<String, String>,
     #[serde(default)]
@@ -50,7 +49,7 @@ struct Given {
     hosts: BTreeMap<String, Table>,
     #[serde(default)]
     unreachable: Vec<String>,
-    /// What the host says of a dry run.
+    /// The output of a dry run on the host.
     dry_run: Option<String>,
 }
 
@@ -108,7 +107,7 @@ fn kind(case: &Case, table: &Table) -> Kind {
     written.try_into().unwrap_or_else(|e| panic!("{}: {e}", case.path.display()))
 }
 
-/// Change and script of a case.
+/// Returns the change that a case leads to, and the script that applies it if there is one.
 fn judge(case: &Case) -> (Result<Change, String>, Option<String>) {
     let mut given: Given = case.given();
     issue(&given.certificates, &mut given.facts);
@@ -173,7 +172,7 @@ pub(super) fn actual(case: &Case) -> String {
     {
         out.push_str("\n[expect.fields] # from, to\n");
         for field in change.fields() {
-            // A verifier and an authority are other ones in every run.
+            // Password verifiers and the CA differ in every run.
             let shown = |value: &str| match &*field.name {
                 "password" if !value.is_empty() => line("(hash)"),
                 "authority" if !value.is_empty() => line("(id)"),
@@ -196,7 +195,7 @@ fn key(name: &str) -> String {
     if name.chars().all(bare) { name.to_owned() } else { line(name) }
 }
 
-/// Every script that the cases lead to, by the case's name.
+/// Returns the name and script of every case that leads to a script.
 pub(super) fn scripts() -> Vec<(String, String)> {
     let name = |case: &Case| format!("{}-{}", case.folder, case.path.file_stem().unwrap().display());
     super::all("resources").iter().filter_map(|case| Some((name(case), judge(case).1?))).collect()

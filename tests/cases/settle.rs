@@ -1,4 +1,5 @@
-//! Owns: systemd learns of unit files and of what starts at boot, with few reloads.
+//! Tests that systemd picks up changed unit files and enabled units with as few reloads as
+//! possible.
 
 use std::fs;
 
@@ -19,7 +20,8 @@ fn a_unit_file_that_was_put_is_read_once_also_where_systemd_does_not_see_it() {
     }
 }
 
-/// Else the unit differs after the run, and the step passes for one that is not idempotent.
+/// Otherwise the unit would still differ after the run, and its step would appear not to be
+/// idempotent.
 #[test]
 fn a_unit_file_that_no_other_step_reads_is_read_at_the_end_of_its_batch() {
     for shell in SHELLS {

@@ -1,5 +1,5 @@
-//! Owns the check of every shell text: the shared functions, each script that a
-//! case leads to, and the probe. Must not know what the scripts do.
+//! Syntax checks and `shellcheck` for the shared shell functions, the probe and the script of every
+//! resource case.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,8 @@ use hacluster::resource::PRELUDE;
 use super::everything::everything;
 use super::resources;
 
-/// All texts as files: a script stands in a subshell, as the executor runs it.
+/// Writes all shell code to files and returns their paths. Resource scripts are wrapped in a
+/// subshell, as the executor runs them.
 fn texts(folder: &Path) -> Vec<PathBuf> {
     let mut texts = vec![
         ("prelude".to_owned(), PRELUDE.to_owned()),
@@ -48,15 +49,15 @@ fn shells_read_every_script() {
     }
 }
 
-/// The one text that is no shell's.
+/// Checks the syntax of the Perl script that probes the LAN.
 #[test]
 fn perl_reads_its_script() {
     passes("perl", &["-c"], &[Path::new(env!("CARGO_MANIFEST_DIR")).join("src/facts/lan.pl")]);
 }
 
-/// Not wanted: shared functions that one script does not call count as
-/// unreachable (2317), values in single quotes may hold a `$` (2016) or a `\` before
-/// their end (1003), and /etc/os-release is the host's (1091).
+/// The `shellcheck` rules that do not apply. Shared functions that a script does not call look
+/// unreachable (2317), single-quoted values may contain `$` (2016) or end in `\` (1003), and
+/// `/etc/os-release` is read on the host (1091).
 const EXCEPT: &str = "SC1003,SC1091,SC2016,SC2317";
 
 #[test]

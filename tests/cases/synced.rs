@@ -1,5 +1,5 @@
-//! Owns: a file has its new content on the disk before it has its name, and its folder after that.
-//! A power cut then leaves the old file or the new one. strace sees the system calls.
+//! Tests with `strace` that a file's content is synced before the rename, and its directory
+//! afterwards. With this order, a power cut leaves either the old file or the new one.
 
 use std::fs;
 use std::path::Path;
@@ -16,7 +16,8 @@ fn traced(into: &Path, program: &str) -> Command {
     command
 }
 
-/// `sync NAME` or `name` for each call, as far as it is about files of `folder`.
+/// Reduces a trace to `name` for each successful rename, and `sync content` or `sync folder` for
+/// each sync within `dir`.
 fn calls(trace: &Path, folder: &Path) -> Vec<String> {
     let (text, within) = (fs::read_to_string(trace).unwrap(), folder.to_str().unwrap());
     let call = |line: &str| {
@@ -37,7 +38,7 @@ const ORDER: [&str; 3] = ["sync content", "name", "sync folder"];
 fn files_of_hosts_outlast_a_power_cut() {
     let (folder, trace) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
     let script = format!("printf x | hac_put '{}/file' 0640 \"$me\" \"$mine\"", folder.path().display());
-    // The old content gets a name among the kept ones first.
+    // On the second write, the old content is first renamed into the saved previous versions.
     for order in [&ORDER[..], &["sync content", "name", "name", "sync folder"]] {
         good(&start(traced(trace.path(), "sh").arg("-s"), folder.path(), &script));
         assert_eq!(calls(trace.path(), folder.path()), order);
