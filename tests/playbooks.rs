@@ -1,4 +1,9 @@
-//! The built-in playbooks over the inventories that ship: what they come to is right.
+//! Tests of the built-in playbooks, expanded and rendered for the example inventories.
+//!
+//! A [`Cluster`] expands the playbooks for one inventory with generated secrets, and resolves
+//! resources against made-up facts, so no host is needed. The submodules check the rendered files
+//! and the order of steps, or run the rendered scripts on this machine against stubs and mock
+//! servers.
 
 mod backup;
 mod databases;
@@ -41,6 +46,7 @@ use hacluster::secrets::Secrets;
 
 const NOW: u64 = 1_790_000_000;
 
+/// An inventory together with its expanded resources and everything needed to render them.
 struct Cluster {
     inventory: Inventory,
     playbooks: Vec<Playbook>,
@@ -55,7 +61,8 @@ impl Cluster {
         Self::with(inventory, &secrets)
     }
 
-    /// With these secrets, and those that components make.
+    /// Builds the cluster with the given secrets, and generates any others that its components
+    /// need.
     fn with(inventory: Inventory, secrets: &Secrets) -> Self {
         let playbooks = playbook::built_in().unwrap_or_else(|problems| panic!("{problems}"));
         let resources = expand(&playbooks, &inventory.context(), &Renderer::new(None, None))
@@ -71,8 +78,11 @@ impl Cluster {
         Self { inventory, playbooks, renderer, secrets, resources }
     }
 
-    /// Hosts where a playbook comes before that resource, and whether one that is away holds it
-    /// up not.
+    /// Returns the hosts on which the playbook `before` must finish before the resource `id`
+    /// starts.
+    ///
+    /// Each host is paired with true if the dependency is soft, which means that the resource does
+    /// not wait for an unreachable host.
     fn waits_for(&self, id: &str, before: &str) -> Vec<(String, bool)> {
         let graph = Graph::build(&self.resources, &self.playbooks).unwrap();
         let at = self.resources.iter().position(|r| r.id == id).unwrap();
@@ -90,7 +100,7 @@ impl Cluster {
         Self::of(shipped("lab.toml"))
     }
 
-    /// What a container in the lab says of itself.
+    /// Returns the facts that a lab container would report.
     fn facts(&self, host: &str) -> Facts {
         let hosts = self.inventory.hosts();
         let address = hosts.iter().find(|h| h.name == host).unwrap().address.to_string();
@@ -107,6 +117,7 @@ impl Cluster {
         kind.unwrap_or_else(|error| panic!("{}: {error}", resource.id))
     }
 
+    /// Resolves the resource `id`, after `change` has adjusted the facts of its host.
     fn kind(&self, id: &str, change: impl FnOnce(&mut Facts)) -> Kind {
         let resource = self.resources.iter().find(|r| r.id == id).unwrap_or_else(|| panic!("no {id}"));
         let mut facts = self.facts(&resource.hosts[0]);
@@ -114,24 +125,26 @@ impl Cluster {
         self.resolve(resource, &facts)
     }
 
-    /// A file's content, secrets by name.
+    /// Returns the rendered content of a file, with each secret replaced by its name.
     fn text(&self, id: &str) -> String {
         self.text_on(id, |_| ())
     }
 
-    /// The same on a host that is otherwise.
+    /// Returns the rendered and redacted content of a file, after `change` has adjusted the facts
+    /// of its host.
     fn text_on(&self, id: &str, change: impl FnOnce(&mut Facts)) -> String {
         let Kind::File(file) = self.kind(id, change) else { panic!("{id} is no file") };
         self.secrets.mask().hide(file.text.as_ref().unwrap().expose())
     }
 }
 
+/// Loads an example inventory from `inventories/`.
 fn shipped(name: &str) -> Inventory {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("inventories").join(name);
     inventory::load(&path, inventory::Catalog::built_in()).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// What a host says of its system.
+/// Sets the operating system that a host reports.
 fn run(identity: &mut Identity, (os, version, codename): (&str, &str, &str)) {
     (identity.os, identity.os_version, identity.codename) =
         (os.to_owned(), version.to_owned(), codename.to_owned());
@@ -141,7 +154,7 @@ const DEBIAN_12: (&str, &str, &str) = ("debian", "12", "bookworm");
 const DEBIAN_13: (&str, &str, &str) = ("debian", "13", "trixie");
 const UBUNTU_2404: (&str, &str, &str) = ("ubuntu", "24.04", "noble");
 
-/// The lab's inventory with some of its text replaced.
+/// Builds the lab's cluster after replacing `from` with `to` in the text of its inventory.
 fn lab_with(from: &str, to: &str) -> Cluster {
     let text = shipped("lab.toml").source().text.clone();
     assert!(text.contains(from), "{from}");
@@ -165,7 +178,7 @@ fn every_inventory_that_ships_expands_and_renders() {
     assert!(count > 0);
 }
 
-/// K3s sets these itself, and needs what it sets.
+/// K3s sets these parameters itself and depends on its own values.
 #[test]
 fn no_kernel_setting_of_k3s_is_ours() {
     let theirs = ["vm.overcommit_memory", "ip_forward", "rp_filter", "tcp_syncookies"];
@@ -179,7 +192,7 @@ fn no_kernel_setting_of_k3s_is_ours() {
     assert!(!keys.iter().any(|key| theirs.iter().any(|other| key.contains(other))), "{keys:?}");
 }
 
-/// Templates that are parts of another.
+/// Returns the names of the templates that `text` includes or imports from.
 fn included(text: &str) -> impl Iterator<Item = &str> {
     let named = |tag: &'static str| text.split(tag).skip(1).filter_map(|rest| rest.split('"').next());
     named("{% include \"").chain(named("{% from \""))
@@ -187,13 +200,13 @@ fn included(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn every_template_is_used() {
-    // Users' copies of a released playbook still name these.
+    // Users' copies of a released playbook still refer to these templates.
     let retired = ["backup/restore.sh.j2", "backup/restore-timescaledb.sh.j2"];
     let (cluster, playbooks) = (Cluster::lab(), hacluster::shipped::playbooks());
     let steps = cluster.playbooks.iter().flat_map(Playbook::steps);
     let used: BTreeSet<&str> = steps
         .flat_map(|step| match &step.kind {
-            // Those of users have names that only their files know.
+            // A templated name refers to a user's template, which only the user's files define.
             StepKind::One(kind) => {
                 kind.manage().templates().into_iter().filter(|name| !name.contains("{{")).collect()
             }

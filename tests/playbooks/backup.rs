@@ -1,4 +1,5 @@
-//! Where backups are kept decides who makes them, and what each host is told.
+//! Tests of the backup playbook: which host takes backups for each kind of repository, and how its
+//! scripts behave.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -45,7 +46,7 @@ fn with_a_bucket_whoever_leads_makes_them() {
         assert!(script.contains("! leads || echo cold\n"), "{script}");
         let alone = script.contains(" || echo cold-timescaledb\n");
         assert_eq!(alone, host == "node1", "{script}");
-        // Nobody asks for this service, so nothing is owed to it.
+        // The pgBackRest service is not needed with a bucket, so no step may manage or notify it.
         let service = "pgbackrest.service";
         assert!(!has(&cluster, &format!("{host}/unit:{service}")));
     }
@@ -66,7 +67,8 @@ fn a_machine_without_a_database_may_keep_them() {
     assert!(rule.contains("192.168.15.106"), "{rule}");
 }
 
-/// Its host asks all members, so each has its service by then.
+/// The repository host connects to every member, so their pgBackRest services must be running
+/// first.
 #[test]
 fn the_first_backup_comes_after_what_all_members_need_for_it() {
     let cluster = with("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n");
@@ -83,7 +85,7 @@ lsf) cat "$HERE/there" 2>/dev/null || exit 3 ;;
 esac
 "#;
 
-/// An empty disk, or a new cluster, leaves the copy in the bucket as it is.
+/// An empty disk or a new cluster must leave the off-site copy in the bucket unchanged.
 #[test]
 fn a_host_that_lost_its_backups_does_not_delete_their_copy() {
     let folder = tempfile::tempdir().unwrap();
@@ -120,7 +122,7 @@ fn a_host_that_lost_its_backups_does_not_delete_their_copy() {
     assert!(log.ends_with("offsite.conf --stanza=cold expire\n"), "{log}");
 }
 
-/// What it prints lies in files; `log` has what it was asked.
+/// A pgBackRest stub that prints prepared files and records its arguments in `log`.
 const PGBACKREST: &str = r#"#!/bin/sh
 echo "$*" >>"$HERE/log"
 case "$*" in
@@ -133,7 +135,8 @@ esac
 const INFO: &str = r#"[{"backup":[{"archive":{"start":"0000000100000000000000FE","stop":"0000000100000000000000FE"},"backrest":{"format":5,"version":"2.55.1"},"database":{"id":1,"repo-key":1},"label":"20200913-122640F","timestamp":{"start":1600000000,"stop":1600000004},"type":"full"}]}]"#;
 const GOOD: &str = "  archiveId: 17-1, total WAL checked: 4, total valid WAL: 4\n  backup: 20200913-122640F, status: valid, total files checked: 9, total valid files: 9\n";
 
-/// The script of the host that has the backups, with a repository that says this.
+/// Runs the repository host's backup script with the given WAL segments and `pgbackrest verify`
+/// output. Returns whether it succeeded, its output and the pgBackRest calls.
 fn cares(word: &str, archive: &[&str], verify: &str) -> (bool, String, String) {
     let folder = tempfile::tempdir().unwrap();
     let at = |name: &str| folder.path().join(name);
@@ -161,10 +164,11 @@ fn cares(word: &str, archive: &[&str], verify: &str) -> (bool, String, String) {
     (output.status.success(), said, fs::read_to_string(at("log")).unwrap())
 }
 
-/// pgBackRest itself does not look for them.
+/// pgBackRest itself does not check for missing WAL segments.
 #[test]
 fn changes_that_the_archive_lacks_are_named() {
-    // Older than the first backup, then over the end of a log, and on by another timeline.
+    // The segments start before the first backup, cross a log file boundary and continue on another
+    // timeline.
     let (old, first, last) =
         ("000000010000000000000003", "0000000100000000000000FE", "0000000100000000000000FF");
     let (next, after, behind) =
@@ -209,7 +213,7 @@ fn old_backups_go_only_where_a_good_one_stays() {
     }
 }
 
-/// The plan tells backups of this data from those of another cluster.
+/// The plan distinguishes backups of this cluster's data from backups of another cluster.
 #[test]
 fn backups_of_other_data_are_seen() {
     let folder = tempfile::tempdir().unwrap();
@@ -244,7 +248,7 @@ fn backups_of_other_data_are_seen() {
     }
 }
 
-/// Runs the archive command in a data directory, with a stand-in for pgBackRest.
+/// Runs the archive command in a data directory, with a stub for pgBackRest.
 fn archive(data: &std::path::Path, pgbackrest: &str, file: &str) -> Option<i32> {
     fs::write(data.join("pgbackrest"), format!("#!/bin/sh\n{pgbackrest}")).unwrap();
     fs::set_permissions(data.join("pgbackrest"), fs::Permissions::from_mode(0o755)).unwrap();

@@ -1,5 +1,5 @@
-//! The tunnel and its DNS record, made through Cloudflare's API: the node's script against a
-//! stand-in for the API, and a `kubectl` that keeps one Secret in a file.
+//! Tests of the script that creates the Cloudflare tunnel and its DNS record, against a mock API
+//! and a `kubectl` stub that stores one Secret in a file.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -35,7 +35,7 @@ impl Api {
         Self { stand_in: StandIn::start("cloudflare.py", faults), folder }
     }
 
-    /// Whether it went well, and what it said.
+    /// Runs the script, and returns whether it succeeded and its standard error.
     fn run(&self, word: &str, token: &str) -> (bool, String) {
         let at = |name: &str| self.folder.path().join(name);
         fs::write(at("login"), format!("header = \"Authorization: Bearer {token}\"\n")).unwrap();
@@ -67,7 +67,7 @@ fn a_tunnel_and_its_record_are_made_once() {
     assert_eq!(api.stand_in.line(), "record CNAME app.ailakshya.in t1.cfargotunnel.com");
     assert_eq!(api.run("check", "right"), (true, String::new()));
     assert_eq!((api.run("make", "right").0, api.kept().as_str()), (true, "kept\n"));
-    // Without the Internet nothing is wrong with it.
+    // The check passes while the API is unreachable.
     api.stand_in.stop();
     assert!(api.run("check", "right").0);
     fs::remove_file(api.folder.path().join("kept")).unwrap();

@@ -1,4 +1,5 @@
-//! What is declared inside `PostgreSQL`: which steps follow, and in which order.
+//! Tests of the steps that declared PostgreSQL users, databases, grants and HBA rules expand to,
+//! and of their order.
 
 use hacluster::facts::Needs;
 use hacluster::graph::{Graph, Node};
@@ -107,19 +108,19 @@ fn items_become_what_their_kinds_take() {
     };
     assert_eq!(grant.privileges, "DELETE INSERT REFERENCES SELECT TRIGGER TRUNCATE UPDATE");
     assert_eq!(grant.owner, "Shop.App");
-    // Where nothing is declared, only what is in force is asked.
+    // If nothing is declared, the probe queries only the effective settings.
     let asked = |cluster: &Cluster| {
         let mut needs = Needs::default();
         cluster.resources.iter().for_each(|resource| resource.kind.manage().needs(&mut needs));
-        // TimescaleDB has a server and a user of its own.
+        // Ignore TimescaleDB, which has its own server and user.
         let mut asked = needs.services.postgres.values().filter(|asked| asked.server.port == "5432");
         asked.any(|asked| !asked.roles.is_empty() || !asked.grants.is_empty())
     };
     assert!(asked(&cluster) && !asked(&Cluster::lab()));
 }
 
-/// The first that fits counts: none of the cluster's own logins can be kept out,
-/// and none of the general rules lets in whom a rule refuses.
+/// The first matching rule wins. The cluster's own logins come first so that they cannot be locked
+/// out, and the general rules come last so that they cannot override a declared rejection.
 #[test]
 fn rules_stand_between_the_clusters_own_and_the_general_ones() {
     let cluster = declared();

@@ -1,4 +1,5 @@
-//! What is wrong with a component's own table, port or refusal is said with its place.
+//! Tests that errors in a component's declared settings, ports and validation rules are reported
+//! with a location and a hint.
 
 use std::fmt::Write as _;
 
@@ -33,7 +34,8 @@ fn said(text: String) -> String {
         .join("\n")
 }
 
-/// What is said of each, with the second text in the place of the first.
+/// Applies each `(from, to)` replacement to the valid playbook separately, and returns all
+/// resulting errors.
 fn all(wrong: &[(&str, &str)]) -> String {
     let mut all = String::new();
     for (right, wrong) in wrong {

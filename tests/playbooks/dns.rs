@@ -1,4 +1,5 @@
-//! Local DNS: what asks a resolver for the names of the cluster.
+//! Tests of the script that checks whether a resolver returns the right address for the cluster's
+//! names.
 
 use std::net::UdpSocket;
 use std::process::{Command, Stdio};
@@ -6,7 +7,8 @@ use std::{io::Write as _, thread};
 
 use super::Cluster;
 
-/// Answers every question with this address, as RFC 1035 has it.
+/// Starts a minimal DNS server (RFC 1035) that answers every query with `address`, and returns its
+/// port.
 fn resolver(address: [u8; 4]) -> u16 {
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     let port = socket.local_addr().unwrap().port();

@@ -1,4 +1,4 @@
-//! Files of databases: which may go, and what leaves the house.
+//! Tests of the database dump script: retention, verification and the off-site copy.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,7 +9,8 @@ use hacluster::inventory;
 
 use super::{Cluster, shipped};
 
-/// What stands in for programs of a host: databases, a bucket that is a folder, a clock.
+/// Stubs for the host's programs: Redis, `age`, a settable clock, and an `rclone` whose bucket is a
+/// directory.
 const PROGRAMS: [(&str, &str); 4] = [
     ("redis-cli", "#!/bin/sh\ntest ! -e \"$HERE/broken\" && echo REDIS"),
     ("age", "#!/bin/sh\nfor last; do :; done; cat >\"$last\""),
@@ -29,7 +30,7 @@ esac",
 const OFF: (&str, &str) =
     ("[dumps]\nenabled    = false\nrecipients = []", "[dumps]\nrecipients = [\"age1x\"]\noffsite = true");
 const DAY: i64 = 86_400;
-/// 2026-12-21, 03:00.
+/// The current time in these tests: 2026-12-21, 03:00 UTC.
 const TODAY: i64 = 1_797_822_000;
 
 fn names(folder: &Path) -> Vec<String> {
@@ -39,7 +40,8 @@ fn names(folder: &Path) -> Vec<String> {
     names
 }
 
-/// Runs the script of a host that has Redis alone, as at that time; whether all went well.
+/// Runs the dump script at the time `now` on a host that has only Redis, and returns whether it
+/// succeeded.
 fn dump(here: &Path, now: i64) -> bool {
     run(here, now, &[]).status.success()
 }
@@ -85,7 +87,7 @@ fn a_clock_that_is_wrong_removes_no_new_file() {
     assert_eq!((kept.len(), [&*kept[0], &*kept[1]]), (32, oldest));
     assert_eq!(names(&away), kept);
 
-    // A year ahead, and back again.
+    // The clock jumps a year ahead and then back.
     assert!(dump(here, TODAY + 365 * DAY));
     let left = names(&own);
     assert_eq!(
@@ -96,7 +98,7 @@ fn a_clock_that_is_wrong_removes_no_new_file() {
     assert!(names(&own).contains(&"redis.2026-12-22T030000.age".to_owned()));
     assert_eq!(names(&away), names(&own));
 
-    // An empty disk, and then a database that fails.
+    // The local disk is emptied, and then the database fails.
     fs::remove_dir_all(&own).unwrap();
     fs::create_dir(&own).unwrap();
     assert!(dump(here, TODAY + 2 * DAY));
@@ -113,7 +115,7 @@ fn a_file_that_changed_is_named() {
     prepared(here);
     let said = |word: &str| String::from_utf8(run(here, TODAY, &[word]).stdout).unwrap();
     assert_eq!((said("list"), said("verify")), (String::new(), "dumps on node1:\n".to_owned()));
-    // A file of an older hacluster.
+    // A dump from an older release has no recorded checksum.
     let older = here.join("own/redis.2026-12-01T030000.age");
     fs::write(&older, "").unwrap();
     assert!(said("verify").contains("nobody knows yet"));
@@ -131,7 +133,7 @@ fn the_first_file_of_each_month_stays_for_a_year() {
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path();
     prepared(here);
-    // From 2025-08-09 on.
+    // Create a daily dump from 2025-08-09 onwards.
     for day in 1..500 {
         let date = jiff::Timestamp::from_second(TODAY - day * DAY).unwrap().strftime("%Y-%m-%dT%H%M%S");
         fs::write(here.join(format!("own/redis.{date}.age")), "").unwrap();
@@ -139,7 +141,7 @@ fn the_first_file_of_each_month_stays_for_a_year() {
     assert!(dump(here, TODAY));
     let kept = names(&here.join("own"));
     let firsts: Vec<&str> = kept.iter().filter_map(|name| name.strip_suffix("-01T030000.age")).collect();
-    // That of this month is one of the last 30 days.
+    // The current month's first dump is among those of the last 30 days.
     assert_eq!((kept.len(), firsts.len()), (31 + 11, 12));
     assert_eq!((firsts[0], firsts[11]), ("redis.2026-01", "redis.2026-12"));
 }

@@ -1,4 +1,4 @@
-//! etcd's settings and identities, and what its gateway answers.
+//! Tests of etcd's settings and certificates, and of how its gateway's responses are interpreted.
 
 mod keeper;
 mod leader;
@@ -8,7 +8,7 @@ use hacluster::resource::{Change, Kind};
 
 use super::Cluster;
 
-/// The facts of `node1` from what its member answers.
+/// Returns the facts of `node1`, given the responses of its etcd member.
 fn facts(cluster: &Cluster, answers: &str) -> Facts {
     let mut needs = Needs::default();
     let member = cluster.resources.iter().find(|r| r.id == "node1/etcd_member:node1").unwrap();
@@ -19,7 +19,7 @@ fn facts(cluster: &Cluster, answers: &str) -> Facts {
     parse(&text, &needs, "n").unwrap()
 }
 
-/// Measured with etcd 3.5.16 of Debian 13; upstream's says `error` as well.
+/// The first response comes from etcd 3.5.16 on Debian 13. Upstream builds add an `error` field.
 #[test]
 fn a_gateway_that_wants_a_login_has_authentication_on() {
     let cluster = Cluster::lab();

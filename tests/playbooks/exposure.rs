@@ -1,5 +1,5 @@
-//! What our units leave open, by systemd's own count (`systemd-analyze security`, 0 to
-//! 10): services as Debian ships them, with our settings.
+//! Tests of the sandboxing of units, using the exposure score (0 to 10) of `systemd-analyze
+//! security`. Debian's units are scored together with hacluster's drop-ins.
 
 use std::fs;
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::process::Command;
 
 use super::Cluster;
 
-/// The part of Debian's units that counts (12 and 13 are alike).
+/// The relevant parts of Debian's units, which are the same in Debian 12 and 13.
 const DEBIAN: [(&str, &str); 2] = [
     (
         "patroni.service",
@@ -16,7 +16,7 @@ const DEBIAN: [(&str, &str); 2] = [
     ("keepalived.service", "Type=notify\nExecStart=/usr/sbin/keepalived --dont-fork\n"),
 ];
 
-/// What systemd says of a unit below `root`.
+/// Returns the exposure score of a unit below `root`.
 fn exposure(root: &Path, unit: &str) -> f64 {
     let mut analyze = Command::new("systemd-analyze");
     analyze

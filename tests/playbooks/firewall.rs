@@ -1,4 +1,4 @@
-//! Who may reach which port of a host.
+//! Tests of the firewall rules that each host gets.
 
 use hacluster::lint::{Lint, Reach};
 
@@ -46,7 +46,7 @@ fn the_rules_of_a_node() {
     "#);
 }
 
-/// Two members of etcd, and none of K3s's ports.
+/// The NAS has two etcd members and none of the K3s ports.
 #[test]
 fn the_nas_opens_what_it_has() {
     let nas = rules(&Cluster::lab(), "nas");
@@ -79,7 +79,7 @@ fn ports_of_ones_own_are_open_where_they_are_wanted() {
     assert_eq!(own("node1"), node1);
 }
 
-/// TrueNAS runs one of the members, and gets no firewall itself.
+/// TrueNAS hosts one of the members, but gets no firewall itself.
 #[test]
 fn truenas_itself_is_left_alone() {
     let address = "address      = \"192.168.15.50\"";
@@ -89,7 +89,7 @@ fn truenas_itself_is_left_alone() {
     assert!(!rules(&cluster, "node1").contains("192.168.15.50"));
 }
 
-/// Our own check sees it where somebody takes our way in out of the template.
+/// The linter must notice if a template drops the rule for hacluster's own SSH connection.
 #[test]
 fn a_template_that_shuts_us_out_is_refused() {
     let text = rules(&Cluster::lab(), "node1");
@@ -101,7 +101,8 @@ fn a_template_that_shuts_us_out_is_refused() {
     insta::assert_snapshot!(what(2222).join("\n"), @"chain input drops by default, and port 2222, where hacluster connects to, is not accepted");
 }
 
-/// A member that joins is let in by the others first; one of them that is away holds nobody up.
+/// The other hosts must admit a joining member first, but an unreachable host does not block the
+/// join.
 #[test]
 fn members_meet_once_all_hosts_have_their_rules() {
     let hosts = Cluster::lab().waits_for("node1/etcd_member:node1", "firewall");

@@ -1,5 +1,5 @@
-//! Values that an inventory may hold and a shell or a file would read otherwise: they
-//! arrive as they are, or nothing is sent.
+//! Tests that values with special meaning in a shell or a configuration file reach the host
+//! unchanged and are never executed.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use super::lab_with;
 
-/// In single quotes of TOML.
+/// The values to test. They are inserted into the inventory as TOML literal strings.
 const VALUES: [&str; 8] = [
     "$(touch HERE)",
     "`touch HERE`; touch HERE #",
@@ -25,13 +25,14 @@ const VALUES: [&str; 8] = [
     "~ ~root null yes 0x10 1e3",
 ];
 
-/// Runs a step's script where its helpers are replaced by `functions`.
+/// Runs the script of a step with its helper commands replaced by the shell `functions`.
 fn run(folder: &Path, functions: &str, kind: &Kind, change: &Change) {
     let text = format!("{functions}\n{}", kind.manage().apply(change).expose());
     Command::new("dash").args(["-c", &text]).current_dir(folder).output().unwrap();
 }
 
-/// Values of the inventory and of a host's facts, through template and script.
+/// Passes the values through templates and scripts, both from the inventory and from a host's
+/// facts.
 #[test]
 fn hostile_values_arrive_as_they_are_and_run_nothing() {
     let folder = tempfile::tempdir().unwrap();
@@ -55,7 +56,7 @@ fn parameters(folder: &Path, values: &[String]) {
     let curl = "curl() { for word; do case $word in @*) cat \"${word#@}\" >>sent ;; esac; done; }";
     run(folder, curl, &kind, &change);
     let sent = fs::read(folder.join("sent")).unwrap();
-    // What follows says that the first request is proved.
+    // Parse only the first request. The second one marks the change as verified.
     let sent: Value = serde_json::Deserializer::from_slice(&sent).into_iter().next().unwrap().unwrap();
 
     let mut meant = BTreeMap::new();

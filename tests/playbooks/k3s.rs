@@ -1,4 +1,4 @@
-//! What K3s refuses, before anything changes.
+//! Tests of the K3s playbook's assertions, which reject unsafe changes before anything is applied.
 
 use std::os::unix::fs::symlink;
 use std::process::Command;
@@ -17,7 +17,7 @@ fn cluster(from: &str, to: &str) -> Cluster {
     Cluster::of(parse("kube.toml", text.as_bytes()).unwrap_or_else(|problems| panic!("{problems}")))
 }
 
-/// Whether it holds on a host whose files lie in this folder.
+/// Returns whether the assertion `id` passes on a host whose root directory is `root`.
 fn holds(cluster: &Cluster, id: &str, folder: &tempfile::TempDir) -> bool {
     let Kind::Assert(one) = cluster.kind(id, |_| ()) else { panic!("{id} is no assert") };
     let mut check = one.check.clone();

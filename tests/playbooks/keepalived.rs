@@ -1,4 +1,4 @@
-//! The address that follows the leader.
+//! Tests of the keepalived configuration for the database and Kubernetes API VIPs.
 
 use hacluster::facts::Facts;
 use hacluster::inventory::parse;

@@ -1,4 +1,4 @@
-//! Patroni's settings, on a host and in etcd.
+//! Tests of Patroni's configuration, both on each host and in etcd.
 
 mod dcs;
 mod hand_back;
@@ -14,7 +14,7 @@ use super::{Cluster, lab_with};
 #[expect(clippy::too_many_lines, reason = "one file, shown whole")]
 fn patroni_settings_of_a_node() {
     let text = Cluster::lab().text("node1/file:/etc/patroni/config.yml");
-    // Every test has an authority of its own.
+    // The digest depends on the CA, which each test generates again.
     let digest = text.lines().find_map(|line| line.strip_prefix("  keyfile_password: ")).unwrap();
     insta::assert_snapshot!(text.replace(digest, "(digest)"), @r#"
     # Managed by hacluster. Patroni reads it at a reload and never writes it.

@@ -1,4 +1,5 @@
-//! The PostgreSQL project's repository, as each system gets it.
+//! Tests of the apt configuration for the PostgreSQL project's repository (PGDG) on each operating
+//! system.
 
 use hacluster::playbook::Phase;
 
@@ -57,8 +58,8 @@ fn what_the_stack_needs_is_pinned() {
     ");
 }
 
-/// Byte for byte the key that Debian's postgresql-common has in
-/// /usr/share/postgresql-common/pgdg (ACCC4CF8).
+/// The key must be identical to the one (ACCC4CF8) that Debian's `postgresql-common` installs in
+/// `/usr/share/postgresql-common/pgdg`.
 #[test]
 fn the_key_is_the_projects_own() {
     let key = pgdg().text(&format!("node1/file:{}", FILES[0]));

@@ -1,4 +1,4 @@
-//! Names in a Pi-hole: the node's script against a stand-in for its API.
+//! Tests of the script that registers names in a Pi-hole, against a mock of its API.
 
 use std::fs;
 use std::process::Command;
@@ -22,12 +22,14 @@ impl Node {
         Self { pihole: StandIn::start("pihole.py", words), folder: tempfile::tempdir().unwrap() }
     }
 
-    /// Whether it went well with these names in the file, and what it said.
+    /// Runs the script for an inventory with the given names, and returns whether it succeeded and
+    /// its standard error.
     fn run(&self, word: &str, names: &str, password: &str) -> (bool, String) {
         self.run_with(word, &CLUSTER.replace("NAMES", names), password)
     }
 
-    /// The same of a whole file.
+    /// Runs the script for a complete inventory, and returns whether it succeeded and its standard
+    /// error.
     fn run_with(&self, word: &str, file: &str, password: &str) -> (bool, String) {
         let at = |name: &str| self.folder.path().join(name);
         let text = file.replace("PORT", &self.pihole.port);
@@ -55,13 +57,13 @@ fn a_pihole_has_the_names_of_the_file_beside_its_own() {
     assert!(node.run("make", other, "right").0);
     let said = "192.168.15.2 pi.hole, 192.168.15.100 shop.example.org, local=/shop.example.org/";
     assert_eq!(node.pihole.line(), said);
-    // While it is off nobody can tell, and nothing is wrong.
+    // While the Pi-hole is unreachable, the check passes for the names that were last registered.
     node.pihole.stop();
     assert!(node.run("check", other, "right").0);
     assert!(!node.run("check", one, "right").0, "it was never told of these names");
 }
 
-/// Else the authority's answer never reaches a cluster that asks this Pi-hole.
+/// Otherwise a cluster that uses this Pi-hole could never see the public ACME challenge record.
 #[test]
 fn a_public_authority_is_answered_from_outside() {
     let mut node = Node::new(&[]);

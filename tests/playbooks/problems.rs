@@ -1,15 +1,15 @@
-//! What is wrong with a playbook is said with its place, its rule and a fix.
+//! Tests that errors in a playbook are reported with a location, a code and a hint.
 
 use hacluster::playbook;
 use hacluster::span::Source;
 
 const HEAD: &str = "[playbook]\nname = \"p\"\ntitle = \"a test\"\non = \"base\"\n";
 
-/// What is said of these steps, a line each.
+/// Returns the errors and hints for a playbook with the given steps.
 fn said(steps: &str) -> String {
     let problems = playbook::parse(&Source::new("p.toml", format!("{HEAD}{steps}"))).unwrap_err();
     let line = |problem: &hacluster::problem::Problem| {
-        // The list of kinds grows.
+        // Cut off the list of resource kinds, which grows over time.
         let help = problem.help.as_deref().unwrap_or("none").split(" file, ").next().unwrap();
         format!("{problem}\n  help: {help}\n")
     };

@@ -1,4 +1,4 @@
-//! New passwords of the cluster's own: who learns them before whom.
+//! Tests of the order of steps when the cluster's internal passwords or its CA are rotated.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ fn rotating(cluster: &Cluster) -> Vec<Resource> {
     expand(&cluster.playbooks, &context, &cluster.renderer).unwrap()
 }
 
-/// Labels of everything that must be done before `id`.
+/// Returns the labels of all direct and indirect hard dependencies of the resource `id`.
 fn before(id: &str, resources: &[Resource], graph: &Graph) -> BTreeSet<String> {
     let is = |node: &Node| matches!(node, Node::Resource(index) if resources[*index].id == id);
     let mut open: Vec<_> = graph.order.iter().copied().filter(|node| is(&graph.dag[*node])).collect();
@@ -54,7 +54,7 @@ fn every_patroni_knows_its_password_before_etcd_does() {
     assert_eq!(settles, [("root".into(), String::new()), ("patroni".into(), "10".into())]);
 }
 
-/// Else every plan would look at marks and ask PostgreSQL.
+/// Otherwise every plan would read the password markers and query PostgreSQL.
 #[test]
 fn nothing_of_it_is_asked_otherwise() {
     let cluster = Cluster::lab();
@@ -63,7 +63,8 @@ fn nothing_of_it_is_asked_otherwise() {
     assert_eq!(rotating(&cluster).iter().filter(kinds).count(), 5);
 }
 
-/// etcd reads whom it trusts at its start, Patroni's REST API with a setting that differs.
+/// etcd reads its trusted CAs only at startup, and Patroni's REST API rereads them only if a TLS
+/// setting changes.
 #[test]
 fn whoever_trusts_others_learns_of_another_authority() {
     let cluster = Cluster::lab();

@@ -1,4 +1,5 @@
-//! What Kubernetes gets, against the strict schemas of the versions that K3s has.
+//! Validates the rendered Kubernetes objects against the strict schemas of the supported K3s
+//! versions.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -11,7 +12,7 @@ use super::stand_in::python_with;
 
 const PACKAGE: &str = "kubernetes-validate==1.37.0";
 
-/// An application with all that it may have, beside that of seed 000.
+/// An application that uses every option, added to the one in `cold-storage.toml`.
 const MORE: &str = r#"
 [[app]]
 name         = "shop"
@@ -26,7 +27,7 @@ secrets      = { KEY = "secret://key" }
 volumes      = { "/uploads" = "nas:/mnt/tank/uploads" }
 "#;
 
-/// The objects of all manifests that templates make, as one stream.
+/// Returns the objects of all rendered manifests as one YAML stream.
 pub(super) fn objects(cluster: &Cluster) -> String {
     let text = |resource| {
         let Kind::Manifest(manifest) = cluster.resolve(resource, &cluster.facts(&resource.hosts[0])) else {

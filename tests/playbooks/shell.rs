@@ -1,4 +1,4 @@
-//! Every shell text that playbooks hold, and every script they leave on a host.
+//! Runs `shellcheck` on the shell code in the playbooks and on every script that they install.
 
 use std::fs;
 use std::process::Command;
@@ -7,7 +7,7 @@ use hacluster::resource::Kind;
 
 use super::{Cluster, shipped};
 
-/// Lines that hosts run or ask, and files that are scripts.
+/// Returns the commands, checks and script files of all resources of a cluster.
 fn texts(cluster: &Cluster) -> Vec<String> {
     let mut texts: Vec<String> = Vec::new();
     for resource in &cluster.resources {
@@ -19,7 +19,7 @@ fn texts(cluster: &Cluster) -> Vec<String> {
                 texts.extend(file.validate.as_ref().map(|line| line.replace("%s", "/tmp/file")));
                 let text = file.text.as_ref().map(|text| text.expose().to_owned());
                 texts.extend(text.clone().filter(|text| text.starts_with("#!/bin/")));
-                // What units run by a shell.
+                // Include the commands that unit files run with `/bin/sh -c`.
                 let lines = text.iter().flat_map(|text| text.lines());
                 let quoted = lines.filter_map(|line| line.split_once("=/bin/sh -c '")?.1.strip_suffix('\''));
                 texts.extend(quoted.map(str::to_owned));
@@ -48,7 +48,8 @@ fn shellcheck_finds_nothing() {
     check.args(["-s", "sh", "-f", "gcc", "-S", "style"]);
     for (at, text) in texts.iter().enumerate() {
         let path = folder.path().join(format!("{at}.sh"));
-        // A line that begins with a ! is no script's first.
+        // Wrap fragments in a subshell, because `shellcheck` takes a leading `!` for a broken
+        // shebang.
         let text = if text.starts_with("#!") { text.clone() } else { format!("(\n{text}\n)\n") };
         fs::write(&path, text).unwrap();
         check.arg(path);

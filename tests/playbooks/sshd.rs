@@ -1,10 +1,11 @@
-//! What sshd offers, where it is asked to offer less.
+//! Tests of the algorithms and host keys that a hardened sshd offers.
 
 use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, run};
 
 const FILE: &str = "node1/file:/etc/ssh/sshd_config.d/00-hacluster.conf";
 
-/// The lists of ssh-audit 3.9.0's policies, in their order, without what sshd adds itself.
+/// The ciphers of the ssh-audit 3.9.0 policies. This list and those in `POLICIES` keep the order of
+/// the policies and omit the entries that sshd adds itself.
 const CIPHERS: &str = "chacha20-poly1305@openssh.com,aes256-gcm@openssh.com,aes256-ctr,aes192-ctr,aes128-gcm@openssh.com,aes128-ctr";
 const POLICIES: [((&str, &str, &str), &str, &str); 3] = [
     (
@@ -18,7 +19,8 @@ const POLICIES: [((&str, &str, &str), &str, &str); 3] = [
         "mlkem768x25519-sha256,sntrup761x25519-sha512,sntrup761x25519-sha512@openssh.com",
         "hmac-sha2-512-etm@openssh.com,hmac-sha2-256-etm@openssh.com,umac-128-etm@openssh.com",
     ),
-    // It takes a part of its list, too: without the group exchange there are no primes to look after.
+    // This policy also accepts a subset. Leaving out the group exchange avoids maintaining a moduli
+    // file.
     (
         UBUNTU_2404,
         "sntrup761x25519-sha512@openssh.com,curve25519-sha256,curve25519-sha256@libssh.org,\

@@ -1,11 +1,11 @@
-//! Owns a program that answers in the place of another one, on a port of its own, and programs
-//! of other registries than Debian's.
+//! Starts mock servers for tests, and installs test tools from `PyPI` and conda-forge.
 
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 use std::process::{Child, ChildStdout, Command, Stdio};
 
+/// A mock server that runs as a child process on its own port, until it is dropped.
 pub(super) struct StandIn {
     process: Child,
     lines: BufReader<ChildStdout>,
@@ -13,7 +13,7 @@ pub(super) struct StandIn {
 }
 
 impl StandIn {
-    /// A Python program of this folder, which prints its port first.
+    /// Starts a Python script from this directory. The script must print its port first.
     pub(super) fn start(name: &str, words: &[&str]) -> Self {
         Self::start_with("python3", name, words)
     }
@@ -28,7 +28,7 @@ impl StandIn {
         started
     }
 
-    /// What it says next.
+    /// Reads the next line of the server's output.
     pub(super) fn line(&mut self) -> String {
         let mut line = String::new();
         self.lines.read_line(&mut line).unwrap();
@@ -47,11 +47,12 @@ impl Drop for StandIn {
     }
 }
 
-/// A Python that has these packages, made at the first use.
+/// Returns the path of a Python interpreter that has the given packages, creating its virtual
+/// environment on first use.
 pub(super) fn python_with(packages: &[&str]) -> String {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(packages.join("+"));
     let (ready, python) = (folder.join("ready"), folder.join("bin/python"));
-    // Another test may be making it.
+    // Another test may be creating the same environment.
     let lock = File::create(folder.with_added_extension("lock")).unwrap();
     lock.lock().unwrap();
     if !ready.exists() {
@@ -63,7 +64,8 @@ pub(super) fn python_with(packages: &[&str]) -> String {
     python.to_string_lossy().into_owned()
 }
 
-/// A program of conda-forge, put there at the first use; it is named as its package.
+/// Returns the path of a program from conda-forge, installing it on first use. The program must
+/// have the same name as its package.
 pub(super) fn program(name: &str, version: &str, sha256: &str) -> String {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{version}"));
     let installer = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program");

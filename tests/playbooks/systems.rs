@@ -1,5 +1,5 @@
-//! What each operating system makes of an inventory: settings by version,
-//! packages by name, what is refused, what is said.
+//! Tests of how each operating system affects an inventory: version-dependent settings, package
+//! names, errors and warnings.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, run};
 
 type System = (&'static str, &'static str, &'static str);
 
-/// The lab's hosts, each with its system.
+/// Returns facts for each host of the cluster, with the operating system that `system` selects.
 fn hosts(cluster: &Cluster, system: impl Fn(&str) -> System) -> BTreeMap<String, Facts> {
     let facts = cluster.inventory.hosts().into_iter().map(|host| {
         let mut facts = Facts::default();
@@ -24,7 +24,7 @@ fn hosts(cluster: &Cluster, system: impl Fn(&str) -> System) -> BTreeMap<String,
     facts.collect()
 }
 
-/// Problems and remarks, a line each.
+/// Returns the errors and warnings about the hosts' operating systems as text.
 fn said(cluster: &Cluster, facts: &BTreeMap<String, Facts>) -> String {
     let hosts = cluster.inventory.hosts();
     let systems = Systems { inventory: &cluster.inventory, hosts: &hosts, facts };
@@ -37,7 +37,7 @@ fn said(cluster: &Cluster, facts: &BTreeMap<String, Facts>) -> String {
     problems.into_iter().chain(systems.remarks()).collect::<Vec<_>>().join("\n")
 }
 
-/// The lab's inventory as Debian 12's own packages can serve it.
+/// Returns the lab's cluster, adjusted so that Debian 12's own packages are sufficient.
 fn fifteen() -> Cluster {
     lab_with("version = 17\npreset  = \"fast\"\n\n[timescaledb]\nhosts = [\"node1\"]\n", "version = 15\n")
 }

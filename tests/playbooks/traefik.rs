@@ -1,4 +1,5 @@
-//! The real Traefik takes our settings, and serves an application with them.
+//! Tests that the real Traefik accepts the rendered configuration and serves an application with
+//! it.
 
 use std::fs;
 use std::process::Command;
@@ -9,7 +10,7 @@ use super::schemas::objects;
 use super::stand_in::{StandIn, program, python_with};
 use super::{Cluster, shipped};
 
-/// The last one that conda-forge has of our 3.7.
+/// The latest release on conda-forge of the 3.7 series that hacluster deploys.
 const VERSION: &str = "3.7.1";
 const SHA256: &str = "3b807f754028a8c3df7e3f3abc88c441b33dc6d85601ec14faaca91b106a448a";
 const CERTIFICATE: &str = r"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 \
@@ -23,12 +24,12 @@ struct Ingress {
 }
 
 impl Ingress {
-    /// With the objects and the files of seed 000.
+    /// Starts Traefik with the objects and files of `cold-storage.toml`.
     fn start() -> Self {
         Self::of(&Cluster::of(shipped("cold-storage.toml")), "")
     }
 
-    /// And with more objects.
+    /// Starts Traefik with the objects of `cluster` and the additional YAML in `extra_objects`.
     fn of(cluster: &Cluster, more: &str) -> Self {
         let settings = tempfile::tempdir().unwrap();
         let made = Command::new("sh").args(["-c", CERTIFICATE]).current_dir(&settings).output().unwrap();
@@ -43,7 +44,8 @@ impl Ingress {
         Self { _traefik: traefik, settings, https, http }
     }
 
-    /// Status, where it leads to, and text, as a client has them that knows the certificate.
+    /// Requests a URL as a client that trusts the certificate, and returns the body, the status and
+    /// the redirect target.
     fn ask(&self, url: &str) -> String {
         let ports = [(443, &self.https), (80, &self.http)];
         let to = ports.map(|(known, real)| ["--connect-to".to_owned(), format!(":{known}:127.0.0.1:{real}")]);
@@ -64,7 +66,7 @@ fn traefik_serves_an_application_although_one_of_its_pods_died() {
     assert_eq!(ingress.ask("https://other.ailakshya.in/"), "404 page not found\n 404 ");
 }
 
-/// It answers `/` with a place of its own.
+/// An Ingress written for ingress-nginx, which redirects `/` to `/shop`.
 const OLD: &str = "
 ---
 apiVersion: networking.k8s.io/v1

@@ -1,4 +1,5 @@
-//! The machine on TrueNAS, as its app. `tests/lab/truenas/midclt` stands in for TrueNAS.
+//! Tests of the member that runs as a TrueNAS app. `tests/lab/truenas/midclt` is the mock for
+//! TrueNAS.
 
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -9,7 +10,7 @@ use hacluster::resource::Kind;
 
 use super::{Cluster, lab_with};
 
-/// What stands in for programs of the NAS: one container, which runs or not.
+/// Stubs for the programs of the NAS. They model one container, which is either running or stopped.
 const PROGRAMS: [(&str, &str); 3] = [
     (
         "docker",
@@ -41,7 +42,7 @@ fn nas(here: &Path, cluster: &Cluster) {
     }
 }
 
-/// Whether it did what it was told, and what it complained of.
+/// Runs the app script, and returns whether it succeeded and its standard error.
 fn app(here: &Path, version: &str, word: &str) -> (bool, String) {
     let path = format!("{}:{}", here.display(), std::env::var("PATH").unwrap());
     let mut app = Command::new(here.join("app"));
@@ -56,7 +57,7 @@ fn app(here: &Path, version: &str, word: &str) -> (bool, String) {
     (done.status.success(), String::from_utf8(done.stderr).unwrap())
 }
 
-/// As `midclt call system.version` prints them.
+/// TrueNAS versions as `midclt call system.version` prints them.
 const VERSIONS: [&str; 4] =
     ["TrueNAS-SCALE-24.10.2.4", "TrueNAS-25.04.2.6", "TrueNAS-25.10.6", "TrueNAS-26.0.0-BETA.3"];
 
@@ -83,11 +84,11 @@ fn truenas_runs_the_app_that_is_asked_for() {
         fs::write(here.join("compose.json"), compose.replace("debian:13", "debian:14")).unwrap();
         let seen = (app("same"), app("make"), app("same"));
         assert_eq!(seen, (different.clone(), well.clone(), well.clone()), "{version}");
-        // Somebody stopped it.
+        // The container was stopped manually.
         fs::remove_file(here.join("runs")).unwrap();
         assert_eq!((app("same"), app("make"), app("same")), (different, well.clone(), well), "{version}");
 
-        // Its middleware starts for a minute, and docker for longer.
+        // After a boot, the middleware takes a minute to start, and Docker takes longer.
         fs::write(here.join("starts"), "").unwrap();
         let (done, said) = app("make");
         assert!(!done && said.contains("Daemon not running?") && !said.contains("Traceback"), "{said}");
@@ -99,7 +100,7 @@ fn truenas_runs_the_app_that_is_asked_for() {
     }
 }
 
-/// Whether what a step asserts is so on a NAS of this version.
+/// Returns whether the assertion `step` passes on a NAS with the given TrueNAS version.
 fn holds(cluster: &Cluster, here: &Path, version: &str, step: &str) -> bool {
     let Kind::Assert(assert) = cluster.kind(step, |_| {}) else { panic!("no assert") };
     let midclt = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/truenas/midclt");

@@ -1,5 +1,5 @@
-//! No word of the file is without effect: every key of the model, changed, changes
-//! a resource, a host, or what the rules say.
+//! Tests that every inventory key has an effect: changing its value changes a resource or a host,
+//! or causes a validation error.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,7 +12,7 @@ use toml::{Table, Value};
 
 use super::{Cluster, NOW, shipped};
 
-/// What the lab's inventory lacks, so that every table is there.
+/// The tables that the lab's inventory lacks, added so that every table is present.
 const MORE: &str = r#"
 limits = { hosts = 4 }
 packages = { versions = { chrony = "4.6" } }
@@ -46,14 +46,15 @@ slot = [{ name = "feed", database = "shop" }]
 allow = [{ port = 8080, from = "192.0.2.0/24" }]
 "#;
 
-/// A host of another site, without a vote.
+/// A host at another site, without an etcd vote.
 const OFFICE: &str =
     "name = \"office1\"\naddress = \"10.77.0.11\"\nroles = [\"-etcd\"]\nfailover_priority = 0";
 
-/// Another value for each key: it is right, or a rule refuses it.
+/// An alternative value for each key, which is either valid or rejected by a validation rule.
 const OTHERS: &str = include_str!("../cases/words.toml");
 
-/// Keys that no resource, host or rule shows, and who reads them.
+/// The keys that affect no resource, host or validation rule, each with the purpose that it serves
+/// instead.
 const ELSEWHERE: &[(&str, &str)] = &[
     ("ssh.key", "how commands log in"),
     ("ssh.known_hosts", "how commands know a host"),
@@ -73,11 +74,12 @@ const ELSEWHERE: &[(&str, &str)] = &[
     ("backup.user", "the account of a repository that is reached by SFTP"),
 ];
 
-/// What follows from a file, by resource.
+/// The rendered form of each resource of an inventory, by resource ID. The empty ID holds the
+/// hosts.
 struct Effects(BTreeMap<String, String>);
 
 impl Effects {
-    /// Or what the rules say of it.
+    /// Builds the cluster for an inventory, or returns its validation errors.
     fn cluster(text: &str, secrets: &Secrets) -> Result<Cluster, String> {
         let inventory = inventory::parse("words.toml", text.as_bytes()).map_err(|why| why.to_string())?;
         Ok(Cluster::with(inventory, secrets))
@@ -95,7 +97,7 @@ impl Effects {
 
     fn resource(cluster: &Cluster, resource: &Resource) -> String {
         let kind = match &resource.kind {
-            // Its key is a new one each time.
+            // Resolving a certificate generates a new key each time.
             Kind::Certificate(_) => resource.kind.clone(),
             _ => cluster.resolve(resource, &cluster.facts(&resource.hosts[0])),
         };
@@ -113,7 +115,8 @@ impl Effects {
         Self(all.chain([(String::new(), Self::hosts(cluster))]).collect())
     }
 
-    /// Looks first where a table has its effects most likely: to render all takes a second.
+    /// Returns whether `cluster` has different effects. The resources of the playbook for `table`
+    /// are compared first, because rendering all resources takes a second.
     fn differ(&self, cluster: &Cluster, table: &str) -> bool {
         let (near, far): (Vec<_>, Vec<_>) =
             cluster.resources.iter().partition(|resource| table.starts_with(&*resource.playbook));
@@ -126,7 +129,7 @@ impl Effects {
     }
 }
 
-/// `table.key`, with the first of tables that repeat.
+/// Sets the value at `table.key`. In an array of tables, only the first table is changed.
 fn set(tables: &mut Table, path: &str, to: &Value) {
     let mut words: Vec<&str> = path.trim_start_matches('.').split('.').collect();
     let last = words.pop().unwrap();
@@ -168,7 +171,7 @@ fn keys() -> Vec<(&'static str, String)> {
 fn every_key_has_an_effect() {
     let base = base();
     let others: Table = OTHERS.parse().unwrap();
-    // Their manifests are known by a digest.
+    // Generate these secrets once, because manifests contain a digest of them.
     let secrets = Secrets::generate("cold", NOW).unwrap().with(&[
         "redis",
         "redis-admin",
@@ -197,7 +200,7 @@ fn every_key_has_an_effect() {
         let mut changed = base.clone();
         set(&mut changed, &path, other);
         if path == "cluster.ha" {
-            // Asked of a single machine.
+            // This key has an effect only on a cluster with a single host.
             changed.remove("truenas");
             changed["node"].as_array_mut().unwrap().truncate(1);
         }
@@ -210,7 +213,7 @@ fn every_key_has_an_effect() {
     assert!(wrong.is_empty() && seen > 90, "{seen} keys\n{wrong}");
 }
 
-/// The list of exceptions holds no key that is gone or that has an effect after all.
+/// Every listed exception must be an existing key and have a reason.
 #[test]
 fn exceptions_are_keys() {
     for (key, why) in ELSEWHERE {

@@ -1,5 +1,7 @@
-//! What may become of an etcd whose keeper takes members out: every order of losses, returns,
-//! partitions and lost messages, as far as raft tells them apart.
+//! Tests of the etcd keeper, which evicts dead members automatically.
+//!
+//! A model checker explores every sequence of failures, recoveries, partitions and lost messages
+//! that Raft can distinguish, and checks that split brain is impossible.
 
 use std::collections::HashSet;
 use std::fs;
@@ -10,20 +12,23 @@ use hacluster::quorum::{gains, majority};
 
 use super::super::Cluster;
 
-/// One member: `rank` of the last entry that it has, the voters that it knows to be decided, and
-/// those of a change that it has and does not know to be decided. Members are bits.
+/// The state of one member. Sets of members are bit masks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 struct Member {
+    /// The position of the member's last log entry, relative to those of the other members.
     rank: u8,
+    /// The voters in the last configuration that the member knows to be committed.
     voters: u8,
+    /// The voters in the member's latest configuration, which may not be committed yet.
     change: u8,
 }
 
 type State<const N: usize> = [Member; N];
 
 struct Model<const N: usize> {
-    /// Votes that decide, of all.
+    /// Returns the quorum size for a number of voters.
     quorum: fn(usize) -> usize,
+    /// Every permutation of the members.
     orders: Vec<[usize; N]>,
 }
 
@@ -55,7 +60,8 @@ impl<const N: usize> Model<N> {
         Self { quorum, orders: orders.into_iter().map(|order| order.try_into().unwrap()).collect() }
     }
 
-    /// Whether `one` could lead those of `group`, and so write.
+    /// Returns whether `member` could be elected, and therefore write, within the partition
+    /// `group`.
     fn leads(&self, state: &State<N>, group: u8, one: usize) -> bool {
         let Member { rank, voters, .. } = state[one];
         let votes = (0..N).filter(|other| has(group & voters, *other) && state[*other].rank <= rank);
@@ -66,7 +72,8 @@ impl<const N: usize> Model<N> {
         (0..N).any(|one| self.leads(state, group, one))
     }
 
-    /// Members are alike, and of ranks only their order counts: the least of all that are the same.
+    /// Returns the smallest equivalent state. Members are interchangeable, and only the order of
+    /// the ranks matters.
     fn normal(&self, state: &State<N>) -> State<N> {
         let mut ranks = state.map(|member| member.rank).to_vec();
         ranks.sort_unstable();
@@ -85,7 +92,8 @@ impl<const N: usize> Model<N> {
         self.orders.iter().filter(sorted).map(renamed).min().unwrap()
     }
 
-    /// An entry reached these members; whether it is decided.
+    /// Returns the state after a new entry has reached the members in `reached`, and whether the
+    /// entry is committed.
     fn written(&self, state: &State<N>, leader: usize, reached: u8, change: u8) -> (State<N>, bool) {
         let rank = state.iter().map(|member| member.rank).max().unwrap() + 1;
         let voters = state[leader].voters;
@@ -100,12 +108,14 @@ impl<const N: usize> Model<N> {
         (after, decided)
     }
 
-    /// Somebody takes the lead of `group`, and perhaps changes who votes.
+    /// Returns the states that can follow when `leader` is elected in `group` and possibly changes
+    /// the voters.
     fn following(&self, state: &State<N>, group: u8, leader: usize) -> Vec<State<N>> {
         let (others, own) = (group & !(1 << leader), 1 << leader);
         let mut all = Vec::new();
         for reached in subsets(others) {
-            // Its first entry decides whatever it had before. Until then it changes nothing.
+            // A new leader's first entry commits its pending change. It proposes no other change
+            // before then.
             let (led, decided) = self.written(state, leader, reached | own, state[leader].change);
             all.push(led);
             let voters = led[leader].voters;
@@ -120,7 +130,8 @@ impl<const N: usize> Model<N> {
         all
     }
 
-    /// How many states there are, or one in which two could write.
+    /// Returns the number of reachable states, or a state in which both sides of a partition could
+    /// write.
     fn explore(&self) -> Result<usize, State<N>> {
         let start = [Member { rank: 0, voters: Self::ALL, change: Self::ALL }; N];
         let (mut seen, mut new) = (HashSet::from([start]), vec![start]);
@@ -143,11 +154,11 @@ impl<const N: usize> Model<N> {
 #[test]
 fn two_never_write_whoever_is_taken_out() {
     assert_eq!(Model::<4>::new(majority).explore(), Ok(3221));
-    // The search finds what is there to be found.
+    // With a quorum that is too small, the search must find split brain.
     assert!(Model::<4>::new(|all| all / 2).explore().is_err());
 }
 
-/// What the Python text `ask` prints, with the script as its module `keeper`.
+/// Runs Python code with the keeper script importable as `keeper`, and returns its output.
 fn answer(ask: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let text = include_str!("../../../inventories/lab.toml");
@@ -166,7 +177,7 @@ fn no_other_user_can_hold_a_lock_that_the_keeper_made() {
     assert_eq!(answer(ask), "0o100600\n");
 }
 
-/// The script takes members out exactly where `explain faults` counts on it.
+/// The script must evict members in exactly the situations that `explain faults` assumes.
 #[test]
 fn the_keeper_takes_out_what_gains() {
     let ask = "import keeper

@@ -1,4 +1,4 @@
-//! When etcd gets another leader, and which.
+//! Tests of the script that moves etcd leadership away from the host of the PostgreSQL primary.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -6,7 +6,8 @@ use std::process::Command;
 
 use super::Cluster;
 
-/// They stand in for Patroni, which leads here where `leads` is there, and for etcd.
+/// Stubs for Patroni, which reports this host as the primary if the file `leads` exists, and for
+/// `etcdctl`.
 const PROGRAMS: [(&str, &str); 2] = [
     ("curl", "#!/bin/sh\ntest -e \"$HERE/leads\""),
     (
@@ -15,7 +16,8 @@ const PROGRAMS: [(&str, &str); 2] = [
     ),
 ];
 
-/// Whom `node1` makes the leader of etcd.
+/// Runs the script on `node1`, and returns the ID of the member that it makes the etcd leader, if
+/// any.
 fn moved(leads: bool, members: &[(&str, u64, u64)], leader: u64) -> Option<String> {
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path();

@@ -1,4 +1,4 @@
-//! The settings of the whole cluster, which Patroni keeps in etcd.
+//! Tests of the cluster-wide settings that Patroni stores in etcd.
 
 use hacluster::expand::Resource;
 use hacluster::facts::Facts;
@@ -50,7 +50,8 @@ fn a_template_that_gives_no_json_is_told_with_its_line() {
     );
 }
 
-/// Its own try would strike out the synchronous standby. Without one, a failover may lose rows.
+/// Restarting a crashed primary in place would drop its synchronous standby, so that standby takes
+/// over immediately. Without a synchronous standby, a failover can lose rows.
 #[test]
 fn a_crashed_leader_hands_over_at_once_only_where_nothing_is_lost() {
     let timeout = |cluster: Cluster| {

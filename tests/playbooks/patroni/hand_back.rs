@@ -1,4 +1,4 @@
-//! When a NAS that leads gives PostgreSQL back to a node.
+//! Tests of the script that switches the primary from the NAS back to a node.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -6,11 +6,12 @@ use std::process::Command;
 
 use super::Cluster;
 
-/// They stand in for Patroni: what it knows, and what it is told.
+/// Stubs for Patroni: `curl` prints the cluster state, and `patronictl` records its arguments.
 const PROGRAMS: [(&str, &str); 2] =
     [("curl", "#!/bin/sh\ncat \"$HERE/cluster\""), ("patronictl", "#!/bin/sh\necho \"$@\" >>\"$HERE/told\"")];
 
-/// Minutes until it hands over, of seven, and to whom.
+/// Runs the script once for each of up to seven simulated minutes, and returns the minute and the
+/// candidate of its switchover, if any.
 fn handed(members: &str) -> Option<(usize, String)> {
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path();
@@ -47,7 +48,8 @@ fn a_nas_gives_back_what_a_node_can_lead() {
     assert_eq!(handed(&cluster("", &[nas.clone(), node1.clone(), node2.clone()])), Some((5, "node2".into())));
     assert_eq!(handed(&cluster("\"pause\": true, ", &[nas.clone(), node2.clone()])), None);
     assert_eq!(handed(&cluster("", &[nas.clone(), node1.clone()])), None);
-    // A standby that may lack something is none, and neither is anybody while a node leads.
+    // In synchronous mode, only a synchronous standby is a candidate. Nothing happens while a node
+    // is the primary.
     let quorum = member("node1", "quorum_standby", 0, 100);
     assert_eq!(handed(&cluster("", &[nas.clone(), node2.clone(), quorum])), Some((5, "node1".into())));
     let synchronous = member("node1", "sync_standby", 0, 100);

@@ -1,4 +1,4 @@
-//! A member is not promoted where its disk has no room for the first WAL file.
+//! Tests of the hook that blocks a promotion if the disk has no space for the first WAL segment.
 
 use std::process::Command;
 

@@ -1,10 +1,11 @@
-//! Patroni's Python sends what it has at once.
+//! Tests that Patroni's Python enables `TCP_NODELAY` on its connections.
 
 use std::process::Command;
 
 use crate::playbooks::Cluster;
 
-/// Dials itself by a socket of Unix and by TCP, and prints the latter's `TCP_NODELAY`.
+/// A Python script that connects to itself over a Unix socket and over TCP, and prints the
+/// `TCP_NODELAY` option of the TCP socket.
 const DIAL: &str = "from socket import *
 for family, address in (AF_UNIX, 'socket'), (AF_INET, ('127.0.0.1', 0)):
     server, client = socket(family), socket(family)

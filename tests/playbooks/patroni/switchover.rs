@@ -1,10 +1,10 @@
-//! Patroni's hook stops PostgreSQL only for a switchover that was just announced.
+//! Tests that Patroni's hook stops PostgreSQL only for a switchover that was just announced.
 
 use std::process::Command;
 
 use crate::playbooks::Cluster;
 
-/// Whether the hook asks the server for a fast shutdown after `before` was run.
+/// Runs the shell command `before`, and returns whether the hook then requests a fast shutdown.
 fn stops(before: &str) -> bool {
     let folder = tempfile::tempdir().unwrap();
     let cluster = Cluster::lab();
