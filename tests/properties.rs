@@ -1,8 +1,8 @@
-//! Owns what must hold for any input: properties, and for how long they are tried.
-//! Must not know a case that is worth a file of its own.
+//! Property tests, and the helpers that generate inputs and decide how long a property runs.
 //!
-//! Each tries new cases every time. `HACLUSTER_PROPERTY_SECONDS=N` gives each N
-//! seconds instead of a quick look; `tests/all` does.
+//! Properties that use `check_property` get new random cases on every run. By default they run one
+//! short batch. With `HACLUSTER_PROPERTY_SECONDS=N`, which `tests/all` sets, each runs for N
+//! seconds.
 
 mod hidden;
 mod inventory;
@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use proptest::prelude::*;
 use proptest::test_runner::{TestCaseResult, TestRunner};
 
-/// Any text but NUL, with those characters often that mean something somewhere.
+/// Generates text without NUL, biased towards characters that are special in some syntax.
 pub(crate) fn text() -> impl Strategy<Value = String> {
     let odd = prop::sample::select(
         "'\"\\`$%{}[]()<>|&;:#!*?~=@, \t\n\r\u{1b}\u{7f}\u{85}\u{9b}\u{feff}\u{2028}\u{202e}é漢𝕏-09az"
@@ -29,7 +29,8 @@ pub(crate) fn text() -> impl Strategy<Value = String> {
     prop::collection::vec(prop_oneof![3 => odd, 1 => any], 0..30).prop_map(String::from_iter)
 }
 
-/// Tries `test` with `cases` inputs, or with new ones until its time is over.
+/// Runs `test` on `cases` random inputs, and repeats with new inputs until
+/// `HACLUSTER_PROPERTY_SECONDS` have passed, if that is set.
 pub(crate) fn hold<S>(cases: u32, inputs: S, test: impl Fn(S::Value) -> TestCaseResult)
 where
     S: Strategy,

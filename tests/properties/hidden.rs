@@ -1,5 +1,5 @@
-//! Owns the properties of what people read: a secret, known or old, is never in it,
-//! whatever form it has. Must not know where texts come from.
+//! Properties of redaction: neither a current nor a previous secret appears in output, in any
+//! encoding.
 
 use data_encoding::{BASE64, BASE64URL_NOPAD, HEXLOWER};
 use hacluster::report::diff::{hide_alike, unified};
@@ -9,7 +9,7 @@ use hacluster::veil::veil;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-/// All that a password may hold, and enough of it that no line has it by chance.
+/// A pattern for passwords with special characters, long enough not to occur in a line by chance.
 const VALUE: &str = r#"[a-zA-Z0-9'"\\$&%/+=@:;<>#! ~é-]{10,30}[a-zA-Z0-9]"#;
 
 fn forms(value: &str) -> Vec<String> {
@@ -28,7 +28,7 @@ fn forms(value: &str) -> Vec<String> {
     ]
 }
 
-/// Where a value stands in a file or a line of a log.
+/// The contexts in which a secret can appear in a file or a log line. `X` marks the secret.
 const PLACES: &[&str] = &[
     "password: X",
     "password: 'X'",
@@ -55,7 +55,8 @@ proptest! {
         }
         let basic = BASE64.encode(format!("{user}:{value}").as_bytes());
         let masked = secrets.mask().hide(&format!("Authorization: {basic}"));
-        // What is left of it holds no three characters of the value.
+        // The Base64 text that remains after redaction must not encode three characters of the
+        // secret.
         prop_assert!(masked.len() < basic.len() / 2 + 40, "{masked}");
         let url = BASE64URL_NOPAD.encode(value.as_bytes());
         prop_assert!(!secrets.mask().hide(&url).contains(&url));
@@ -80,7 +81,7 @@ proptest! {
         let hidden = hide_alike(&secrets.mask().hide(&lines.join("\n")), &new_text, &masked);
         let shown = unified(&veil(&hidden), &veil(&masked));
         prop_assert!(!shown.contains(old_form.as_str()) && !shown.contains(&new), "{shown}");
-        // It is a diff all the same.
+        // The diff still shows the other changes.
         prop_assert!(shown.contains("+host: a"), "{shown}");
     }
 }

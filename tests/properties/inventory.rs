@@ -1,5 +1,5 @@
-//! Whatever stands in an inventory: it is read, or problems say where, in words that
-//! can be drawn.
+//! Properties of the inventory parser: any input either parses or produces located errors that can
+//! be rendered.
 
 use std::fs;
 
@@ -13,7 +13,8 @@ use proptest::test_runner::TestCaseResult;
 use super::{hold, text};
 use crate::inventory::cases;
 
-/// Every problem has a place within the file and can be drawn.
+/// Checks that the input parses or has problems, and that each problem lies within the file and can
+/// be rendered.
 fn check(bytes: &[u8]) -> TestCaseResult {
     let result = inventory::parse("cluster.toml", bytes);
     let found = match &result {
@@ -72,7 +73,8 @@ fn any_edit_leaves_an_inventory_or_a_problem() {
     });
 }
 
-/// A value in TOML's own quoting, so that any text gets as far as the rules.
+/// Escapes text for a TOML basic string, so that any value passes the syntax check and reaches
+/// validation.
 fn quoted(text: &str) -> String {
     text.chars().fold(String::new(), |out, c| match c {
         '"' | '\\' => format!("{out}\\{c}"),

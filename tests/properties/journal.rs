@@ -1,5 +1,5 @@
-//! A journal that was torn or damaged anywhere never says that a step ended which did
-//! not, nor hides a run that never ended.
+//! Properties of journal replay: a truncated or corrupt journal never reports an unfinished step as
+//! finished, and never hides an unfinished run.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::hold;
 
-/// The records of a run: steps are begun in batches, and some of them end.
+/// Generates the records of a run in which steps start in batches and only some of them finish.
 fn records() -> impl Strategy<Value = Vec<Value>> {
     let batch = (prop::collection::btree_set("(n1|n2|ä)/(file|unit):[a-c]", 1..4), any::<u8>());
     prop::collection::vec(batch, 0..6).prop_map(|batches| {
@@ -33,7 +33,7 @@ fn bytes(records: &[Value]) -> Vec<u8> {
     records.iter().flat_map(|record| format!("{record}\n").into_bytes()).collect()
 }
 
-/// Steps that are open by the first `whole` records.
+/// Returns the steps that started but did not finish according to `records`.
 fn open(records: &[Value]) -> BTreeSet<String> {
     let mut open = BTreeSet::new();
     for record in records {
@@ -54,7 +54,7 @@ fn torn_anywhere_it_says_what_its_whole_lines_say() {
         let text = bytes(&records);
         let torn = &text[..at.index(text.len() + 1)];
         let whole = torn.split(|byte| *byte == b'\n').count() - 1;
-        // A last line may lack nothing but its end.
+        // The last line is complete if only its newline is missing.
         let complete = text.get(torn.len()) == Some(&b'\n');
         let whole = &records[..whole + usize::from(complete)];
         prop_assert_eq!(seen(torn), (!whole.is_empty()).then(|| open(whole)));
@@ -62,7 +62,7 @@ fn torn_anywhere_it_says_what_its_whole_lines_say() {
     });
 }
 
-/// A block that never got to the disk reads as zeros.
+/// A block that never reached the disk reads as zeros.
 #[test]
 fn only_whole_lines_say_that_a_step_ended() {
     let damage = prop::collection::vec((any::<prop::sample::Index>(), 1_usize..200), 1..4);

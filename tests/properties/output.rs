@@ -1,4 +1,4 @@
-//! Whatever a host prints, a terminal gets text.
+//! Properties of output cleaning: no terminal control sequence from a host reaches the terminal.
 
 use hacluster::report::clean::{clean, clean_line};
 use hacluster::report::diff;
@@ -19,7 +19,7 @@ fn only_text_reaches_a_terminal() {
         let said = pieces.concat();
         prop_assert!(is_text(&clean(&said)), "{:?}", clean(&said));
         prop_assert!(is_text(&clean_line(&said)) && !clean_line(&said).contains('\n'));
-        // Nothing makes a later line disappear.
+        // No escape sequence may swallow a later line.
         prop_assert_eq!(clean(&said).matches('\n').count(), said.matches('\n').count());
         prop_assert!(is_text(&diff::unified(&said, "a\nb\n")));
         prop_assert!(is_text(&diff::added(&said)));

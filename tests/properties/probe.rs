@@ -1,5 +1,5 @@
-//! A probe's answer may be anything: it gives facts or an error, what was printed is
-//! read as it was meant, and nothing speaks for another section.
+//! Properties of the probe parser: any response gives facts or an error, valid output is parsed
+//! exactly, and no section can forge another.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +56,7 @@ fn any_text_in_a_section_is_read() {
     });
 }
 
-/// Whoever can write into one answer cannot speak for another section.
+/// Control over the content of one item must not be enough to forge another section.
 #[test]
 fn without_the_nonce_no_other_section_can_be_faked() {
     let needs = everything();
@@ -87,13 +87,13 @@ fn a_cut_answer_never_makes_anything_absent() {
     });
 }
 
-/// A path that a file can have and a line can hold.
+/// Generates a valid file path that fits on one line.
 fn path() -> impl Strategy<Value = String> {
     "/[ -~é]{1,20}".prop_filter("a link's arrow ends a name", |path| !path.contains(" -> "))
 }
 
-/// Rows of a host: mode, owner and hash by path, versions by package, number, group
-/// and home by user, contents by path.
+/// Generated items by name. A `HostRows` has the mode, owner and hash of each path, the version of
+/// each package, the UID, GID and home of each user, and the content of each file.
 type Rows<T> = BTreeMap<String, T>;
 type Host = (Rows<(String, String, String)>, Rows<String>, Rows<(u32, u32, String)>, Rows<String>);
 
@@ -107,13 +107,14 @@ fn host() -> impl Strategy<Value = Host> {
     )
 }
 
-/// sha256sum escapes a name with a backslash, and says so before the line.
+/// Formats a line as `sha256sum` does: it escapes backslashes in the name and marks such a line
+/// with a leading backslash.
 fn hash_row(path: &str, hash: &str) -> String {
     let escaped = path.replace('\\', r"\\");
     if escaped == path { format!("{hash}  {path}") } else { format!("\\{hash}  {escaped}") }
 }
 
-/// What commands print for these rows, to one who asks for them.
+/// Returns the probe response of a host with these rows, and the request that it answers.
 fn told((paths, packages, users, contents): &Host) -> (String, Needs) {
     let mut sections = Table::new();
     let mut put = |name: &str, rows: Vec<String>| sections.insert(name.to_owned(), rows.join("\n").into());

@@ -1,4 +1,4 @@
-//! What is quoted is read back as it was, by shells and by PostgreSQL's own rules.
+//! Properties of quoting: shells and PostgreSQL read back exactly the value that was quoted.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -9,7 +9,7 @@ use proptest::prelude::*;
 
 use super::{hold, text};
 
-/// What a shell prints that is given a script as hosts are.
+/// Runs a script on a shell's standard input, as on a host, and returns its output.
 fn shell(program: &str, script: &str) -> Vec<u8> {
     let mut child = Command::new(program)
         .arg("-s")
@@ -40,14 +40,15 @@ fn shells_read_back_what_was_quoted() {
     });
 }
 
-/// What stands between quotes, the quote doubled where it belongs to it.
+/// Removes the surrounding quotes and collapses each doubled quote. Returns `None` if the quoting
+/// is invalid.
 fn undouble(text: &str, quote: char) -> Option<String> {
     let inside = text.strip_prefix(quote)?.strip_suffix(quote)?;
     let double = format!("{quote}{quote}");
     (!inside.replace(&double, "").contains(quote)).then(|| inside.replace(&double, &quote.to_string()))
 }
 
-/// What a backslash stands before, it stands for.
+/// Replaces each backslash escape with the character after the backslash.
 fn unescape(text: &str) -> Option<String> {
     let (mut plain, mut chars) = (String::new(), text.chars());
     while let Some(c) = chars.next() {
@@ -56,8 +57,8 @@ fn unescape(text: &str) -> Option<String> {
     Some(plain)
 }
 
-/// A constant by PostgreSQL's rules (4.1.2.1 and 4.1.2.2), whatever
-/// `standard_conforming_strings` says.
+/// Parses a string constant by the rules of the PostgreSQL manual (4.1.2.1 and 4.1.2.2). Returns
+/// `None` if the meaning would depend on `standard_conforming_strings`.
 fn literal(text: &str) -> Option<String> {
     match text.strip_prefix('E') {
         Some(escaped) => unescape(&undouble(escaped, '\'')?),

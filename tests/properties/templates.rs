@@ -1,5 +1,5 @@
-//! A value that stands in a file of a service is read by it as that value, whatever
-//! it holds; one that could not be is refused before anything is sent.
+//! Properties of rendered configuration files: a service reads back exactly the value that was
+//! inserted, or the file is rejected before it is sent.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ fn reach() -> Reach {
     Reach { address: "10.0.0.1".to_owned(), user: "root".to_owned(), port: 22 }
 }
 
-/// Values get into YAML and JSON by `tojson`.
+/// Templates insert values into YAML and JSON with the `tojson` filter.
 #[test]
 fn yaml_reads_back_what_a_template_wrote() {
     hold(256, (text(), text()), |(value, other)| {
@@ -37,8 +37,8 @@ fn yaml_reads_back_what_a_template_wrote() {
     });
 }
 
-/// An environment file has no quoting that all its readers share: what would need
-/// some never gets there.
+/// Readers of environment files do not agree on quoting, so a value that would need quoting must be
+/// rejected.
 #[test]
 fn an_environment_file_holds_its_values_as_they_are_or_is_refused() {
     hold(256, text(), |value| {
@@ -57,7 +57,7 @@ fn an_environment_file_holds_its_values_as_they_are_or_is_refused() {
     });
 }
 
-/// Any file at all: each check of ours comes to its end.
+/// Every linter terminates on any input and reports only line numbers that can exist.
 #[test]
 fn any_file_is_checked_to_its_end() {
     let words = "(vrrp_instance|table|server|bind|\\[Service\\]|ExecStart=|ETCD_NAME=|- a: |port|save|Match|\\{|\\}|;|\n| |\\\\|\"|#|!)";
