@@ -1,6 +1,8 @@
-//! Owns the tests of the house's rules: a module may use only those that stand
-//! above it in `lib.rs`, and only reports and commands print.
-//! Functions are clippy's matter (`.clippy.toml`).
+//! Tests of the architecture rules, checked by scanning the source text.
+//!
+//! The order of the modules in `lib.rs` defines the layers: a module may use only the modules
+//! listed before it. Only reports and commands may print, and the engine must not name any product.
+//! Function length is checked by Clippy (`.clippy.toml`).
 
 mod circles;
 mod environment;
@@ -13,6 +15,7 @@ fn sources() -> Vec<(String, String)> {
     files("src")
 }
 
+/// Returns the relative path and text of every Rust file below a directory of the repository.
 pub(crate) fn files(folder: &str) -> Vec<(String, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
     let mut found = Vec::new();
@@ -34,7 +37,7 @@ fn collect(root: &Path, dir: &Path, into: &mut Vec<(String, String)>) {
     }
 }
 
-/// The code before its tests; tests may build what they need.
+/// Returns the code before the file's test module. Tests are exempt from the layering rules.
 fn code(text: &str) -> &str {
     text.split("#[cfg(test)]\nmod tests {").next().unwrap()
 }
@@ -45,8 +48,10 @@ fn order() -> Vec<String> {
     lib.lines().filter_map(module).collect()
 }
 
-/// The module of the crate a file belongs to: `inventory/file.rs` to `inventory`. Of a
-/// product's room, `component/etcd/group.rs`, the floor that its own name says.
+/// Returns the top-level module of a file, such as `inventory` for `inventory/file.rs`.
+///
+/// A file of a product, such as `component/etcd/group.rs`, belongs to the layer that its file name
+/// maps to.
 fn module(name: &str) -> &str {
     let mut words = name.split(['/', '.']);
     match (words.next().unwrap(), words.next(), words.next()) {
@@ -55,7 +60,7 @@ fn module(name: &str) -> &str {
     }
 }
 
-/// Files of products that belong to another floor than resource kinds.
+/// The layers of product files, by file name. Unlisted files belong to the `resource` layer.
 const FLOORS: [(&str, &[&str]); 4] = [
     ("facts", &["facts", "services", "services_view", "peers", "rest"]),
     ("group", &["group", "restart_sequence", "waiting"]),
@@ -67,7 +72,7 @@ fn floor(file: &str) -> &'static str {
     FLOORS.iter().find(|(_, files)| files.contains(&file)).map_or("resource", |(floor, _)| floor)
 }
 
-/// Modules named as `crate::X`, also within `use crate::{X, Y}`.
+/// Returns the modules that the code refers to as `crate::X` or in `use crate::{X, Y}`.
 fn used(code: &str) -> Vec<String> {
     let word =
         |text: &str| -> String { text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect() };
@@ -78,7 +83,7 @@ fn used(code: &str) -> Vec<String> {
                 list[..list.find('}').unwrap()].split(',').map(|item| word(item.trim())).collect()
             }
             (_, Some(path)) => {
-                // `services::X` or `etcd::facts::X`.
+                // The file name is the first or second segment: `services::X` or `etcd::facts::X`.
                 let floors = path.split("::").take(2).map(|part| floor(&word(part)));
                 vec![floors.min_by_key(|floor| *floor == "resource").unwrap_or("resource").to_owned()]
             }
@@ -95,7 +100,7 @@ fn arrows_run_one_way() {
     for (name, text) in sources() {
         let own = module(&name);
         let Some(at) = place(own) else { continue };
-        // A file named tests.rs holds nothing else.
+        // Files with `tests` in their path contain only tests.
         if name.contains("tests") {
             continue;
         }
@@ -132,8 +137,8 @@ fn only_reports_and_commands_print() {
     }
 }
 
-/// Only `apply`, what it calls, `node remove`, drills, backups and restores may hold a connection that
-/// can write.
+/// Only `apply` and its helpers, `node remove`, drills, backups and restores may hold a connection
+/// that can write.
 #[test]
 fn reading_commands_hold_probers_only() {
     for (name, text) in sources() {
@@ -155,7 +160,7 @@ fn reading_commands_hold_probers_only() {
     }
 }
 
-/// README installs Rust and what Debian has: no runner but Rust's own.
+/// The README installs only Rust and Debian packages, so the scripts must use `cargo test`.
 #[test]
 fn the_suite_needs_no_other_runner() {
     for script in ["all", "demo", "prepare.sh", "../.ci/run"] {
@@ -172,10 +177,10 @@ fn every_file_says_what_it_owns() {
     }
 }
 
-/// Products, and what is named after them.
+/// The names of the managed products, and names derived from them.
 const PRODUCTS: [&str; 8] = ["etcd", "patroni", "postgres", "pgdg", "keepalived", "haproxy", "redis", "k3s"];
 
-/// The engine can do without any of them: a new product changes none of these files.
+/// The engine is independent of all products, so adding a product changes none of its files.
 #[test]
 fn the_engine_names_no_product() {
     for (name, text) in sources() {

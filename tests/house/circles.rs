@@ -1,15 +1,16 @@
-//! Owns the test that no files of src use each other in a circle, also within a folder.
-//! A name that a `mod.rs` passes on counts as one of the file it comes from.
+//! Tests that the files in `src` have no import cycles, not even within one directory.
+//!
+//! An item that a `mod.rs` re-exports counts as belonging to the file that defines it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use petgraph::algo::tarjan_scc;
 use petgraph::graph::DiGraph;
 
-/// `inventory::text`; the crate itself is "".
+/// A module path such as `inventory::text`. The crate root is the empty string.
 type Module = String;
 
-/// A name of a module; "" is the module itself.
+/// A module and a name in it. The empty name stands for the module itself.
 type Item = (Module, String);
 
 fn module_of(file: &str) -> Module {
@@ -21,7 +22,7 @@ fn join(module: &str, name: &str) -> Module {
     if module.is_empty() { name.to_owned() } else { format!("{module}::{name}") }
 }
 
-/// `a::{b, c::{d, e}}` as single paths.
+/// Expands a `use` tree such as `a::{b, c::{d, e}}` into individual paths.
 fn single(path: &str) -> Vec<String> {
     let Some((before, rest)) = path.split_once('{') else { return vec![path.trim().to_owned()] };
     let inside = rest.rsplit_once('}').map_or(rest, |(inside, _)| inside);
@@ -36,7 +37,7 @@ fn single(path: &str) -> Vec<String> {
 
 struct Sources {
     code: BTreeMap<Module, String>,
-    /// What modules pass on, by the name it has there.
+    /// The target of each re-export, keyed by the re-exporting module and the exported name.
     passed_on: BTreeMap<Item, Item>,
 }
 
@@ -75,7 +76,7 @@ impl Sources {
         Some((at, words.next().unwrap_or_default().to_owned()))
     }
 
-    /// The module where it is made.
+    /// Follows re-exports to the module that defines an item.
     fn home(&self, mut item: Item) -> Module {
         let mut seen = BTreeSet::new();
         while let Some(next) = self.passed_on.get(&item).filter(|_| seen.insert(item.clone())) {
@@ -84,7 +85,8 @@ impl Sources {
         item.0
     }
 
-    /// The other module that a path within a module leads to.
+    /// Returns the module that defines `path` as written in `module`, unless that is `module`
+    /// itself.
     fn used(&self, module: &Module, path: &str) -> Option<&Module> {
         let home = self.home(self.resolve(module, path)?);
         self.code.get_key_value(&home).map(|(home, _)| home).filter(|home| *home != module)
@@ -109,7 +111,7 @@ fn without_comments(text: &str) -> String {
     lines.map(|line| format!("{line}\n")).collect()
 }
 
-/// Paths of `use` statements, and whether they are passed on.
+/// Returns the paths of all `use` statements, each paired with true if it is a re-export.
 fn statements(code: &str) -> Vec<(String, bool)> {
     let mut found = Vec::new();
     for statement in code.split(';') {
@@ -122,13 +124,14 @@ fn statements(code: &str) -> Vec<(String, bool)> {
     found
 }
 
-/// Paths within code: `super::index::find(...)`.
+/// Returns the `crate::` and `super::` paths outside `use` statements, such as
+/// `super::index::find`.
 fn inline(code: &str) -> impl Iterator<Item = String> {
     let path = |rest: &str| -> String {
         rest.chars().take_while(|c| c.is_alphanumeric() || ['_', ':'].contains(c)).collect()
     };
     let of = move |start: &'static str| {
-        // `statements` has what a `use` names.
+        // Paths in `use` statements are handled by `use_statements`.
         let within = |at: usize| !["::", "use "].iter().any(|before| code[..at].ends_with(before));
         let starts = code.match_indices(start).filter(move |(at, _)| within(*at));
         starts.map(move |(at, _)| path(&code[at..]))

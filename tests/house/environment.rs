@@ -1,9 +1,10 @@
-//! Owns the test that what a host's people set for themselves does not get into our questions.
+//! Tests that scripts on hosts ignore users' own configuration and keep passwords out of the
+//! environment.
 
 use std::fs;
 use std::path::Path;
 
-/// Every file below a folder of the repository that is text.
+/// Collects the path and content of every text file below `dir`, skipping `tests` directories.
 fn texts(folder: &Path, into: &mut Vec<(String, String)>) {
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
@@ -18,8 +19,8 @@ fn texts(folder: &Path, into: &mut Vec<(String, String)>) {
     }
 }
 
-/// Without `-q` as its first option, curl does what root's `~/.curlrc` says: a proxy, a limit,
-/// another form of its answer. Other programs that download have no such option.
+/// Unless `-q` is its first option, curl reads root's `~/.curlrc`, which can set a proxy, a limit
+/// or another output format. Other download programs have no such option, so they are not allowed.
 #[test]
 fn nobodys_own_settings_are_read() {
     let mut all = Vec::new();
@@ -29,7 +30,7 @@ fn nobodys_own_settings_are_read() {
     let mut calls = 0;
     for (name, text) in &all {
         for line in text.lines() {
-            // `etcd_curl` is a function of ours, and "curl is" are words.
+            // Skip shell functions such as `etcd_curl`, and prose such as "curl is".
             let own = line.replace("_curl ", "");
             for after in own.split("curl ").skip(1).filter(|after| after.starts_with(['-', '{', '$', '"'])) {
                 assert!(after.starts_with("-q"), "{name}: curl without -q reads ~/.curlrc: {line}");
@@ -41,7 +42,8 @@ fn nobodys_own_settings_are_read() {
     assert!(calls > 20, "{calls} calls were found");
 }
 
-/// Whoever may look at a process reads its environment, and so does each program that it starts.
+/// The environment of a process is visible to anyone who may inspect it, and to every child
+/// process.
 #[test]
 fn no_script_hands_on_a_password_in_the_environment() {
     let mut all = Vec::new();

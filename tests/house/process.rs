@@ -1,12 +1,12 @@
-//! Owns the test that what belongs to a whole process is looked at by a test alone in one.
+//! Checks that every test which uses process-wide state runs in a process of its own.
 
 use super::files;
 
-/// What belongs to a whole process.
+/// Source fragments that indicate the use of process-wide state.
 const OF_A_PROCESS: [&str; 6] =
     ["VmHWM", "VmRSS", "/proc/self/fd", "set_var(", "remove_var(", "set_current_dir("];
 
-/// The functions of a file: whether each is a test, its name, its text.
+/// Splits a file into functions, and returns for each whether it is a test, its name and its text.
 fn functions(text: &str) -> Vec<(bool, &str, String)> {
     let mut found: Vec<(bool, &str, String)> = Vec::new();
     let mut marked = false;
@@ -27,7 +27,8 @@ fn functions(text: &str) -> Vec<(bool, &str, String)> {
     found
 }
 
-/// Tests that look at their process, by a helper too, and have none of their own.
+/// Returns the tests that use process-wide state, directly or through a helper, without calling
+/// `alone`.
 fn beside_others(text: &str) -> Vec<String> {
     let functions = functions(text);
     let mut looks: Vec<String> = OF_A_PROCESS.map(str::to_owned).into();
@@ -43,8 +44,8 @@ fn beside_others(text: &str) -> Vec<String> {
     found.map(|(_, name, _)| (*name).to_owned()).collect()
 }
 
-/// A runner may put all tests in one process: what belongs to a process is one test's
-/// only in a process of its own.
+/// A runner may run all tests in one process, where they would affect each other's process-wide
+/// state.
 #[test]
 fn tests_that_look_at_their_process_run_alone() {
     for (name, text) in files("src").into_iter().chain(files("tests")) {
