@@ -1,4 +1,5 @@
-//! Owns the tests of the program itself: its words, its exit codes, its streams.
+//! Tests of the command line (output, exit codes and streams), and helpers that run the binary.
+//!
 //! No test here contacts a host.
 
 use std::fs;
@@ -9,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
+/// A valid inventory with three nodes.
 pub(crate) const GOOD: &str = r#"[cluster]
 name = "cold"
 
@@ -39,9 +41,10 @@ version = 17
 port = 5434
 "#;
 
-/// A folder of its own, and nothing of the caller's environment.
+/// A temporary directory with a `cluster.toml`, in which the binary runs with an empty environment.
 pub(crate) struct Place(TempDir);
 
+/// The exit code, standard output and standard error of a finished run of the binary.
 #[must_use = "look at the exit code or the streams"]
 pub(crate) struct Ended {
     pub(crate) code: i32,
@@ -89,7 +92,7 @@ fn a_good_inventory_is_valid() {
     assert_eq!((quiet.code, quiet.out.as_str()), (0, ""));
 }
 
-// Their number grows with the playbooks.
+/// Replaces the resource count with `N`, because the count grows with the playbooks.
 fn uncounted(text: &str) -> String {
     let words: Vec<&str> = text.split(' ').collect();
     let count = words.windows(2).find(|pair| pair[1].starts_with("resources")).map(|pair| pair[0]);

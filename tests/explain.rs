@@ -1,4 +1,4 @@
-//! Owns the tests of `explain`. No test here contacts a host.
+//! Tests of `hacluster explain`. No test here contacts a host.
 
 use super::cli::{GOOD, Place};
 
@@ -33,7 +33,7 @@ fn faults_are_arithmetic() {
 
 const NAS: &str = "\n[truenas]\nname = \"nas\"\naddress = \"192.168.15.50\"\n";
 
-/// The outcome that `--without` gives for one component.
+/// Returns the outcome that `explain faults --without HOSTS` reports for one component.
 fn outcome_without(place: &Place, hosts: &str, what: &str) -> String {
     let ended = place.run(&["--json", "explain", "faults", "--without", hosts]);
     let mut rows = ended.out.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
@@ -117,7 +117,7 @@ fn synchronous_replication_limits_the_survivable_losses() {
     assert_eq!(outcome_without(&place, "node1,node2", "PostgreSQL"), restricted);
     assert!(place.run(&["explain", "faults"]).out.contains(restricted));
 
-    // The NAS only votes, so one node is left without a standby.
+    // The NAS only votes, so the one remaining node has no standby.
     let strict = synchronous.replace("[postgres]\n", "[postgres]\nsynchronous_mode_strict = true\n");
     let place = Place::new(&format!("{strict}{nas}roles = [\"-postgres\", \"-patroni\", \"-keepalived\"]\n"));
     let blocked = "no writes: strict mode blocks commits without a standby";

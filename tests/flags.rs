@@ -1,5 +1,5 @@
-//! Every command with every flag that all commands take: it means the same there, or
-//! the parser refuses it in a sentence. No test here contacts a host.
+//! Tests that each global flag behaves the same for every command, or is rejected with a clear
+//! message. No test here contacts a host.
 
 use clap::CommandFactory as _;
 use hacluster::cli::Cli;
@@ -8,8 +8,8 @@ use std::fs;
 
 use super::cli::{Ended, GOOD, Place, ended};
 
-/// What a command must have besides its name. What would contact a host is given a
-/// file that is not there, so it ends before.
+/// The commands that succeed without a host, with their arguments. All other invocations get an
+/// empty inventory, so they fail before they connect.
 const OFFLINE: [(&str, &[&str]); 7] = [
     ("fmt", &[]),
     ("validate", &[]),
@@ -20,6 +20,7 @@ const OFFLINE: [(&str, &[&str]); 7] = [
     ("completions", &["bash"]),
 ];
 
+/// Returns the arguments that a command requires after its name.
 fn words(command: &str) -> &'static [&'static str] {
     match command {
         "hosts trust" | "node remove" | "node hand-over" | "ssh" => &["node1"],
@@ -36,7 +37,7 @@ fn words(command: &str) -> &'static [&'static str] {
     }
 }
 
-/// `secrets set`, `plan`: all that can be run.
+/// Collects the full name of every runnable subcommand, such as `plan` or `secrets set`.
 fn leaves(command: &clap::Command, before: &str, all: &mut Vec<String>) {
     for below in command.get_subcommands() {
         let name = format!("{before} {}", below.get_name()).trim().to_owned();
@@ -47,7 +48,7 @@ fn leaves(command: &clap::Command, before: &str, all: &mut Vec<String>) {
     }
 }
 
-/// As on the command line, each with a value where it takes one.
+/// Returns each global flag as command-line arguments, with a value if the flag takes one.
 fn flags() -> Vec<Vec<String>> {
     let cli = Cli::command();
     let global = cli.get_arguments().filter(|argument| argument.is_global_set());
@@ -65,7 +66,7 @@ fn flags() -> Vec<Vec<String>> {
 
 fn run(place: &Place, command: &str, more: &[&str], flag: &[String]) -> Ended {
     let arguments: Vec<&str> = command.split(' ').collect();
-    // What follows `exec true` is no flag of ours.
+    // The flag goes first, because arguments after `exec true` belong to the remote command.
     ended(place.command(&arguments).args(flag).args(more).output().unwrap())
 }
 
@@ -122,7 +123,7 @@ fn a_code_is_explained_without_any_file() {
     assert!(wrong.code == 1 && wrong.err.contains("neither `faults` nor a code"), "{}", wrong.err);
 }
 
-/// Every code of the program is in the list, and nothing else is.
+/// The list contains every error code that appears in the sources, and no other.
 #[test]
 fn the_list_of_codes_is_whole() {
     fn sources(folder: &std::path::Path, text: &mut String) {
@@ -202,7 +203,8 @@ fn errors_of_usage_are_json_too_where_that_is_asked_for() {
     }
 }
 
-/// `drift-check` believes guards of built-in playbooks; a folder's name makes none.
+/// `drift-check` trusts the guards of built-in playbooks, so a directory name must not be able to
+/// make a playbook count as built-in.
 #[test]
 fn a_playbook_is_built_in_by_where_it_comes_from() {
     let place = Place::new(GOOD);

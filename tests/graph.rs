@@ -1,4 +1,5 @@
-//! Owns the tests of `graph`: of the components, and of all steps. None contacts a host.
+//! Tests of `hacluster graph`, for both the component graph and the step graph. No test here
+//! contacts a host.
 
 use super::cli::{GOOD, Place};
 

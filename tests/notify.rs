@@ -1,4 +1,4 @@
-//! `drift-check --notify` when the check itself fails. No test here contacts a host.
+//! Tests of `drift-check --notify` when the check itself fails. No test here contacts a host.
 
 use std::fs;
 

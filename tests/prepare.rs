@@ -1,10 +1,10 @@
-//! Owns the trial of what README's commands say of a machine that lacks something.
+//! Tests of the messages that `tests/prepare.sh` prints when the machine lacks a prerequisite.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
-/// What `need_rust rustfmt clippy` says where cargo has only these commands.
+/// Returns the output of `need_rust rustfmt clippy` when `cargo` has only the given subcommands.
 fn said(commands: &str) -> String {
     let folder = tempfile::tempdir().unwrap();
     let tools = [

@@ -1,5 +1,6 @@
-//! Owns `docs/promises.md`: promises of `tests/promises.toml`, and what drills measured.
-//! `HACLUSTER_CASES=update cargo test --test integration promises` writes it anew.
+//! Generates and checks `docs/promises.md` from `tests/promises.toml` and the drill measurements.
+//!
+//! `HACLUSTER_CASES=update cargo test --test integration promises` rewrites the page.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -35,10 +36,11 @@ struct Promise {
     promised: String,
     designs: String,
     drill: String,
-    /// What the drill measured; none where it only has to pass.
+    /// The name of the drill's measurement, or `None` if the drill only has to pass.
     figure: Option<String>,
 }
 
+/// A guarantee that hacluster cannot give, with the reason.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Instead {
@@ -47,7 +49,7 @@ struct Instead {
     why: String,
 }
 
-/// The middle of all runs, then the least and the most.
+/// Formats the median, minimum and maximum of a measurement over all runs.
 fn measured(name: &str, runs: &[f64]) -> String {
     let mut runs = runs.to_vec();
     runs.sort_by(f64::total_cmp);
@@ -97,7 +99,7 @@ fn the_page_of_promises_is_what_drills_measured() {
     is_made("promises.md", &page());
 }
 
-/// What is promised is shown by a drill that there is, and a name that it gives its seconds.
+/// Each promise must name an existing drill and, optionally, one of the drills' measurements.
 #[test]
 fn every_promise_names_its_drill() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab");
@@ -118,7 +120,7 @@ fn walk(folder: &Path) -> Vec<PathBuf> {
     files.into_iter().filter(|path| path.extension().is_some_and(|end| end == "rs")).chain(below).collect()
 }
 
-/// Else a row could never be filled.
+/// A row that names an unknown measurement could never be filled in.
 #[test]
 fn each_figure_is_one_that_a_drill_measures() {
     let drills: String = crate::house::files("tests").into_iter().map(|(_, text)| text).collect();

@@ -1,4 +1,4 @@
-//! Every TOML block and every command of the README and of docs is what the program reads.
+//! Tests that the TOML blocks, commands and links in the README and the docs are valid.
 
 use clap::Parser as _;
 use clap::error::ErrorKind;
@@ -9,7 +9,7 @@ use hacluster::{inventory, playbook};
 
 const README: &str = include_str!("../README.md");
 
-/// The pages of docs, by their path.
+/// Returns the path and text of each page in `docs/`.
 fn pages() -> Vec<(String, String)> {
     let docs = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
     let files = std::fs::read_dir(docs).unwrap().map(|entry| entry.unwrap().path());
@@ -21,13 +21,13 @@ fn pages() -> Vec<(String, String)> {
     pages.map(page).collect()
 }
 
-/// README, the one of virtual machines, and the pages.
+/// Returns the path and text of the README, the Vagrant README and each page in `docs/`.
 fn texts() -> Vec<(String, String)> {
     let own = [("README.md", README), ("vagrant/README.md", include_str!("../vagrant/README.md"))];
     own.map(|(name, text)| (name.to_owned(), text.to_owned())).into_iter().chain(pages()).collect()
 }
 
-/// Fenced blocks of one language, their indentation taken off.
+/// Returns the fenced code blocks of one language, with their indentation removed.
 fn blocks(text: &str, language: &str) -> Vec<String> {
     let mut found = Vec::new();
     let mut open: Option<String> = None;
@@ -60,8 +60,10 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
     }
 }
 
-/// One without a cluster goes on from README's first one, one without a playbook's
-/// head from a head.
+/// Asserts that a TOML block parses as an inventory or a playbook.
+///
+/// An inventory fragment is appended to the start of `first`, the README's first inventory. Bare
+/// steps get a playbook header.
 fn toml_block(name: &str, block: &str, first: &str) {
     let head = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"base\"\n";
     let text = match block {
@@ -86,7 +88,7 @@ fn readme_names_every_page() {
     }
 }
 
-/// As GitHub makes it of a heading.
+/// Returns the anchor that GitHub generates for a heading.
 fn anchor(heading: &str) -> String {
     let kept = heading.trim().to_lowercase().replace(' ', "-");
     kept.chars().filter(|c| c.is_alphanumeric() || "-_".contains(*c)).collect()
@@ -113,7 +115,7 @@ fn every_link_leads_to_a_heading_that_is_there() {
     assert!(links > 20, "{links}");
 }
 
-/// The file of the quick start, with the address that the README speaks of.
+/// Validates the quick start's inventory with the wrong address that the README uses as an example.
 #[test]
 fn readme_shows_an_error_as_it_is() {
     let place = tempfile::tempdir().unwrap();
@@ -142,14 +144,14 @@ fn every_command_is_one_the_program_takes() {
         lines.iter().filter(|line| line.starts_with("hacluster ") && !line.contains("COMMAND")).collect();
     assert!(commands.len() >= 10, "{commands:?}");
     for line in commands {
-        // What stands in quotes is one word.
+        // Text in single quotes is one argument.
         let line = line.split(" >").next().unwrap();
         let parts = line.split('\'').enumerate();
         let words: Vec<&str> = parts
             .flat_map(|(at, part)| if at % 2 == 0 { part.split_whitespace().collect() } else { vec![part] })
             .collect();
         let mut parsed = Cli::try_parse_from(&words);
-        // In the table a command stands alone, without what it needs to run.
+        // The table of commands lists each command without its required arguments.
         if let Err(error) = &parsed
             && error.kind() == ErrorKind::MissingRequiredArgument
         {
@@ -161,7 +163,7 @@ fn every_command_is_one_the_program_takes() {
     }
 }
 
-/// Messages send people to commands that are there.
+/// Every command that a message or comment in the sources suggests must exist.
 #[test]
 fn messages_name_commands_of_the_program() {
     let mut named = 0;
@@ -172,7 +174,7 @@ fn messages_name_commands_of_the_program() {
                 .into_iter()
                 .chain(command.split_whitespace().take_while(|word| !word.starts_with(['|', '<'])));
             let parsed = Cli::try_parse_from(words.chain(["--help"])).unwrap_err();
-            // A value may be a placeholder.
+            // An invalid value is accepted, because the value may be a placeholder.
             let known = matches!(parsed.kind(), ErrorKind::DisplayHelp | ErrorKind::ValueValidation);
             assert!(known, "{name}: {command}: {parsed}");
             named += 1;
@@ -200,7 +202,8 @@ fn every_script_it_names_is_there() {
     }
 }
 
-/// A row of the map of ports as README shows it, with the numbers of the worked example.
+/// Formats a row of the port map as `docs/firewall.md` shows it, with the port numbers of
+/// `inventory`.
 fn port_row(row: &Row, inventory: &Inventory) -> String {
     let who = |who: &Who| match who {
         Who::Role(role) => format!("hosts with `{role}`"),

@@ -1,5 +1,6 @@
-//! Owns `docs/reference.md`: every table, key and code, as the program knows them.
-//! `HACLUSTER_CASES=update cargo test --test integration reference` writes it anew.
+//! Generates and checks `docs/reference.md`, which lists every inventory table, key and error code.
+//!
+//! `HACLUSTER_CASES=update cargo test --test integration reference` rewrites the page.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -13,7 +14,7 @@ This page is made from the program: `hacluster explain postgres` says the same o
 `explain` knows the tables of your own components too.
 ";
 
-/// Of a cell a bar would end it.
+/// Escapes `|`, which would end a Markdown table cell.
 fn cell(text: &str) -> String {
     text.replace('|', "\\|")
 }
@@ -54,7 +55,8 @@ fn capital(text: &str) -> String {
     letters.next().map_or(String::new(), |first| first.to_uppercase().chain(letters).collect())
 }
 
-/// A page of `docs` that is made, and not written by hand.
+/// Asserts that the generated page `docs/NAME` is up to date. With `HACLUSTER_CASES=update`, writes
+/// the page first.
 pub(crate) fn is_made(name: &str, page: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(name);
     if std::env::var("HACLUSTER_CASES").as_deref() == Ok("update") {

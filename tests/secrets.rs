@@ -1,5 +1,4 @@
-//! Owns the tests of `hacluster secrets`, with the `age` program itself.
-//! No test here contacts a host.
+//! Tests of `hacluster secrets` with the real `age` program. No test here contacts a host.
 
 mod authority;
 
@@ -13,7 +12,7 @@ use hacluster::secrets::{Keys, Secrets, Store};
 
 use crate::cli::{Ended, GOOD, Place, ended};
 
-/// A folder with an inventory, plain secrets and two keys.
+/// A project directory with an inventory, generated secrets and the operator's age key.
 struct Case {
     place: Place,
     secrets: Secrets,
@@ -31,7 +30,7 @@ impl Case {
         Self { place, secrets, mine }
     }
 
-    /// With the recipients, and encrypted to them.
+    /// Creates the fixture and encrypts its secrets to the operator's key and to `recipients`.
     fn encrypted(recipients: &[&str]) -> Self {
         let case = Self::new();
         let mut all = vec![case.mine.as_str()];
@@ -59,7 +58,7 @@ impl Case {
         command
     }
 
-    /// Nothing that is secret is ever said.
+    /// Runs a command with `input` on standard input, and asserts that it prints no secret.
     fn end(&self, command: &mut Command, input: &str) -> Ended {
         let mut child =
             command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -92,6 +91,7 @@ impl Case {
     }
 }
 
+/// Generates an age key in the file `name` and returns its public key.
 fn key(place: &Place, name: &str) -> String {
     let made = Command::new("age-keygen").arg("-o").arg(place.path().join(name)).output().unwrap();
     let said = String::from_utf8(made.stderr).unwrap();
@@ -158,7 +158,7 @@ fn a_value_comes_from_standard_input_only() {
     assert_eq!(case.now().get("shop").unwrap().expose().len(), 32);
 }
 
-/// F86, B79: each is one clear error, and nothing is done.
+/// Each reason why the secrets cannot be read produces its own clear error.
 #[test]
 fn what_cannot_be_read_is_told_apart() {
     let case = Case::encrypted(&[]);
@@ -192,7 +192,7 @@ fn what_cannot_be_read_is_told_apart() {
     fs::remove_file(case.file("secrets.toml")).unwrap();
     let said = case.end(case.command(&["plan"]).env("PATH", "/nonexistent"), "");
     assert!(said.err.contains("apt-get install age"), "{}", said.err);
-    // Who only checks the file needs no key.
+    // Validating the inventory needs no key.
     let said = case.end(case.place.command(&["validate"]).env("PATH", "/nonexistent"), "");
     assert_eq!(said.code, 0, "{}", said.err);
 }
@@ -215,7 +215,8 @@ fn an_editor_leaves_nothing_behind() {
         assert!(said.code == 1 && said.err.contains(why), "{editor}: {}{}", said.out, said.err);
         assert_eq!(case.names(), before);
     }
-    // No terminal: what an editor prints would be in somebody's log, and it must not wait.
+    // Without a terminal, the editor's output could end up in a log, and the editor must not wait
+    // for input.
     let said = case.with_editor(r#"sh -c 'cat "$0"; cat "$0" >&2; read -r line; exit 3'"#);
     assert!(said.code == 1 && said.err.contains("the editor ended with exit status: 3"), "{}", said.err);
     let said = case.run(&["secrets", "edit"], "");
@@ -237,7 +238,7 @@ fn new_recipients_read_it_after_rekey_and_one_change_at_a_time() {
     let said = case.run(&["secrets", "rekey"], "");
     assert!(said.code == 0 && said.out.contains(&theirs), "{}", said.err);
     assert_eq!(case.end(&mut as_them(), "").code, 0);
-    // Whoever writes must be able to read it afterwards.
+    // The operator who writes the file must still be able to decrypt it.
     case.recipients(&[&theirs]);
     let said = case.run(&["secrets", "rekey"], "");
     assert!(said.code == 1 && said.err.contains("none of the keys here"), "{}", said.err);

@@ -1,5 +1,4 @@
-//! Owns the transport's tests against a real sshd on the loopback address.
-//! Must not know anything but the transport's public side.
+//! Tests of the SSH transport, through its public API, against a real sshd on the loopback address.
 
 mod confined;
 mod daemon;

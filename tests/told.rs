@@ -1,14 +1,14 @@
-//! Owns what the program says where it cannot go on: whose fault it is, by which line
-//! of the file, what comes next. It runs in a network without any route.
+//! Tests of the error messages of commands that cannot proceed: the cause, the inventory line and
+//! the next step. The commands run in a network namespace without any route.
 
 use std::os::unix::fs::MetadataExt as _;
 use std::process::Command;
 
 use super::cli::{Ended, GOOD, Place, ended};
 
-/// Runs where no host can be reached.
+/// Runs the binary in an empty network namespace, where no host is reachable.
 fn cut_off(place: &Place, arguments: &[&str]) -> Ended {
-    // Within a chroot nobody may make a user namespace, and root needs none.
+    // Root needs no user namespace, and creating one is not allowed inside a chroot.
     let root = std::fs::metadata("/proc/self").unwrap().uid() == 0;
     let mut command = Command::new("unshare");
     command.args([if root { "-n" } else { "-rn" }, env!("CARGO_BIN_EXE_hacluster")]);

@@ -1,4 +1,4 @@
-//! Owns the trial of the Vagrantfile: its machines are those of the inventory.
+//! Tests that the Vagrantfile defines the machines of an inventory.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -11,7 +11,8 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// What the Vagrantfile says for an operator with this key, a setting a line.
+/// Evaluates the Vagrantfile for an operator with the public key `key`, and returns one setting per
+/// line.
 fn settings(inventory: &Path, key: &str) -> String {
     let home = tempfile::tempdir().unwrap();
     fs::create_dir(home.path().join(".ssh")).unwrap();
@@ -23,7 +24,8 @@ fn settings(inventory: &Path, key: &str) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Inventories that people may start machines for; the lab's have a key of its own.
+/// Returns the inventories that users may start machines for. The lab's inventories are excluded
+/// because they use the lab's own SSH key.
 fn inventories() -> Vec<PathBuf> {
     let all = fs::read_dir(root().join("inventories")).unwrap().map(|entry| entry.unwrap().path());
     let own = |path: &PathBuf| !path.file_name().unwrap().to_string_lossy().starts_with("lab");

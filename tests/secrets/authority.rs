@@ -1,4 +1,4 @@
-//! What `hacluster secrets` says and does about another authority.
+//! Tests of CA rotation with `hacluster secrets rotate authority`.
 
 use hacluster::secrets::Stage;
 
