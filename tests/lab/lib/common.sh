@@ -1,26 +1,25 @@
-# Owns the lab's names: folders, hosts and their addresses, the namespace; and
-# the small words every other file uses (say, die, now, waiting, locking).
-# Must not know how an image is built, a host started or a link cut.
-# shellcheck shell=bash disable=SC2034 # the names are for the other files
+# The lab's directories, hosts, addresses and namespace, and the helpers that all other files use
+# for output, timing, waiting and locking.
+# shellcheck shell=bash disable=SC2034 # variables are used by the other sourced files
 
 CACHE=${HACLUSTER_LAB_CACHE:-$HOME/.cache/hacluster-lab}
 IMAGES=${HACLUSTER_LAB_IMAGES:-$CACHE}
-RUN=$CACHE/run           # state of the running lab, gone after `lab down`
-STORE=$RUN/store         # what the hosts write: upper layers and snapshots
+RUN=$CACHE/run           # state of the running lab, removed by `lab down`
+STORE=$RUN/store         # the hosts' writable layers and snapshots
 KEY=$CACHE/id_ed25519
 KNOWN_HOSTS=$CACHE/known_hosts
 NS=${HACLUSTER_LAB_NAMESPACE:-hac-lab}  # network namespace, and parent of the hosts' cgroups
 GATEWAY=192.168.15.1
-HOSTS=()                 # what `chosen` chose
+HOSTS=()                 # the selected hosts, set by `chosen`
 DEFAULT_HOSTS=(node1 node2 node3 nas)
 
 declare -A ADDRESS=(
     [node1]=192.168.15.101 [node2]=192.168.15.102 [node3]=192.168.15.103
     [nas]=192.168.15.50
-    # spares, for growing a cluster and for a witness
+    # Spare hosts, for growing a cluster and for a witness.
     [node4]=192.168.15.104 [node5]=192.168.15.105 [witness]=192.168.15.51
 )
-# Many small ones for tests/bench: .121 to .184, clear of the others and of the VIPs.
+# The hosts for tests/bench use .121 to .184, which avoids the other hosts and the VIPs.
 BENCH_HOSTS=64
 for ((n = 1; n <= BENCH_HOSTS; n++)); do ADDRESS[bench$n]=192.168.15.$((120 + n)); done
 
@@ -30,16 +29,16 @@ die() { note "$*"; exit 1; }
 
 need_root() { [[ $EUID == 0 ]] || die "needs root: namespaces, overlay mounts and containers"; }
 
-# Milliseconds since the epoch.
+# Prints the current time in milliseconds since the epoch.
 now() { local t=${EPOCHREALTIME/[.,]/}; say "${t%???}"; }
 
-# since START_MS: elapsed seconds, "1.9 s".
+# since START_MS: prints the elapsed time, such as "1.9 s".
 since() {
     local ms=$(($(now) - $1))
     printf '%d.%d s' $((ms / 1000)) $((ms % 1000 / 100))
 }
 
-# wait_for SECONDS COMMAND...: until it succeeds, looking every 20 ms.
+# wait_for SECONDS COMMAND...: retries a command every 20 ms until it succeeds or the time is up.
 wait_for() {
     local end=$(($(now) + $1 * 1000))
     shift
@@ -49,8 +48,8 @@ wait_for() {
     done
 }
 
-# One lab command that changes something at a time. Containers are started with
-# this descriptor closed, so the lock never outlives the command.
+# Allows only one lab command at a time to make changes. Containers are started with this descriptor
+# closed, so the lock never outlives the command.
 lock() {
     mkdir -p "$CACHE"
     exec {LOCK_FD}>"$CACHE/lock"
@@ -60,7 +59,7 @@ lock() {
 known() { [[ -n ${ADDRESS[$1]:-} ]] || die "no host '$1'; hosts: $(names "${!ADDRESS[@]}" | sed 's/bench[0-9]* //g')and bench1 to bench$BENCH_HOSTS"; }
 names() { printf '%s\n' "$@" | sort | tr '\n' ' '; }
 
-# Hosts that have an overlay.
+# Prints the hosts that have an overlay.
 made_hosts() {
     local dir
     for dir in "$RUN"/hosts/*/; do
@@ -69,7 +68,7 @@ made_hosts() {
     return 0
 }
 
-# chosen [HOST...]: fills HOSTS with the given hosts, or every one that was made.
+# chosen [HOST...]: sets HOSTS to the given hosts, or to all hosts that have been created.
 chosen() {
     local host
     if (($#)); then HOSTS=("$@"); else mapfile -t HOSTS < <(made_hosts); fi

@@ -1,9 +1,8 @@
-# Owns what a host needs to carry containers: folders where overlays work, and control
-# groups of version 1 that are its own. carry-containers does the rest inside.
-# Must not know how a host is started.
+# Prepares a host to run containers: directories on which overlays work, and its own cgroup v1
+# hierarchies. carry-containers does the rest from inside the host.
 # shellcheck shell=bash
 
-# What containers write; thrown away with the host's disk.
+# Prints the directory for a host's container data, which is deleted together with the host's disk.
 containers_of() { say "$STORE/hosts/$1/containers"; }
 carries_containers() { [[ -d $(containers_of "$1") ]]; }
 
@@ -16,12 +15,12 @@ make_carrier() {
     install -m 0755 "$LAB/lib/carry-containers" "$root/usr/local/sbin/"
     install -m 0644 "$LAB/lib/carry-containers.service" "$root/etc/systemd/system/"
     systemctl --root="$root" --quiet enable carry-containers.service
-    # containerd wants some processes to be killed last, and a machine may refuse that.
+    # containerd lowers the OOM score of some processes, which the machine may not permit.
     printf '[plugins."io.containerd.cri.v1.runtime"]\nrestrict_oom_score_adj = true\n' \
         >"$folder/rancher/k3s/agent/etc/containerd/config-v3.toml.d/lab.toml"
 }
 
-# For nspawn; the last one is for the host's systemd.
+# Prints the extra arguments for systemd-nspawn. The last one is passed to the host's systemd.
 carrier_options() {
     local folder
     folder=$(containers_of "$1")
@@ -30,11 +29,11 @@ carrier_options() {
         SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1
 }
 
-# Moves the caller into NS/HOST, below our own place in each hierarchy of version 1: from
-# there the host sees nothing of others.
+# Moves the calling process into NS/HOST below its current cgroup in each v1 hierarchy, so that the
+# host cannot see the cgroups of other hosts.
 enter_legacy_cgroups() {
     local hierarchies hierarchy controllers path ours file
-    # All of it first: it says something else after each move.
+    # Read the whole file first, because it changes with each move.
     mapfile -t hierarchies </proc/self/cgroup
     for hierarchy in "${hierarchies[@]}"; do
         IFS=: read -r _ controllers path <<<"$hierarchy"
@@ -42,7 +41,8 @@ enter_legacy_cgroups() {
         path=/sys/fs/cgroup/${controllers#name=}${path%/}
         ours=$path/$NS
         mkdir -p "$ours"
-        # No process may enter where no processor is given; what is made below inherits it.
+        # A process cannot enter a cpuset without CPUs and memory nodes. Child cgroups inherit these
+        # values.
         for file in cpuset.cpus cpuset.mems; do
             [[ ! -e $ours/$file ]] || cat "$path/$file" >"$ours/$file"
         done

@@ -1,10 +1,9 @@
-# Owns a host's power: start, state, power cut, clean shutdown, freezing. Each
-# host is a systemd-nspawn in a version 2 cgroup of its own, NS/HOST.
-# Must not know what is on its disk or what its address means.
+# Power control of hosts: start, state, power cut, clean shutdown and freezing. Each host is a
+# systemd-nspawn container in its own v2 cgroup, NS/HOST.
 # shellcheck shell=bash
 
-# Where version 2 control groups are: the machine's own mount (unified or
-# hybrid), or one of ours on a machine with version 1 only.
+# Prints the mount point of the cgroup v2 hierarchy. Uses the machine's mount (unified or hybrid),
+# or creates one if the machine has only cgroup v1.
 cgroup_root() {
     local found
     found=$(awk '$3 == "cgroup2" { print $2; exit }' /proc/self/mounts)
@@ -18,20 +17,21 @@ cgroup_root() {
 
 cgroup_of() { say "$(cgroup_root)/$NS/$1"; }
 
-# remove_cgroups NS[/HOST]: from every hierarchy, wherever our place there was.
+# remove_cgroups NS[/HOST]: removes the cgroup from every hierarchy, at whatever depth it was
+# created.
 remove_cgroups() {
     local roots
     mapfile -t roots < <(awk '$3 ~ /^cgroup/ { print $2 }' /proc/self/mounts)
     find "${roots[@]}" -depth -type d \( -path "*/$1" -o -path "*/$1/*" \) -exec rmdir {} + 2>/dev/null || true
 }
 
-# "PID START_TICKS": a number alone may belong to somebody else by now. Nothing
-# for a zombie: some machines' init is slow to reap.
+# Prints "PID START_TICKS", which identifies a process even if its PID is reused. Prints nothing for
+# a zombie, because init is slow to reap on some machines.
 process_mark() {
     awk -v pid="$1" '{ sub(/.*\) /, "") } !/^Z/ { print pid, $20 }' "/proc/$1/stat" 2>/dev/null
 }
 
-# The loop that keeps the host's nspawn running, if it lives.
+# Prints the PID of the host's keep-running loop, if the loop is alive.
 supervisor() {
     local mark file=$RUN/hosts/$1/supervisor
     [[ -e $file ]] || return 1
@@ -39,7 +39,7 @@ supervisor() {
     [[ $mark && $(process_mark "${mark%% *}") == "$mark" ]] && say "${mark%% *}"
 }
 
-# The host's PID 1, as the machine numbers it. It changes when the host reboots.
+# Prints the PID of the host's init as seen from this machine. It changes when the host reboots.
 leader() {
     local parent pid
     parent=$(supervisor "$1") && parent=$(pgrep -P "$parent") || return 1
@@ -49,8 +49,8 @@ leader() {
     return 1
 }
 
-# HOST COMMAND...: in everything of the host but its control group, so that it goes
-# on where the host is paused.
+# enter_host HOST COMMAND...: runs a command in the host's namespaces but not in its cgroup, so that
+# it works while the host is paused.
 enter_host() {
     local pid
     pid=$(leader "$1") || die "$1 is off"
@@ -67,7 +67,8 @@ state_of() {
     else say running; fi
 }
 
-# Nothing of the caller may stay open in a container: a pipe would never end.
+# Closes the caller's file descriptors, because a pipe that a container inherits would never reach
+# EOF.
 close_inherited() {
     local fd
     for fd in /proc/self/fd/*; do
@@ -104,7 +105,8 @@ start_host() {
     process_mark $! >"$RUN/hosts/$host/supervisor"
 }
 
-# What a crashed lab may have left of a host: every process in its cgroup.
+# Removes the leftovers of a host, such as after a crash of the lab: processes, cgroups and network
+# link.
 clear_host() {
     local host=$1 cgroup
     cgroup=$(cgroup_of "$host")
@@ -135,9 +137,8 @@ kill_every_host() {
 cgroup_empty() { grep -qs '^populated 0' "$1/cgroup.events"; }
 is_off() { ! supervisor "$1" >/dev/null && cable_gone "$1"; }
 
-# Power cut of all given hosts at one instant. The cables go first: a killed
-# process's sockets are closed by its kernel, and the peers of a host that lost
-# power are not told.
+# Cuts the power of all given hosts at the same instant. The links go down first: the kernel closes
+# the sockets of a killed process, but a real power cut does not notify any peer.
 cut_power() {
     local host pid pids=()
     for host; do
@@ -149,7 +150,7 @@ cut_power() {
     settle_off "$@"
 }
 
-# A clean shutdown: what `systemctl poweroff` does (SIGRTMIN+4 to PID 1).
+# Shuts hosts down cleanly, as `systemctl poweroff` does (SIGRTMIN+4 to PID 1).
 shut_down() {
     local host pid
     for host; do
@@ -170,7 +171,7 @@ settle_off() {
     done
 }
 
-# freeze_hosts 1|0 HOST...: 1 stops every process of the host, 0 goes on.
+# freeze_hosts 1|0 HOST...: freezes (1) or unfreezes (0) every process of the hosts.
 freeze_hosts() {
     local frozen=$1 host cgroup
     shift

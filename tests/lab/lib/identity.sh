@@ -1,6 +1,5 @@
-# Owns who a host is: name, address, SSH keys; written into a fresh overlay
-# before its first boot, so that every host key is known before anyone connects.
-# Must not know how a host is started.
+# The identity of a host: name, address and SSH keys. It is written to a fresh overlay before the
+# first boot, so that every host key is known before the first connection.
 # shellcheck shell=bash
 
 ensure_key() {
@@ -18,7 +17,7 @@ ensure_host_key() {
 
 forget_host_key() { rm -f "$(host_key "$1")" "$(host_key "$1").pub"; }
 
-# One line for the address and one for the name of every host with a key.
+# Writes one line for the address and one for the name of each host that has a key.
 write_known_hosts() {
     local host public
     for host in $(names "${!ADDRESS[@]}"); do
@@ -30,7 +29,8 @@ write_known_hosts() {
     mv "$KNOWN_HOSTS.new" "$KNOWN_HOSTS"
 }
 
-# Also for a disk that comes back: the key may be another one by now.
+# Also called after a snapshot is restored, because the host key may have changed since the
+# snapshot.
 write_host_key() {
     local host=$1 root
     root=$(root_of "$host")
@@ -42,7 +42,7 @@ write_identity() {
     local host=$1 root
     root=$(root_of "$host")
     say "$host" >"$root/etc/hostname"
-    # as Debian's installer leaves it: the peers are for the product to add
+    # Match the file that Debian's installer writes. Adding the peers is hacluster's job.
     printf '127.0.0.1\tlocalhost\n127.0.1.1\t%s\n::1\tlocalhost ip6-localhost ip6-loopback\n' "$host" >"$root/etc/hosts"
     cat >"$root/etc/systemd/network/10-host0.network" <<EOF
 [Match]
@@ -59,7 +59,7 @@ EOF
     chown --reference="$root/home/ops/.ssh" "$root/home/ops/.ssh/authorized_keys"
 }
 
-# A host as new: empty overlay on the image, with its identity.
+# Creates a fresh host: an empty overlay on the image, with the host's identity.
 make_host() {
     local host=$1 image=$2
     fresh_overlay "$host" "$image"

@@ -1,6 +1,5 @@
-# Owns the lab's network namespace, its bridge, and the hosts' cables.
-# Must not know what runs on a host. Nothing here touches the machine's own
-# network: every ip command runs inside the namespace, which has no way out.
+# The lab's network namespace, its bridge and the hosts' links. The machine's own network is never
+# changed: all links are configured inside the namespace, which has no route out.
 # shellcheck shell=bash
 
 INSIDE=(nsenter --net="/run/netns/$NS" --)
@@ -12,8 +11,8 @@ ensure_network() {
     network_exists && return
     remove_network
     ip netns add "$NS"
-    # A pinned address: a bridge otherwise takes the lowest of its ports' and
-    # changes it when a host starts, which leaves stale ARP entries.
+    # Pin the MAC address. Otherwise the bridge uses the lowest address of its ports, which changes
+    # when a host starts and leaves stale ARP entries.
     inside ip -batch - <<EOF
 link set lo up
 link add br0 address 02:00:c0:a8:0f:01 type bridge stp_state 0 forward_delay 0
@@ -27,7 +26,7 @@ remove_network() {
     ip netns delete "$NS" || rm -f "/run/netns/$NS"
 }
 
-# nspawn's name of the host's cable, on our side
+# Prints the name that systemd-nspawn gives to the bridge side of a host's link.
 cable() { say "vb-$1"; }
 cable_exists() { inside ip link show "$(cable "$1")" &>/dev/null; }
 cable_gone() { ! network_exists || ! cable_exists "$1"; }
@@ -39,7 +38,7 @@ set_link() {
     inside ip link set "$(cable "$host")" "$state"
 }
 
-# All cables of the given hosts in one go; those already gone are passed over.
+# Takes down the links of the given hosts in one batch, ignoring links that no longer exist.
 pull_cables() {
     local host
     for host; do say "link set $(cable "$host") down"; done |

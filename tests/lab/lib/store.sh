@@ -1,6 +1,5 @@
-# Owns what hosts write: where it lies (memory or disk), the overlay of each
-# host, and snapshots, which are layers a restored host stands on.
-# Must not know how a host is started; it only asks whether it is off.
+# Storage for the hosts' disks: its location (memory or disk), the overlay of each host, and
+# snapshots. A snapshot becomes a lower layer of the hosts that are restored from it.
 # shellcheck shell=bash
 
 # redirect_dir lets a host rename a directory from a snapshot, as it can on a real disk.
@@ -59,8 +58,8 @@ mount_root() {
         -o "lowerdir=$lower,upperdir=$(upper_of "$host"),workdir=$STORE/hosts/$host/work,$OVERLAY_OPTIONS"
 }
 
-# A host that started later has a copy of this mount, and that keeps deleted files in the store.
-# The copies end with the folder.
+# Hosts that started later have a copy of this mount, which keeps deleted files in the store.
+# Removing the mount point also removes those copies.
 unmount_root() {
     local root
     root=$(root_of "$1")
@@ -69,7 +68,7 @@ unmount_root() {
     rmdir "$root"
 }
 
-# A new empty upper layer on the given lower ones ("top:...:image").
+# Creates an empty upper layer on top of the given lower layers ("top:...:image").
 fresh_overlay() {
     local host=$1 lower=$2
     unmount_root "$host"
@@ -94,8 +93,8 @@ drop_snapshot() {
     rm -rf --one-file-system "${STORE:?}/snapshots/$1"
 }
 
-# A host that is off gives its upper layer away (no copying) and goes on with an
-# empty one on top of it; a frozen one keeps its own and is copied.
+# For a host that is off, moves the upper layer into the snapshot and adds an empty layer on top.
+# For a paused host, copies the upper layer.
 snapshot_host() {
     local name=$1 host=$2 state=$3 kept
     kept=$STORE/snapshots/$name/$host

@@ -1,12 +1,13 @@
-# The lab's words on virtual machines of vagrant/Vagrantfile: read last, where HACLUSTER_LAB
-# is "vagrant", it puts its own in the place of what makes, starts and keeps containers.
-# Vagrant makes and removes machines. Their power is libvirt's: Vagrant wants to log in at
-# each start, and the firewall of a cluster does not let it. Must not know the product.
-# shellcheck shell=bash disable=SC2034 # the names are for the other files
+# Runs the lab on the virtual machines of vagrant/Vagrantfile. If HACLUSTER_LAB is "vagrant", this
+# file is sourced last and overrides the functions that create, start and store containers.
+#
+# Vagrant creates and removes the machines, but libvirt controls their power, because Vagrant logs
+# in at each start and a cluster's firewall blocks that.
+# shellcheck shell=bash disable=SC2034 # variables are used by the other sourced files
 
 MACHINE_PACKAGES+=(vagrant vagrant-libvirt libvirt-clients)
 export LIBVIRT_DEFAULT_URI=qemu:///system
-# Where it is called, there are libvirt's networks.
+# libvirt's networks are in the caller's network namespace, so no nsenter is needed.
 INSIDE=()
 
 cannot() { die "Vagrant's machines have no $*"; }
@@ -17,7 +18,7 @@ machines() {
         vagrant --no-tty "$@" </dev/null >&2
 }
 
-# What the Vagrantfile reads.
+# Writes the inventory that the Vagrantfile reads.
 write_machines() {
     local host
     mkdir -p "$RUN"
@@ -27,7 +28,7 @@ write_machines() {
     done >>"$RUN/machines.toml"
 }
 
-# The image is a box: the one that is asked for, or Debian's own of the release.
+# Prints the Vagrant box to use as the image: VAGRANT_BOX, or Debian's official box for the release.
 ensure_image() {
     [[ -z ${VAGRANT_BOX:-} || $SUITE == trixie ]] || cannot "$SUITE in the box $VAGRANT_BOX"
     say "${VAGRANT_BOX:-debian/${SUITE}64}"
@@ -45,8 +46,9 @@ make_host() {
     touch "$RUN/hosts/$host/made"
 }
 
-# What an image of the lab has: a host key that is known before, and the account with sudo.
-# shellcheck disable=SC2087 # filled in here
+# Gives a machine what a container host has: a host key that is known in advance, and the ops
+# account with sudo.
+# shellcheck disable=SC2087 # the here-document is expanded locally
 give_identity() {
     ssh -F none -i "$KEY" -o BatchMode=yes -o LogLevel=ERROR -o StrictHostKeyChecking=no \
         -o UserKnownHostsFile=/dev/null "root@${ADDRESS[$1]}" sh -es <<EOF
@@ -68,7 +70,7 @@ remove_overlay() {
 }
 
 domain_file() { say "$RUN/vagrant/machines/$1/libvirt/id"; }
-# libvirt COMMAND HOST [WORD...]
+# libvirt COMMAND HOST [ARGUMENT...]: runs a virsh command on the host's domain.
 libvirt() { virsh --quiet "$1" "$(<"$(domain_file "$2")")" "${@:3}" >/dev/null; }
 
 state_of() {
@@ -100,7 +102,7 @@ freeze_hosts() {
     for host in "${@:2}"; do libvirt "$action" "$host"; done
 }
 
-# By the first card Vagrant comes, the second is the cluster's.
+# The first network interface is Vagrant's, and the second is the cluster's.
 set_link() {
     local card
     card=$(virsh --quiet domiflist "$(<"$(domain_file "$1")")" | awk 'NR == 2 { print $5 }')
@@ -134,7 +136,7 @@ network_exists() { [[ -d $RUN/hosts ]]; }
 enter_host() { cannot "way in beside their network"; }
 root_of() { cannot "disk that can be read while they are on"; }
 
-# Containers alone need these.
+# These steps apply only to containers.
 ensure_store() { :; }
 ensure_network() { :; }
 clear_host() { :; }
