@@ -1,19 +1,20 @@
-# Owns the benchmark's hosts: a lab of its own, numbered hosts, what every one
-# of them has before the work. Must not know the work's languages.
-# shellcheck shell=bash disable=SC2154 # names of the other files
+# The benchmark's hosts: starts numbered hosts in a separate lab, prepares them for the workload,
+# and runs commands on them.
+# shellcheck shell=bash disable=SC2154 # variables are shared between the sourced files
 
-# Hosts that boot at the same time: more of them wait for each other.
+# The number of hosts that boot in parallel. More would only wait for each other.
 AT_ONCE=8
-# Each host's systemd takes about ten; the kernel gives root 128.
+# Each host's systemd uses about ten inotify instances, and the default limit for root is 128.
 INOTIFY=/proc/sys/fs/inotify/max_user_instances
 
 lab() { "$ROOT/tests/lab/lab" "$@"; }
 inside() { nsenter --net="/run/netns/$HACLUSTER_LAB_NAMESPACE" -- "$@"; }
 
-# on_all FOLDER: FOLDER/ADDRESS to `ssh ADDRESS sh -s`, all hosts at once, cold
+# on_all DIR: pipes each file DIR/ADDRESS to `ssh ADDRESS sh -s`, in parallel and over new
+# connections.
 on_all() { inside bash "$ROOT/tests/lab/cold-ssh.sh" "$LAB_CACHE" "$1"; }
 
-# on_each SCRIPT COUNT: the same script to the first COUNT hosts
+# on_each SCRIPT COUNT: runs the same script on the first COUNT hosts.
 on_each() {
     local folder=$OUT/each host
     rm -rf "$folder"
@@ -34,7 +35,7 @@ allow_many_hosts() {
     ((INOTIFY_WAS >= 2048)) || say 2048 >$INOTIFY
 }
 
-# start_hosts COUNT: bench1 to benchCOUNT, those that are not up yet
+# start_hosts COUNT: starts those of bench1 to benchCOUNT that are not running yet.
 start_hosts() {
     local -a names slice
     local from
@@ -46,7 +47,7 @@ start_hosts() {
     on_each "$BENCH/work/units.sh" "$1"
 }
 
-# bench1 takes every address of 10.100.0.0/16 for its own.
+# Makes bench1 respond on every address of 10.100.0.0/16, to simulate many hosts.
 carry_many() {
     local first key
     first=$(address_of bench1)

@@ -1,9 +1,8 @@
-# Owns timing: one run of a command, medians, ratios, the list of figures.
-# Must not know what is timed.
-# shellcheck shell=bash disable=SC2154 # names of the other files
+# Timing helpers: timed runs of a command, medians, ratios and the table of targets.
+# shellcheck shell=bash disable=SC2154 # variables are shared between the sourced files
 
-# measure NAME COMMAND...: one run; its seconds go to times/NAME, unless this
-# round is for warming caches; its output to log/NAME. A run that fails ends all.
+# measure NAME COMMAND...: runs a command once. Appends its duration to times/NAME, except in a
+# warm-up round, and writes its output to log/NAME. A failed run stops the benchmark.
 measure() {
     local name=$1 log=$OUT/log/$1 start end status=0
     shift
@@ -15,13 +14,13 @@ measure() {
 }
 
 declare -A CONTESTANTS=() BEFORE=()
-# contestant NAME COMMAND...: what `rounds` runs by that name
+# contestant NAME COMMAND...: registers the command that `rounds` runs for NAME.
 contestant() { CONTESTANTS[$1]=$(printf '%q ' "${@:2}"); }
-# before NAME COMMAND...: what is done each time before it, and not timed
+# before NAME COMMAND...: registers an untimed command that runs before each run of NAME.
 before() { BEFORE[$1]=$(printf '%q ' "${@:2}"); }
 
-# rounds N NAME...: one after the other in each round, so that whatever else the
-# machine does meets all of them.
+# rounds N NAME...: runs the commands in turn for N rounds, so that background load affects all of
+# them equally.
 rounds() {
     local count=$1 round name
     shift
@@ -33,7 +32,7 @@ rounds() {
     done
 }
 
-# warm NAME...: a round that does not count
+# warm NAME...: runs one round without recording it.
 warm() {
     WARMING=1
     rounds 1 "$@"
@@ -42,21 +41,21 @@ warm() {
 
 have() { [[ -s $OUT/times/$1 ]]; }
 
-# median NAME: seconds
+# median NAME: prints the median duration in seconds.
 median() { sort -n "$OUT/times/$1" | awk '{ t[NR] = $1 } END { print t[int((NR + 1) / 2)] }'; }
 
-# of A B: A / B
+# of A B: prints A / B.
 of() { awk -v a="$1" -v b="$2" 'BEGIN { printf "%.6f\n", a / b }'; }
-# ratio NAME OTHER: of their medians
+# ratio NAME OTHER: prints the ratio of the two medians.
 ratio() { of "$(median "$1")" "$(median "$2")"; }
 
-# shown NUMBER [DIGITS]
+# shown NUMBER [DIGITS]: prints a number with DIGITS decimal places (default: 2).
 shown() { awk -v n="$1" -v d="${2:-2}" 'BEGIN { printf "%.*f", d, n }'; }
-# a time: two digits that count
+# Formats a duration, with fewer decimal places for longer times.
 seconds() { awk -v n="$1" 'BEGIN { printf n < 1 ? "%.3f s" : n < 10 ? "%.2f s" : "%.1f s", n }'; }
 times() { awk -v n="$1" 'BEGIN { printf n < 10 ? "%.2f ×" : "%.0f ×", n }'; }
 
-# target WHAT LIMIT FOUND DIGITS UNIT: a row of the table of targets
+# target WHAT LIMIT FOUND DIGITS UNIT: appends a row to the table of targets.
 target() {
     local what=$1 limit=$2 found=$3 digits=$4 unit=$5
     awk -v w="$what" -v l="$limit" -v f="$found" -v d="$digits" -v u="$unit" 'BEGIN {

@@ -1,27 +1,26 @@
-# Owns what is measured against what: one function a part of the benchmark.
-# Must not know how figures are shown.
-# shellcheck shell=bash disable=SC2154,SC2034 # names of the other files
+# The parts of the benchmark. Each part_NAME function defines one comparison and measures it.
+# shellcheck shell=bash disable=SC2154,SC2034 # variables are shared between the sourced files
 
-ROUNDS=${HACLUSTER_BENCH_ROUNDS:-31}       # of runs that take less than a second
+ROUNDS=${HACLUSTER_BENCH_ROUNDS:-31}       # for runs that take less than a second
 ROUNDS_FIRST=${HACLUSTER_BENCH_ROUNDS:-21}
-ROUNDS_RIVALS=${HACLUSTER_BENCH_ROUNDS:-3} # of runs that take up to a minute
+ROUNDS_RIVALS=${HACLUSTER_BENCH_ROUNDS:-3} # for runs that take up to a minute
 ROUNDS_SCALE=${HACLUSTER_BENCH_ROUNDS:-7}
 COUNTS=(4 16 64)
 STEPS=(44 440)
 MANY=(256 1000)
 
 BINARY=${HACLUSTER_BENCH_BINARY:-$ROOT/target/release/hacluster}
-# hac FOLDER COMMAND...: as an operator would, in the lab's network
+# hac DIR COMMAND...: runs hacluster on the inventory in DIR, inside the lab's network.
 hac() {
     local folder=$1
     shift
     inside env -u HACLUSTER_FILE "$BINARY" "$1" -f "$folder/cluster.toml" "${@:2}"
 }
 
-# Without any host: size, start, the files alone.
+# Measures the binary size, the startup time and validation, none of which needs a host.
 part_small() {
     local largest home=$OUT/home key
-    # Inventories name keys, which must be there.
+    # The SSH keys that the inventories name must exist.
     for key in "$home/.ssh/id_ed25519" "$LAB_CACHE/id_ed25519"; do
         mkdir -p "${key%/*}"
         [[ -e $key ]] || ssh-keygen -q -t ed25519 -N '' -f "$key"
@@ -36,7 +35,7 @@ part_small() {
     rounds "$ROUNDS" help validate validate-64-440
 }
 
-# Everything converged: plan, drift-check and apply against the floor.
+# Compares plan, drift-check and apply on converged hosts with the baseline probe.
 part_noop() {
     local work=$OUT/work-4-44
     ready_four
@@ -49,7 +48,7 @@ part_noop() {
     rounds "$ROUNDS" plan floor drift-check apply true
 }
 
-# Four hosts where the work is done.
+# Starts four hosts and applies the workload to them.
 ready_four() {
     local work=$OUT/work-4-44
     [[ -e $work/cluster.toml ]] || make_work "$work" 44 4
@@ -58,8 +57,7 @@ ready_four() {
     keep_secrets "$work"
 }
 
-# The other tools on the same hosts. They find the work done by hacluster, and
-# must agree that it is.
+# Runs the other tools on the hosts that hacluster has converged. They must find nothing to change.
 part_rivals() {
     local work=$OUT/work-4-44
     install_rivals
@@ -88,25 +86,26 @@ with_mitogen() {
     in_rivals env ANSIBLE_STRATEGY=mitogen_linear ANSIBLE_STRATEGY_PLUGINS="$plugins" "$@"
 }
 
-# What the other tools said of the hosts that hacluster made.
+# Checks that the other tools reported no changes.
 agree() {
     local tool
     for tool in ansible mitogen; do
         [[ $(grep -c 'changed=0 .*unreachable=0 .*failed=0' "$OUT/log/$tool") == 4 ]] ||
             stop "$tool does not find its work done: see $OUT/log/$tool"
     done
-    # hosts, success, error, no change
+    # The columns are hosts, success, error and no change.
     grep -qE 'Grand total +176 +- +- +176' "$OUT/log/pyinfra" ||
         stop "pyinfra does not find its work done: see $OUT/log/pyinfra"
 }
 
-# hacluster must still find nothing to do.
+# Checks that hacluster still finds nothing to change.
 still_done() {
     hac "$OUT/work-4-44" plan --detailed-exitcode >"$OUT/log/still" ||
         stop "another's work is not the same: see $OUT/log/still"
 }
 
-# Nothing there but the packages: against a script with the same writes.
+# Compares the first apply, with only the packages installed, with a script that makes the same
+# writes.
 part_first() {
     local work=$OUT/work-4-44
     ready_four
@@ -115,15 +114,15 @@ part_first() {
     contestant first-apply hac "$work" apply --auto-approve
     contestant first-by-hand on_all "$work/first"
     warm first-apply first-by-hand
-    still_done # by hand it comes out the same
+    still_done # the manual script must produce the same state
     rounds "$ROUNDS_FIRST" first-apply first-by-hand
 }
 
-# One file gets another content, alone or with a reload of its unit: against scp, mv and
-# systemctl. Nobody watches the unit by hand, and hacluster does so for 3 s unless it is told.
+# Compares changing one file, with and without a reload of its unit, with scp, mv and systemctl. By
+# default hacluster watches the unit for 3 s after the reload, which the manual commands do not.
 part_change() {
     local work=$OUT/work-4-44
-    # What was made by hand is not hacluster's.
+    # Reset the hosts, because hacluster does not manage the files that the manual script created.
     start_hosts 4
     on_each "$BENCH/work/undo.sh" 4
     ready_four
@@ -139,22 +138,23 @@ part_change() {
     contestant change-by-hand copy_by_hand 1 'systemctl reload bench-1'
     warm edit edit-by-hand change change-unwatched change-by-hand
     rounds "$ROUNDS_FIRST" edit edit-by-hand change change-unwatched change-by-hand
-    # Other parts, also on new hosts, find the templates as they were, and the work done.
+    # Restore the templates and converge again, because later parts expect the original workload.
     make_work "$work" 44 4
     hac "$work" apply --auto-approve >"$OUT/log/changed"
 }
 
-# edit_template NUMBER
+# edit_template NUMBER: appends a unique line to a template.
 edit_template() { say "# edited at $EPOCHREALTIME" >>"$OUT/work-4-44/templates/service-$1.j2"; }
 
-# edit_watched SECONDS: the file of a unit that reloads, and must stay well for so long
+# edit_watched SECONDS: edits the template of a unit that reloads, and sets the unit's min_healthy.
 edit_watched() {
     edit_template 1
     sed -i -E "s/(\"${WORK_UNITS[0]}.service\",)( on_change.* min_healthy = .,)?/\1 on_change = \"reload\", min_healthy = $1,/" \
         "$OUT/work-4-44/playbooks/base.toml"
 }
 
-# copy_by_hand NUMBER COMMAND: to all hosts at once, where COMMAND follows
+# copy_by_hand NUMBER COMMAND: copies a file to all hosts in parallel, and then runs COMMAND on
+# each.
 copy_by_hand() {
     local host address file=${FILES[$1 - 1]} jobs=() job
     for host in $(hosts_named 4); do
@@ -170,7 +170,7 @@ copy_by_hand() {
     for job in "${jobs[@]}"; do wait "$job"; done
 }
 
-# More hosts, more resources.
+# Measures how plan scales with the number of hosts and resources.
 part_scale() {
     local steps count all=${COUNTS[-1]} names
     allow_many_hosts
@@ -185,7 +185,8 @@ part_scale() {
             scale_one "$count" "$steps"
             names+=("plan-$count-$steps" "floor-$count-$steps")
         done
-        # Growth compares sizes, so all of them meet the same minutes of the machine.
+        # Interleave all sizes, so that background load does not distort the comparison between
+        # them.
         warm "${names[@]}"
         rounds "$ROUNDS_SCALE" "${names[@]}"
     done
@@ -198,8 +199,8 @@ scale_one() {
     contestant "floor-$size" on_all "$work/probe"
 }
 
-# Hundreds of hosts: one machine carries them, with an sshd and folders for each, where the
-# work is done.
+# Measures plan on hundreds of converged hosts. One machine simulates them, with an sshd and
+# separate directories for each.
 part_many() {
     local count FIRST_HOST=101 SUBNET=10.100.0.0/16 PORT=2222
     rm -rf "$OUT/work-4-44"

@@ -1,6 +1,5 @@
-# Owns how the figures are shown: tables in markdown, each target met or missed.
-# Must not know how they came about.
-# shellcheck shell=bash disable=SC2016,SC2153,SC2154 # markdown; names of the other files
+# Prints the measurements as Markdown tables, and shows whether each target was met.
+# shellcheck shell=bash disable=SC2016,SC2153,SC2154 # Markdown backticks; variables shared between files
 
 report() {
     : >"$OUT/targets"
@@ -15,11 +14,11 @@ report() {
     cat "$OUT/targets"
 }
 
-# a cell of a time and of a ratio to another; empty where nothing was measured
+# Print a table cell with a time or a ratio. The cell is empty if nothing was measured.
 cell() { if have "$1"; then seconds "$(median "$1")"; else printf ''; fi; }
 cell_ratio() { if have "$1" && have "$2"; then times "$(ratio "$1" "$2")"; else printf ''; fi; }
 
-# row TEXT APPLY CHECK
+# row TEXT APPLY CHECK: prints one tool's row from the measurements named APPLY and CHECK.
 row() {
     printf '| %s | %s | %s | %s | %s | %s |\n' "$1" "$(cell "$2")" "$(cell_ratio "$2" apply)" \
         "$(cell "$3")" "$(cell_ratio "$3" plan)" "$(cell_ratio "$3" floor)"
@@ -43,7 +42,8 @@ report_noop() {
     target 'drift-check against the floor' 1 "$(ratio drift-check floor)" 2 ' ×'
 }
 
-# pair TEXT OURS THEIRS LIMIT
+# pair TEXT OURS THEIRS LIMIT: prints a row that compares two measurements, and records their ratio
+# as a target.
 pair() {
     printf '| %s | %s | %s | %s |\n' "$1" "$(cell "$2")" "$(cell "$3")" "$(cell_ratio "$2" "$3")"
     target "$1, against the same by hand" "$4" "$(ratio "$2" "$3")" 2 ' ×'
@@ -66,7 +66,7 @@ report_stack() {
     pair 'the whole database stack' stack stack-by-hand 1
 }
 
-# slope NAME STEPS FROM TO: seconds a host more
+# slope NAME STEPS FROM TO: prints the seconds per additional host between two host counts.
 slope() { awk -v a="$(median "$1-$3-$2")" -v b="$(median "$1-$4-$2")" -v n=$(($4 - $3)) 'BEGIN { printf "%.6f", (b - a) / n }'; }
 
 report_scale() {
@@ -101,7 +101,7 @@ report_many() {
     done
 }
 
-# GNU time counts in KiB
+# GNU time reports memory in KiB.
 megabytes() { awk '{ print $1 * 1024 / 1e6 }' "$OUT/memory-$1"; }
 
 report_small() {

@@ -1,11 +1,10 @@
-# Owns the other tools: their versions, their installation outside the
-# repository, and the work in their languages.
-# Must not know which figures are wanted of them.
-# shellcheck shell=bash disable=SC2034,SC2154 # names of the other files
+# The tools that hacluster is compared with: their versions, their installation outside the
+# repository, and the workload in each tool's language.
+# shellcheck shell=bash disable=SC2034,SC2154 # variables are shared between the sourced files
 
 RIVALS=(ansible-core==2.19.14 mitogen==0.3.54 pyinfra==3.10.0)
-RIVALS_HOSTS=(python3 python3-apt) # what Ansible wants on a host; the others do with less
-RIVALS_PYTHON=(3.11 3.12 3.13)     # what ansible-core 2.19 runs on
+RIVALS_HOSTS=(python3 python3-apt) # required on hosts by Ansible; the other tools need less
+RIVALS_PYTHON=(3.11 3.12 3.13)     # the versions that ansible-core 2.19 supports
 VENV=${HACLUSTER_BENCH_VENV:-${XDG_CACHE_HOME:-$HOME/.cache}/hacluster-bench/venv}
 
 find_python() {
@@ -16,7 +15,8 @@ find_python() {
     stop "the other tools need Python ${RIVALS_PYTHON[*]}: install one, or run 'tests/bench/run quick'"
 }
 
-# A nearby version is taken where a pinned one cannot be had, and named.
+# If a pinned version is unavailable, installs the version that pip selects. The report names the
+# version that was used.
 install_rivals() {
     local want=${RIVALS[*]} rival
     [[ -e $VENV/rivals && $(<"$VENV/rivals") == "$want" ]] && return
@@ -31,7 +31,7 @@ install_rivals() {
 
 version_of() { "$VENV/bin/pip" show --disable-pip-version-check "$1" 2>/dev/null | sed -n 's/^Version: //p'; }
 
-# After make_work in the same folder.
+# Writes the workload for the other tools. Call make_work for the same directory first.
 make_rivals_work() {
     local folder=$1
     mkdir -p "$folder/rivals"
@@ -42,7 +42,7 @@ make_rivals_work() {
     write_pyinfra_deploy >"$folder/rivals/deploy.py"
 }
 
-# The settings their own guides give for speed.
+# Uses the performance settings that Ansible's guides recommend.
 write_ansible_config() {
     cat <<END
 [defaults]

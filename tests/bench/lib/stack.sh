@@ -1,7 +1,7 @@
-# Owns the first apply of the whole database stack beside the same install by
-# hand: the same packages and files, in parallel, with the gates it needs.
-# Must not know what is in the files: they are taken from a host we made.
-# shellcheck shell=bash disable=SC2154 # names of the other files
+# Compares the first apply of the whole database stack with a manual install. The manual install
+# runs in parallel, waits for health where necessary, and uses the packages and files of the hosts
+# that hacluster provisioned.
+# shellcheck shell=bash disable=SC2154 # variables are shared between the sourced files
 
 ROUNDS_STACK=${HACLUSTER_BENCH_ROUNDS:-5}
 STACK_HOSTS=(node1 node2 node3 nas)
@@ -21,7 +21,7 @@ part_stack() {
     local round
     STACK=$OUT/stack
     mkdir -p "$STACK"/{members,first,others}
-    # the stack alone, as by hand: nothing beside the database, no firewall, sshd as it is
+    # Match the manual install: only the database stack, with no firewall and no sshd hardening.
     sed -e '/^\[\(dns\|redis\|timescaledb\)\]/,/^$/d' -e "s|~/.cache/hacluster-lab|$LAB_CACHE|" -e '/^hardened/d' -e 's/^\[firewall\]/&\nenabled = false/' \
         "$ROOT/inventories/lab.toml" >"$STACK/cluster.toml"
     end_lab
@@ -64,7 +64,7 @@ stack_by_hand() {
     on_all "$STACK/members"
     on_all "$STACK/first"
     on_all "$STACK/others"
-    # shellcheck disable=SC2034 # counted, not read
+    # shellcheck disable=SC2034 # the loop variable is unused
     for try in {1..300}; do
         ! inside curl -skf -m 1 -o /dev/null "https://$STACK_VIP:8008/primary" || return 0
         sleep 0.1

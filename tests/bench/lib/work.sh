@@ -1,14 +1,12 @@
-# Owns the work: the same 44 (or 440) steps for every tool, written from one
-# list and one template, each tool in its own language.
-# Must not know how it is run or timed.
-# shellcheck shell=bash disable=SC2154 # names of the other files
+# The workload: the same 44 (or 440) steps for every tool, generated from one list and one template.
+# shellcheck shell=bash disable=SC2154 # variables are shared between the sourced files
 
 WORK_PACKAGES=(ca-certificates dbus iproute2 openssh-client openssh-server procps sudo systemd-sysv)
 WORK_USERS=(hac-reader hac-writer)
 WORK_UNITS=(bench-1 bench-2 bench-3 bench-4 bench-5) # the last one is not enabled
 DIRECTORIES=() FILES=()
 
-# Those from 101 on share one machine.
+# Hosts numbered 101 and higher are simulated on one machine.
 FIRST_HOST=1 SUBNET=192.168.15.0/24 PORT=22
 address_of() {
     local number=${1#bench}
@@ -16,9 +14,9 @@ address_of() {
 }
 hosts_named() { printf 'bench%d\n' $(seq "$FIRST_HOST" $((FIRST_HOST + $1 - 1))); }
 
-# A step each: the package list, the group, two users, the units; an eighth of
-# all are directories, the rest files, eight a directory. The shorter list is
-# the beginning of the longer one.
+# Fills DIRECTORIES and FILES for a workload with the given number of steps. The package list, the
+# group, each of the two users and each unit take one step. An eighth of all steps are directories,
+# and the rest are files, eight per directory. A smaller workload is a prefix of a larger one.
 count_steps() {
     local steps=$1 n directories
     directories=$((steps / 8))
@@ -29,7 +27,7 @@ count_steps() {
     done
 }
 
-# make_work FOLDER STEPS HOSTS
+# make_work DIR STEPS HOSTS: writes the inventory, playbook, templates and manual scripts to DIR.
 make_work() {
     local folder=$1 steps=$2 count=$3
     rm -rf "$folder"
@@ -38,15 +36,15 @@ make_work() {
     mapfile -t HOSTS < <(hosts_named "$count")
     write_templates "$folder/templates"
     write_inventory >"$folder/cluster.toml"
-    # a file of the same name replaces the built-in playbook whole: every host
-    # has the role "base", and nothing else comes along
+    # This file replaces the built-in playbook of the same name. Every host has the role "base", so
+    # the workload runs everywhere and nothing else does.
     write_playbook >"$folder/playbooks/base.toml"
     write_by_hand "$folder"
     [[ ! -e $OUT/secrets.toml ]] || cp -p "$OUT/secrets.toml" "$folder/"
 }
 
-# All these inventories are of one cluster: hosts set up with the secrets of one
-# folder are not for another folder's.
+# All inventories describe the same cluster and must share one secrets file, because hosts that were
+# set up with one set of secrets do not work with another.
 keep_secrets() { cp -p "$1/secrets.toml" "$OUT/secrets.toml"; }
 
 template_name() {
@@ -84,7 +82,7 @@ END
     done
 }
 
-# quoted ITEM...: "a", "b"
+# quoted ITEM...: prints the items as "a", "b".
 quoted() {
     local text
     text=$(printf '"%s", ' "$@")
@@ -126,8 +124,7 @@ END
     done
 }
 
-# One script a host for the floor, and one for the first apply, which is asked
-# of few hosts only.
+# Writes the baseline probe for each host. For up to four hosts, also writes the manual first apply.
 write_by_hand() {
     local folder=$1 host address
     [[ ${#HOSTS[@]} -gt 4 ]] || write_first >"$folder/first.sh"

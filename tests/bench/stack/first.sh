@@ -1,5 +1,5 @@
-# The database stack by hand, second script on the first node: etcd's accounts,
-# then the first Patroni. Set before: root_password, patroni_password, prefix.
+# The manual install of the database stack, script 2 of 3, for the first node: creates etcd's
+# accounts and starts the first Patroni. The caller sets root_password, patroni_password and prefix.
 # shellcheck shell=sh disable=SC2154
 set -eu
 export ETCDCTL_ENDPOINTS=https://127.0.0.1:2479 ETCDCTL_CACERT=/etc/hacluster/pki/ca.crt \

@@ -1,6 +1,6 @@
-# The database stack by hand, first script on every host: packages, files, etcd.
-# Set before: members (NAME:METRICS_PORT ...), cluster (etcd's initial list),
-# packages, and files, a function that unpacks them.
+# The manual install of the database stack, script 1 of 3, for every host: packages, files and etcd.
+# The caller sets members (NAME:METRICS_PORT ...), cluster (etcd's initial cluster) and packages,
+# and defines the function files, which unpacks the configuration files.
 # shellcheck shell=sh disable=SC2154
 set -eu
 LC_ALL=C DEBIAN_FRONTEND=noninteractive
@@ -16,7 +16,7 @@ install -d -m 0700 -o etcd -g etcd /var/lib/etcd-patroni
 install -d -o postgres -g postgres /var/lib/postgresql/17
 files
 systemctl daemon-reload
-# a container may set net.* only
+# A container can set only the net.* parameters.
 sysctl -q --system || true
 systemctl restart chrony
 mkdir -p /run/hacluster
@@ -27,7 +27,7 @@ for member in $members; do
         "$cluster" "$(printf %s "$cluster" | tr , '\n' | sed -n "s/^$name=//p")" >"/run/hacluster/etcd-$name.initial"
     systemctl --quiet enable --now --no-block "etcd-patroni@$name"
 done
-# the gate: each of them says it is healthy
+# Wait until every etcd member on this host is healthy.
 for member in $members; do
     until curl -s -m 1 "http://127.0.0.1:${member#*:}/health" | grep -q '"health":"true"'; do sleep 0.1; done
 done

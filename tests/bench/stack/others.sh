@@ -1,5 +1,5 @@
-# The database stack by hand, third script on every host: the other Patronis,
-# each behind its own gate, then the address that follows the leader.
+# The manual install of the database stack, script 3 of 3, for every host: starts Patroni, waits
+# until it is the primary or a streaming replica, and starts keepalived for the VIP.
 # shellcheck shell=sh
 set -eu
 systemctl --quiet enable --now patroni

@@ -1,6 +1,6 @@
-# Begin of the first apply by hand: everything but the files, which follow as
-# `put` calls, and the units at the end. The same writes as hacluster's: owner
-# and mode before the name, file and folder synced.
+# The start of the hand-written first apply. The `put` calls for the files and the commands for the
+# units are appended to it. `put` writes as hacluster does: it sets the owner and mode before the
+# rename, and syncs the file and its directory.
 # shellcheck shell=sh disable=SC2317
 set -eu
 LC_ALL=C
@@ -10,7 +10,7 @@ groupadd --system hac
 for user in hac-reader hac-writer; do
     useradd --system --no-create-home --home-dir /nonexistent --shell /usr/sbin/nologin --groups hac $user
 done
-# put PATH <content
+# put PATH: writes standard input to PATH.
 put() {
     cat >"$1.new"
     chown root:hac "$1.new"

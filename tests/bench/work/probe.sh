@@ -1,13 +1,13 @@
-# The floor: what somebody in a hurry would write by hand to learn, in one go,
-# everything about a host that decides whether the work is done there.
-# Reads only. Must not be made slower than it has to be.
+# The baseline ("floor" in the report): a minimal hand-written script that reads, in one pass, all
+# the state that determines whether a host has converged. It is read-only, and must be kept as fast
+# as possible.
 # shellcheck shell=sh
 LC_ALL=C
 export LC_ALL
 uname -n
 stat -c '%F %a %U %G %n' /etc/hac /etc/hac/*/ /etc/hac/*/*
 sha256sum /etc/hac/*/*
-# shellcheck disable=SC2016 # dpkg-query's own words
+# shellcheck disable=SC2016 # dpkg-query expands these fields
 dpkg-query -W -f '${Package} ${db:Status-Abbrev}\n' ca-certificates dbus iproute2 openssh-client \
     openssh-server procps sudo systemd-sysv
 systemctl show -p Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload \

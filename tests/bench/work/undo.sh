@@ -1,4 +1,4 @@
-# Takes the work off a host again, whoever did it. Packages stay.
+# Removes the workload from a host, whichever tool applied it. Packages stay installed.
 # shellcheck shell=sh
 set -eu
 systemctl --quiet disable --now bench-1 bench-2 bench-3 bench-4 bench-5 2>/dev/null || true

@@ -1,4 +1,5 @@
-# What packages would bring: the five units of the work, off. Run on a host.
+# Runs on a host and creates the five units of the workload, stopped, as a package would install
+# them.
 # shellcheck shell=sh
 set -eu
 for n in 1 2 3 4 5; do
