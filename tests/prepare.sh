@@ -1,12 +1,12 @@
-# What the two commands of the README need of a machine before anything else.
-# Sourced. Must not know the lab, which installs what it needs by itself.
+# Functions that check and install the prerequisites of tests/demo, tests/all and other scripts.
+# This file is sourced. The lab installs its own dependencies.
 # shellcheck shell=bash
 
 RUST_WANTED=1.95
 say() { printf '%s\n' "$*"; }
 stop() { printf '%s: %s\n' "${0##*/}" "$*" >&2; exit 1; }
 
-# major.minor.patch as one number that can be compared
+# Converts major.minor.patch to a single number that can be compared.
 version_number() {
     local IFS=. parts
     read -ra parts <<<"${1%%[-+ ]*}"
@@ -23,7 +23,8 @@ need_machine() {
     ((EUID == 0)) || stop "needs root for the lab's containers and network: run 'sudo -i', then this again"
 }
 
-# need_rust COMPONENT...: and these of rustup's, which its minimal profile leaves out
+# need_rust COMPONENT...: requires a recent Rust and the given rustup components, which rustup's
+# minimal profile omits.
 need_rust() {
     local found component missing=()
     [[ -z ${CARGO_HOME:-} && -d $HOME/.cargo/bin ]] && PATH=$HOME/.cargo/bin:$PATH
@@ -37,7 +38,7 @@ need_rust() {
     ((${#missing[@]} == 0)) || stop "needs ${missing[*]} beside Rust: run 'rustup component add ${missing[*]}'"
 }
 
-# install PACKAGE...: those that are missing
+# install_packages PACKAGE...: installs the packages that are missing.
 install_packages() {
     local package missing=()
     for package; do
@@ -50,12 +51,13 @@ install_packages() {
         --no-install-recommends install "${missing[@]}" </dev/null >/dev/null
 }
 
-# shellcheck disable=SC2034 # for those who source this
-# A linker and a C compiler: ring, the cryptography below TLS and SSH, has C in it.
+# shellcheck disable=SC2034 # used by the scripts that source this file
+# A C compiler and a linker are required because ring, the cryptography library for TLS and SSH,
+# contains C code.
 BUILD_PACKAGES=(gcc libc6-dev)
 
-# tool NAME VERSION: a cargo program of the Rust registry into PATH, built once into a
-# kept folder. Without optimisation: each runs for a second and compiles for minutes.
+# tool NAME VERSION: builds a program from crates.io into a cache directory once, and adds it to
+# PATH. The build is not optimised, because each tool runs for a second but compiles for minutes.
 tool() {
     local root=${HACLUSTER_TOOLS:-$HOME/.cache/hacluster-tools}/$1-$2
     if [[ ! -x $root/bin/$1 ]]; then
