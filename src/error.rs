@@ -5,12 +5,12 @@ use std::io;
 use serde_json::{Value, json};
 
 use crate::format_version::{NewerFormat, UPGRADE_HINT};
-use crate::plan::{Outdated, Unknown};
+use crate::plan::{OutdatedSecrets, UnmatchedPattern};
 use crate::problem::{self, Problem, Problems};
-use crate::report::clean::clean;
-use crate::report::page::put;
 use crate::report::problems;
-use crate::report::ui::Paint;
+use crate::report::sanitize::sanitize_text;
+use crate::report::text::push_line;
+use crate::report::ui::OutputStyle;
 use crate::secrets::{RECOVER_HINT, SecretsError};
 
 /// The exit status of a command. If several apply, the variant that is declared later takes
@@ -63,10 +63,10 @@ pub enum Reason {
     /// The operation would do harm, such as losing quorum or trusting an unconfirmed host key.
     Unsafe,
     /// The hosts belong to more than one cluster.
-    Divided,
+    SplitBrain,
     Locked,
     /// The hosts or the configuration have changed since the plan was made.
-    Stale,
+    StalePlan,
     /// An operation failed on a host.
     Host,
     /// Files that hacluster does not manage would be overwritten.
@@ -81,7 +81,7 @@ pub enum Reason {
 }
 
 impl Reason {
-    pub fn word(self) -> &'static str {
+    pub fn as_str(self) -> &'static str {
         match self {
             Self::Usage => "usage",
             Self::Configuration => "configuration",
@@ -89,9 +89,9 @@ impl Reason {
             Self::Unreachable => "unreachable",
             Self::HostKey => "host_key",
             Self::Unsafe => "unsafe",
-            Self::Divided => "divided",
+            Self::SplitBrain => "divided",
             Self::Locked => "locked",
-            Self::Stale => "stale_plan",
+            Self::StalePlan => "stale_plan",
             Self::Host => "host",
             Self::Foreign => "foreign_file",
             Self::Declined => "declined",
@@ -133,13 +133,13 @@ impl Failure {
     }
 
     /// Renders the problems, the message and the hints for the terminal.
-    pub fn text(&self, paint: Paint) -> String {
+    pub fn text(&self, paint: OutputStyle) -> String {
         let mut text = problems::text(&self.problems, paint);
         if !self.message.is_empty() {
-            put(&mut text, &format!("{} {}", paint.red("error:"), clean(&self.message)));
+            push_line(&mut text, &format!("{} {}", paint.red("error:"), sanitize_text(&self.message)));
         }
         for hint in &self.hints {
-            put(&mut text, &format!("{} {}", paint.cyan("hint:"), clean(hint)));
+            push_line(&mut text, &format!("{} {}", paint.cyan("hint:"), sanitize_text(hint)));
         }
         text
     }
@@ -148,7 +148,7 @@ impl Failure {
     pub fn json(&self) -> Vec<Value> {
         let error = json!({
             "type": "error",
-            "reason": self.reason.word(),
+            "reason": self.reason.as_str(),
             "exit": self.exit().code(),
             "message": self.message,
             "hints": self.hints,
@@ -180,14 +180,14 @@ impl From<clap::Error> for Failure {
     }
 }
 
-impl From<Unknown> for Failure {
-    fn from(unknown: Unknown) -> Self {
+impl From<UnmatchedPattern> for Failure {
+    fn from(unknown: UnmatchedPattern) -> Self {
         Self::new(Reason::Usage, unknown.message).hint(unknown.hint)
     }
 }
 
-impl From<Outdated> for Failure {
-    fn from(outdated: Outdated) -> Self {
+impl From<OutdatedSecrets> for Failure {
+    fn from(outdated: OutdatedSecrets) -> Self {
         Self::new(Reason::Secrets, outdated.to_string()).hint(outdated.hint()).hint(RECOVER_HINT)
     }
 }
@@ -230,7 +230,7 @@ mod tests {
 
     /// The precedence of exit codes is 130 > 5 > 1 > 4 > 2 > 3 > 0.
     #[test]
-    fn precedence() {
+    fn exit_codes_are_ordered_by_precedence() {
         let all = [130, 5, 1, 4, 2, 3, 0];
         let mut exits = [
             Exit::Clean,
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn a_broken_pipe_is_no_failure() {
+    fn a_broken_pipe_is_not_a_failure() {
         let broken = Failure::from(io::Error::from(io::ErrorKind::BrokenPipe));
         assert_eq!(broken.exit(), Exit::Clean);
         let other = Failure::from(io::Error::other("disk full"));

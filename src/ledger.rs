@@ -11,7 +11,7 @@ use sha2::Sha256;
 use crate::expand::Resource;
 use crate::facts::Facts;
 use crate::group::GroupId;
-use crate::resource::{Change, Fields, Kind, OnChange, runs_otherwise, sealed};
+use crate::resource::{Change, Fields, Kind, OnChange, is_runtime_field, is_sensitive_field};
 
 /// The format version of the ledger. Newer formats are rejected and older ones are read: version 1
 /// lacks `owned`, and version 2 contains its own HMAC key.
@@ -28,7 +28,7 @@ pub struct Ledger {
     pub resources: BTreeMap<String, Fields>,
     /// The resources that hacluster owns on the host, by id. Each is recorded before it is created.
     #[serde(default)]
-    pub owned: BTreeMap<String, Owned>,
+    pub owned: BTreeMap<String, OwnedResource>,
     /// The flattened inventory at the last apply, used to explain which setting caused a change.
     pub inventory: BTreeMap<String, String>,
     /// The newest generation of secrets from which the host has received any value.
@@ -38,7 +38,7 @@ pub struct Ledger {
 
 /// The ledger fields that every command needs. Parsing only these takes a tenth of the time.
 #[derive(Debug, Deserialize)]
-pub struct Head {
+pub struct LedgerHeader {
     pub version: u32,
     /// Optional, so that the version of any later format can be read.
     #[serde(default)]
@@ -47,9 +47,9 @@ pub struct Head {
     pub secrets: Option<String>,
 }
 
-impl Head {
+impl LedgerHeader {
     /// Returns `None` if the host has no ledger, or a corrupt one.
-    pub fn of(host: &Facts) -> Option<Self> {
+    pub fn from_facts(host: &Facts) -> Option<Self> {
         let text = host.ledger.as_ref()?.text();
         serde_json::Deserializer::from_str(&text).into_iter().next()?.ok()
     }
@@ -58,7 +58,7 @@ impl Head {
 /// The record of an owned resource: its state before hacluster managed it, and the data needed to
 /// remove it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Owned {
+pub struct OwnedResource {
     /// The resource kind, reduced to the fields that its removal needs.
     pub kind: serde_json::Value,
     pub playbook: String,
@@ -83,16 +83,16 @@ fn is_false(value: &bool) -> bool {
     !value
 }
 
-impl Owned {
+impl OwnedResource {
     /// Builds the record for a resource that is assessed for the first time. Returns `None` if the
     /// resource cannot be removed.
     pub fn new(resource: &Resource, change: &Change, have: Option<&Fields>) -> Option<Self> {
-        let sysctl = matches!(resource.kind, Kind::Sysctl(_));
+        let is_sysctl = matches!(resource.kind, Kind::Sysctl(_));
         Some(Self {
-            kind: resource.kind.undo()?,
+            kind: resource.kind.removal_record()?,
             playbook: resource.playbook.to_string(),
-            before: was_there(&resource.kind, change),
-            was: have.filter(|_| sysctl).and_then(|have| have.get("value").cloned()),
+            before: is_preexisting(&resource.kind, change),
+            was: have.filter(|_| is_sysctl).and_then(|have| have.get("value").cloned()),
             group: resource.group.filter(|_| resource.rolling && !resource.guest),
             item: resource.item.clone(),
             notifies: resource.notifies.clone(),
@@ -102,7 +102,7 @@ impl Owned {
     /// Updates the record from the step's current definition, keeping the original `before` and
     /// `was`.
     #[must_use]
-    pub fn renewed(&self, newer: Self) -> Self {
+    pub fn updated_from(&self, newer: Self) -> Self {
         Self { before: self.before, was: self.was.clone(), ..newer }
     }
 }
@@ -112,34 +112,34 @@ impl Owned {
 /// A resource that needs no change or only an update does, except for sysctls and units. A unit
 /// with an update counts only if it merely has to reload its configuration, like an sshd that was
 /// already running.
-fn was_there(kind: &Kind, change: &Change) -> bool {
+fn is_preexisting(kind: &Kind, change: &Change) -> bool {
     match (change, kind) {
         (Change::None | Change::Unreadable(_), _) => true,
-        (Change::Update(fields), Kind::Unit(_)) => fields.iter().all(runs_otherwise),
+        (Change::Update(fields), Kind::Unit(_)) => fields.iter().all(is_runtime_field),
         (Change::Update(_), kind) => !matches!(kind, Kind::Sysctl(_)),
         _ => false,
     }
 }
 
 impl Ledger {
-    pub fn holds(&self, id: &str) -> bool {
+    pub fn has_resource(&self, id: &str) -> bool {
         self.owned.contains_key(id) || self.resources.contains_key(id)
     }
 
     /// Returns whether the ledger has a resource with this `kind:name` label, under any host name.
-    pub fn knows(&self, label: &str) -> bool {
-        let named = |id: &String| id.split_once('/').is_some_and(|(_, rest)| rest == label);
-        self.owned.keys().chain(self.resources.keys()).any(named)
+    pub fn has_label(&self, label: &str) -> bool {
+        let matches_label = |id: &String| id.split_once('/').is_some_and(|(_, rest)| rest == label);
+        self.owned.keys().chain(self.resources.keys()).any(matches_label)
     }
 
     /// Parses the ledger in a host's facts.
-    pub fn of(host: &Facts) -> Option<Self> {
-        Self::read(Some(&host.ledger.as_ref()?.text()))
+    pub fn from_facts(host: &Facts) -> Option<Self> {
+        Self::parse(Some(&host.ledger.as_ref()?.text()))
     }
 
     /// Parses a ledger followed by its HMAC key. Returns `None` if the text is missing or
     /// unreadable, which is not an error: the last apply is then unknown.
-    pub fn read(text: Option<&str>) -> Option<Self> {
+    pub fn parse(text: Option<&str>) -> Option<Self> {
         let mut texts = serde_json::Deserializer::from_str(text?).into_iter::<Self>();
         let mut ledger = texts.next()?.ok().filter(|ledger| ledger.version <= VERSION)?;
         let key = text?.get(texts.byte_offset()..)?.trim();
@@ -148,7 +148,10 @@ impl Ledger {
         }
         if ledger.salt.is_empty() {
             // Without the key, the stored HMACs cannot be compared with anything.
-            ledger.resources.values_mut().for_each(|fields| fields.retain(|name, _| !sealed(name)));
+            ledger
+                .resources
+                .values_mut()
+                .for_each(|fields| fields.retain(|name, _| !is_sensitive_field(name)));
         }
         Some(ledger)
     }
@@ -159,15 +162,15 @@ impl Ledger {
 
     /// Returns the fields in a form that is safe to store, with content and password hashes
     /// replaced by HMACs.
-    pub fn protect(&self, fields: &Fields) -> Fields {
+    pub fn protect_hashes(&self, fields: &Fields) -> Fields {
         let protect = |(name, value): (&String, &String)| {
-            let value = if sealed(name) { self.keyed(value) } else { value.clone() };
+            let value = if is_sensitive_field(name) { self.hmac_hex(value) } else { value.clone() };
             (name.clone(), value)
         };
         fields.iter().map(protect).collect()
     }
 
-    fn keyed(&self, value: &str) -> String {
+    fn hmac_hex(&self, value: &str) -> String {
         let Ok(mut mac) = Hmac::<Sha256>::new_from_slice(self.salt.as_bytes()) else { return String::new() };
         mac.update(value.as_bytes());
         data_encoding::HEXLOWER.encode(&mac.finalize().into_bytes())
@@ -177,63 +180,63 @@ impl Ledger {
 /// Returns every leaf value of the inventory, keyed by its dotted name.
 pub fn flatten(context: &serde_json::Value) -> BTreeMap<String, String> {
     let mut flat = BTreeMap::new();
-    walk("", context, &mut flat);
+    flatten_into("", context, &mut flat);
     flat
 }
 
-fn walk(prefix: &str, value: &serde_json::Value, flat: &mut BTreeMap<String, String>) {
+fn flatten_into(prefix: &str, value: &serde_json::Value, flat: &mut BTreeMap<String, String>) {
     let Some(map) = value.as_object() else {
         flat.insert(prefix.to_owned(), value.to_string());
         return;
     };
     for (key, value) in map {
         let name = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
-        walk(&name, value, flat);
+        flatten_into(&name, value, flat);
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::resource::Field;
+    use crate::resource::FieldChange;
 
     #[test]
-    fn contents_are_keyed_and_the_rest_is_plain() {
+    fn only_content_hashes_are_replaced_by_hmacs() {
         let ledger = Ledger::new("cold", "salt".into());
         let fields: Fields = [("content".into(), "abc".into()), ("mode".into(), "0640".into())].into();
-        let kept = ledger.protect(&fields);
-        assert_eq!(kept["mode"], "0640");
-        assert_eq!(kept["content"].len(), 64);
-        assert_ne!(kept["content"], Ledger::new("cold", "other".into()).protect(&fields)["content"]);
-        assert_eq!(Ledger::read(Some("{")), None);
+        let stored = ledger.protect_hashes(&fields);
+        assert_eq!(stored["mode"], "0640");
+        assert_eq!(stored["content"].len(), 64);
+        assert_ne!(stored["content"], Ledger::new("cold", "other".into()).protect_hashes(&fields)["content"]);
+        assert_eq!(Ledger::parse(Some("{")), None);
     }
 
     #[test]
     fn the_key_is_never_written_into_the_ledger() {
         let mut ledger = Ledger::new("cold", "5a17".into());
         let fields = [("content".into(), "abc".into()), ("mode".into(), "0640".into())].into();
-        ledger.resources.insert("n/file:/x".into(), ledger.protect(&fields));
+        ledger.resources.insert("n/file:/x".into(), ledger.protect_hashes(&fields));
         let text = serde_json::to_string(&ledger).unwrap();
         assert!(!text.contains("5a17") && !text.contains("salt"), "{text}");
-        assert_eq!(Ledger::read(Some(&format!("{text}\n5a17\n"))), Some(ledger.clone()));
+        assert_eq!(Ledger::parse(Some(&format!("{text}\n5a17\n"))), Some(ledger.clone()));
         // Up to version 2, the key was a field of the ledger.
         let old = text.replacen('{', "{\"salt\":\"5a17\",", 1);
-        assert_eq!(Ledger::read(Some(&old)), Some(ledger));
-        let lost = Ledger::read(Some(&text)).unwrap();
+        assert_eq!(Ledger::parse(Some(&old)), Some(ledger));
+        let lost = Ledger::parse(Some(&text)).unwrap();
         assert_eq!(lost.resources["n/file:/x"].keys().collect::<Vec<_>>(), ["mode"]);
     }
 
     #[test]
-    fn a_unit_that_only_reads_its_files_again_was_there() {
+    fn a_unit_that_only_needs_a_reload_is_preexisting() {
         let kind = serde_json::json!({ "unit": { "name": "ssh.service", "state": "started" } });
         let unit: Kind = serde_json::from_value(kind).unwrap();
         let update = |names: &[&str]| {
-            let field = |name: &&str| Field { name: (*name).into(), from: "a".into(), to: "b".into() };
+            let field = |name: &&str| FieldChange { name: (*name).into(), from: "a".into(), to: "b".into() };
             Change::Update(names.iter().map(field).collect())
         };
-        assert!(was_there(&unit, &update(&["configuration"])));
-        assert!(!was_there(&unit, &update(&["configuration", "state"])));
-        assert!(!was_there(&unit, &update(&["enabled"])));
-        assert!(!was_there(&unit, &Change::Create(Vec::new())));
+        assert!(is_preexisting(&unit, &update(&["configuration"])));
+        assert!(!is_preexisting(&unit, &update(&["configuration", "state"])));
+        assert!(!is_preexisting(&unit, &update(&["enabled"])));
+        assert!(!is_preexisting(&unit, &Change::Create(Vec::new())));
     }
 }

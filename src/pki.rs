@@ -14,12 +14,12 @@ use x509_parser::prelude::{FromDer, GeneralName, ParsedExtension, X509Certificat
 use crate::secret::Secret;
 
 /// The validity of the CA: ten years, so that it outlives the machines that it serves.
-const AUTHORITY_DAYS: u64 = 3650;
+const CA_VALIDITY_DAYS: u64 = 3650;
 /// How far certificates are backdated, because the clock of a new machine may be behind.
 const BACKDATE: Duration = Duration::from_hours(1);
-const DAY: u64 = 86_400;
+const SECONDS_PER_DAY: u64 = 86_400;
 /// The number of bytes of a key identifier that are displayed.
-const ID: usize = 4;
+const SHORT_KEY_ID_BYTES: usize = 4;
 
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
@@ -31,7 +31,7 @@ pub enum PkiError {
 
 /// The cluster's CA. Its private key is never sent to a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Authority {
+pub struct CertificateAuthority {
     pub cert_pem: String,
     pub key_pem: Secret,
 }
@@ -51,7 +51,7 @@ pub struct LeafSpec {
 
 /// The attributes of a parsed certificate.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Described {
+pub struct CertificateInfo {
     pub common_name: Option<String>,
     /// The subject alternative names, sorted, in the format of [`LeafSpec::names`].
     pub names: Vec<String>,
@@ -62,15 +62,15 @@ pub struct Described {
     pub public_key: String,
     /// The key identifier of the CA that the certificate claims as its issuer, in the format of
     /// [`CertificateAuthority::id`].
-    pub authority: Option<String>,
+    pub ca_id: Option<String>,
     der: Vec<u8>,
 }
 
-fn params(now: u64, days: u64, common_name: Option<&str>) -> CertificateParams {
+fn base_params(now: u64, days: u64, common_name: Option<&str>) -> CertificateParams {
     let mut params = CertificateParams::default();
     let start = date_time_ymd(1970, 1, 1) + Duration::from_secs(now);
     params.not_before = start - BACKDATE;
-    params.not_after = start + Duration::from_secs(days * DAY);
+    params.not_after = start + Duration::from_secs(days * SECONDS_PER_DAY);
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::OrganizationName, "hacluster");
     if let Some(name) = common_name {
@@ -79,11 +79,11 @@ fn params(now: u64, days: u64, common_name: Option<&str>) -> CertificateParams {
     params
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// Generates a CA for the cluster `name`. `now` is in seconds since the Unix epoch.
     pub fn generate(name: &str, now: u64) -> Result<Self, PkiError> {
         let key = KeyPair::generate().map_err(PkiError::Authority)?;
-        let mut params = params(now, AUTHORITY_DAYS, Some(&format!("{name} cluster authority")));
+        let mut params = base_params(now, CA_VALIDITY_DAYS, Some(&format!("{name} cluster authority")));
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let cert = params.self_signed(&key).map_err(PkiError::Authority)?;
@@ -94,12 +94,12 @@ impl Authority {
     pub fn issue(&self, leaf: &LeafSpec, now: u64) -> Result<(String, Secret), PkiError> {
         let key = KeyPair::from_pem(self.key_pem.expose()).map_err(PkiError::Authority)?;
         let issuer = Issuer::from_ca_cert_pem(&self.cert_pem, key).map_err(PkiError::Authority)?;
-        let mut params = params(now, leaf.days, leaf.common_name.as_deref());
+        let mut params = base_params(now, leaf.days, leaf.common_name.as_deref());
         let names = CertificateParams::new(leaf.names.clone()).map_err(PkiError::Leaf)?;
         params.subject_alt_names = names.subject_alt_names;
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = leaf.usages.iter().filter_map(|u| usage(u)).collect();
+        params.extended_key_usages = leaf.usages.iter().filter_map(|u| parse_key_usage(u)).collect();
         let key = KeyPair::generate().map_err(PkiError::Leaf)?;
         let cert = params.signed_by(&key, &issuer).map_err(PkiError::Leaf)?;
         Ok((cert.pem(), Secret::new(key.serialize_pem())))
@@ -109,19 +109,21 @@ impl Authority {
     /// one cluster.
     pub fn id(&self) -> Option<String> {
         let (_, pem) = x509_parser::pem::parse_x509_pem(self.cert_pem.as_bytes()).ok()?;
-        let own = pem.parse_x509().ok()?;
-        own.iter_extensions().find_map(|extension| match extension.parsed_extension() {
-            ParsedExtension::SubjectKeyIdentifier(key) => Some(short(key.0)),
+        let cert = pem.parse_x509().ok()?;
+        cert.iter_extensions().find_map(|extension| match extension.parsed_extension() {
+            ParsedExtension::SubjectKeyIdentifier(key) => Some(short_key_id(key.0)),
             _ => None,
         })
     }
 
     /// Returns whether this CA signed `leaf`. A CA that was recovered from the hosts without its
     /// key may consist of several certificates.
-    pub fn signed(&self, leaf: &Described) -> bool {
+    pub fn has_signed(&self, leaf: &CertificateInfo) -> bool {
         let Ok((_, leaf)) = X509Certificate::from_der(&leaf.der) else { return false };
-        let mut own = Pem::iter_from_buffer(self.cert_pem.as_bytes()).map_while(Result::ok);
-        own.any(|pem| pem.parse_x509().is_ok_and(|own| leaf.verify_signature(Some(own.public_key())).is_ok()))
+        let mut ca_pems = Pem::iter_from_buffer(self.cert_pem.as_bytes()).map_while(Result::ok);
+        ca_pems.any(|pem| {
+            pem.parse_x509().is_ok_and(|own| leaf.verify_signature(Some(own.public_key())).is_ok())
+        })
     }
 }
 
@@ -129,15 +131,15 @@ impl Authority {
 pub fn split_bundle(bundle: &str) -> Vec<String> {
     let blocks = bundle.split_inclusive("-----END CERTIFICATE-----");
     let blocks = blocks.filter_map(|block| block.get(block.find("-----BEGIN CERTIFICATE-----")?..));
-    blocks.map(|pem| format!("{pem}\n")).filter(|pem| describe(pem).is_some()).collect()
+    blocks.map(|pem| format!("{pem}\n")).filter(|pem| parse_certificate(pem).is_some()).collect()
 }
 
-fn short(identifier: &[u8]) -> String {
-    data_encoding::HEXLOWER.encode(&identifier[..identifier.len().min(ID)])
+fn short_key_id(identifier: &[u8]) -> String {
+    data_encoding::HEXLOWER.encode(&identifier[..identifier.len().min(SHORT_KEY_ID_BYTES)])
 }
 
-fn usage(word: &str) -> Option<ExtendedKeyUsagePurpose> {
-    match word {
+fn parse_key_usage(name: &str) -> Option<ExtendedKeyUsagePurpose> {
+    match name {
         "server" => Some(ExtendedKeyUsagePurpose::ServerAuth),
         "client" => Some(ExtendedKeyUsagePurpose::ClientAuth),
         _ => None,
@@ -145,11 +147,11 @@ fn usage(word: &str) -> Option<ExtendedKeyUsagePurpose> {
 }
 
 /// Parses a PEM certificate, or returns `None` if the text is not a valid certificate.
-pub fn describe(pem: &str) -> Option<Described> {
+pub fn parse_certificate(pem: &str) -> Option<CertificateInfo> {
     let (_, pem) = x509_parser::pem::parse_x509_pem(pem.as_bytes()).ok()?;
     let cert = pem.parse_x509().ok()?;
     let mut names: Vec<String> = match cert.subject_alternative_name().ok()? {
-        Some(extension) => extension.value.general_names.iter().filter_map(san).collect(),
+        Some(extension) => extension.value.general_names.iter().filter_map(format_alt_name).collect(),
         None => Vec::new(),
     };
     names.sort();
@@ -162,24 +164,26 @@ pub fn describe(pem: &str) -> Option<Described> {
             usages.push("server".to_owned());
         }
     }
-    let authority = cert.iter_extensions().find_map(|extension| match extension.parsed_extension() {
-        ParsedExtension::AuthorityKeyIdentifier(key) => key.key_identifier.as_ref().map(|key| short(key.0)),
+    let ca_id = cert.iter_extensions().find_map(|extension| match extension.parsed_extension() {
+        ParsedExtension::AuthorityKeyIdentifier(key) => {
+            key.key_identifier.as_ref().map(|key| short_key_id(key.0))
+        }
         _ => None,
     });
     let common_name =
         cert.subject().iter_common_name().next().and_then(|n| n.as_str().ok()).map(str::to_owned);
-    Some(Described {
+    Some(CertificateInfo {
         common_name,
         names,
         usages,
         not_after: cert.validity().not_after.timestamp().max(0).cast_unsigned(),
         public_key: data_encoding::HEXLOWER.encode(&Sha256::digest(cert.public_key().raw)),
-        authority,
+        ca_id,
         der: pem.contents.clone(),
     })
 }
 
-fn san(name: &GeneralName<'_>) -> Option<String> {
+fn format_alt_name(name: &GeneralName<'_>) -> Option<String> {
     match name {
         GeneralName::DNSName(name) => Some((*name).to_owned()),
         GeneralName::IPAddress(bytes) => match <[u8; 4]>::try_from(*bytes) {
@@ -206,24 +210,24 @@ mod tests {
     }
 
     #[test]
-    fn a_leaf_says_what_was_asked_and_chains_to_its_authority() {
-        let ours = Authority::generate("cold", NOW).unwrap();
-        let other = Authority::generate("cold", NOW).unwrap();
+    fn leaf_matches_its_spec_and_chains_to_its_ca() {
+        let ours = CertificateAuthority::generate("cold", NOW).unwrap();
+        let other = CertificateAuthority::generate("cold", NOW).unwrap();
         let (pem, key) = ours.issue(&leaf(), NOW).unwrap();
-        let found = describe(&pem).unwrap();
+        let found = parse_certificate(&pem).unwrap();
         assert_eq!(found.names, ["127.0.0.1", "192.168.15.101", "node1"]);
         assert_eq!(found.usages, ["client", "server"]);
         assert_eq!(found.common_name, None);
-        assert_eq!(found.not_after, NOW + 825 * DAY);
-        assert!(ours.signed(&found));
-        assert!(!other.signed(&found));
-        assert!(found.authority.is_some() && found.authority == ours.id() && ours.id() != other.id());
+        assert_eq!(found.not_after, NOW + 825 * SECONDS_PER_DAY);
+        assert!(ours.has_signed(&found));
+        assert!(!other.has_signed(&found));
+        assert!(found.ca_id.is_some() && found.ca_id == ours.id() && ours.id() != other.id());
         assert!(key.expose().contains("PRIVATE KEY"));
     }
 
     #[test]
-    fn what_is_no_certificate_describes_nothing() {
-        assert_eq!(describe("hello"), None);
-        assert_eq!(describe("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"), None);
+    fn invalid_pem_is_not_parsed() {
+        assert_eq!(parse_certificate("hello"), None);
+        assert_eq!(parse_certificate("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"), None);
     }
 }

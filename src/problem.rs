@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::span::{Place, Source};
+use crate::span::{Source, SourceLocation};
 
 /// Most problems of one run; a flood of them is not counted.
 pub const MOST: usize = 50;
@@ -91,9 +91,9 @@ impl Problem {
         self
     }
 
-    pub fn place(&self) -> Place {
+    pub fn place(&self) -> SourceLocation {
         let span = self.labels.first().map_or(0..0, |(span, _)| span.clone());
-        Place { source: Arc::clone(&self.source), span }
+        SourceLocation { source: Arc::clone(&self.source), span }
     }
 }
 

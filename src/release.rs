@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::facts::{Fact, Facts, Identity};
+use crate::facts::{Fact, Facts, HostIdentity};
 use crate::inventory::{Host, Packages};
 
 /// A major and a minor version. The patch level never affects a decision.
@@ -13,21 +13,21 @@ pub type Version = (u32, u32);
 
 /// The contents of an operating system release's own package archive.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Release {
+pub struct OsRelease {
     /// The name of the release, as [`Identity::system`] returns it and playbooks use it.
     pub system: &'static str,
     /// The only major version of PostgreSQL in the archive.
     pub postgres: u32,
     pub patroni: Version,
     /// The roles whose packages are known to be missing from the archive.
-    pub lacks: &'static [&'static str],
+    pub unavailable_roles: &'static [&'static str],
 }
 
 /// The known releases, from the package lists of Debian (as of 2026-11-21) and Ubuntu 24.04.
-pub const RELEASES: &[Release] = &[
-    Release { system: "debian12", postgres: 15, patroni: (3, 0), lacks: &["timescaledb"] },
-    Release { system: "debian13", postgres: 17, patroni: (4, 0), lacks: &[] },
-    Release { system: "ubuntu2404", postgres: 16, patroni: (3, 2), lacks: &[] },
+pub const RELEASES: &[OsRelease] = &[
+    OsRelease { system: "debian12", postgres: 15, patroni: (3, 0), unavailable_roles: &["timescaledb"] },
+    OsRelease { system: "debian13", postgres: 17, patroni: (4, 0), unavailable_roles: &[] },
+    OsRelease { system: "ubuntu2404", postgres: 16, patroni: (3, 2), unavailable_roles: &[] },
 ];
 
 /// The Patroni version in the PostgreSQL project's repository (PGDG) as of 2026-08-17, which is the
@@ -36,30 +36,30 @@ const PGDG_PATRONI: Version = (4, 1);
 
 /// A feature that older versions of Patroni lack.
 #[derive(Debug)]
-pub struct Feature {
+pub struct PatroniFeature {
     /// Patroni's name for the feature. Templates test for it with
     /// `host.facts.services.patroni.NAME`.
     pub name: &'static str,
     pub since: Version,
     /// The consequence of running without the feature.
-    pub without: &'static str,
+    pub consequence: &'static str,
     /// Returns whether the feature makes a difference for the given hosts.
-    pub matters: fn(&[Host]) -> bool,
+    pub is_relevant: fn(&[Host]) -> bool,
 }
 
 /// The version-dependent features, from Patroni's release notes.
-pub const FEATURES: &[Feature] = &[
-    Feature {
+pub const FEATURES: &[PatroniFeature] = &[
+    PatroniFeature {
         name: "failover_priority",
         since: (3, 2),
-        without: "any of the most up-to-date replicas can be promoted, including the NAS",
-        matters: priorities_differ,
+        consequence: "any of the most up-to-date replicas can be promoted, including the NAS",
+        is_relevant: priorities_differ,
     },
-    Feature {
+    PatroniFeature {
         name: "member_slots_ttl",
         since: (4, 0),
-        without: "the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized",
-        matters: |hosts| hosts.len() > 1,
+        consequence: "the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized",
+        is_relevant: |hosts| hosts.len() > 1,
     },
 ];
 
@@ -74,19 +74,19 @@ fn priorities_differ(hosts: &[Host]) -> bool {
 /// A set of operating systems, given either as a list or as all except a list.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Systems {
+pub enum SystemSet {
     Only(BTreeSet<String>),
     Except(BTreeSet<String>),
 }
 
-impl Default for Systems {
+impl Default for SystemSet {
     fn default() -> Self {
         Self::Except(BTreeSet::new())
     }
 }
 
-impl Systems {
-    pub fn hold(&self, system: &str) -> bool {
+impl SystemSet {
+    pub fn contains(&self, system: &str) -> bool {
         match self {
             Self::Only(list) => list.contains(system),
             Self::Except(list) => !list.contains(system),
@@ -95,7 +95,7 @@ impl Systems {
 
     /// Returns the systems that are in either set.
     #[must_use]
-    pub fn or(&self, other: &Self) -> Self {
+    pub fn union(&self, other: &Self) -> Self {
         match (self, other) {
             (Self::Only(a), Self::Only(b)) => Self::Only(a | b),
             (Self::Except(a), Self::Except(b)) => Self::Except(a & b),
@@ -106,51 +106,52 @@ impl Systems {
     }
 }
 
-impl Release {
+impl OsRelease {
     /// Returns the release that a host runs, or `None` if the release is not in [`RELEASES`].
-    pub fn of(identity: &Identity) -> Option<&'static Self> {
-        let system = identity.system();
+    pub fn of(identity: &HostIdentity) -> Option<&'static Self> {
+        let system = identity.os_id();
         RELEASES.iter().find(|release| release.system == system)
     }
 }
 
 /// Returns the Patroni version that runs or will run on a host: the installed version, or else the
 /// version in its package source. Returns `None` if neither is known.
-pub fn patroni(facts: &Facts, packages: Packages) -> Option<Version> {
+pub fn patroni_version(facts: &Facts, packages: Packages) -> Option<Version> {
     let installed = facts.packages.get("patroni").and_then(Fact::present);
-    let installed = installed.filter(|package| package.installed());
+    let installed = installed.filter(|package| package.is_installed());
     match (installed, packages) {
-        (Some(package), _) => version(&package.version),
+        (Some(package), _) => parse_version(&package.version),
         (None, Packages::Pgdg) => Some(PGDG_PATRONI),
-        (None, Packages::Debian) => Release::of(&facts.identity).map(|release| release.patroni),
+        (None, Packages::Debian) => OsRelease::of(&facts.identity).map(|release| release.patroni),
     }
 }
 
 /// Returns the features that this Patroni version lacks. An unknown version is assumed to have all
 /// features.
-pub fn lacking(patroni: Option<Version>) -> impl Iterator<Item = &'static Feature> {
-    FEATURES.iter().filter(move |feature| patroni.is_some_and(|version| version < feature.since))
+pub fn missing_features(patroni: Option<Version>) -> impl Iterator<Item = &'static PatroniFeature> {
+    FEATURES.iter().filter(move |feature| patroni_version.is_some_and(|version| version < feature.since))
 }
 
 /// Returns the feature flags of a host's programs for use in templates, by program and feature
 /// name. `setting` looks up an inventory value by table and key.
-pub fn programs(
+pub fn program_features(
     facts: &Facts,
     setting: impl Fn(&str, &str) -> Option<String>,
 ) -> BTreeMap<&'static str, BTreeMap<&'static str, bool>> {
     let pgdg = setting("postgres", "packages").as_deref() == Some(Packages::Pgdg.as_str());
     let packages = if pgdg { Packages::Pgdg } else { Packages::Debian };
-    [("patroni", features(patroni(facts, packages)))].into()
+    [("patroni", patroni_features(patroni_version(facts, packages)))].into()
 }
 
 /// Returns whether this Patroni version has each feature, by feature name.
-fn features(patroni: Option<Version>) -> BTreeMap<&'static str, bool> {
-    let lacks = |feature: &Feature| lacking(patroni).any(|other| other.name == feature.name);
-    FEATURES.iter().map(|feature| (feature.name, !lacks(feature))).collect()
+fn patroni_features(patroni: Option<Version>) -> BTreeMap<&'static str, bool> {
+    let is_missing =
+        |feature: &PatroniFeature| missing_features(patroni_version).any(|other| other.name == feature.name);
+    FEATURES.iter().map(|feature| (feature.name, !is_missing(feature))).collect()
 }
 
 /// Parses the first two numbers of a Debian package version. For example, `1:3.0.2-1` is 3.0.
-fn version(text: &str) -> Option<Version> {
+fn parse_version(text: &str) -> Option<Version> {
     let upstream = text.split_once(':').map_or(text, |(_, rest)| rest);
     let mut numbers = upstream.split(|c: char| !c.is_ascii_digit()).map(str::parse);
     Some((numbers.next()?.ok()?, numbers.next().and_then(Result::ok).unwrap_or(0)))
@@ -162,42 +163,46 @@ mod tests {
     use crate::facts::PackageFact;
 
     fn host(system: (&str, &str), installed: Option<(&str, &str)>) -> Facts {
-        let identity = Identity { os: system.0.into(), os_version: system.1.into(), ..Identity::default() };
+        let identity =
+            HostIdentity { os: system.0.into(), os_version: system.1.into(), ..HostIdentity::default() };
         let row = |(version, status): (&str, &str)| {
-            Fact::Present(PackageFact { version: version.into(), status: status.into(), unpacked: None })
+            Fact::Present(PackageFact { version: version.into(), status: status.into(), unpacked_at: None })
         };
         let package = installed.map_or(Fact::Absent, row);
         Facts { identity, packages: [("patroni".to_owned(), package)].into(), ..Facts::default() }
     }
 
     #[test]
-    fn what_is_installed_counts_before_what_could_be() {
+    fn installed_version_takes_precedence_over_the_archive() {
         let bookworm = ("debian", "12");
-        assert_eq!(patroni(&host(bookworm, None), Packages::Debian), Some((3, 0)));
-        assert_eq!(patroni(&host(bookworm, None), Packages::Pgdg), Some((4, 1)));
+        assert_eq!(patroni_version(&host(bookworm, None), Packages::Debian), Some((3, 0)));
+        assert_eq!(patroni_version(&host(bookworm, None), Packages::Pgdg), Some((4, 1)));
         let old = host(bookworm, Some(("3.0.2-1", "ii")));
-        assert_eq!(patroni(&old, Packages::Pgdg), Some((3, 0)));
-        let gone = host(bookworm, Some(("3.0.2-1", "rc")));
-        assert_eq!(patroni(&gone, Packages::Pgdg), Some((4, 1)));
-        assert_eq!(patroni(&host(("fedora", "42"), None), Packages::Debian), None);
+        assert_eq!(patroni_version(&old, Packages::Pgdg), Some((3, 0)));
+        let removed = host(bookworm, Some(("3.0.2-1", "rc")));
+        assert_eq!(patroni_version(&removed, Packages::Pgdg), Some((4, 1)));
+        assert_eq!(patroni_version(&host(("fedora", "42"), None), Packages::Debian), None);
         let newer = host(("ubuntu", "24.04"), Some(("4.1.5-1.pgdg24.04+1", "ii")));
-        assert_eq!(patroni(&newer, Packages::Debian), Some((4, 1)));
+        assert_eq!(patroni_version(&newer, Packages::Debian), Some((4, 1)));
     }
 
     #[test]
-    fn features_come_with_their_version() {
-        let names = |version| lacking(version).map(|f| f.name).collect::<Vec<_>>();
+    fn features_depend_on_the_patroni_version() {
+        let names = |version| missing_features(version).map(|f| f.name).collect::<Vec<_>>();
         assert_eq!(names(Some((3, 0))), ["failover_priority", "member_slots_ttl"]);
         assert_eq!(names(Some((3, 2))), ["member_slots_ttl"]);
         assert!(names(Some((4, 0))).is_empty() && names(None).is_empty());
-        assert!(!features(Some((3, 0)))["failover_priority"] && features(None)["failover_priority"]);
+        assert!(
+            !patroni_features(Some((3, 0)))["failover_priority"]
+                && patroni_features(None)["failover_priority"]
+        );
     }
 
     #[test]
-    fn numbers_of_a_debian_version() {
-        assert_eq!(version("1:2.2.7-1+b2"), Some((2, 2)));
-        assert_eq!(version("4.0.7-3~deb13u1"), Some((4, 0)));
-        assert_eq!(version("15"), Some((15, 0)));
-        assert_eq!(version("no"), None);
+    fn parses_major_and_minor_of_a_debian_version() {
+        assert_eq!(parse_version("1:2.2.7-1+b2"), Some((2, 2)));
+        assert_eq!(parse_version("4.0.7-3~deb13u1"), Some((4, 0)));
+        assert_eq!(parse_version("15"), Some((15, 0)));
+        assert_eq!(parse_version("no"), None);
     }
 }

@@ -17,9 +17,9 @@ use templates::Templates;
 
 use crate::problem::{Problem, Problems};
 use crate::resource::sha256;
-use crate::secrets::{AUTHORITY, Secrets};
+use crate::secrets::{CA_SECRET_NAME, Secrets};
 use crate::shell::quote;
-use crate::span::{Place, Source};
+use crate::span::{Source, SourceLocation};
 
 /// Most steps of one template or expression: the longest that come with the program take
 /// some thousand a host.
@@ -78,7 +78,7 @@ impl Renderer {
         self.env.add_function("secret", move |name: String| {
             by_name(name.strip_prefix("secret://").unwrap_or(&name))
         });
-        self.env.add_function("authority", move || lookup(AUTHORITY));
+        self.env.add_function("authority", move || lookup(CA_SECRET_NAME));
         self
     }
 
@@ -101,11 +101,11 @@ impl Renderer {
     }
 
     /// The one place in the template `name` where this line stands as it is.
-    pub fn place(&self, name: &str, line: &str) -> Option<Place> {
+    pub fn place(&self, name: &str, line: &str) -> Option<SourceLocation> {
         let source = self.sources.get(name)?;
         let mut found = source.text.match_indices(line).filter(|_| !line.trim().is_empty());
         let (at, _) = found.next()?;
-        let place = Place { source: Arc::clone(source), span: at..at + line.len() };
+        let place = SourceLocation { source: Arc::clone(source), span: at..at + line.len() };
         found.next().is_none().then_some(place)
     }
 
@@ -123,7 +123,7 @@ impl Renderer {
     }
 
     /// Renders one string of a playbook.
-    pub fn line(&self, text: &str, at: &Place, context: &Value) -> Result<String, Problems> {
+    pub fn line(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<String, Problems> {
         if !text.contains("{{") && !text.contains("{%") {
             return Ok(text.to_owned());
         }
@@ -131,7 +131,7 @@ impl Renderer {
     }
 
     /// Evaluates an expression such as `postgres.enabled`.
-    pub fn expression(&self, text: &str, at: &Place, context: &Value) -> Result<Value, Problems> {
+    pub fn expression(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Value, Problems> {
         let value = self.env.compile_expression(text).and_then(|e| e.eval(context.clone()));
         value.map_err(|error| at_place(&error, at).into())
     }
@@ -180,7 +180,7 @@ fn at_hand<'a>(secrets: Option<&'a Secrets>, lacked: &AtomicBool) -> Result<&'a 
 
 /// Certificates of the authorities that hosts trust, without the last line's end.
 fn authority(secrets: Option<&Secrets>, lacked: &AtomicBool) -> Result<String, Error> {
-    Ok(at_hand(secrets, lacked)?.trusted().trim_end().to_owned())
+    Ok(at_hand(secrets, lacked)?.trust_bundle().trim_end().to_owned())
 }
 
 /// What a playbook says itself is shown in plans: it reads no secret.
@@ -219,7 +219,7 @@ fn problem(error: &Error, source: &Arc<Source>, offset: usize) -> Problem {
         .help("a template may read only what it is given; `hacluster render` shows one alone")
 }
 
-fn at_place(error: &Error, at: &Place) -> Problem {
+fn at_place(error: &Error, at: &SourceLocation) -> Problem {
     Problem::error(&at.source, "HAC-E081", at.span.clone(), words(error))
 }
 
@@ -227,8 +227,8 @@ fn at_place(error: &Error, at: &Place) -> Problem {
 mod tests {
     use super::*;
 
-    fn place() -> Place {
-        Place { source: Source::new("p.toml", "x"), span: 0..1 }
+    fn place() -> SourceLocation {
+        SourceLocation { source: Source::new("p.toml", "x"), span: 0..1 }
     }
 
     #[test]

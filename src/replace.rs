@@ -7,15 +7,15 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, OpenOptionsExt as 
 use std::path::{Path, PathBuf};
 
 /// The mode of a newly created file, which only its owner may access.
-const MODE: u32 = 0o600;
+const NEW_FILE_MODE: u32 = 0o600;
 
 /// Resolves symbolic links in `file`, so that replacing it replaces the target and keeps the link.
-pub fn target_of(file: &Path) -> PathBuf {
+pub fn resolve_symlinks(file: &Path) -> PathBuf {
     fs::canonicalize(file).unwrap_or_else(|_| file.to_owned())
 }
 
-pub fn folder_of(file: &Path) -> PathBuf {
-    file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new(".")).to_owned()
+pub fn parent_dir(file: &Path) -> PathBuf {
+    file.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new(".")).to_owned()
 }
 
 /// Creates a private directory whose content git ignores in any enclosing repository.
@@ -26,23 +26,23 @@ pub fn create_untracked_directory(directory: &Path) -> io::Result<()> {
 
 /// Replaces `file` by writing a temporary file in the same directory, syncing it and renaming it.
 /// The mode and owner are preserved.
-pub fn replace(file: &Path, text: &str) -> io::Result<()> {
-    let file = target_of(file);
-    let folder = folder_of(&file);
-    let fresh = folder.join(format!(".hacluster.{:08x}", rand::random::<u32>()));
-    let written = write(&file, &fresh, text).and_then(|()| fs::rename(&fresh, &file));
+pub fn replace_file(file: &Path, text: &str) -> io::Result<()> {
+    let file = resolve_symlinks(file);
+    let dir = parent_dir(&file);
+    let temp_file = dir.join(format!(".hacluster.{:08x}", rand::random::<u32>()));
+    let written = write_temp_file(&file, &temp_file, text).and_then(|()| fs::rename(&temp_file, &file));
     if written.is_err() {
         // The cleanup is best effort, because the write error is the one to report.
-        let _ = fs::remove_file(&fresh);
+        let _ = fs::remove_file(&temp_file);
     }
     written?;
-    File::open(folder)?.sync_all()
+    File::open(dir)?.sync_all()
 }
 
-fn write(file: &Path, fresh: &Path, text: &str) -> io::Result<()> {
+fn write_temp_file(file: &Path, temp_file: &Path, text: &str) -> io::Result<()> {
     let old = fs::metadata(file).ok();
-    let mode = old.as_ref().map_or(MODE, |old| old.permissions().mode() & 0o7777);
-    let mut out = OpenOptions::new().write(true).create_new(true).mode(MODE).open(fresh)?;
+    let mode = old.as_ref().map_or(NEW_FILE_MODE, |old| old.permissions().mode() & 0o7777);
+    let mut out = OpenOptions::new().write(true).create_new(true).mode(NEW_FILE_MODE).open(temp_file)?;
     if let Some(old) = &old {
         // Preserve the owner, who may not be the user that runs hacluster.
         std::os::unix::fs::fchown(&out, Some(old.uid()), Some(old.gid()))?;

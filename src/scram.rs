@@ -12,9 +12,9 @@ use crate::secret::Secret;
 const ITERATIONS: u32 = 4096;
 /// The largest iteration count that is checked. A verifier with a higher count is not practical,
 /// and checking it would only waste time.
-const MOST_ITERATIONS: u32 = 1_000_000;
+const MAX_ITERATIONS: u32 = 1_000_000;
 /// The salt length in bytes, which is the length that PostgreSQL uses.
-const SALT: usize = 16;
+const SALT_BYTES: usize = 16;
 const PREFIX: &str = "SCRAM-SHA-256$";
 
 /// The reason why a password cannot be used.
@@ -34,11 +34,11 @@ fn hmac(key: &[u8], message: &[u8]) -> [u8; 32] {
 }
 
 /// Returns the HMAC-SHA-256 of `message` in hexadecimal.
-pub fn keyed(key: &Secret, message: &str) -> String {
+pub fn hmac_hex(key: &Secret, message: &str) -> String {
     HEXLOWER.encode(&hmac(key.expose().as_bytes(), message.as_bytes()))
 }
 
-fn make(password: &str, salt: &[u8], iterations: u32) -> Secret {
+fn compute_verifier(password: &str, salt: &[u8], iterations: u32) -> Secret {
     let salted: [u8; 32] = pbkdf2_hmac_array::<Sha256, 32>(password.as_bytes(), salt, iterations);
     let stored = Sha256::digest(hmac(&salted, b"Client Key"));
     let server = hmac(&salted, b"Server Key");
@@ -51,12 +51,12 @@ fn make(password: &str, salt: &[u8], iterations: u32) -> Secret {
 }
 
 /// Rejects a password that is empty or that clients might interpret differently.
-pub fn check(password: &str) -> Result<(), PasswordError> {
+pub fn check_password(password: &str) -> Result<(), PasswordError> {
     if password.is_empty() {
         return Err(PasswordError::Empty);
     }
-    let plain = password.chars().all(|c| c == ' ' || c.is_ascii_graphic());
-    if plain { Ok(()) } else { Err(PasswordError::NotAscii) }
+    let is_printable_ascii = password.chars().all(|c| c == ' ' || c.is_ascii_graphic());
+    if is_printable_ascii { Ok(()) } else { Err(PasswordError::NotAscii) }
 }
 
 /// Returns the desired verifier for `password`: `existing` if it matches the password, and
@@ -64,31 +64,32 @@ pub fn check(password: &str) -> Result<(), PasswordError> {
 ///
 /// The salt of a new verifier is derived from `key`, which no host has. The result is therefore
 /// deterministic, and the salt reveals nothing about the password.
-pub fn verifier(
+pub fn desired_verifier(
     password: &Secret,
     user: &str,
     key: &Secret,
-    found: Option<&Secret>,
+    existing: Option<&Secret>,
 ) -> Result<Secret, PasswordError> {
-    check(password.expose())?;
-    if let Some(found) = found.filter(|found| proves(found, password)) {
-        return Ok(found.clone());
+    check_password(password.expose())?;
+    if let Some(matching) = existing.filter(|found| matches_password(found, password)) {
+        return Ok(matching.clone());
     }
     let message = format!("hacluster scram salt\0{user}\0{}", password.expose());
     let salt = hmac(key.expose().as_bytes(), message.as_bytes());
-    Ok(make(password.expose(), &salt[..SALT], ITERATIONS))
+    Ok(compute_verifier(password.expose(), &salt[..SALT_BYTES], ITERATIONS))
 }
 
 /// Returns whether `verifier` was derived from `password`, using the salt and iteration count that
 /// it contains.
-fn proves(found: &Secret, password: &Secret) -> bool {
+fn matches_password(verifier: &Secret, password: &Secret) -> bool {
     let parts = || -> Option<(u32, Vec<u8>)> {
-        let (head, _) = found.expose().strip_prefix(PREFIX)?.split_once('$')?;
+        let (head, _) = verifier.expose().strip_prefix(PREFIX)?.split_once('$')?;
         let (iterations, salt) = head.split_once(':')?;
-        let iterations = iterations.parse().ok().filter(|n| (1..=MOST_ITERATIONS).contains(n))?;
+        let iterations = iterations.parse().ok().filter(|n| (1..=MAX_ITERATIONS).contains(n))?;
         Some((iterations, BASE64.decode(salt.as_bytes()).ok()?))
     };
-    parts().is_some_and(|(iterations, salt)| make(password.expose(), &salt, iterations) == *found)
+    parts()
+        .is_some_and(|(iterations, salt)| compute_verifier(password.expose(), &salt, iterations) == *verifier)
 }
 
 #[cfg(test)]
@@ -103,40 +104,46 @@ mod tests {
     }
 
     #[test]
-    fn what_was_found_stays_where_the_password_fits() {
+    fn existing_verifier_is_kept_if_the_password_matches() {
         let (key, found) = (secret("key"), secret(PENCIL));
-        let judged = |password: &str| verifier(&secret(password), "user", &key, Some(&found)).unwrap();
-        assert_eq!(judged("pencil"), found);
-        assert_ne!(judged("Pencil"), found);
+        let verifier_for =
+            |password: &str| desired_verifier(&secret(password), "user", &key, Some(&found)).unwrap();
+        assert_eq!(verifier_for("pencil"), found);
+        assert_ne!(verifier_for("Pencil"), found);
     }
 
     #[test]
-    fn a_new_one_is_the_same_every_time_and_fits() {
-        let of = |password: &str, user: &str, key: &str| {
-            verifier(&secret(password), user, &secret(key), None).unwrap()
+    fn new_verifier_is_deterministic_and_matches_the_password() {
+        let verifier_for = |password: &str, user: &str, key: &str| {
+            desired_verifier(&secret(password), user, &secret(key), None).unwrap()
         };
-        let made = of("pencil", "app", "key");
-        assert!(proves(&made, &secret("pencil")) && !proves(&made, &secret("pencils")));
-        assert_eq!(made, of("pencil", "app", "key"));
+        let made = verifier_for("pencil", "app", "key");
+        assert!(matches_password(&made, &secret("pencil")) && !matches_password(&made, &secret("pencils")));
+        assert_eq!(made, verifier_for("pencil", "app", "key"));
         let salt = |secret: &Secret| secret.expose().split('$').nth(1).unwrap().to_owned();
-        for other in [of("pencil", "other", "key"), of("pencil", "app", "yek"), of("Pencil", "app", "key")] {
+        for other in [
+            verifier_for("pencil", "other", "key"),
+            verifier_for("pencil", "app", "yek"),
+            verifier_for("Pencil", "app", "key"),
+        ] {
             assert_ne!(salt(&made), salt(&other));
         }
-        assert_eq!(verifier(&secret("pencil"), "app", &secret("x"), Some(&made)).unwrap(), made);
+        assert_eq!(desired_verifier(&secret("pencil"), "app", &secret("x"), Some(&made)).unwrap(), made);
     }
 
     #[test]
-    fn anything_else_that_was_found_is_replaced() {
+    fn invalid_existing_verifier_is_replaced() {
         let huge = PENCIL.replace("4096", "4000000000");
         for found in ["md5a3556571e93b0d20722ba62be61e8c2d", "", "SCRAM-SHA-256$", &huge, &PENCIL[..60]] {
-            let made = verifier(&secret("pencil"), "app", &secret("key"), Some(&secret(found))).unwrap();
-            assert!(proves(&made, &secret("pencil")), "{found}");
+            let made =
+                desired_verifier(&secret("pencil"), "app", &secret("key"), Some(&secret(found))).unwrap();
+            assert!(matches_password(&made, &secret("pencil")), "{found}");
         }
     }
 
     #[test]
     fn passwords_that_clients_read_differently_are_refused() {
-        let made = |password: &str| verifier(&secret(password), "app", &secret("key"), None);
+        let made = |password: &str| desired_verifier(&secret(password), "app", &secret("key"), None);
         assert_eq!(made(""), Err(PasswordError::Empty));
         assert_eq!(made("pässword"), Err(PasswordError::NotAscii));
         assert_eq!(made("a\tb"), Err(PasswordError::NotAscii));

@@ -38,8 +38,8 @@ impl<A, T: FromIterator<A>> FromIterator<A> for Shared<T> {
 }
 
 impl<T> From<T> for Shared<T> {
-    fn from(one: T) -> Self {
-        Self(Arc::new(one))
+    fn from(value: T) -> Self {
+        Self(Arc::new(value))
     }
 }
 
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn equal_ones_are_one_until_one_changes() {
+    fn equal_values_share_an_allocation_until_mutated() {
         let (others, mut own) = ([1, 2].map(Shared::from), Shared::from(2));
         own.share(others.iter());
         assert!(Arc::ptr_eq(&own.0, &others[1].0));

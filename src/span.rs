@@ -11,17 +11,17 @@ pub struct Source {
     pub text: String,
     /// Whether the file is embedded in the binary. This flag is reliable, while a user's file could
     /// imitate the name.
-    pub built_in: bool,
+    pub is_built_in: bool,
 }
 
 impl Source {
     pub fn new(name: impl Into<String>, text: impl Into<String>) -> Arc<Self> {
-        Arc::new(Self { name: name.into(), text: text.into(), built_in: false })
+        Arc::new(Self { name: name.into(), text: text.into(), is_built_in: false })
     }
 
     /// Creates the source for the built-in file `name` in the directory `dir`.
-    pub fn built_in(folder: &str, name: &str, text: &str) -> Arc<Self> {
-        Arc::new(Self { name: format!("built-in {folder}/{name}"), text: text.to_owned(), built_in: true })
+    pub fn built_in(dir: &str, name: &str, text: &str) -> Arc<Self> {
+        Arc::new(Self { name: format!("built-in {dir}/{name}"), text: text.to_owned(), is_built_in: true })
     }
 
     /// Returns the 1-based line and column of a byte offset. The column counts characters.
@@ -39,12 +39,12 @@ impl Source {
 
 /// A byte range in a source file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct SourceLocation {
     pub source: Arc<Source>,
     pub span: Range<usize>,
 }
 
-impl std::fmt::Display for Place {
+impl std::fmt::Display for SourceLocation {
     /// Formats the location as `cluster.toml:23:7`.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let (line, column) = self.source.line_column(self.span.start);
@@ -63,6 +63,6 @@ mod tests {
         assert_eq!(source.line_column(6), (2, 1));
         assert_eq!(source.line_column(8), (2, 2));
         assert_eq!(source.line_column(9999), (3, 1));
-        assert_eq!(Place { source, span: 6..8 }.to_string(), "a.toml:2:1");
+        assert_eq!(SourceLocation { source, span: 6..8 }.to_string(), "a.toml:2:1");
     }
 }

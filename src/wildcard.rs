@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stars_and_question_marks() {
+    fn matches_stars_and_question_marks() {
         // Each case is a pattern, a text and the expected result.
         let cases = [
             ("*", "", true),

@@ -11,33 +11,33 @@
 
 #![expect(clippy::unwrap_used, reason = "a case that cannot be read ends its test")]
 
-pub(crate) mod answer;
+pub(crate) mod probe_response;
 mod api;
 mod apt;
-mod apt_trouble;
-mod chores;
+mod apt_errors;
+mod deferred_tasks;
 mod confirm;
 mod diffs;
-mod ending;
-mod enter;
+mod orphan_spec;
+mod shared_dirs;
 pub(crate) mod everything;
 mod facts;
 mod groups;
 mod host;
 mod host_tools;
 pub(crate) mod hostile;
-mod issued;
-mod joint;
-mod legible;
+mod certificates;
+mod bulk_ops;
+mod normalize;
 mod lint;
 mod download;
 mod put;
-mod put_back;
-mod put_badly;
+mod rollback;
+mod put_errors;
 mod put_block;
 mod removals;
 mod resources;
-mod settle;
+mod daemon_reload;
 mod shell;
 mod synced;
 
@@ -51,79 +51,83 @@ use similar::TextDiff;
 /// The current time in every case, as a Unix timestamp (2026-09-21).
 const NOW: u64 = 1_790_000_000;
 
-fn root(suite: &str) -> PathBuf {
+fn suite_dir(suite: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases").join(suite)
 }
 
 /// One case file. Its category is the name of its directory, such as a resource kind, a probe
 /// section or a group.
 struct Case {
-    folder: String,
+    category: String,
     path: PathBuf,
     text: String,
 }
 
 impl Case {
     /// Parses the input of the case, which is everything before `[expect]`.
-    fn given<T: serde::de::DeserializeOwned>(&self) -> T {
-        toml::from_str(self.split().0).unwrap_or_else(|e| panic!("{}: {e}", self.path.display()))
+    fn parse_input<T: serde::de::DeserializeOwned>(&self) -> T {
+        toml::from_str(self.split_at_expect().0).unwrap_or_else(|e| panic!("{}: {e}", self.path.display()))
     }
 
-    fn split(&self) -> (&str, &str) {
+    fn split_at_expect(&self) -> (&str, &str) {
         let at = self.text.find("\n[expect]").map_or(self.text.len(), |at| at + 1);
         self.text.split_at(at)
     }
 }
 
-fn all(suite: &str) -> Vec<Case> {
+fn load_cases(suite: &str) -> Vec<Case> {
     let mut cases = Vec::new();
-    for folder in sorted(&root(suite)) {
-        for path in sorted(&folder) {
+    for dir in sorted_entries(&suite_dir(suite)) {
+        for path in sorted_entries(&dir) {
             let text = fs::read_to_string(&path).unwrap();
-            let folder = folder.file_name().unwrap().to_string_lossy().into_owned();
-            cases.push(Case { folder, path, text });
+            let category = dir.file_name().unwrap().to_string_lossy().into_owned();
+            cases.push(Case { category, path, text });
         }
     }
     cases
 }
 
-fn sorted(folder: &Path) -> Vec<PathBuf> {
-    let mut found: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|e| e.unwrap().path()).collect();
+fn sorted_entries(dir: &Path) -> Vec<PathBuf> {
+    let mut found: Vec<PathBuf> = fs::read_dir(dir).unwrap().map(|e| e.unwrap().path()).collect();
     found.sort();
     found
 }
 
 /// Checks that `actual` renders the expected result for every case of a suite, and that each listed
 /// category has its minimum number of cases.
-fn run(suite: &str, least: &[(&str, usize)], actual: fn(&Case) -> String) {
-    let cases = all(suite);
+fn run_suite(suite: &str, minimums: &[(&str, usize)], actual: fn(&Case) -> String) {
+    let cases = load_cases(suite);
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let mut wrong = Vec::new();
+    let mut failures = Vec::new();
     for case in &cases {
-        *counts.entry(&case.folder).or_default() += 1;
-        let (given, expected) = case.split();
+        *counts.entry(&case.category).or_default() += 1;
+        let (input, expected) = case.split_at_expect();
         let actual = actual(case);
         if actual == expected {
             continue;
         }
         if std::env::var("HACLUSTER_CASES").as_deref() == Ok("update") {
-            fs::write(&case.path, format!("{}\n\n{actual}", given.trim_end())).unwrap();
+            fs::write(&case.path, format!("{}\n\n{actual}", input.trim_end())).unwrap();
             continue;
         }
         let diff = TextDiff::from_lines(expected, &actual);
-        wrong.push(format!("{}\n{}", case.path.display(), diff.unified_diff().header("expected", "actual")));
+        failures.push(format!(
+            "{}\n{}",
+            case.path.display(),
+            diff.unified_diff().header("expected", "actual")
+        ));
     }
-    for (folder, least) in least {
-        let count = counts.get(folder).copied().unwrap_or(0);
-        if count < *least {
-            wrong.push(format!("{suite}/{folder}: {count} cases, at least {least} are due"));
+    for (category, minimum) in minimums {
+        let count = counts.get(category).copied().unwrap_or(0);
+        if count < *minimum {
+            failures.push(format!("{suite}/{category}: {count} cases, at least {minimum} are due"));
         }
     }
-    assert!(wrong.is_empty(), "{} of {} cases:\n\n{}", wrong.len(), cases.len(), wrong.join("\n"));
+    assert!(failures.is_empty(), "{} of {} cases:\n\n{}", failures.len(), cases.len(), failures.join("\n"));
 }
 
 /// Formats text as a TOML string, preferring a quoting style that needs no escapes.
-fn line(text: &str) -> String {
+fn toml_string(text: &str) -> String {
     let simple = |quote: char| !text.contains(quote) && !text.contains('\n');
     if simple('"') && simple('\\') {
         return format!("\"{text}\"");
@@ -132,32 +136,36 @@ fn line(text: &str) -> String {
 }
 
 #[test]
-fn resources_change_as_their_cases_say() {
-    let kinds: Vec<(&str, usize)> = Kind::WORDS.iter().map(|word| (*word, 5)).collect();
-    run("resources", &kinds, resources::actual);
+fn resource_cases_match_expected_changes() {
+    let kinds: Vec<(&str, usize)> = Kind::WORDS.iter().map(|name| (*name, 5)).collect();
+    run_suite("resources", &kinds, resources::render_result);
 }
 
 #[test]
-fn facts_are_read_as_their_cases_say() {
-    run("facts", &facts::SECTIONS.map(|section| (section, 1)), facts::actual);
+fn fact_cases_match_expected_facts() {
+    run_suite("facts", &facts::SECTIONS.map(|section| (section, 1)), facts::render_result);
 }
 
 #[test]
-fn what_nothing_asks_for_goes_as_its_cases_say() {
-    run("removals", &[("fate", 5), ("order", 5)], removals::actual);
+fn removal_cases_match_expected_actions() {
+    run_suite("removals", &[("fate", 5), ("order", 5)], removals::render_result);
 }
 
 #[test]
-fn groups_judge_as_their_cases_say() {
-    run("groups", &[("etcd", 5), ("patroni", 5)], groups::actual);
+fn group_cases_match_expected_assessments() {
+    run_suite("groups", &[("etcd", 5), ("patroni", 5)], groups::render_result);
 }
 
 #[test]
-fn files_are_checked_as_their_cases_say() {
-    run("lint", &lint::FORMATS.map(|format| (format, 1)), lint::actual);
+fn lint_cases_match_expected_findings() {
+    run_suite("lint", &lint::FORMATS.map(|format| (format, 1)), lint::render_result);
 }
 
 #[test]
-fn files_change_as_their_cases_say() {
-    run("diffs", &["json", "lines", "toml", "yaml"].map(|language| (language, 1)), diffs::actual);
+fn diff_cases_match_expected_diffs() {
+    run_suite(
+        "diffs",
+        &["json", "lines", "toml", "yaml"].map(|language| (language, 1)),
+        diffs::render_result,
+    );
 }

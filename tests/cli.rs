@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
 /// A valid inventory with three nodes.
-pub(crate) const GOOD: &str = r#"[cluster]
+pub(crate) const VALID_INVENTORY: &str = r#"[cluster]
 name = "cold"
 
 [network]
@@ -42,17 +42,17 @@ port = 5434
 "#;
 
 /// A temporary directory with a `cluster.toml`, in which the binary runs with an empty environment.
-pub(crate) struct Place(TempDir);
+pub(crate) struct TestProject(TempDir);
 
 /// The exit code, standard output and standard error of a finished run of the binary.
 #[must_use = "look at the exit code or the streams"]
-pub(crate) struct Ended {
+pub(crate) struct CliOutput {
     pub(crate) code: i32,
     pub(crate) out: String,
     pub(crate) err: String,
 }
 
-impl Place {
+impl TestProject {
     pub(crate) fn new(inventory: &str) -> Self {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("cluster.toml"), inventory).unwrap();
@@ -70,30 +70,30 @@ impl Place {
         command
     }
 
-    pub(crate) fn run(&self, arguments: &[&str]) -> Ended {
-        ended(self.command(arguments).output().unwrap())
+    pub(crate) fn run(&self, arguments: &[&str]) -> CliOutput {
+        decode_output(self.command(arguments).output().unwrap())
     }
 }
 
-pub(crate) fn ended(output: Output) -> Ended {
+pub(crate) fn decode_output(output: Output) -> CliOutput {
     let [out, err] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
-    Ended { code: output.status.code().unwrap(), out, err }
+    CliOutput { code: output.status.code().unwrap(), out, err }
 }
 
 #[test]
-fn a_good_inventory_is_valid() {
-    let place = Place::new(GOOD);
-    let ended = place.run(&["validate"]);
-    assert_eq!((ended.code, ended.err.as_str()), (0, ""));
-    let out = uncounted(&ended.out);
+fn validate_accepts_a_valid_inventory() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let output = project.run(&["validate"]);
+    assert_eq!((output.code, output.err.as_str()), (0, ""));
+    let out = mask_resource_count(&output.out);
     insta::assert_snapshot!(out, @"cold: valid. 3 hosts, N resources, votes 1,1,1 (quorum 2): can lose any 1 node.");
-    assert!(!place.path().join("secrets.toml").exists());
-    let quiet = place.run(&["-q", "validate"]);
+    assert!(!project.path().join("secrets.toml").exists());
+    let quiet = project.run(&["-q", "validate"]);
     assert_eq!((quiet.code, quiet.out.as_str()), (0, ""));
 }
 
 /// Replaces the resource count with `N`, because the count grows with the playbooks.
-fn uncounted(text: &str) -> String {
+fn mask_resource_count(text: &str) -> String {
     let words: Vec<&str> = text.split(' ').collect();
     let count = words.windows(2).find(|pair| pair[1].starts_with("resources")).map(|pair| pair[0]);
     count
@@ -101,11 +101,12 @@ fn uncounted(text: &str) -> String {
 }
 
 #[test]
-fn problems_are_boxes_with_places() {
-    let place = Place::new(&GOOD.replace("name = \"cold\"", "name = \"cold\"\nnmae = \"x\""));
-    let ended = place.run(&["validate"]);
-    assert_eq!((ended.code, ended.out.as_str()), (1, ""));
-    insta::assert_snapshot!(ended.err, @r#"
+fn validation_errors_show_their_source_location() {
+    let project =
+        TestProject::new(&VALID_INVENTORY.replace("name = \"cold\"", "name = \"cold\"\nnmae = \"x\""));
+    let output = project.run(&["validate"]);
+    assert_eq!((output.code, output.out.as_str()), (1, ""));
+    insta::assert_snapshot!(output.err, @r#"
     HAC-E010
 
       × `nmae` is no key of [cluster]
@@ -119,7 +120,7 @@ fn problems_are_boxes_with_places() {
 
     error: 1 problem
     "#);
-    let json = place.run(&["--json", "validate"]);
+    let json = project.run(&["--json", "validate"]);
     assert_eq!((json.code, json.err.as_str()), (1, ""));
     let lines: Vec<serde_json::Value> = json.out.lines().map(|l| serde_json::from_str(l).unwrap()).collect();
     assert_eq!(lines[0]["version"], 1);
@@ -129,68 +130,72 @@ fn problems_are_boxes_with_places() {
 
 #[test]
 fn usage_errors_are_errors_not_drift() {
-    let place = Place::new(GOOD);
+    let project = TestProject::new(VALID_INVENTORY);
     for arguments in [&["plan", "--bogus"][..], &["nonsense"], &[], &["-v", "-q", "validate"]] {
-        let ended = place.run(arguments);
-        assert_eq!((ended.code, ended.out.as_str()), (1, ""), "{arguments:?}");
-        assert!(ended.err.contains("Usage:"), "{}", ended.err);
+        let output = project.run(arguments);
+        assert_eq!((output.code, output.out.as_str()), (1, ""), "{arguments:?}");
+        assert!(output.err.contains("Usage:"), "{}", output.err);
     }
-    let ended = place.run(&["-f", "other.toml", "validate"]);
-    assert_eq!(ended.code, 1);
-    assert!(ended.err.contains("cannot read other.toml"), "{}", ended.err);
-    let ended = place.run(&["apply", "--on", "node9"]);
+    let output = project.run(&["-f", "other.toml", "validate"]);
+    assert_eq!(output.code, 1);
+    assert!(output.err.contains("cannot read other.toml"), "{}", output.err);
+    let output = project.run(&["apply", "--on", "node9"]);
     assert!(
-        ended.err.contains("no host node9") && ended.err.contains("node1, node2, node3"),
+        output.err.contains("no host node9") && output.err.contains("node1, node2, node3"),
         "{}",
-        ended.err
+        output.err
     );
-    assert_eq!(place.run(&["--templates", "no", "validate"]).code, 1);
+    assert_eq!(project.run(&["--templates", "no", "validate"]).code, 1);
 }
 
 #[test]
-fn the_environment_stands_in_for_flags() {
-    let place = Place::new("");
-    fs::write(place.path().join("other.toml"), GOOD).unwrap();
-    let mut command = place.command(&["validate"]);
+fn environment_variables_can_replace_flags() {
+    let project = TestProject::new("");
+    fs::write(project.path().join("other.toml"), VALID_INVENTORY).unwrap();
+    let mut command = project.command(&["validate"]);
     command.envs([("HACLUSTER_FILE", "other.toml"), ("HACLUSTER_JSON", "1"), ("HACLUSTER_COLOR", "always")]);
-    let ended = ended(command.output().unwrap());
-    assert_eq!(ended.code, 0, "{}", ended.err);
-    assert!(ended.out.starts_with("{\"hacluster\""));
+    let output = decode_output(command.output().unwrap());
+    assert_eq!(output.code, 0, "{}", output.err);
+    assert!(output.out.starts_with("{\"hacluster\""));
 }
 
 #[test]
-fn colours_are_asked_for() {
-    let place = Place::new(GOOD);
-    assert!(!place.run(&["validate"]).out.contains('\u{1b}'));
-    assert!(place.run(&["--color", "always", "validate"]).out.contains('\u{1b}'));
+fn color_is_used_only_on_request() {
+    let project = TestProject::new(VALID_INVENTORY);
+    assert!(!project.run(&["validate"]).out.contains('\u{1b}'));
+    assert!(project.run(&["--color", "always", "validate"]).out.contains('\u{1b}'));
     let forced = |variables: &[(&str, &str)]| {
-        let mut command = place.command(&["validate"]);
+        let mut command = project.command(&["validate"]);
         command.envs(variables.iter().copied());
-        ended(command.output().unwrap()).out.contains('\u{1b}')
+        decode_output(command.output().unwrap()).out.contains('\u{1b}')
     };
     assert!(forced(&[("CLICOLOR_FORCE", "1")]));
     assert!(!forced(&[("CLICOLOR_FORCE", "1"), ("NO_COLOR", "1")]));
 }
 
 #[test]
-fn help_and_completions_come_at_once() {
-    let (place, start) = (Place::new(""), Instant::now());
-    let help = place.run(&["--help"]);
+fn help_and_completions_need_no_inventory() {
+    let (project, start) = (TestProject::new(""), Instant::now());
+    let help = project.run(&["--help"]);
     assert!(start.elapsed() < Duration::from_secs(2));
     assert_eq!(help.code, 0);
-    for word in ["validate", "plan", "apply", "drift-check", "status", "graph", "render", "explain"] {
-        assert!(help.out.contains(word) && place.run(&[word, "--help"]).code == 0, "{word}");
+    for subcommand in ["validate", "plan", "apply", "drift-check", "status", "graph", "render", "explain"] {
+        assert!(
+            help.out.contains(subcommand) && project.run(&[subcommand, "--help"]).code == 0,
+            "{subcommand}"
+        );
     }
     for shell in ["bash", "zsh", "fish"] {
-        let script = place.run(&["completions", shell]);
+        let script = project.run(&["completions", shell]);
         assert!(script.code == 0 && script.out.contains("drift-check"), "{shell}");
     }
 }
 
 #[test]
-fn a_reader_that_leaves_is_no_error() {
-    let place = Place::new(GOOD);
-    let mut child = place.command(&["graph"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+fn a_closed_stdout_pipe_is_not_an_error() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let mut child =
+        project.command(&["graph"]).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     drop(child.stdout.take());
     let mut err = String::new();
     child.stderr.take().unwrap().read_to_string(&mut err).unwrap();
@@ -198,19 +203,23 @@ fn a_reader_that_leaves_is_no_error() {
 }
 
 #[test]
-fn a_template_is_shown_without_its_secrets() {
-    let place = Place::new(GOOD);
-    let rendered = place.run(&["render", "etcd/member.env.j2", "--host", "node2"]);
+fn render_redacts_secrets() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let rendered = project.run(&["render", "etcd/member.env.j2", "--host", "node2"]);
     assert_eq!(rendered.code, 0, "{}", rendered.err);
     assert!(rendered.out.contains("ETCD_NAME=node2"), "{}", rendered.out);
-    assert!(!place.path().join("secrets.toml").exists());
-    let redis =
-        Place::new(&format!("{GOOD}\n[redis]\n")).run(&["render", "redis/redis.conf.j2", "--host", "node1"]);
+    assert!(!project.path().join("secrets.toml").exists());
+    let redis = TestProject::new(&format!("{VALID_INVENTORY}\n[redis]\n")).run(&[
+        "render",
+        "redis/redis.conf.j2",
+        "--host",
+        "node1",
+    ]);
     assert!(redis.out.contains("requirepass (redis)"), "{}", redis.err);
-    let own = place.path().join("templates/own");
+    let own = project.path().join("templates/own");
     fs::create_dir_all(&own).unwrap();
     fs::write(own.join("a.j2"), "{{ host.name }} {{ secret('patroni.rest') }}\n").unwrap();
-    let rendered = place.run(&["render", "own/a.j2", "--host", "node2"]);
+    let rendered = project.run(&["render", "own/a.j2", "--host", "node2"]);
     assert_eq!((rendered.code, rendered.out.as_str()), (0, "node2 (patroni.rest)\n"), "{}", rendered.err);
-    assert_eq!(place.run(&["render", "own/b.j2", "--host", "node2"]).code, 1);
+    assert_eq!(project.run(&["render", "own/b.j2", "--host", "node2"]).code, 1);
 }

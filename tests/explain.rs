@@ -1,12 +1,12 @@
 //! Tests of `hacluster explain`. No test here contacts a host.
 
-use super::cli::{GOOD, Place};
+use super::cli::{TestProject, VALID_INVENTORY};
 
 #[test]
-fn faults_are_arithmetic() {
-    let ended = Place::new(GOOD).run(&["explain", "faults"]);
-    assert_eq!(ended.code, 0);
-    insta::assert_snapshot!(ended.out, @"
+fn explain_faults_reports_the_tolerated_host_losses() {
+    let run_output = TestProject::new(VALID_INVENTORY).run(&["explain", "faults"]);
+    assert_eq!(run_output.code, 0);
+    insta::assert_snapshot!(run_output.out, @"
     cold: what follows when hosts are lost
 
     PostgreSQL: votes 1,1,1: 2 of 3 decide, 1 can be lost.
@@ -22,71 +22,76 @@ fn faults_are_arithmetic() {
     A plain majority of the votes decides, nothing else. Hosts lost one after another
     count together: a dead member keeps its vote until somebody removes it.
     ");
-    let both = Place::new(&format!("{GOOD}\n[k3s]\n")).run(&["explain", "faults"]);
+    let both = TestProject::new(&format!("{VALID_INVENTORY}\n[k3s]\n")).run(&["explain", "faults"]);
     let kubernetes = "Kubernetes: votes 1,1,1: 2 of 3 decide, 1 can be lost.\n";
     assert!(both.out.contains(kubernetes) && both.out.starts_with("cold: what follows"), "{}", both.out);
-    let text = GOOD.replace("[vip]\n", "[vip]\nkubernetes = \"192.168.15.99\"\n") + "\n[k3s]\n";
+    let text = VALID_INVENTORY.replace("[vip]\n", "[vip]\nkubernetes = \"192.168.15.99\"\n") + "\n[k3s]\n";
     let moves = "The API keeps its address 192.168.15.99: another server takes it within 4 s.\n";
-    let vip = Place::new(&text).run(&["explain", "faults"]);
+    let vip = TestProject::new(&text).run(&["explain", "faults"]);
     assert!(vip.out.contains(moves) && !both.out.contains("The API keeps"), "{}", vip.out);
 }
 
 const NAS: &str = "\n[truenas]\nname = \"nas\"\naddress = \"192.168.15.50\"\n";
 
 /// Returns the outcome that `explain faults --without HOSTS` reports for one component.
-fn outcome_without(place: &Place, hosts: &str, what: &str) -> String {
-    let ended = place.run(&["--json", "explain", "faults", "--without", hosts]);
-    let mut rows = ended.out.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
-    let row = rows.find(|row| row["what"] == what).unwrap_or_else(|| panic!("{}", ended.out));
+fn outcome_without(project: &TestProject, hosts: &str, component: &str) -> String {
+    let run_output = project.run(&["--json", "explain", "faults", "--without", hosts]);
+    let mut rows =
+        run_output.out.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
+    let row = rows.find(|row| row["what"] == component).unwrap_or_else(|| panic!("{}", run_output.out));
     row["then"].as_str().unwrap().to_owned()
 }
 
 #[test]
 fn backups_depend_on_the_repository_host() {
-    let place = Place::new(&format!("{GOOD}{NAS}\n[backup]\nhost = \"nas\"\n"));
-    let text = place.run(&["explain", "faults", "--html", "faults.html"]).out;
-    let html = std::fs::read_to_string(place.path().join("faults.html")).unwrap();
-    for output in [text, html, place.run(&["--json", "explain", "faults"]).out] {
+    let project = TestProject::new(&format!("{VALID_INVENTORY}{NAS}\n[backup]\nhost = \"nas\"\n"));
+    let text = project.run(&["explain", "faults", "--html", "faults.html"]).out;
+    let html = std::fs::read_to_string(project.path().join("faults.html")).unwrap();
+    for output in [text, html, project.run(&["--json", "explain", "faults"]).out] {
         assert!(output.contains("backups and WAL archiving stop if nas is lost"), "{output}");
     }
-    let outcomes = ["nas", "node1", "node1,node2,node3"].map(|lost| outcome_without(&place, lost, "backup"));
+    let outcomes =
+        ["nas", "node1", "node1,node2,node3"].map(|lost| outcome_without(&project, lost, "backup"));
     insta::assert_snapshot!(outcomes.join("\n"), @"
     no backups, WAL archiving or restores until nas returns
     backups and WAL archiving continue to nas
     no new backups of PostgreSQL without a primary; existing backups remain in the repository (nas)
     ");
     let bucket = "[backup]\nrepository = \"s3\"\n[s3]\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n";
-    let place = Place::new(&format!("{GOOD}{NAS}{bucket}"));
+    let project = TestProject::new(&format!("{VALID_INVENTORY}{NAS}{bucket}"));
     assert_eq!(
-        outcome_without(&place, "nas", "backup"),
+        outcome_without(&project, "nas", "backup"),
         "backups and WAL archiving continue to the S3 bucket"
     );
 }
 
 #[test]
 fn without_a_primary_the_vip_and_the_pool_serve_no_reads() {
-    let place = Place::new(&format!("{GOOD}{NAS}\n[pgbouncer]\n[[postgres.user]]\nname = \"app\"\n"));
-    let outcomes = ["PostgreSQL", "pgbouncer"].map(|what| outcome_without(&place, "node1,nas", what));
+    let project = TestProject::new(&format!(
+        "{VALID_INVENTORY}{NAS}\n[pgbouncer]\n[[postgres.user]]\nname = \"app\"\n"
+    ));
+    let outcomes = ["PostgreSQL", "pgbouncer"].map(|what| outcome_without(&project, "node1,nas", what));
     insta::assert_snapshot!(outcomes.join("\n"), @"
     no writes and no VIP; reads only at a replica's own address
     unusable: there is no primary
     ");
-    assert_eq!(outcome_without(&place, "nas", "pgbouncer"), "runs on node1, node2, node3");
+    assert_eq!(outcome_without(&project, "nas", "pgbouncer"), "runs on node1, node2, node3");
 }
 
 #[test]
 fn reads_depend_on_which_hosts_remain() {
-    let place = Place::new(include_str!("../inventories/two-servers.toml"));
+    let project = TestProject::new(include_str!("../inventories/two-servers.toml"));
     let [first, second, witness] = ["server1", "server2", "witness"];
-    assert_eq!(outcome_without(&place, &format!("{first},{second}"), "PostgreSQL"), "no writes, no reads");
-    assert!(outcome_without(&place, &format!("{first},{witness}"), "PostgreSQL").contains("reads only at"));
+    assert_eq!(outcome_without(&project, &format!("{first},{second}"), "PostgreSQL"), "no writes, no reads");
+    assert!(outcome_without(&project, &format!("{first},{witness}"), "PostgreSQL").contains("reads only at"));
 }
 
 #[test]
-fn what_a_router_answers_is_for_people_to_enter() {
+fn explain_dns_prints_the_records_for_an_external_resolver() {
     let external = "\n[dns]\nnames = [\"app.example.org\"]\naddress = \"192.168.15.100\"\n";
-    let ended = Place::new(&format!("{GOOD}{external}")).run(&["explain", "dns"]);
-    let (_, by_hand) = ended.out.split_once("\n\nYour router").unwrap_or_else(|| panic!("{}", ended.out));
+    let run_output = TestProject::new(&format!("{VALID_INVENTORY}{external}")).run(&["explain", "dns"]);
+    let (_, by_hand) =
+        run_output.out.split_once("\n\nYour router").unwrap_or_else(|| panic!("{}", run_output.out));
     insta::assert_snapshot!(by_hand, @r#"
     , or whoever answers your LAN, needs these names. With dnsmasq, as on OpenWrt:
 
@@ -103,24 +108,26 @@ fn what_a_router_answers_is_for_people_to_enter() {
 
     Elsewhere give each name its address, and neither an IPv6 address nor an HTTPS record.
     "#);
-    let ours = Place::new(&format!("{GOOD}{external}resolver = \"dnsmasq\"\n")).run(&["explain", "dns"]);
-    assert!(ours.code == 0 && !ours.out.contains("Your router"), "{}", ours.out);
+    let with_resolver = TestProject::new(&format!("{VALID_INVENTORY}{external}resolver = \"dnsmasq\"\n"))
+        .run(&["explain", "dns"]);
+    assert!(with_resolver.code == 0 && !with_resolver.out.contains("Your router"), "{}", with_resolver.out);
 }
 
 #[test]
 fn synchronous_replication_limits_the_survivable_losses() {
     let nas = format!("{NAS}failover_priority = 0\n");
-    let synchronous = GOOD.replace("[postgres]\n", "[postgres]\nsynchronous = true\n");
-    let place = Place::new(&format!("{synchronous}{nas}"));
+    let synchronous = VALID_INVENTORY.replace("[postgres]\n", "[postgres]\nsynchronous = true\n");
+    let project = TestProject::new(&format!("{synchronous}{nas}"));
     let restricted = "writes go on unless the primary and its synchronous standbys are lost";
-    assert_eq!(outcome_without(&place, "node1", "PostgreSQL"), "survived: writes go on");
-    assert_eq!(outcome_without(&place, "node1,node2", "PostgreSQL"), restricted);
-    assert!(place.run(&["explain", "faults"]).out.contains(restricted));
+    assert_eq!(outcome_without(&project, "node1", "PostgreSQL"), "survived: writes go on");
+    assert_eq!(outcome_without(&project, "node1,node2", "PostgreSQL"), restricted);
+    assert!(project.run(&["explain", "faults"]).out.contains(restricted));
 
     // The NAS only votes, so the one remaining node has no standby.
     let strict = synchronous.replace("[postgres]\n", "[postgres]\nsynchronous_mode_strict = true\n");
-    let place = Place::new(&format!("{strict}{nas}roles = [\"-postgres\", \"-patroni\", \"-keepalived\"]\n"));
+    let project =
+        TestProject::new(&format!("{strict}{nas}roles = [\"-postgres\", \"-patroni\", \"-keepalived\"]\n"));
     let blocked = "no writes: strict mode blocks commits without a standby";
-    assert_eq!(outcome_without(&place, "node1,node2", "PostgreSQL"), blocked);
-    assert!(place.run(&["explain", "faults"]).out.contains(blocked));
+    assert_eq!(outcome_without(&project, "node1,node2", "PostgreSQL"), blocked);
+    assert!(project.run(&["explain", "faults"]).out.contains(blocked));
 }

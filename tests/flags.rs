@@ -6,7 +6,7 @@ use hacluster::cli::Cli;
 
 use std::fs;
 
-use super::cli::{Ended, GOOD, Place, ended};
+use super::cli::{CliOutput, TestProject, VALID_INVENTORY, decode_output};
 
 /// The commands that succeed without a host, with their arguments. All other invocations get an
 /// empty inventory, so they fail before they connect.
@@ -21,7 +21,7 @@ const OFFLINE: [(&str, &[&str]); 7] = [
 ];
 
 /// Returns the arguments that a command requires after its name.
-fn words(command: &str) -> &'static [&'static str] {
+fn required_arguments(command: &str) -> &'static [&'static str] {
     match command {
         "hosts trust" | "node remove" | "node hand-over" | "ssh" => &["node1"],
         "drill" => &["kill-leader"],
@@ -38,18 +38,18 @@ fn words(command: &str) -> &'static [&'static str] {
 }
 
 /// Collects the full name of every runnable subcommand, such as `plan` or `secrets set`.
-fn leaves(command: &clap::Command, before: &str, all: &mut Vec<String>) {
-    for below in command.get_subcommands() {
-        let name = format!("{before} {}", below.get_name()).trim().to_owned();
-        leaves(below, &name, all);
-        if !below.is_subcommand_required_set() {
+fn collect_commands(command: &clap::Command, prefix: &str, all: &mut Vec<String>) {
+    for subcommand in command.get_subcommands() {
+        let name = format!("{prefix} {}", subcommand.get_name()).trim().to_owned();
+        collect_commands(subcommand, &name, all);
+        if !subcommand.is_subcommand_required_set() {
             all.push(name);
         }
     }
 }
 
 /// Returns each global flag as command-line arguments, with a value if the flag takes one.
-fn flags() -> Vec<Vec<String>> {
+fn global_flags() -> Vec<Vec<String>> {
     let cli = Cli::command();
     let global = cli.get_arguments().filter(|argument| argument.is_global_set());
     let flag = |argument: &clap::Arg| {
@@ -58,16 +58,16 @@ fn flags() -> Vec<Vec<String>> {
             "color" => "always",
             _ => "own",
         };
-        let word = format!("--{}", argument.get_long().unwrap());
-        if argument.get_action().takes_values() { vec![word, value.to_owned()] } else { vec![word] }
+        let long_flag = format!("--{}", argument.get_long().unwrap());
+        if argument.get_action().takes_values() { vec![long_flag, value.to_owned()] } else { vec![long_flag] }
     };
     global.map(flag).collect()
 }
 
-fn run(place: &Place, command: &str, more: &[&str], flag: &[String]) -> Ended {
+fn run(project: &TestProject, command: &str, extra_args: &[&str], flag: &[String]) -> CliOutput {
     let arguments: Vec<&str> = command.split(' ').collect();
     // The flag goes first, because arguments after `exec true` belong to the remote command.
-    ended(place.command(&arguments).args(flag).args(more).output().unwrap())
+    decode_output(project.command(&arguments).args(flag).args(extra_args).output().unwrap())
 }
 
 fn is_json(text: &str) -> bool {
@@ -75,68 +75,72 @@ fn is_json(text: &str) -> bool {
 }
 
 #[test]
-fn a_flag_of_all_commands_means_the_same_for_all() {
-    let (good, empty) = (Place::new(GOOD), Place::new(""));
-    for place in [&good, &empty] {
-        std::fs::create_dir(place.path().join("own")).unwrap();
+fn global_flags_behave_the_same_for_every_command() {
+    let (good, empty) = (TestProject::new(VALID_INVENTORY), TestProject::new(""));
+    for project in [&good, &empty] {
+        std::fs::create_dir(project.path().join("own")).unwrap();
     }
     let mut all = Vec::new();
-    leaves(&Cli::command(), "", &mut all);
+    collect_commands(&Cli::command(), "", &mut all);
     assert!(all.len() >= 18, "{all:?}");
-    let offline = OFFLINE.iter().map(|(command, more)| (&good, (*command).to_owned(), *more, true));
+    let offline =
+        OFFLINE.iter().map(|(command, extra_args)| (&good, (*command).to_owned(), *extra_args, true));
     let failing = all.into_iter().map(|command| {
-        let more = words(&command);
-        (&empty, command, more, false)
+        let extra_args = required_arguments(&command);
+        (&empty, command, extra_args, false)
     });
-    for (place, command, more, works) in offline.chain(failing) {
-        for flag in flags() {
-            let ended = run(place, &command, more, &flag);
-            let said = format!("{command} {flag:?}: {} {} {}", ended.code, ended.out, ended.err);
+    for (project, command, extra_args, works) in offline.chain(failing) {
+        for flag in global_flags() {
+            let output = run(project, &command, extra_args, &flag);
+            let details = format!("{command} {flag:?}: {} {} {}", output.code, output.out, output.err);
             if command == "completions" {
-                let told = if flag[0] == "--json" { &ended.out } else { &ended.err };
-                assert!(ended.code == 1 && told.contains("`completions` prints a script"), "{said}");
+                let stream = if flag[0] == "--json" { &output.out } else { &output.err };
+                assert!(output.code == 1 && stream.contains("`completions` prints a script"), "{details}");
                 continue;
             }
-            let fine = works || command == "schema" || (command == "explain" && more == ["HAC-E035"]);
-            assert_eq!(ended.code, i32::from(!fine), "{said}");
+            let should_pass =
+                works || command == "schema" || (command == "explain" && extra_args == ["HAC-E035"]);
+            assert_eq!(output.code, i32::from(!should_pass), "{details}");
             match flag[0].as_str() {
-                "--json" => assert!(is_json(&ended.out) && ended.err.is_empty(), "{said}"),
-                "--color" if !fine => assert!(ended.err.contains("\u{1b}["), "{said}"),
-                _ if !fine => assert!(ended.out.is_empty() && ended.err.contains("error:"), "{said}"),
-                "--quiet" => assert!(ended.err.is_empty(), "{said}"),
-                _ => assert!(!ended.out.is_empty(), "{said}"),
+                "--json" => assert!(is_json(&output.out) && output.err.is_empty(), "{details}"),
+                "--color" if !should_pass => assert!(output.err.contains("\u{1b}["), "{details}"),
+                _ if !should_pass => {
+                    assert!(output.out.is_empty() && output.err.contains("error:"), "{details}")
+                }
+                "--quiet" => assert!(output.err.is_empty(), "{details}"),
+                _ => assert!(!output.out.is_empty(), "{details}"),
             }
         }
     }
 }
 
 #[test]
-fn a_code_is_explained_without_any_file() {
-    let place = Place::new(GOOD);
-    std::fs::remove_file(place.path().join("cluster.toml")).unwrap();
+fn explain_describes_error_codes_without_an_inventory() {
+    let project = TestProject::new(VALID_INVENTORY);
+    std::fs::remove_file(project.path().join("cluster.toml")).unwrap();
     for (code, rule) in hacluster::inventory::codes() {
-        let shown = run(&place, "explain", &[code], &[]);
+        let shown = run(&project, "explain", &[code], &[]);
         assert_eq!((shown.code, shown.out), (0, format!("{code}: {rule}\n")));
     }
-    assert!(run(&place, "explain", &["e035"], &[]).out.starts_with("HAC-E035: "));
-    let wrong = run(&place, "explain", &["HAC-E999"], &[]);
+    assert!(run(&project, "explain", &["e035"], &[]).out.starts_with("HAC-E035: "));
+    let wrong = run(&project, "explain", &["HAC-E999"], &[]);
     assert!(wrong.code == 1 && wrong.err.contains("neither `faults` nor a code"), "{}", wrong.err);
 }
 
 /// The list contains every error code that appears in the sources, and no other.
 #[test]
-fn the_list_of_codes_is_whole() {
-    fn sources(folder: &std::path::Path, text: &mut String) {
-        for path in std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()) {
+fn the_list_of_error_codes_is_complete() {
+    fn append_sources(dir: &std::path::Path, text: &mut String) {
+        for path in std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
             if path.is_dir() {
-                sources(&path, text);
+                append_sources(&path, text);
             } else if path.extension().is_some_and(|ending| ending == "rs") && !path.ends_with("codes.rs") {
                 *text += &std::fs::read_to_string(path).unwrap();
             }
         }
     }
     let mut text = String::new();
-    sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut text);
+    append_sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut text);
     let codes = text.match_indices("\"HAC-").filter_map(|(at, _)| text.get(at + 1..at + 9));
     let mut used: Vec<&str> = codes.filter(|code| code[5..].parse::<u16>().is_ok()).collect();
     used.sort_unstable();
@@ -147,58 +151,76 @@ fn the_list_of_codes_is_whole() {
 }
 
 #[test]
-fn a_variable_that_nobody_reads_is_refused_by_every_command() {
-    let place = Place::new(GOOD);
+fn unknown_environment_variables_are_rejected() {
+    let project = TestProject::new(VALID_INVENTORY);
     for arguments in [&["validate"][..], &["explain", "HAC-E035"], &["graph"]] {
-        let slip = ended(place.command(arguments).env("HACLUSTER_TARGT", "x").output().unwrap());
-        assert_eq!((slip.code, slip.out.as_str()), (1, ""), "{arguments:?}");
-        assert!(slip.err.contains("did you mean HACLUSTER_TARGET?"), "{}", slip.err);
+        let misspelled =
+            decode_output(project.command(arguments).env("HACLUSTER_TARGT", "x").output().unwrap());
+        assert_eq!((misspelled.code, misspelled.out.as_str()), (1, ""), "{arguments:?}");
+        assert!(misspelled.err.contains("did you mean HACLUSTER_TARGET?"), "{}", misspelled.err);
     }
-    let suite = ended(place.command(&["validate"]).env("HACLUSTER_LAB_KEEP", "1").output().unwrap());
+    let suite =
+        decode_output(project.command(&["validate"]).env("HACLUSTER_LAB_KEEP", "1").output().unwrap());
     assert_eq!(suite.code, 0, "{}", suite.err);
 }
 
 #[test]
-fn what_the_inventory_names_on_this_machine_is_there() {
+fn validate_checks_local_files_named_in_the_inventory() {
     use std::os::unix::fs::PermissionsExt as _;
-    let place = Place::new(&format!("{GOOD}\n[ssh]\nkey = \"keys/id\"\nknown_hosts = \"keys\"\n"));
-    let said = |place: &Place| run(place, "validate", &[], &[]).err;
-    std::fs::create_dir(place.path().join("keys")).unwrap();
-    let all = said(&place);
+    let project =
+        TestProject::new(&format!("{VALID_INVENTORY}\n[ssh]\nkey = \"keys/id\"\nknown_hosts = \"keys\"\n"));
+    let validate_stderr = |project: &TestProject| run(project, "validate", &[], &[]).err;
+    std::fs::create_dir(project.path().join("keys")).unwrap();
+    let all = validate_stderr(&project);
     assert!(all.contains("cluster.toml:31:7") && all.contains("there is no file keys/id"), "{all}");
     assert!(all.contains("`ssh.known_hosts` is \"keys\": it is a folder, not a file"), "{all}");
-    let key = place.path().join("keys/id");
+    let key = project.path().join("keys/id");
     std::fs::write(&key, "x").unwrap();
     std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o644)).unwrap();
-    assert!(said(&place).contains("run `chmod 600 keys/id`"), "{}", said(&place));
+    assert!(validate_stderr(&project).contains("run `chmod 600 keys/id`"), "{}", validate_stderr(&project));
     std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o600)).unwrap();
-    std::fs::remove_dir_all(place.path().join("keys")).unwrap();
-    std::fs::create_dir(place.path().join("keys")).unwrap();
+    std::fs::remove_dir_all(project.path().join("keys")).unwrap();
+    std::fs::create_dir(project.path().join("keys")).unwrap();
     std::fs::create_dir(&key).unwrap();
-    assert!(said(&place).contains("`ssh.key` is \"keys/id\": it is a folder"), "{}", said(&place));
+    assert!(
+        validate_stderr(&project).contains("`ssh.key` is \"keys/id\": it is a folder"),
+        "{}",
+        validate_stderr(&project)
+    );
 }
 
 #[test]
-fn a_key_file_that_is_not_there_is_refused_by_every_command() {
-    let place = Place::new("");
+fn every_command_rejects_a_missing_identity_file() {
+    let project = TestProject::new("");
     let mut all = Vec::new();
-    leaves(&Cli::command(), "", &mut all);
+    collect_commands(&Cli::command(), "", &mut all);
     for command in all.iter().filter(|command| *command != "completions") {
-        let ended = run(&place, command, words(command), &["--identity".to_owned(), "nowhere".to_owned()]);
-        let said = "error: --identity names nowhere, and there is no such file\n";
-        assert!(ended.code == 1 && ended.err.starts_with(said), "{command}: {} {}", ended.code, ended.err);
+        let output = run(
+            &project,
+            command,
+            required_arguments(command),
+            &["--identity".to_owned(), "nowhere".to_owned()],
+        );
+        let expected = "error: --identity names nowhere, and there is no such file\n";
+        assert!(
+            output.code == 1 && output.err.starts_with(expected),
+            "{command}: {} {}",
+            output.code,
+            output.err
+        );
     }
 }
 
 #[test]
-fn errors_of_usage_are_json_too_where_that_is_asked_for() {
-    let place = Place::new(GOOD);
+fn usage_errors_are_json_in_json_mode() {
+    let project = TestProject::new(VALID_INVENTORY);
     for arguments in [&["plan", "--bogus"][..], &["nonsense"], &[], &["-v", "-q", "validate"]] {
-        let by_flag = ended(place.command(arguments).arg("--json").output().unwrap());
-        let by_variable = ended(place.command(arguments).env("HACLUSTER_JSON", "1").output().unwrap());
-        for ended in [by_flag, by_variable] {
-            let last: serde_json::Value = serde_json::from_str(ended.out.lines().last().unwrap()).unwrap();
-            assert_eq!((ended.code, ended.err.as_str(), &last["reason"]), (1, "", &"usage".into()));
+        let by_flag = decode_output(project.command(arguments).arg("--json").output().unwrap());
+        let by_variable =
+            decode_output(project.command(arguments).env("HACLUSTER_JSON", "1").output().unwrap());
+        for output in [by_flag, by_variable] {
+            let last: serde_json::Value = serde_json::from_str(output.out.lines().last().unwrap()).unwrap();
+            assert_eq!((output.code, output.err.as_str(), &last["reason"]), (1, "", &"usage".into()));
         }
     }
 }
@@ -206,14 +228,14 @@ fn errors_of_usage_are_json_too_where_that_is_asked_for() {
 /// `drift-check` trusts the guards of built-in playbooks, so a directory name must not be able to
 /// make a playbook count as built-in.
 #[test]
-fn a_playbook_is_built_in_by_where_it_comes_from() {
-    let place = Place::new(GOOD);
-    let folder = place.path().join("built-in playbooks");
-    fs::create_dir(&folder).unwrap();
+fn a_directory_name_does_not_make_a_playbook_built_in() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let dir = project.path().join("built-in playbooks");
+    fs::create_dir(&dir).unwrap();
     let own = "[playbook]\nname = \"own\"\ntitle = \"own\"\non = \"base\"\n\n\
                [[step]]\nname = \"x\"\ndirectory = { path = \"/srv/x\" }\n";
-    fs::write(folder.join("own.toml"), own).unwrap();
-    let said = place.command(&["validate", "--playbooks", "built-in playbooks"]).output().unwrap();
-    let said = String::from_utf8(said.stdout).unwrap();
-    assert!(said.contains("playbook own comes from built-in playbooks/own.toml"), "{said}");
+    fs::write(dir.join("own.toml"), own).unwrap();
+    let output = project.command(&["validate", "--playbooks", "built-in playbooks"]).output().unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    assert!(stdout.contains("playbook own comes from built-in playbooks/own.toml"), "{stdout}");
 }

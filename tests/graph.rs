@@ -1,12 +1,12 @@
 //! Tests of `hacluster graph`, for both the component graph and the step graph. No test here
 //! contacts a host.
 
-use super::cli::{GOOD, Place};
+use super::cli::{TestProject, VALID_INVENTORY};
 
 #[test]
-fn graphs_name_only_nodes_they_have() {
-    let place = Place::new(GOOD);
-    let dot = place.run(&["graph", "--steps"]);
+fn step_graph_edges_refer_only_to_declared_nodes() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let dot = project.run(&["graph", "--steps"]);
     assert_eq!(dot.code, 0);
     let lines = || dot.out.lines().map(str::trim);
     assert!(dot.out.starts_with("digraph {") && dot.out.trim_end().ends_with('}'));
@@ -17,17 +17,17 @@ fn graphs_name_only_nodes_they_have() {
         assert!(nodes.contains(&from) && nodes.contains(&to), "{from} -> {to}");
     }
     assert!(dot.out.contains("packages come first"));
-    let mermaid = place.run(&["graph", "--steps", "--format", "mermaid"]);
+    let mermaid = project.run(&["graph", "--steps", "--format", "mermaid"]);
     assert!(mermaid.code == 0 && mermaid.out.starts_with("flowchart LR\n"));
-    let drawn = place.run(&["graph", "--steps", "--format", "svg"]);
-    assert!(drawn.code == 1 && drawn.err.contains("leave out --steps"), "{}", drawn.err);
+    let svg = project.run(&["graph", "--steps", "--format", "svg"]);
+    assert!(svg.code == 1 && svg.err.contains("leave out --steps"), "{}", svg.err);
 }
 
 #[test]
-fn a_cluster_is_a_picture_of_a_dozen_boxes() {
-    let place = Place::new(GOOD);
-    let drawn = |format: &str| place.run(&["graph", "--format", format]).out;
-    let dot = drawn("dot");
+fn component_graph_renders_in_every_format() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let render = |format: &str| project.run(&["graph", "--format", format]).out;
+    let dot = render("dot");
     let names: Vec<&str> =
         dot.lines().filter_map(|line| line.split_once("label=\"")?.1.split("\\n").next()).collect();
     let name = |number: &str| names[number.trim().parse::<usize>().unwrap()];
@@ -47,8 +47,8 @@ fn a_cluster_is_a_picture_of_a_dozen_boxes() {
         "pki leaders",
     ];
     assert_eq!(edges, expected, "{dot}");
-    let mermaid = drawn("mermaid");
+    let mermaid = render("mermaid");
     assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 hosts, "), "{mermaid}");
-    let svg = drawn("svg");
+    let svg = render("svg");
     assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (9, 11), "{svg}");
 }

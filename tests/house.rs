@@ -4,7 +4,7 @@
 //! listed before it. Only reports and commands may print, and the engine must not name any product.
 //! Function length is checked by Clippy (`.clippy.toml`).
 
-mod circles;
+mod import_cycles;
 mod environment;
 mod process;
 
@@ -12,24 +12,24 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 fn sources() -> Vec<(String, String)> {
-    files("src")
+    rust_files("src")
 }
 
 /// Returns the relative path and text of every Rust file below a directory of the repository.
-pub(crate) fn files(folder: &str) -> Vec<(String, String)> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
+pub(crate) fn rust_files(dir: &str) -> Vec<(String, String)> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join(dir);
     let mut found = Vec::new();
-    collect(&root, &root, &mut found);
+    collect_rust_files(&root, &root, &mut found);
     assert!(found.len() > 50);
     found
 }
 
-fn collect(root: &Path, dir: &Path, into: &mut Vec<(String, String)>) {
+fn collect_rust_files(root: &Path, dir: &Path, into: &mut Vec<(String, String)>) {
     let mut paths: Vec<PathBuf> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
     for path in paths {
         if path.is_dir() {
-            collect(root, &path, into);
+            collect_rust_files(root, &path, into);
         } else if path.extension().is_some_and(|extension| extension == "rs") {
             let name = path.strip_prefix(root).unwrap().display().to_string();
             into.push((name, fs::read_to_string(&path).unwrap()));
@@ -38,11 +38,11 @@ fn collect(root: &Path, dir: &Path, into: &mut Vec<(String, String)>) {
 }
 
 /// Returns the code before the file's test module. Tests are exempt from the layering rules.
-fn code(text: &str) -> &str {
+fn non_test_code(text: &str) -> &str {
     text.split("#[cfg(test)]\nmod tests {").next().unwrap()
 }
 
-fn order() -> Vec<String> {
+fn module_order() -> Vec<String> {
     let lib = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("src/lib.rs")).unwrap();
     let module = |line: &str| line.strip_prefix("pub mod ")?.strip_suffix(';').map(str::to_owned);
     lib.lines().filter_map(module).collect()
@@ -52,75 +52,75 @@ fn order() -> Vec<String> {
 ///
 /// A file of a product, such as `component/etcd/group.rs`, belongs to the layer that its file name
 /// maps to.
-fn module(name: &str) -> &str {
-    let mut words = name.split(['/', '.']);
-    match (words.next().unwrap(), words.next(), words.next()) {
-        ("component", Some(file), Some("rs")) | ("component", Some(_), Some(file)) => floor(file),
+fn layer_of_path(name: &str) -> &str {
+    let mut segments = name.split(['/', '.']);
+    match (segments.next().unwrap(), segments.next(), segments.next()) {
+        ("component", Some(file), Some("rs")) | ("component", Some(_), Some(file)) => component_layer(file),
         (first, ..) => first,
     }
 }
 
 /// The layers of product files, by file name. Unlisted files belong to the `resource` layer.
-const FLOORS: [(&str, &[&str]); 4] = [
+const COMPONENT_LAYERS: [(&str, &[&str]); 4] = [
     ("facts", &["facts", "services", "services_view", "peers", "rest"]),
     ("group", &["group", "restart_sequence", "waiting"]),
     ("plan", &["hearsay", "restarts", "systems"]),
     ("report", &["condition", "losses", "sections", "status"]),
 ];
 
-fn floor(file: &str) -> &'static str {
-    FLOORS.iter().find(|(_, files)| files.contains(&file)).map_or("resource", |(floor, _)| floor)
+fn component_layer(file: &str) -> &'static str {
+    COMPONENT_LAYERS.iter().find(|(_, files)| files.contains(&file)).map_or("resource", |(layer, _)| layer)
 }
 
 /// Returns the modules that the code refers to as `crate::X` or in `use crate::{X, Y}`.
-fn used(code: &str) -> Vec<String> {
-    let word =
+fn used_modules(code: &str) -> Vec<String> {
+    let identifier =
         |text: &str| -> String { text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect() };
     code.split("crate::")
         .skip(1)
         .flat_map(|rest| match (rest.strip_prefix('{'), rest.strip_prefix("component::")) {
             (Some(list), _) => {
-                list[..list.find('}').unwrap()].split(',').map(|item| word(item.trim())).collect()
+                list[..list.find('}').unwrap()].split(',').map(|item| identifier(item.trim())).collect()
             }
             (_, Some(path)) => {
                 // The file name is the first or second segment: `services::X` or `etcd::facts::X`.
-                let floors = path.split("::").take(2).map(|part| floor(&word(part)));
-                vec![floors.min_by_key(|floor| *floor == "resource").unwrap_or("resource").to_owned()]
+                let layers = path.split("::").take(2).map(|part| component_layer(&identifier(part)));
+                vec![layers.min_by_key(|layer| *layer == "resource").unwrap_or("resource").to_owned()]
             }
-            _ => vec![word(rest)],
+            _ => vec![identifier(rest)],
         })
         .collect()
 }
 
 #[test]
-fn arrows_run_one_way() {
-    let order = order();
-    let place = |name: &str| order.iter().position(|module| module == name);
-    let mut wrong = Vec::new();
+fn modules_use_only_earlier_layers() {
+    let order = module_order();
+    let index_of = |name: &str| order.iter().position(|module| module == name);
+    let mut violations = Vec::new();
     for (name, text) in sources() {
-        let own = module(&name);
-        let Some(at) = place(own) else { continue };
+        let layer = layer_of_path(&name);
+        let Some(at) = index_of(layer) else { continue };
         // Files with `tests` in their path contain only tests.
         if name.contains("tests") {
             continue;
         }
-        for other in used(code(&text)) {
-            match place(&other) {
+        for other in used_modules(non_test_code(&text)) {
+            match index_of(&other) {
                 Some(above) if above <= at => {}
-                Some(_) => wrong.push(format!("{name} uses {other}, which stands below {own}")),
+                Some(_) => violations.push(format!("{name} uses {other}, which stands below {layer}")),
                 None => {}
             }
         }
     }
-    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
 }
 
 #[test]
-fn every_module_is_in_the_list() {
-    let order = order();
+fn every_module_is_listed_in_lib_rs() {
+    let order = module_order();
     for (name, _) in sources() {
-        let own = module(&name);
-        assert!(matches!(own, "lib" | "main") || order.iter().any(|module| module == own), "{name}");
+        let layer = layer_of_path(&name);
+        assert!(matches!(layer, "lib" | "main") || order.iter().any(|module| module == layer), "{name}");
     }
 }
 
@@ -128,11 +128,11 @@ fn every_module_is_in_the_list() {
 fn only_reports_and_commands_print() {
     let prints = ["println!", "print!(", "eprint", "io::stdout", "io::stderr", "stdout()", "stderr()"];
     for (name, text) in sources() {
-        if matches!(module(&name), "report" | "cmd" | "main") {
+        if matches!(layer_of_path(&name), "report" | "cmd" | "main") {
             continue;
         }
-        let code = code(&text);
-        let found = prints.iter().find(|word| code.contains(**word));
+        let code = non_test_code(&text);
+        let found = prints.iter().find(|pattern| code.contains(**pattern));
         assert!(found.is_none(), "{name} prints: {found:?}");
     }
 }
@@ -140,9 +140,9 @@ fn only_reports_and_commands_print() {
 /// Only `apply` and its helpers, `node remove`, drills, backups and restores may hold a connection
 /// that can write.
 #[test]
-fn reading_commands_hold_probers_only() {
+fn read_only_commands_hold_no_writable_connection() {
     for (name, text) in sources() {
-        if module(&name) == "cmd"
+        if layer_of_path(&name) == "cmd"
             && !matches!(
                 name.as_str(),
                 "cmd/apply.rs"
@@ -155,14 +155,14 @@ fn reading_commands_hold_probers_only() {
             )
             && !name.contains("tests")
         {
-            assert!(!code(&text).contains("Connection"), "{name} names a connection");
+            assert!(!non_test_code(&text).contains("Connection"), "{name} names a connection");
         }
     }
 }
 
 /// The README installs only Rust and Debian packages, so the scripts must use `cargo test`.
 #[test]
-fn the_suite_needs_no_other_runner() {
+fn the_test_scripts_do_not_need_nextest() {
     for script in ["all", "demo", "prepare.sh", "../.ci/run"] {
         let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(script));
         assert!(!text.unwrap().contains("nextest"), "{script} calls a runner that nobody installs");
@@ -170,7 +170,7 @@ fn the_suite_needs_no_other_runner() {
 }
 
 #[test]
-fn every_file_says_what_it_owns() {
+fn every_file_has_a_module_comment() {
     for (name, text) in sources() {
         let head: String = text.lines().take_while(|line| line.starts_with("//!")).collect();
         assert!(!head.is_empty(), "{name} has no header");
@@ -185,10 +185,11 @@ const PRODUCTS: [&str; 8] = ["etcd", "patroni", "postgres", "pgdg", "keepalived"
 fn the_engine_names_no_product() {
     for (name, text) in sources() {
         let engine = ["exec", "expand", "facts", "graph", "plan", "prune", "playbook", "render", "transport"];
-        if name.starts_with("component/") || name.contains("tests") || !engine.contains(&module(&name)) {
+        if name.starts_with("component/") || name.contains("tests") || !engine.contains(&layer_of_path(&name))
+        {
             continue;
         }
-        for line in code(&text).lines().filter(|line| !line.trim_start().starts_with("//")) {
+        for line in non_test_code(&text).lines().filter(|line| !line.trim_start().starts_with("//")) {
             let line = line.to_lowercase();
             let found = PRODUCTS.iter().find(|product| line.contains(**product));
             assert!(found.is_none(), "{name} names {}: {}", found.unwrap(), line.trim());

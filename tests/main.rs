@@ -22,6 +22,6 @@ mod secrets;
 #[path = "lab/seen.rs"]
 mod seen;
 mod ssh;
-mod told;
+mod error_messages;
 mod vagrant;
 mod validate;

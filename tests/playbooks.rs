@@ -25,19 +25,19 @@ mod rotation;
 mod schemas;
 mod shell;
 mod sshd;
-mod stand_in;
+mod mock_server;
 mod systems;
 mod traefik;
 mod truenas;
-mod words;
+mod key_effects;
 
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
 use hacluster::expand::{Resource, expand};
-use hacluster::facts::{Facts, Identity, Interface};
-use hacluster::graph::{Edge, Graph, Node};
+use hacluster::facts::{Facts, HostIdentity, Interface};
+use hacluster::graph::{Edge, Graph, GraphNode};
 use hacluster::inventory::{self, Inventory};
 use hacluster::playbook::{self, Playbook, StepKind};
 use hacluster::render::Renderer;
@@ -56,24 +56,24 @@ struct Cluster {
 }
 
 impl Cluster {
-    fn of(inventory: Inventory) -> Self {
+    fn from_inventory(inventory: Inventory) -> Self {
         let secrets = Secrets::generate(&inventory.cluster.name, NOW).unwrap();
-        Self::with(inventory, &secrets)
+        Self::with_secrets(inventory, &secrets)
     }
 
     /// Builds the cluster with the given secrets, and generates any others that its components
     /// need.
-    fn with(inventory: Inventory, secrets: &Secrets) -> Self {
+    fn with_secrets(inventory: Inventory, secrets: &Secrets) -> Self {
         let playbooks = playbook::built_in().unwrap_or_else(|problems| panic!("{problems}"));
         let resources = expand(&playbooks, &inventory.context(), &Renderer::new(None, None))
             .unwrap_or_else(|problems| panic!("{problems}"));
         let read = inventory.secrets_of_components();
-        let more = resources.iter().filter_map(|r| r.kind.manage().secret());
+        let more = resources.iter().filter_map(|r| r.kind.manage().generated_secret_name());
         let given = inventory.secrets_given();
         let more = more.chain(given.iter().map(|one| &*one.name));
         let more = more.chain(read.iter().map(|(_, name)| &**name));
         let more: Vec<&str> = more.filter(|name| secrets.get(name).is_none()).collect();
-        let secrets = Arc::new(secrets.with(&more));
+        let secrets = Arc::new(secrets.with_generated(&more));
         let renderer = Renderer::new(None, Some(Arc::clone(&secrets)));
         Self { inventory, playbooks, renderer, secrets, resources }
     }
@@ -86,9 +86,11 @@ impl Cluster {
     fn waits_for(&self, id: &str, before: &str) -> Vec<(String, bool)> {
         let graph = Graph::build(&self.resources, &self.playbooks).unwrap();
         let at = self.resources.iter().position(|r| r.id == id).unwrap();
-        let node = graph.order.iter().find(|node| graph.dag[**node] == Node::Resource(at)).unwrap();
+        let node = graph.order.iter().find(|node| graph.dag[**node] == GraphNode::Resource(at)).unwrap();
         let done = |(from, edge): (_, Edge)| match &graph.dag[from] {
-            Node::Done(host, playbook) if playbook == before => Some((host.to_string(), edge.soft)),
+            GraphNode::PlaybookDone(host, playbook) if playbook == before => {
+                Some((host.to_string(), edge.is_soft))
+            }
             _ => None,
         };
         let mut hosts: Vec<(String, bool)> = graph.predecessors(*node).filter_map(done).collect();
@@ -97,7 +99,7 @@ impl Cluster {
     }
 
     fn lab() -> Self {
-        Self::of(shipped("lab.toml"))
+        Self::from_inventory(example_inventory("lab.toml"))
     }
 
     /// Returns the facts that a lab container would report.
@@ -108,7 +110,7 @@ impl Cluster {
             Interface { name: "lo".to_owned(), addresses: vec!["127.0.0.1".to_owned()] },
             Interface { name: "host0".to_owned(), addresses: vec![address] },
         ];
-        let identity = Identity { container: true, interfaces, ..Identity::default() };
+        let identity = HostIdentity { container: true, interfaces, ..HostIdentity::default() };
         Facts { identity, ..Facts::default() }
     }
 
@@ -118,7 +120,7 @@ impl Cluster {
     }
 
     /// Resolves the resource `id`, after `change` has adjusted the facts of its host.
-    fn kind(&self, id: &str, change: impl FnOnce(&mut Facts)) -> Kind {
+    fn resolved_kind(&self, id: &str, change: impl FnOnce(&mut Facts)) -> Kind {
         let resource = self.resources.iter().find(|r| r.id == id).unwrap_or_else(|| panic!("no {id}"));
         let mut facts = self.facts(&resource.hosts[0]);
         change(&mut facts);
@@ -126,26 +128,26 @@ impl Cluster {
     }
 
     /// Returns the rendered content of a file, with each secret replaced by its name.
-    fn text(&self, id: &str) -> String {
-        self.text_on(id, |_| ())
+    fn file_text(&self, id: &str) -> String {
+        self.file_text_with_facts(id, |_| ())
     }
 
     /// Returns the rendered and redacted content of a file, after `change` has adjusted the facts
     /// of its host.
-    fn text_on(&self, id: &str, change: impl FnOnce(&mut Facts)) -> String {
-        let Kind::File(file) = self.kind(id, change) else { panic!("{id} is no file") };
-        self.secrets.mask().hide(file.text.as_ref().unwrap().expose())
+    fn file_text_with_facts(&self, id: &str, change: impl FnOnce(&mut Facts)) -> String {
+        let Kind::File(file) = self.resolved_kind(id, change) else { panic!("{id} is no file") };
+        self.secrets.mask().redact(file.text.as_ref().unwrap().expose())
     }
 }
 
 /// Loads an example inventory from `inventories/`.
-fn shipped(name: &str) -> Inventory {
+fn example_inventory(name: &str) -> Inventory {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("inventories").join(name);
     inventory::load(&path, inventory::Catalog::built_in()).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 /// Sets the operating system that a host reports.
-fn run(identity: &mut Identity, (os, version, codename): (&str, &str, &str)) {
+fn set_os(identity: &mut HostIdentity, (os, version, codename): (&str, &str, &str)) {
     (identity.os, identity.os_version, identity.codename) =
         (os.to_owned(), version.to_owned(), codename.to_owned());
 }
@@ -156,19 +158,19 @@ const UBUNTU_2404: (&str, &str, &str) = ("ubuntu", "24.04", "noble");
 
 /// Builds the lab's cluster after replacing `from` with `to` in the text of its inventory.
 fn lab_with(from: &str, to: &str) -> Cluster {
-    let text = shipped("lab.toml").source().text.clone();
+    let text = example_inventory("lab.toml").source().text.clone();
     assert!(text.contains(from), "{from}");
     let parsed = inventory::parse("lab.toml", text.replace(from, to).as_bytes());
-    Cluster::of(parsed.unwrap_or_else(|problems| panic!("{problems}")))
+    Cluster::from_inventory(parsed.unwrap_or_else(|problems| panic!("{problems}")))
 }
 
 #[test]
-fn every_inventory_that_ships_expands_and_renders() {
+fn every_example_inventory_expands_and_renders() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("inventories");
     let names = dir.read_dir().unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut count = 0;
     for name in names.filter(|name| name.split_once('.').is_some_and(|(_, ending)| ending == "toml")) {
-        let cluster = Cluster::of(shipped(&name));
+        let cluster = Cluster::from_inventory(example_inventory(&name));
         Graph::build(&cluster.resources, &cluster.playbooks).unwrap_or_else(|e| panic!("{name}: {e}"));
         for resource in &cluster.resources {
             cluster.resolve(resource, &cluster.facts(&resource.hosts[0]));
@@ -180,8 +182,8 @@ fn every_inventory_that_ships_expands_and_renders() {
 
 /// K3s sets these parameters itself and depends on its own values.
 #[test]
-fn no_kernel_setting_of_k3s_is_ours() {
-    let theirs = ["vm.overcommit_memory", "ip_forward", "rp_filter", "tcp_syncookies"];
+fn no_sysctl_that_k3s_manages_is_set() {
+    let k3s_keys = ["vm.overcommit_memory", "ip_forward", "rp_filter", "tcp_syncookies"];
     let resources = Cluster::lab().resources;
     let keys = resources.iter().filter_map(|resource| match &resource.kind {
         Kind::Sysctl(sysctl) => Some(sysctl.key.as_str()),
@@ -189,11 +191,11 @@ fn no_kernel_setting_of_k3s_is_ours() {
     });
     let keys: BTreeSet<&str> = keys.collect();
     assert!(keys.len() > 3, "{keys:?}");
-    assert!(!keys.iter().any(|key| theirs.iter().any(|other| key.contains(other))), "{keys:?}");
+    assert!(!keys.iter().any(|key| k3s_keys.iter().any(|other| key.contains(other))), "{keys:?}");
 }
 
 /// Returns the names of the templates that `text` includes or imports from.
-fn included(text: &str) -> impl Iterator<Item = &str> {
+fn included_templates(text: &str) -> impl Iterator<Item = &str> {
     let named = |tag: &'static str| text.split(tag).skip(1).filter_map(|rest| rest.split('"').next());
     named("{% include \"").chain(named("{% from \""))
 }
@@ -202,7 +204,7 @@ fn included(text: &str) -> impl Iterator<Item = &str> {
 fn every_template_is_used() {
     // Users' copies of a released playbook still refer to these templates.
     let retired = ["backup/restore.sh.j2", "backup/restore-timescaledb.sh.j2"];
-    let (cluster, playbooks) = (Cluster::lab(), hacluster::shipped::playbooks());
+    let (cluster, playbooks) = (Cluster::lab(), hacluster::builtin::playbooks());
     let steps = cluster.playbooks.iter().flat_map(Playbook::steps);
     let used: BTreeSet<&str> = steps
         .flat_map(|step| match &step.kind {
@@ -212,20 +214,25 @@ fn every_template_is_used() {
             }
             StepKind::Packages(_) | StepKind::Sysctls(_) => Vec::new(),
         })
-        .chain(cluster.renderer.names().flat_map(|name| included(cluster.renderer.text(name).unwrap())))
-        .chain(playbooks.values().flat_map(|source| included(&source.text)))
+        .chain(
+            cluster
+                .renderer
+                .names()
+                .flat_map(|name| included_templates(cluster.renderer.text(name).unwrap())),
+        )
+        .chain(playbooks.values().flat_map(|source| included_templates(&source.text)))
         .chain(retired)
         .collect();
-    let there: BTreeSet<&str> = cluster.renderer.names().collect();
-    assert_eq!(there, used);
+    let available: BTreeSet<&str> = cluster.renderer.names().collect();
+    assert_eq!(available, used);
 }
 
 #[test]
 fn clock_and_watchdog_follow_the_facts() {
     let cluster = Cluster::lab();
-    assert!(cluster.text("node1/file:/etc/default/chrony").contains("DAEMON_OPTS=\"-F 1 -x\"\n"));
+    assert!(cluster.file_text("node1/file:/etc/default/chrony").contains("DAEMON_OPTS=\"-F 1 -x\"\n"));
     let on_metal = |id: &str| {
-        let Kind::File(file) = cluster.kind(id, |facts| {
+        let Kind::File(file) = cluster.resolved_kind(id, |facts| {
             facts.identity.can_set_clock = true;
             facts.identity.watchdog = true;
         }) else {
@@ -244,7 +251,7 @@ fn clock_and_watchdog_follow_the_facts() {
 }
 
 #[test]
-fn each_application_has_objects_of_its_own() {
+fn each_application_has_its_own_manifest() {
     let page = include_str!("../docs/kubernetes.md");
     let (_, rest) = page.split_once("```toml\n[cluster]").unwrap();
     let (block, _) = rest.split_once("```").unwrap();
@@ -254,13 +261,15 @@ fn each_application_has_objects_of_its_own() {
     let text =
         format!("[cluster]{block}[[app]]\nname = \"shop\"\nnames = [\"shop.example.org\"]{app}{second}")
             .replace("[\"shop.example.org\"]\ncert", "[\"shop.example.org\", \"admin.example.org\"]\ncert");
-    let cluster =
-        Cluster::of(inventory::parse("apps.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}")));
+    let cluster = Cluster::from_inventory(
+        inventory::parse("apps.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}")),
+    );
     for (name, own, other) in [("shop", "shop:1.4", "admin:2.0"), ("admin", "admin:2.0", "shop:1.4")] {
-        let Kind::Manifest(made) = cluster.kind(&format!("cluster/manifest:{name}"), |_| ()) else {
+        let Kind::Manifest(manifest) = cluster.resolved_kind(&format!("cluster/manifest:{name}"), |_| ())
+        else {
             panic!("{name}")
         };
-        let text = cluster.secrets.mask().hide(made.text.as_ref().unwrap().expose());
+        let text = cluster.secrets.mask().redact(manifest.text.as_ref().unwrap().expose());
         assert!(text.contains(own) && !text.contains(other), "{text}");
         assert_eq!(text.contains("DATABASE_URL"), name == "shop");
     }

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::reference::is_made;
-use crate::seen::{Figures, Seen};
+use crate::reference::assert_page_is_current;
+use crate::seen::{DrillMeasurements, MeasurementsByDrill};
 
-const HEAD: &str = "# Promises about your data
+const PAGE_HEADER: &str = "# Promises about your data
 
 What the designs behind hacluster promise, and what drills on real hosts measured. The hosts share two processors, so
 yours are faster. `tests/all` runs some of these drills each time, and all with `HACLUSTER_LAB=full`.
@@ -25,7 +25,7 @@ yours are faster. `tests/all` runs some of these drills each time, and all with 
 #[serde(deny_unknown_fields)]
 struct Promises {
     promise: Vec<Promise>,
-    instead: Vec<Instead>,
+    instead: Vec<UnsupportedPromise>,
 }
 
 #[derive(Deserialize)]
@@ -43,31 +43,31 @@ struct Promise {
 /// A guarantee that hacluster cannot give, with the reason.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Instead {
+struct UnsupportedPromise {
     wanted: String,
     designs: String,
     why: String,
 }
 
 /// Formats the median, minimum and maximum of a measurement over all runs.
-fn measured(name: &str, runs: &[f64]) -> String {
+fn format_measurement(name: &str, runs: &[f64]) -> String {
     let mut runs = runs.to_vec();
     runs.sort_by(f64::total_cmp);
     let digits = usize::from(runs[runs.len() - 1] < 10.0);
-    let [middle, least, most] = [runs[runs.len() / 2], runs[0], runs[runs.len() - 1]];
+    let [median, min, max] = [runs[runs.len() / 2], runs[0], runs[runs.len() - 1]];
     match runs.len() {
-        1 => format!("{middle:.digits$} s {name}, measured once"),
-        count => format!(
-            "{middle:.digits$} s {name}; {least:.digits$} to {most:.digits$} s, measured {count} times"
-        ),
+        1 => format!("{median:.digits$} s {name}, measured once"),
+        count => {
+            format!("{median:.digits$} s {name}; {min:.digits$} to {max:.digits$} s, measured {count} times")
+        }
     }
 }
 
-fn row(promise: &Promise, seen: Option<&Seen>) -> String {
+fn render_row(promise: &Promise, seen: Option<&DrillMeasurements>) -> String {
     let Promise { happens, promised, designs, drill, figure } = promise;
     let runs = |name: &str| seen?.seconds.get(name).filter(|runs| !runs.is_empty());
     let cell = match (figure, runs("took")) {
-        (Some(name), _) => runs(name).map(|runs| measured(name, runs)),
+        (Some(name), _) => runs(name).map(|runs| format_measurement(name, runs)),
         (None, took) => took.map(|took| format!("as promised, in {} runs", took.len())),
     };
     let cell = cell.unwrap_or_else(|| "no run is on record".to_owned());
@@ -75,37 +75,37 @@ fn row(promise: &Promise, seen: Option<&Seen>) -> String {
     format!("| {happens} | {promised} | {designs} | `{drill}` | {cell} | {last} |\n")
 }
 
-fn read<T: DeserializeOwned>(path: &str) -> T {
+fn read_toml<T: DeserializeOwned>(path: &str) -> T {
     let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap();
     toml::from_str(&text).unwrap()
 }
 
-fn page() -> String {
-    let promises: Promises = read("tests/promises.toml");
-    let figures: Figures = read("tests/lab/figures.toml");
-    let mut page = HEAD.to_owned();
+fn render_page() -> String {
+    let promises: Promises = read_toml("tests/promises.toml");
+    let measurements: MeasurementsByDrill = read_toml("tests/lab/figures.toml");
+    let mut page = PAGE_HEADER.to_owned();
     for promise in &promises.promise {
-        page += &row(promise, figures.get(&promise.drill));
+        page += &render_row(promise, measurements.get(&promise.drill));
     }
     page += "\n## What cannot be promised\n\n| wanted | design | why not |\n|---|---|---|\n";
-    for Instead { wanted, designs, why } in &promises.instead {
+    for UnsupportedPromise { wanted, designs, why } in &promises.instead {
         let _ = writeln!(page, "| {wanted} | {designs} | {why} |");
     }
     page
 }
 
 #[test]
-fn the_page_of_promises_is_what_drills_measured() {
-    is_made("promises.md", &page());
+fn the_promises_page_is_up_to_date() {
+    assert_page_is_current("promises.md", &render_page());
 }
 
 /// Each promise must name an existing drill and, optionally, one of the drills' measurements.
 #[test]
 fn every_promise_names_its_drill() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/lab");
-    let files = walk(&root.join("drills")).into_iter().chain([root.join("observed.rs")]);
+    let files = rust_files_below(&root.join("drills")).into_iter().chain([root.join("observed.rs")]);
     let source: String = files.map(|path| fs::read_to_string(path).unwrap()).collect();
-    let promises: Promises = read("tests/promises.toml");
+    let promises: Promises = read_toml("tests/promises.toml");
     for Promise { drill, figure, .. } in promises.promise {
         for name in [Some(drill), figure].into_iter().flatten() {
             assert!(source.contains(&format!("\"{name}\"")), "no drill says {name}");
@@ -113,18 +113,18 @@ fn every_promise_names_its_drill() {
     }
 }
 
-fn walk(folder: &Path) -> Vec<PathBuf> {
-    let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let (folders, files): (Vec<_>, Vec<_>) = entries.partition(|path| path.is_dir());
-    let below = folders.iter().flat_map(|folder| walk(folder));
+fn rust_files_below(dir: &Path) -> Vec<PathBuf> {
+    let entries = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
+    let (dirs, files): (Vec<_>, Vec<_>) = entries.partition(|path| path.is_dir());
+    let below = dirs.iter().flat_map(|dir| rust_files_below(dir));
     files.into_iter().filter(|path| path.extension().is_some_and(|end| end == "rs")).chain(below).collect()
 }
 
 /// A row that names an unknown measurement could never be filled in.
 #[test]
-fn each_figure_is_one_that_a_drill_measures() {
-    let drills: String = crate::house::files("tests").into_iter().map(|(_, text)| text).collect();
-    let promises: Promises = read("tests/promises.toml");
+fn every_promised_measurement_is_taken_by_a_drill() {
+    let drills: String = crate::house::rust_files("tests").into_iter().map(|(_, text)| text).collect();
+    let promises: Promises = read_toml("tests/promises.toml");
     for Promise { drill, figure, .. } in &promises.promise {
         assert!(drills.contains(&format!("\"{drill}\"")), "there is no drill {drill}");
         let Some(figure) = figure else { continue };

@@ -4,7 +4,7 @@
 //! short batch. With `HACLUSTER_PROPERTY_SECONDS=N`, which `tests/all` sets, each runs for N
 //! seconds.
 
-mod hidden;
+mod redaction;
 mod inventory;
 mod journal;
 mod output;
@@ -19,19 +19,19 @@ use proptest::prelude::*;
 use proptest::test_runner::{TestCaseResult, TestRunner};
 
 /// Generates text without NUL, biased towards characters that are special in some syntax.
-pub(crate) fn text() -> impl Strategy<Value = String> {
-    let odd = prop::sample::select(
+pub(crate) fn arbitrary_text() -> impl Strategy<Value = String> {
+    let special = prop::sample::select(
         "'\"\\`$%{}[]()<>|&;:#!*?~=@, \t\n\r\u{1b}\u{7f}\u{85}\u{9b}\u{feff}\u{2028}\u{202e}é漢𝕏-09az"
             .chars()
             .collect::<Vec<_>>(),
     );
     let any = any::<char>().prop_filter("NUL", |c| *c != '\0');
-    prop::collection::vec(prop_oneof![3 => odd, 1 => any], 0..30).prop_map(String::from_iter)
+    prop::collection::vec(prop_oneof![3 => special, 1 => any], 0..30).prop_map(String::from_iter)
 }
 
 /// Runs `test` on `cases` random inputs, and repeats with new inputs until
 /// `HACLUSTER_PROPERTY_SECONDS` have passed, if that is set.
-pub(crate) fn hold<S>(cases: u32, inputs: S, test: impl Fn(S::Value) -> TestCaseResult)
+pub(crate) fn check_property<S>(cases: u32, inputs: S, test: impl Fn(S::Value) -> TestCaseResult)
 where
     S: Strategy,
     S::Value: Debug,

@@ -10,7 +10,7 @@ use hacluster::{inventory, playbook};
 const README: &str = include_str!("../README.md");
 
 /// Returns the path and text of each page in `docs/`.
-fn pages() -> Vec<(String, String)> {
+fn doc_pages() -> Vec<(String, String)> {
     let docs = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs");
     let files = std::fs::read_dir(docs).unwrap().map(|entry| entry.unwrap().path());
     let pages = files.filter(|path| path.extension().is_some_and(|ending| ending == "md"));
@@ -22,13 +22,13 @@ fn pages() -> Vec<(String, String)> {
 }
 
 /// Returns the path and text of the README, the Vagrant README and each page in `docs/`.
-fn texts() -> Vec<(String, String)> {
+fn all_documents() -> Vec<(String, String)> {
     let own = [("README.md", README), ("vagrant/README.md", include_str!("../vagrant/README.md"))];
-    own.map(|(name, text)| (name.to_owned(), text.to_owned())).into_iter().chain(pages()).collect()
+    own.map(|(name, text)| (name.to_owned(), text.to_owned())).into_iter().chain(doc_pages()).collect()
 }
 
 /// Returns the fenced code blocks of one language, with their indentation removed.
-fn blocks(text: &str, language: &str) -> Vec<String> {
+fn fenced_blocks(text: &str, language: &str) -> Vec<String> {
     let mut found = Vec::new();
     let mut open: Option<String> = None;
     for line in text.lines().map(str::trim_start) {
@@ -50,13 +50,14 @@ fn blocks(text: &str, language: &str) -> Vec<String> {
 
 #[test]
 fn every_toml_block_is_an_inventory_or_a_playbook() {
-    let first = blocks(README, "toml").remove(0);
-    let of_page =
-        |(name, text): (String, String)| blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b));
-    let blocks: Vec<(String, String)> = texts().into_iter().flat_map(of_page).collect();
+    let first = fenced_blocks(README, "toml").remove(0);
+    let of_page = |(name, text): (String, String)| {
+        fenced_blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b))
+    };
+    let blocks: Vec<(String, String)> = all_documents().into_iter().flat_map(of_page).collect();
     assert_eq!(blocks.len(), 37, "a block was added: this test reads all of them");
     for (name, block) in blocks {
-        toml_block(&name, &block, &first);
+        assert_toml_block_parses(&name, &block, &first);
     }
 }
 
@@ -64,24 +65,24 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
 ///
 /// An inventory fragment is appended to the start of `first`, the README's first inventory. Bare
 /// steps get a playbook header.
-fn toml_block(name: &str, block: &str, first: &str) {
+fn assert_toml_block_parses(name: &str, block: &str, first: &str) {
     let head = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"base\"\n";
     let text = match block {
         _ if block.contains("[playbook]") || block.contains("[cluster]") => block.to_owned(),
         _ if block.contains("[[step]]") => format!("{head}{block}"),
         _ => format!("{}{block}", first.split(block.lines().next().unwrap()).next().unwrap()),
     };
-    let said = if text.contains("[playbook]") {
+    let parse_error = if text.contains("[playbook]") {
         playbook::parse(&Source::new(name, text.as_str())).err().map(|error| error.to_string())
     } else {
         inventory::parse(name, text.as_bytes()).err().map(|error| error.to_string())
     };
-    assert_eq!(said, None, "{name}: {block}");
+    assert_eq!(parse_error, None, "{name}: {block}");
 }
 
 #[test]
-fn readme_names_every_page() {
-    let pages = pages();
+fn readme_links_to_every_page() {
+    let pages = doc_pages();
     assert!(!pages.is_empty());
     for (name, _) in pages {
         assert!(README.contains(&format!("]({name})")), "README links {name} nowhere");
@@ -95,19 +96,19 @@ fn anchor(heading: &str) -> String {
 }
 
 #[test]
-fn every_link_leads_to_a_heading_that_is_there() {
+fn every_link_points_to_an_existing_page_and_heading() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut links = 0;
-    for (name, text) in texts() {
-        let folder = root.join(&name).parent().unwrap().to_owned();
+    for (name, text) in all_documents() {
+        let dir = root.join(&name).parent().unwrap().to_owned();
         let targets = text.split("](").skip(1).filter_map(|rest| rest.split_once(')')).map(|(link, _)| link);
         for link in targets.filter(|link| !link.starts_with("http")) {
             let (page, heading) = link.split_once('#').unwrap_or((link, ""));
-            let path = if page.is_empty() { root.join(&name) } else { folder.join(page) };
-            let there =
+            let path = if page.is_empty() { root.join(&name) } else { dir.join(page) };
+            let target_text =
                 std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{name}: {link}: {error}"));
             let mut headings =
-                there.lines().filter(|line| line.starts_with('#')).map(|l| l.trim_start_matches('#'));
+                target_text.lines().filter(|line| line.starts_with('#')).map(|l| l.trim_start_matches('#'));
             assert!(heading.is_empty() || headings.any(|line| anchor(line) == heading), "{name}: {link}");
             links += 1;
         }
@@ -117,29 +118,29 @@ fn every_link_leads_to_a_heading_that_is_there() {
 
 /// Validates the quick start's inventory with the wrong address that the README uses as an example.
 #[test]
-fn readme_shows_an_error_as_it_is() {
-    let place = tempfile::tempdir().unwrap();
-    let file = blocks(README, "toml").remove(0).replace("192.168.15.200", "192.168.51.200");
-    std::fs::write(place.path().join("cluster.toml"), file).unwrap();
+fn the_error_in_the_readme_matches_the_real_output() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = fenced_blocks(README, "toml").remove(0).replace("192.168.15.200", "192.168.51.200");
+    std::fs::write(dir.path().join("cluster.toml"), file).unwrap();
     let mut validate = std::process::Command::new(env!("CARGO_BIN_EXE_hacluster"));
-    let said = validate.arg("validate").current_dir(place.path()).output().unwrap();
+    let output = validate.arg("validate").current_dir(dir.path()).output().unwrap();
     let shown = README.split("```text\n").nth(2).unwrap().split("```").next().unwrap();
-    assert!(String::from_utf8(said.stderr).unwrap().contains(shown.trim_end()), "{shown}");
+    assert!(String::from_utf8(output.stderr).unwrap().contains(shown.trim_end()), "{shown}");
 }
 
 #[test]
-fn readme_is_read_to_its_end() {
+fn readme_stays_under_200_lines() {
     assert!(README.lines().count() < 200, "move a subject to a page of its own below docs/");
 }
 
 #[test]
-fn every_command_is_one_the_program_takes() {
-    let said = |text: &str| -> Vec<String> {
-        let fenced = blocks(text, "sh").join("\n");
+fn every_documented_command_parses() {
+    let code_lines = |text: &str| -> Vec<String> {
+        let fenced = fenced_blocks(text, "sh").join("\n");
         let inline = text.split('`').skip(1).step_by(2);
         fenced.lines().chain(inline).map(str::to_owned).collect()
     };
-    let lines: Vec<String> = texts().iter().flat_map(|(_, text)| said(text)).collect();
+    let lines: Vec<String> = all_documents().iter().flat_map(|(_, text)| code_lines(text)).collect();
     let commands: Vec<&String> =
         lines.iter().filter(|line| line.starts_with("hacluster ") && !line.contains("COMMAND")).collect();
     assert!(commands.len() >= 10, "{commands:?}");
@@ -147,15 +148,15 @@ fn every_command_is_one_the_program_takes() {
         // Text in single quotes is one argument.
         let line = line.split(" >").next().unwrap();
         let parts = line.split('\'').enumerate();
-        let words: Vec<&str> = parts
+        let args: Vec<&str> = parts
             .flat_map(|(at, part)| if at % 2 == 0 { part.split_whitespace().collect() } else { vec![part] })
             .collect();
-        let mut parsed = Cli::try_parse_from(&words);
+        let mut parsed = Cli::try_parse_from(&args);
         // The table of commands lists each command without its required arguments.
         if let Err(error) = &parsed
             && error.kind() == ErrorKind::MissingRequiredArgument
         {
-            parsed = Cli::try_parse_from(words.iter().copied().chain(["--help"]));
+            parsed = Cli::try_parse_from(args.iter().copied().chain(["--help"]));
             assert_eq!(parsed.unwrap_err().kind(), ErrorKind::DisplayHelp, "{line}");
             continue;
         }
@@ -165,15 +166,15 @@ fn every_command_is_one_the_program_takes() {
 
 /// Every command that a message or comment in the sources suggests must exist.
 #[test]
-fn messages_name_commands_of_the_program() {
+fn messages_suggest_only_existing_commands() {
     let mut named = 0;
-    for (name, text) in crate::house::files("src") {
+    for (name, text) in crate::house::rust_files("src") {
         for rest in text.split("`hacluster ").skip(1) {
             let command = rest.split('`').next().unwrap_or_default();
-            let words = ["hacluster"]
+            let args = ["hacluster"]
                 .into_iter()
                 .chain(command.split_whitespace().take_while(|word| !word.starts_with(['|', '<'])));
-            let parsed = Cli::try_parse_from(words.chain(["--help"])).unwrap_err();
+            let parsed = Cli::try_parse_from(args.chain(["--help"])).unwrap_err();
             // An invalid value is accepted, because the value may be a placeholder.
             let known = matches!(parsed.kind(), ErrorKind::DisplayHelp | ErrorKind::ValueValidation);
             assert!(known, "{name}: {command}: {parsed}");
@@ -184,7 +185,7 @@ fn messages_name_commands_of_the_program() {
 }
 
 #[test]
-fn every_script_it_names_is_there() {
+fn documented_scripts_exist() {
     let scripts = [
         "tests/demo",
         "tests/all",
@@ -197,7 +198,7 @@ fn every_script_it_names_is_there() {
         "inventories/cold-storage.toml",
     ];
     for script in scripts {
-        assert!(texts().iter().any(|(_, text)| text.contains(script)), "{script}");
+        assert!(all_documents().iter().any(|(_, text)| text.contains(script)), "{script}");
         assert!(std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(script).is_file(), "{script}");
     }
 }
@@ -225,7 +226,7 @@ fn port_row(row: &Row, inventory: &Inventory) -> String {
 }
 
 #[test]
-fn the_table_of_ports_is_the_map() {
+fn the_documented_port_table_matches_the_port_map() {
     let text = include_str!("../inventories/cold-storage.toml");
     let inventory = inventory::parse("cold-storage.toml", text.as_bytes()).unwrap();
     let expected: Vec<String> =

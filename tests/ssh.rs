@@ -1,7 +1,7 @@
 //! Tests of the SSH transport, through its public API, against a real sshd on the loopback address.
 
 mod confined;
-mod daemon;
+mod sshd;
 mod hold;
 mod hostile;
 mod jump;

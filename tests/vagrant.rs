@@ -13,7 +13,7 @@ fn root() -> &'static Path {
 
 /// Evaluates the Vagrantfile for an operator with the public key `key`, and returns one setting per
 /// line.
-fn settings(inventory: &Path, key: &str) -> String {
+fn vagrant_settings(inventory: &Path, key: &str) -> String {
     let home = tempfile::tempdir().unwrap();
     fs::create_dir(home.path().join(".ssh")).unwrap();
     fs::write(home.path().join(".ssh/id_ed25519.pub"), key).unwrap();
@@ -28,8 +28,8 @@ fn settings(inventory: &Path, key: &str) -> String {
 /// because they use the lab's own SSH key.
 fn inventories() -> Vec<PathBuf> {
     let all = fs::read_dir(root().join("inventories")).unwrap().map(|entry| entry.unwrap().path());
-    let own = |path: &PathBuf| !path.file_name().unwrap().to_string_lossy().starts_with("lab");
-    all.filter(own).chain([root().join("vagrant/cluster.toml")]).collect()
+    let is_for_users = |path: &PathBuf| !path.file_name().unwrap().to_string_lossy().starts_with("lab");
+    all.filter(is_for_users).chain([root().join("vagrant/cluster.toml")]).collect()
 }
 
 #[test]
@@ -43,14 +43,14 @@ fn vagrant_starts_the_machines_of_an_inventory() {
             .filter(|host| !host.carries())
             .map(|host| format!("{} vm network private_network ip {}", host.name, host.address))
             .collect();
-        let said = settings(&path, "ssh-ed25519 AAAA operator");
-        let found: BTreeSet<String> = said
+        let output = vagrant_settings(&path, "ssh-ed25519 AAAA operator");
+        let found: BTreeSet<String> = output
             .lines()
             .filter_map(|line| line.strip_suffix(" libvirt__dhcp_enabled false"))
             .map(str::to_owned)
             .collect();
         assert!(!hosts.is_empty());
         assert_eq!(found, hosts, "{}", path.display());
-        assert!(said.contains("echo 'ssh-ed25519 AAAA operator' >/root/.ssh/authorized_keys"), "{said}");
+        assert!(output.contains("echo 'ssh-ed25519 AAAA operator' >/root/.ssh/authorized_keys"), "{output}");
     }
 }

@@ -3,12 +3,12 @@
 
 use std::fs;
 
-use hacluster::secrets::{Keys, Secrets, Store};
+use hacluster::secrets::{DecryptionPaths, Secrets, SecretsStore};
 
-use crate::cli::{GOOD, Place};
+use crate::cli::{TestProject, VALID_INVENTORY};
 
 /// `CODE place: sentence | help` of each problem, as JSON tells it.
-fn said(place: &Place) -> Vec<String> {
+fn said(place: &TestProject) -> Vec<String> {
     let ended = place.run(&["validate", "--json"]);
     let lines = ended.out.lines().chain(ended.err.lines());
     let all = lines.filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
@@ -29,8 +29,8 @@ fn said(place: &Place) -> Vec<String> {
         .collect()
 }
 
-fn with_playbook(inventory: &str, playbook: &[u8]) -> Place {
-    let place = Place::new(inventory);
+fn with_playbook(inventory: &str, playbook: &[u8]) -> TestProject {
+    let place = TestProject::new(inventory);
     fs::create_dir(place.path().join("playbooks")).unwrap();
     fs::write(place.path().join("playbooks/mine.toml"), playbook).unwrap();
     place
@@ -41,13 +41,13 @@ const MINE: &str = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"etcd\"
 
 #[test]
 fn one_run_names_what_is_wrong_in_every_file() {
-    let inventory = GOOD.replace("\"192.168.15.102\"", "\"192.168.15.101\"")
+    let inventory = VALID_INVENTORY.replace("\"192.168.15.102\"", "\"192.168.15.101\"")
         + "[ssh]\nkey = \"nowhere\"\n[limits]\npakages = 3\n[[postgres.user]]\nname = \"app\"\npassword = \"secret://ap\"\n";
     let place = with_playbook(&inventory, MINE.replace("name = \"a\"", "nam = \"a\"").as_bytes());
     let said = said(&place);
     let codes: Vec<&str> = said.iter().map(|line| &line[..8]).collect();
     assert_eq!(codes, ["HAC-E020", "HAC-E065", "HAC-E063", "HAC-E082"], "{said:#?}");
-    let place = Place::new(&inventory);
+    let place = TestProject::new(&inventory);
     assert!(
         self::said(&place).iter().any(|line| line.starts_with("HAC-E043 cluster.toml:32 `limits.pakages`"))
     );
@@ -55,7 +55,7 @@ fn one_run_names_what_is_wrong_in_every_file() {
 
 #[test]
 fn a_playbook_is_told_of_as_an_inventory_is() {
-    let of = |playbook: &[u8]| said(&with_playbook(GOOD, playbook)).join("\n");
+    let of = |playbook: &[u8]| said(&with_playbook(VALID_INVENTORY, playbook)).join("\n");
     let changed = |from: &str, to: &str| of(MINE.replace(from, to).as_bytes());
     let utf16: Vec<u8> = MINE.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let utf32: Vec<u8> = MINE.chars().flat_map(|c| u32::from(c).to_be_bytes()).collect();
@@ -83,14 +83,18 @@ fn a_playbook_is_told_of_as_an_inventory_is() {
 #[test]
 fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
     let user = |name: &str, secret: &str| {
-        format!("{GOOD}[[postgres.user]]\nname = \"{name}\"\npassword = \"secret://{secret}\"\n")
+        format!("{VALID_INVENTORY}[[postgres.user]]\nname = \"{name}\"\npassword = \"secret://{secret}\"\n")
     };
     let made = |inventory: &str| {
-        let place = Place::new(inventory);
+        let place = TestProject::new(inventory);
         let secrets = Secrets::generate("cold", 1_790_000_000).unwrap();
-        Store::beside(&place.path().join("cluster.toml"), Vec::new(), Keys::default())
-            .create(&secrets)
-            .unwrap();
+        SecretsStore::for_inventory(
+            &place.path().join("cluster.toml"),
+            Vec::new(),
+            DecryptionPaths::default(),
+        )
+        .create(&secrets)
+        .unwrap();
         place
     };
     let seed = include_str!("../inventories/cold-storage.toml").replace("~/.ssh/id_ed25519", "");
@@ -98,29 +102,30 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
     let fine = [
         made(&user("app2", "postgres-app2")),
         made(&seed),
-        Place::new(&user("app2", "postgres-app2")),
-        Place::new(&seed),
+        TestProject::new(&user("app2", "postgres-app2")),
+        TestProject::new(&seed),
     ];
     for place in &fine {
         let errors: Vec<String> = said(place).into_iter().filter(|line| line.starts_with("HAC-E")).collect();
         assert_eq!(errors, Vec::<String>::new());
     }
-    for place in [made(&user("app2", "own")), Place::new(&user("app2", "own"))] {
+    for place in [made(&user("app2", "own")), TestProject::new(&user("app2", "own"))] {
         assert!(said(&place).concat().contains("HAC-E063"));
     }
-    let sealed = Place::new(&user("app2", "postgres.supersuer"));
+    let sealed = TestProject::new(&user("app2", "postgres.supersuer"));
     fs::write(sealed.path().join("secrets.age"), "age-encryption.org/v1\n").unwrap();
     assert!(said(&sealed).concat().contains("did you mean \"secret://postgres.superuser\"?"));
-    let sealed = Place::new(&user("app2", "own"));
+    let sealed = TestProject::new(&user("app2", "own"));
     fs::write(sealed.path().join("secrets.age"), "age-encryption.org/v1\n").unwrap();
     assert_eq!(said(&sealed), Vec::<String>::new());
 }
 
 #[test]
 fn a_release_that_hosts_cannot_fetch_is_told_at_once() {
-    let place = Place::new(&format!("{GOOD}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
+    let place = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
     insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 hosts cannot fetch v1.36.9+k3s1: "program" has no pinned file for it | write one of v1.37.2+k3s1, v1.36.6+k3s1, v1.36.3+k3s1, v1.35.10+k3s1, or add its SHA-256 to the playbook"#);
-    let place = Place::new(&format!("{GOOD}[k3s]\nversion = \"v1.36.3+k3s1\"\nairgap = true\n"));
+    let place =
+        TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.3+k3s1\"\nairgap = true\n"));
     insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 hosts cannot fetch v1.36.3+k3s1: "its own images" has no pinned file for it | write one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add its SHA-256 to the playbook"#);
 }
 
@@ -132,7 +137,7 @@ fn a_component_of_the_users_own_has_a_table_like_any_other() {
     let playbook = playbook.split("```").next().unwrap();
     let template = page.split("```jinja\n").nth(1).unwrap().split("```").next().unwrap();
     let with = |table: &str| {
-        let place = with_playbook(&format!("{GOOD}{table}"), playbook.as_bytes());
+        let place = with_playbook(&format!("{VALID_INVENTORY}{table}"), playbook.as_bytes());
         fs::create_dir_all(place.path().join("templates/rsyncd")).unwrap();
         fs::write(place.path().join("templates/rsyncd/secrets.j2"), template).unwrap();
         place
@@ -146,7 +151,7 @@ fn a_component_of_the_users_own_has_a_table_like_any_other() {
     "#);
     let clash = said(&with("[rsyncd]\nport = 5432\n"));
     assert!(clash.len() == 1 && clash[0].starts_with("HAC-E049"), "{clash:?}");
-    let unknown = said(&Place::new(&format!("{GOOD}[rsyncd]\n")));
+    let unknown = said(&TestProject::new(&format!("{VALID_INVENTORY}[rsyncd]\n")));
     insta::assert_snapshot!(unknown.join("\n"), @"HAC-E010 cluster.toml:29 `rsyncd` is no table of an inventory | known here: cluster, network, site, ssh, secrets, node, truenas, vip, etcd, postgres, s3, k3s, metallb, ingress, cloudflare, firewall, packages, drift, limits, app, backup, dns, dumps, haproxy, manifests, node_exporter, pgbouncer, pihole, postgres_exporter, redis, sentinel, timescaledb");
     let shown = with("[rsyncd]\n").run(&["explain", "rsyncd.slots"]);
     insta::assert_snapshot!(shown.out, @"

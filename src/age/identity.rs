@@ -10,7 +10,7 @@ use crate::plain_file;
 use crate::secret::Secret;
 
 /// The maximum number of bytes read from a key file, in case a device or a log is named by mistake.
-const LIMIT: u64 = 64 * 1024;
+const MAX_KEY_BYTES: u64 = 64 * 1024;
 
 /// A private key file whose permissions and content have been validated.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub struct Identity {
 }
 
 /// Returns the key files to try: the named file if there is one, otherwise the user's default keys.
-pub fn candidates(named: Option<&Path>, config: &Path, home: &Path) -> Vec<PathBuf> {
+pub fn identity_paths(named: Option<&Path>, config: &Path, home: &Path) -> Vec<PathBuf> {
     match named {
         Some(path) => vec![path.to_owned()],
         None => vec![config.join("hacluster/age.txt"), home.join(".ssh/id_ed25519")],
@@ -32,8 +32,8 @@ pub fn candidates(named: Option<&Path>, config: &Path, home: &Path) -> Vec<PathB
 impl Identity {
     /// Reads and validates a key file. Returns `Ok(None)` if it does not exist.
     pub fn read(path: &Path) -> Result<Option<Self>, AgeError> {
-        let shown = || path.display().to_string();
-        let failed = |source| AgeError::Io { path: shown(), source };
+        let path_text = || path.display().to_string();
+        let failed = |source| AgeError::Io { path: path_text(), source };
         let file = match File::open(path) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -41,20 +41,20 @@ impl Identity {
         };
         let mode = file.metadata().map_err(failed)?.permissions().mode() & 0o7777;
         if mode & 0o077 != 0 {
-            return Err(AgeError::OpenIdentity { path: shown(), mode });
+            return Err(AgeError::InsecureIdentity { path: path_text(), mode });
         }
         let mut text = String::new();
-        file.take(LIMIT).read_to_string(&mut text).map_err(failed)?;
+        file.take(MAX_KEY_BYTES).read_to_string(&mut text).map_err(failed)?;
         let text = Secret::new(plain_file::normalized(Secret::new(text).expose()));
-        let bad = |why| AgeError::BadIdentity { path: shown(), why };
+        let bad = |why| AgeError::BadIdentity { path: path_text(), why };
         let native = if is_ssh(text.expose()) { None } else { Some(text) };
         if let Some(text) = &native {
-            vet(text.expose()).map_err(bad)?;
+            validate_native_keys(text.expose()).map_err(bad)?;
         }
         Ok(Some(Self { path: path.to_owned(), native }))
     }
 
-    pub(super) fn shown(&self) -> String {
+    pub(super) fn display_path(&self) -> String {
         self.path.display().to_string()
     }
 }
@@ -64,7 +64,7 @@ fn is_ssh(text: &str) -> bool {
 }
 
 /// Accepts only native age keys, because any other line could name a plugin that age would execute.
-fn vet(text: &str) -> Result<(), &'static str> {
+fn validate_native_keys(text: &str) -> Result<(), &'static str> {
     let mut lines =
         text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')).peekable();
     if lines.peek().is_none() {
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_closed_files_with_plain_keys() {
+    fn only_private_files_with_plain_keys_are_accepted() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("key");
         assert!(Identity::read(&path).unwrap().is_none());
@@ -108,8 +108,8 @@ mod tests {
         for (mode, text, why) in cases {
             fs::write(&path, text).unwrap();
             fs::set_permissions(&path, fs::Permissions::from_mode(mode)).unwrap();
-            let said = Identity::read(&path).unwrap_err().to_string();
-            assert!(said.contains(why) && !said.contains("hunter2"), "{said}");
+            let message = Identity::read(&path).unwrap_err().to_string();
+            assert!(message.contains(why) && !message.contains("hunter2"), "{message}");
             fs::remove_file(&path).unwrap();
         }
         fs::write(&path, "# public key: age1...\nAGE-SECRET-KEY-1X\n").unwrap();
@@ -118,10 +118,10 @@ mod tests {
     }
 
     #[test]
-    fn a_named_file_is_the_only_one() {
+    fn a_named_key_file_replaces_the_defaults() {
         let (config, home) = (Path::new("/c"), Path::new("/h"));
-        assert_eq!(candidates(Some(Path::new("k")), config, home), [Path::new("k")]);
+        assert_eq!(identity_paths(Some(Path::new("k")), config, home), [Path::new("k")]);
         let default = [Path::new("/c/hacluster/age.txt"), Path::new("/h/.ssh/id_ed25519")];
-        assert_eq!(candidates(None, config, home), default);
+        assert_eq!(identity_paths(None, config, home), default);
     }
 }

@@ -10,8 +10,8 @@ mod identity;
 mod program;
 mod recipient;
 
-pub use identity::{Identity, candidates};
-pub use program::{Age, generate_key, open, seal};
+pub use identity::{Identity, identity_paths};
+pub use program::{Age, decrypt, encrypt, generate_key};
 pub use recipient::check as check_recipient;
 
 /// An error from encrypting or decrypting with age.
@@ -26,29 +26,29 @@ pub enum AgeError {
     )]
     NoIdentity { looked: String },
     #[error("{path}: readable by others (mode {mode:04o}), so it is not used; run `chmod 600 {path}`")]
-    OpenIdentity { path: String, mode: u32 },
+    InsecureIdentity { path: String, mode: u32 },
     #[error("{path}: {why}")]
     BadIdentity { path: String, why: &'static str },
     #[error("{path}: {source}")]
     Io { path: String, source: std::io::Error },
     #[error("cannot decrypt: no key matches a recipient (tried {keys})")]
-    NotForUs { keys: String },
+    NoMatchingKey { keys: String },
     #[error("the key {key} requires a passphrase, which was missing or incorrect")]
     Locked { key: String },
     #[error("the encrypted file is corrupt or truncated; restore it from git or a backup")]
-    Damaged,
+    Corrupt,
     /// Any other failure, with age's own message. age never includes the plaintext in a message.
     #[error("age failed: {0}")]
-    Said(String),
+    Failed(String),
 }
 
 impl AgeError {
     /// Returns whether only a key, a passphrase or the program is missing. Commands that do not
     /// require secrets can then continue.
-    pub fn lacks_key(&self) -> bool {
+    pub fn is_missing_key(&self) -> bool {
         matches!(
             self,
-            Self::NoProgram | Self::NoIdentity { .. } | Self::NotForUs { .. } | Self::Locked { .. }
+            Self::NoProgram | Self::NoIdentity { .. } | Self::NoMatchingKey { .. } | Self::Locked { .. }
         )
     }
 }

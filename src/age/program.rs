@@ -18,8 +18,8 @@ pub struct Age(PathBuf);
 impl Age {
     /// Searches the absolute directories in `path`, a value of `PATH`, for the executable.
     pub fn find(path: Option<&std::ffi::OsStr>) -> Result<Self, AgeError> {
-        let folders = path.map(std::env::split_paths).into_iter().flatten();
-        let mut programs = folders.filter(|folder| folder.is_absolute()).map(|folder| folder.join("age"));
+        let dirs = path.map(std::env::split_paths).into_iter().flatten();
+        let mut programs = dirs.filter(|folder| folder.is_absolute()).map(|folder| folder.join("age"));
         programs.find(|program| program.is_file()).map(Self).ok_or(AgeError::NoProgram)
     }
 
@@ -49,34 +49,36 @@ pub fn generate_key(age: &Age) -> Result<(String, Secret), AgeError> {
     let output = Age(age.0.with_file_name("age-keygen")).run(&[], "")?;
     let key = Secret::new(String::from_utf8_lossy(&output.stdout));
     let public = key.expose().lines().find_map(|line| line.strip_prefix("# public key: "));
-    let public = public.filter(|_| output.status.success()).ok_or_else(|| AgeError::Said(said(&output)))?;
+    let public = public
+        .filter(|_| output.status.success())
+        .ok_or_else(|| AgeError::Failed(first_error_line(&output)))?;
     Ok((public.to_owned(), key))
 }
 
 /// Encrypts `text` to all recipients and returns it ASCII-armored.
-pub fn seal(age: &Age, recipients: &[&str], text: &Secret) -> Result<String, AgeError> {
+pub fn encrypt(age: &Age, recipients: &[&str], text: &Secret) -> Result<String, AgeError> {
     let mut arguments = vec!["--encrypt", "--armor"];
     arguments.extend(recipients.iter().flat_map(|recipient| ["--recipient", recipient]));
     let output = age.run(&arguments, text.expose())?;
     if !output.status.success() {
-        return Err(AgeError::Said(said(&output)));
+        return Err(AgeError::Failed(first_error_line(&output)));
     }
-    String::from_utf8(output.stdout).map_err(|_| AgeError::Said("its output is not valid UTF-8".to_owned()))
+    String::from_utf8(output.stdout).map_err(|_| AgeError::Failed("its output is not valid UTF-8".to_owned()))
 }
 
 /// Decrypts `file` with the first identity that matches one of its recipients.
-pub fn open(age: &Age, identities: &[Identity], file: &Path) -> Result<Secret, AgeError> {
+pub fn decrypt(age: &Age, identities: &[Identity], file: &Path) -> Result<Secret, AgeError> {
     for identity in identities {
-        match open_with(age, identity, file) {
-            Err(AgeError::NotForUs { .. }) => {}
+        match decrypt_with(age, identity, file) {
+            Err(AgeError::NoMatchingKey { .. }) => {}
             other => return other,
         }
     }
-    let keys = identities.iter().map(Identity::shown).collect::<Vec<_>>().join(", ");
-    Err(AgeError::NotForUs { keys })
+    let keys = identities.iter().map(Identity::display_path).collect::<Vec<_>>().join(", ");
+    Err(AgeError::NoMatchingKey { keys })
 }
 
-fn open_with(age: &Age, identity: &Identity, file: &Path) -> Result<Secret, AgeError> {
+fn decrypt_with(age: &Age, identity: &Identity, file: &Path) -> Result<Secret, AgeError> {
     // An absolute path cannot be mistaken for an option.
     let file = std::path::absolute(file).unwrap_or_else(|_| file.to_owned());
     let (file, path) = (file.to_string_lossy(), identity.path.to_string_lossy());
@@ -87,29 +89,29 @@ fn open_with(age: &Age, identity: &Identity, file: &Path) -> Result<Secret, AgeE
     let output = age.run(&["--decrypt", "--identity", from, file.as_ref()], input)?;
     if output.status.success() {
         // hacluster encrypts only UTF-8 text, so anything else is corrupt.
-        return String::from_utf8(output.stdout).map(Secret::new).map_err(|_| AgeError::Damaged);
+        return String::from_utf8(output.stdout).map(Secret::new).map_err(|_| AgeError::Corrupt);
     }
-    Err(explain(&said(&output), &identity.shown()))
+    Err(classify_error(&first_error_line(&output), &identity.display_path()))
 }
 
 /// Returns the first error message in age's stderr.
-fn said(output: &Output) -> String {
+fn first_error_line(output: &Output) -> String {
     let text = String::from_utf8_lossy(&output.stderr);
     let line = text.lines().find(|line| line.contains("error: ")).unwrap_or("no error message");
     line.split_once("error: ").map_or(line, |(_, why)| why).to_owned()
 }
 
 /// Translates a known error message of age 1.0 to 1.2 to an `AgeError`.
-fn explain(said: &str, key: &str) -> AgeError {
-    let has = |words: &[&str]| words.iter().any(|word| said.contains(word));
+fn classify_error(message: &str, key: &str) -> AgeError {
+    let has = |phrases: &[&str]| phrases.iter().any(|word| message.contains(word));
     if has(&["no identity matched", "incorrect identity"]) {
-        AgeError::NotForUs { keys: key.to_owned() }
+        AgeError::NoMatchingKey { keys: key.to_owned() }
     } else if has(&["passphrase"]) {
         AgeError::Locked { key: key.to_owned() }
     } else if has(&["header", "authenticate", "armor", "decrypt", "unexpected EOF", "bad MAC"]) {
-        AgeError::Damaged
+        AgeError::Corrupt
     } else {
-        AgeError::Said(said.to_owned())
+        AgeError::Failed(message.to_owned())
     }
 }
 
@@ -118,15 +120,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_program_that_is_not_there_is_named_with_its_package() {
+    fn a_missing_program_error_names_the_package() {
         for path in [None, Some(std::ffi::OsStr::new("/nowhere:bin"))] {
-            let said = Age::find(path).unwrap_err().to_string();
-            assert!(said.contains("apt-get install age"), "{said}");
+            let message = Age::find(path).unwrap_err().to_string();
+            assert!(message.contains("apt-get install age"), "{message}");
         }
     }
 
     #[test]
-    fn its_words_in_ours() {
+    fn known_age_errors_are_translated() {
         let cases = [
             ("no identity matched any of the recipients", "no key matches a recipient (tried k)"),
             ("failed to read header: parsing age header: unexpected intro: \"junk\"", "corrupt or truncated"),
@@ -135,8 +137,8 @@ mod tests {
             ("out of cheese", "age failed: out of cheese"),
         ];
         for (theirs, ours) in cases {
-            let said = explain(theirs, "k").to_string();
-            assert!(said.contains(ours), "{said}");
+            let message = classify_error(theirs, "k").to_string();
+            assert!(message.contains(ours), "{message}");
         }
     }
 }

@@ -12,62 +12,60 @@ const SSH_BYTES: usize = 4 + 11 + 4 + KEY_BYTES;
 
 /// The reason why a recipient is invalid, and the suggested fix.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct NoRecipient {
+pub struct InvalidRecipient {
     /// A noun phrase that describes the rejected text, such as "a plugin's key".
     pub why: &'static str,
     pub fix: &'static str,
 }
 
-const fn no(why: &'static str, fix: &'static str) -> Result<(), NoRecipient> {
-    Err(NoRecipient { why, fix })
+const fn reject(why: &'static str, fix: &'static str) -> Result<(), InvalidRecipient> {
+    Err(InvalidRecipient { why, fix })
 }
 
-pub fn check(text: &str) -> Result<(), NoRecipient> {
-    let mut words = text.split_whitespace();
-    let (first, second) = (words.next().unwrap_or_default(), words.next());
+pub fn check(text: &str) -> Result<(), InvalidRecipient> {
+    let mut fields = text.split_whitespace();
+    let (first, second) = (fields.next().unwrap_or_default(), fields.next());
     match (first, second) {
-        ("ssh-ed25519", Some(key)) => ssh(key),
+        ("ssh-ed25519", Some(key)) => check_ssh_key(key),
         ("ssh-ed25519", None) => {
-            no("an SSH key type without the key data", "copy the whole line of the .pub file")
+            reject("an SSH key type without the key data", "copy the whole line of the .pub file")
         }
-        (word, None) if word.starts_with("age1") => native(word),
-        (word, _) if ["ssh-", "ecdsa-", "sk-"].iter().any(|kind| word.starts_with(kind)) => {
-            no("an unsupported type of SSH key", "use an Ed25519 key; create one with `ssh-keygen -t ed25519`")
-        }
-        _ => no(
+        (word, None) if word.starts_with("age1") => check_native_key(word),
+        (word, _) if ["ssh-", "ecdsa-", "sk-"].iter().any(|kind| word.starts_with(kind)) => reject(
+            "an unsupported type of SSH key",
+            "use an Ed25519 key; create one with `ssh-keygen -t ed25519`",
+        ),
+        _ => reject(
             "not a valid age recipient",
             "use the public key that `age-keygen` prints (age1...), or an ssh-ed25519 public key",
         ),
     }
 }
 
-fn ssh(key: &str) -> Result<(), NoRecipient> {
+fn check_ssh_key(key: &str) -> Result<(), InvalidRecipient> {
     match BASE64.decode(key.as_bytes()) {
         Ok(bytes) if bytes.len() == SSH_BYTES && bytes[4..15] == *b"ssh-ed25519" => Ok(()),
-        _ => no("a malformed SSH key", "copy the whole line of the .pub file"),
+        _ => reject("a malformed SSH key", "copy the whole line of the .pub file"),
     }
 }
 
-fn native(word: &str) -> Result<(), NoRecipient> {
-    let (hrp, data) = word.rsplit_once('1').unwrap_or_default();
+fn check_native_key(key: &str) -> Result<(), InvalidRecipient> {
+    let (hrp, data) = key.rsplit_once('1').unwrap_or_default();
     if hrp != HRP {
-        return no(
-            "a plugin's key",
-            "use a native age1... key; hacluster does not run age plugins",
-        );
+        return reject("a plugin's key", "use a native age1... key; hacluster does not run age plugins");
     }
-    match bech32(hrp, data) {
+    match bech32_data_length(hrp, data) {
         Some(KEY_BYTES) => Ok(()),
-        _ => no("an age key with an invalid checksum", "copy the key again"),
+        _ => reject("an age key with an invalid checksum", "copy the key again"),
     }
 }
 
 /// Returns the length of the data in bytes if its Bech32 (BIP 173) checksum is valid.
-fn bech32(hrp: &str, data: &str) -> Option<usize> {
+fn bech32_data_length(hrp: &str, data: &str) -> Option<usize> {
     const CHARACTERS: &str = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
-    const CHECK: usize = 6;
-    let five = |c: char| CHARACTERS.find(c).and_then(|at| u32::try_from(at).ok());
-    let data: Vec<u32> = data.chars().map(five).collect::<Option<_>>()?;
+    const CHECKSUM_LENGTH: usize = 6;
+    let decode_char = |c: char| CHARACTERS.find(c).and_then(|at| u32::try_from(at).ok());
+    let data: Vec<u32> = data.chars().map(decode_char).collect::<Option<_>>()?;
     let high = hrp.bytes().map(|b| u32::from(b) >> 5);
     let low = hrp.bytes().map(|b| u32::from(b) & 31);
     let all = high.chain([0]).chain(low).chain(data.iter().copied());
@@ -76,7 +74,7 @@ fn bech32(hrp: &str, data: &str) -> Option<usize> {
         let bits = (0..5).filter(|bit| (sum >> (25 + bit)) & 1 == 1);
         bits.fold(((sum & 0x01ff_ffff) << 5) ^ value, |sum, bit| sum ^ GENERATOR[bit])
     });
-    (sum == 1).then(|| data.len().saturating_sub(CHECK) * 5 / 8)
+    (sum == 1).then(|| data.len().saturating_sub(CHECKSUM_LENGTH) * 5 / 8)
 }
 
 #[cfg(test)]
@@ -88,14 +86,14 @@ mod tests {
     const SSH: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDMKZAtemg6iRDf97WnnUHWeY2Q+MymtVVtSJqsVPb5c";
 
     #[test]
-    fn keys_that_age_takes() {
+    fn valid_recipients_are_accepted() {
         for good in [NATIVE, SSH, &format!("{SSH} root@laptop")] {
             assert_eq!(check(good), Ok(()), "{good}");
         }
     }
 
     #[test]
-    fn and_what_it_does_not() {
+    fn invalid_recipients_are_rejected_with_a_reason() {
         let typo = NATIVE.replacen("q93", "p93", 1);
         let short = &SSH[..SSH.len() - 4];
         let cases = [
@@ -110,8 +108,8 @@ mod tests {
             ("", "not a valid age recipient"),
         ];
         for (bad, why) in cases {
-            let said = check(bad).unwrap_err().why;
-            assert!(said.contains(why), "{bad}: {said}");
+            let reason = check(bad).unwrap_err().why;
+            assert!(reason.contains(why), "{bad}: {reason}");
         }
     }
 }

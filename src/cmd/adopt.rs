@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::former::{Former, reach};
-use super::reading::Asked;
-use super::unlock::Vault;
+use super::existing_cluster::{ExistingCluster, connect_for_adoption};
+use super::reading::SnapshotOptions;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{apply, block_on, consent, ownership};
 use crate::cli::{AllowArgs, ApplyArgs, Globals, SelectArgs};
 use crate::component::patroni::adopt;
 use crate::component::postgres::facts::PostgresServer;
 use crate::error::{Exit, Failure, Reason};
-use crate::facts::{Facts, Trusted};
+use crate::facts::{Facts, HashCachePolicy};
 use crate::graph::Graph;
 use crate::report::ui::Ui;
 use crate::resource::Kind;
@@ -31,10 +31,10 @@ const SERVICE: &str = "patroni/service";
 const SHORT: Duration = Duration::from_mins(2);
 
 pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
-    let mut world = World::load(globals, Vault::Open)?;
-    let former = block_on(Former::look(ui, &world))??;
-    ui.say(&former.says())?;
-    consent::name(ui, world.name(), confirm)?;
+    let mut world = World::load(globals, SecretsAccess::Required)?;
+    let former = block_on(ExistingCluster::inspect(ui, &world))??;
+    ui.print(&former.describe_adoption())?;
+    consent::confirm_cluster_name(ui, world.name(), confirm)?;
     // All that can be there beside the former one.
     world.resources.retain(|resource| !LATER.iter().any(|id| resource.id.ends_with(id)));
     world.graph = Graph::build(&world.resources, &world.playbooks)?;
@@ -43,17 +43,17 @@ pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<E
     if exit != Exit::Clean {
         return Ok(exit);
     }
-    let mut world = World::load(globals, Vault::Open)?;
+    let mut world = World::load(globals, SecretsAccess::Required)?;
     block_on(replace(ui, &world, &former))??;
     // It may have kept a password for us.
-    world = World::load(globals, Vault::Open)?;
+    world = World::load(globals, SecretsAccess::Required)?;
     let exit =
         part(ui, &mut world, SelectArgs { target: vec![SERVICE.to_owned()], ..SelectArgs::default() })?;
     if exit != Exit::Clean {
         return Ok(exit);
     }
     block_on(resume(ui, &world, &former.leader))??;
-    ui.done("hacluster's Patroni looks after PostgreSQL now.\n")?;
+    ui.print_success("hacluster's Patroni looks after PostgreSQL now.\n")?;
     apply::run(ui, globals, &arguments(SelectArgs::default()))
 }
 
@@ -65,35 +65,41 @@ fn arguments(select: SelectArgs) -> ApplyArgs {
 /// Carries out a part of the plan, over what the former one left there.
 fn part(ui: &Ui, world: &mut World, select: SelectArgs) -> Result<Exit, Failure> {
     let args = arguments(select);
-    let allowed = ownership::allowed(&args.allow);
-    ownership::adopt(world, &allowed.adopt)?;
-    let asked =
-        Asked { diff: false, trusted: Trusted::Downloads, allowed, selection: world.select(&args.select)? };
+    let allowed = ownership::plan_permissions(&args.allow);
+    ownership::mark_adopted(world, &allowed.adopt)?;
+    let asked = SnapshotOptions {
+        diff: false,
+        trusted: HashCachePolicy::Downloads,
+        allowed,
+        selection: world.select(&args.select)?,
+    };
     block_on(apply::whole(ui, world, &args, asked, None, &|_| Ok(())))?
 }
 
 /// The new etcd learns of the data, and the former Patroni leaves.
-async fn replace(ui: &Ui, world: &World, former: &Former) -> Result<(), Failure> {
+async fn replace(ui: &Ui, world: &World, former: &ExistingCluster) -> Result<(), Failure> {
     let lacking = || Failure::new(Reason::Secrets, "the cluster's secrets are not there");
     let secrets = world.secrets.as_deref().ok_or_else(lacking)?;
     let (leader, port) = (&former.leader, world.inventory.postgres.port);
-    let hosts = reach(ui, world).await?;
-    let kept = hosts.run(leader, &adopt::password(), SHORT).await?;
+    let hosts = connect_for_adoption(ui, world).await?;
+    let kept = hosts.run(leader, &adopt::password_script(), SHORT).await?;
     keep(world, kept.trim_end_matches('\n'))?;
-    hosts.run(leader, adopt::roles(&server(world), &roles(secrets)?).expose(), SHORT).await?;
-    hosts.run(leader, &adopt::seed(port, &dcs(world, secrets, leader), &config(world)?), SHORT).await?;
-    former.leave(&hosts, port).await
+    hosts.run(leader, adopt::create_roles_script(&server(world), &roles(secrets)?).expose(), SHORT).await?;
+    hosts
+        .run(leader, &adopt::seed_script(port, &dcs(world, secrets, leader), &config(world)?), SHORT)
+        .await?;
+    former.stop_patroni(&hosts, port).await
 }
 
 /// Others may take over again.
 async fn resume(ui: &Ui, world: &World, leader: &str) -> Result<(), Failure> {
     let resume = "patronictl -c /etc/patroni/config.yml resume --wait";
-    reach(ui, world).await?.run(leader, resume, SHORT).await.map(drop)
+    connect_for_adoption(ui, world).await?.run(leader, resume, SHORT).await.map(drop)
 }
 
 /// Applications may log in as the superuser: its password stays.
 fn keep(world: &World, password: &str) -> Result<(), Failure> {
-    if scram::check(password).is_err() {
+    if scram::check_password(password).is_err() {
         return Ok(());
     }
     let _held = world.store.lock()?;
@@ -112,7 +118,7 @@ fn server(world: &World) -> PostgresServer {
 fn roles(secrets: &Secrets) -> Result<Vec<(&'static str, String)>, Failure> {
     let role = |(name, secret): (&'static str, &str)| {
         let password = secrets.get(secret)?;
-        let verifier = scram::verifier(password, name, &secrets.authority.key_pem, None).ok()?;
+        let verifier = scram::desired_verifier(password, name, &secrets.authority.key_pem, None).ok()?;
         Some((name, verifier.expose().to_owned()))
     };
     let all = [("replicator", "postgres.replication"), ("rewind_user", "postgres.rewind")].map(role);

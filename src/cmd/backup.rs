@@ -5,28 +5,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde_json::json;
 
-use super::recovery_agent::Agent;
-use super::unlock::Vault;
+use super::recovery_agent::RecoveryAgent;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{backup_care, block_on, reach};
 use crate::cli::{BackupCommand, Globals};
-use crate::component::pgbackrest::{Backups, Catalog, Dumps, FILES, Instance, QUESTION, cluster_zone};
+use crate::component::pgbackrest::{Backups, Catalog, Dumps, FILES, INFO_COMMAND, Instance, cluster_zone};
 use crate::error::{Exit, Failure, Reason};
 use crate::facts::{Fact, Needs};
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
-    let (backups, dumps) = (with_role(&world, "backup"), with_role(&world, "dumps"));
+    let world = World::load(globals, SecretsAccess::Skip)?;
+    let (backups, dumps) = (hosts_with_role(&world, "backup"), hosts_with_role(&world, "dumps"));
     if dumps.is_empty() || matches!(command, BackupCommand::Now { .. } | BackupCommand::Expire) {
-        with_backups(&world, globals)?;
+        require_backup_hosts(&world, globals)?;
     }
     match command {
-        BackupCommand::List => Ok(show(ui, &world, &backups)?.max(files(ui, &world, &dumps)?)),
+        BackupCommand::List => Ok(print_backups(ui, &world, &backups)?.max(print_dumps(ui, &world, &dumps)?)),
         BackupCommand::Now { full } => {
-            block_on(backup_care::now(ui, &world, &backups, if *full { "full" } else { "diff" }))??;
-            show(ui, &world, &backups)
+            block_on(backup_care::run_backup(ui, &world, &backups, if *full { "full" } else { "diff" }))??;
+            print_backups(ui, &world, &backups)
         }
         BackupCommand::Verify => {
             let all: BTreeSet<&str> = backups.into_iter().chain(dumps).collect();
@@ -38,12 +38,12 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &BackupCommand) -> Result
 
 /// Prints the backups and recoverable ranges of each instance. Returns `Exit::Differs` if an
 /// instance has no backup.
-fn show(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
+fn print_backups(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
     if names.is_empty() {
         return Ok(Exit::Clean);
     }
     let zone = cluster_zone(world.inventory.cluster.timezone.as_deref()).unwrap_or(jiff::tz::TimeZone::UTC);
-    let (mut all, instances) = (block_on(list(ui, world, names))??, Instance::all(&world.inventory));
+    let (mut all, instances) = (block_on(list_backups(ui, world, names))??, Instance::all(&world.inventory));
     for backups in &mut all {
         let instance = instances.iter().find(|instance| instance.component() == backups.of.as_deref());
         if let Some(instance) = instance.filter(|_| !backups.rows.is_empty()) {
@@ -53,10 +53,10 @@ fn show(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
             }
         }
         ui.json(&backups.json())?;
-        ui.say(&backups.text(&zone))?;
+        ui.print(&backups.text(&zone))?;
     }
-    let lacking = all.iter().any(|backups| backups.rows.is_empty());
-    Ok(if lacking { Exit::Differs } else { Exit::Clean })
+    let is_any_empty = all.iter().any(|backups| backups.rows.is_empty());
+    Ok(if is_any_empty { Exit::Differs } else { Exit::Clean })
 }
 
 /// Reads the backup catalog on the first host that can access it, trying the instance's members
@@ -66,10 +66,12 @@ async fn read_catalog(world: &World, instance: &Instance, names: &[&str]) -> Res
     hosts.sort_by_key(|host| !instance.runs_on(host));
     let mut failure = Failure::new(Reason::Unreachable, "no host with access to the repository is reachable");
     for host in hosts {
-        let reached = reach::connections(world, &[&host.name], &Reporter::Silent).await?;
+        let reached = reach::connect_hosts(world, &[&host.name], &Reporter::Silent).await?;
         let Some(link) = reached.ok.get(&host.name) else { continue };
-        match async { Agent::start(&host.name, link, instance).await?.catalog(Timestamp::UNIX_EPOCH).await }
-            .await
+        match async {
+            RecoveryAgent::start(&host.name, link, instance).await?.catalog(Timestamp::UNIX_EPOCH).await
+        }
+        .await
         {
             Ok(catalog) => return Ok(catalog),
             Err(error) => failure = error,
@@ -80,28 +82,28 @@ async fn read_catalog(world: &World, instance: &Instance, names: &[&str]) -> Res
 
 /// Prints the dump files that `[dumps]` keeps on each host. Returns `Exit::Differs` if a host has
 /// none.
-fn files(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
-    let mut lacking = false;
+fn print_dumps(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
+    let mut is_any_empty = false;
     for name in names {
-        let said = block_on(ask(ui, world, name, FILES))??;
-        let dumps = Dumps::read(name, &said);
+        let listing = block_on(query_host(ui, world, name, FILES))??;
+        let dumps = Dumps::parse(name, &listing);
         let mut line = json!(dumps);
         line["type"] = "dumps".into();
         ui.json(&line)?;
-        ui.say(&dumps.to_string())?;
-        lacking |= dumps.files.is_empty();
+        ui.print(&dumps.to_string())?;
+        is_any_empty |= dumps.files.is_empty();
     }
-    Ok(if lacking { Exit::Differs } else { Exit::Clean })
+    Ok(if is_any_empty { Exit::Differs } else { Exit::Clean })
 }
 
-fn with_role<'w>(world: &'w World, role: &str) -> Vec<&'w str> {
+fn hosts_with_role<'w>(world: &'w World, role: &str) -> Vec<&'w str> {
     world.hosts.iter().filter(|host| host.has(role)).map(|host| host.name.as_str()).collect()
 }
 
 /// Returns the hosts with access to the backup repository, or an error if backups are not
 /// configured.
-pub(super) fn with_backups<'w>(world: &'w World, globals: &Globals) -> Result<Vec<&'w str>, Failure> {
-    let names = with_role(world, "backup");
+pub(super) fn require_backup_hosts<'w>(world: &'w World, globals: &Globals) -> Result<Vec<&'w str>, Failure> {
+    let names = hosts_with_role(world, "backup");
     if names.is_empty() {
         let message = format!("PostgreSQL backups are not configured in {}", globals.file.display());
         return Err(Failure::new(Reason::Usage, message).hint("add a [backup] table to enable them"));
@@ -110,12 +112,12 @@ pub(super) fn with_backups<'w>(world: &'w World, globals: &Globals) -> Result<Ve
 }
 
 /// Lists the backups on the first host that can read the repository.
-async fn list(ui: &Ui, world: &World, names: &[&str]) -> Result<Vec<Backups>, Failure> {
+async fn list_backups(ui: &Ui, world: &World, names: &[&str]) -> Result<Vec<Backups>, Failure> {
     let mut causes = Vec::new();
     for name in names {
         let failed = |why: String| Failure::new(Reason::Host, format!("{name}: {why}"));
-        let output = ask(ui, world, name, QUESTION).await;
-        match output.and_then(|text| Backups::read(&text, world.name()).map_err(failed)) {
+        let output = query_host(ui, world, name, INFO_COMMAND).await;
+        match output.and_then(|text| Backups::parse(&text, world.name()).map_err(failed)) {
             Ok(backups) => return Ok(backups),
             Err(failure) if failure.reason == Reason::Unreachable => {
                 causes.push(Failure::new(failure.reason, format!("{name} is unreachable")));
@@ -129,17 +131,17 @@ async fn list(ui: &Ui, world: &World, names: &[&str]) -> Result<Vec<Backups>, Fa
 }
 
 /// Runs a read-only query on one host and returns its output.
-async fn ask(ui: &Ui, world: &World, name: &str, question: &str) -> Result<String, Failure> {
-    let asks = [question.to_owned()].into();
-    let needs = BTreeMap::from([(name.to_owned(), Needs { asks, ..Needs::default() })]);
-    let reporter = Reporter::reading(ui);
-    let observed = match reach::probers(world, &[name], &reporter).await {
+async fn query_host(ui: &Ui, world: &World, name: &str, query: &str) -> Result<String, Failure> {
+    let asks = [query.to_owned()].into();
+    let needs = BTreeMap::from([(name.to_owned(), Needs { queries: asks, ..Needs::default() })]);
+    let reporter = Reporter::for_read_only(ui);
+    let observed = match reach::connect_probers(world, &[name], &reporter).await {
         Ok(reached) => reach::observe(world, &reached, &needs, &reporter).await,
         Err(failure) => Err(failure),
     };
     reporter.finish();
     let failed = |why: &str| Failure::new(Reason::Host, format!("{name}: {why}"));
-    match observed?.facts.get(name).and_then(|facts| facts.asks.get(question)) {
+    match observed?.facts.get(name).and_then(|facts| facts.query_outputs.get(query)) {
         Some(Fact::Present(text)) => Ok(text.clone()),
         Some(Fact::Unreadable(why)) => Err(failed(why)),
         _ => Err(failed("the backup tools are not installed yet; run `hacluster apply`")),

@@ -10,28 +10,30 @@ use serde_json::json;
 
 use super::world::World;
 use super::{apply, block_on, reach};
-use crate::component::pgbackrest::{Care, begins, cares, ends};
+use crate::component::pgbackrest::{
+    MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
+};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::{Event, LockedHosts, Sink as _};
+use crate::exec::{Event, EventSink as _, LockedHosts};
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Output};
 
 /// The timeout of a backup operation, long enough for terabytes over a slow link.
-const LONG: Duration = Duration::from_hours(48);
-const BEGIN: Duration = Duration::from_mins(1);
+const OPERATION_TIMEOUT: Duration = Duration::from_hours(48);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 const VERIFY: &str = "verify";
 
 /// Verifies all backups. Returns `Exit::Differs` if any is damaged.
 pub(super) fn verify(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
-    let all = block_on(care(ui, world, names, VERIFY))??;
-    for Care { name, told } in &all {
+    let results = block_on(run_maintenance(ui, world, names, VERIFY))??;
+    for MaintenanceResult { name, messages: told } in &results {
         ui.json(&json!({ "type": "verified", "name": name, "wrong": told }))?;
-        let good = format!("{name}: all backups passed verification\n");
-        let wrong = || told.iter().map(|sentence| format!("{name}: {sentence}\n")).collect();
-        ui.say(&if told.is_empty() { good } else { wrong() })?;
+        let success = format!("{name}: all backups passed verification\n");
+        let problems = || told.iter().map(|problem| format!("{name}: {problem}\n")).collect();
+        ui.print(&if told.is_empty() { success } else { problems() })?;
     }
-    if all.iter().all(|care| care.told.is_empty()) {
+    if results.iter().all(|result| result.messages.is_empty()) {
         return Ok(Exit::Clean);
     }
     ui.note("Take a new backup with `hacluster backup now --full`, then remove the damaged ones with `hacluster backup expire`.");
@@ -40,10 +42,11 @@ pub(super) fn verify(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
 
 /// Removes expired backups and prints which were removed.
 pub(super) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
-    for Care { name, told } in block_on(care(ui, world, names, "expire"))?? {
+    for MaintenanceResult { name, messages: told } in block_on(run_maintenance(ui, world, names, "expire"))??
+    {
         ui.json(&json!({ "type": "expired", "name": name, "removed": told }))?;
         let removed = if told.is_empty() { "nothing".to_owned() } else { told.join(", ") };
-        ui.say(&format!("{name}: removed {removed}\n"))?;
+        ui.print(&format!("{name}: removed {removed}\n"))?;
     }
     Ok(Exit::Clean)
 }
@@ -52,23 +55,23 @@ pub(super) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
 ///
 /// The unit is started on every host, but only the repository host or the primary takes the backup;
 /// the others skip it. The backup continues if hacluster stops waiting.
-pub(super) async fn now(ui: &Ui, world: &World, names: &[&str], kind: &str) -> Result<(), Failure> {
-    let reached = reached(ui, world, names).await?;
+pub(super) async fn run_backup(ui: &Ui, world: &World, names: &[&str], kind: &str) -> Result<(), Failure> {
+    let reached = connect_to_hosts(ui, world, names).await?;
     require_repository_host(world, &reached)?;
     let hosts = LockedHosts::lock(&reached, "backup now").await.map_err(apply::failure)?;
     for host in reached.keys() {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
-        let output = hosts.run(host, &begins(kind), BEGIN).await.map_err(failed)?;
+        let output = hosts.run(host, &start_backup_script(kind), START_TIMEOUT).await.map_err(failed)?;
         if !output.success() {
-            return Err(failed(output.complaint()));
+            return Err(failed(output.redacted_stderr()));
         }
     }
     drop(hosts);
     for (host, link) in &reached {
-        let work = Work { host, what: "backup now" };
-        let output = work.run(ui, link, &ends(kind)).await?;
+        let task = BackupTask { host, label: "backup now" };
+        let output = task.run(ui, link, &wait_for_backup_script(kind)).await?;
         if !output.success() {
-            return Err(work.failed(&output.complaint()));
+            return Err(task.failure(&output.redacted_stderr()));
         }
     }
     Ok(())
@@ -76,24 +79,29 @@ pub(super) async fn now(ui: &Ui, world: &World, names: &[&str], kind: &str) -> R
 
 /// Runs the maintenance action `verb` and returns the results of the hosts that currently take
 /// backups.
-async fn care(ui: &Ui, world: &World, names: &[&str], verb: &str) -> Result<Vec<Care>, Failure> {
-    let mut all = Vec::new();
-    let reached = reached(ui, world, names).await?;
+async fn run_maintenance(
+    ui: &Ui,
+    world: &World,
+    names: &[&str],
+    verb: &str,
+) -> Result<Vec<MaintenanceResult>, Failure> {
+    let mut results = Vec::new();
+    let reached = connect_to_hosts(ui, world, names).await?;
     require_repository_host(world, &reached)?;
     for (host, link) in &reached {
-        let work = Work { host, what: &format!("backup {verb}") };
-        let output = work.run(ui, link, &cares(verb)).await?;
-        let said = Care::read(&output.stdout_text());
+        let task = BackupTask { host, label: &format!("backup {verb}") };
+        let output = task.run(ui, link, &maintenance_script(verb)).await?;
+        let host_results = MaintenanceResult::parse(&output.stdout_text());
         // `verify` also exits with an error if it finds a corrupt backup, which is a result.
-        if !output.success() && (verb != VERIFY || said.is_empty()) {
-            return Err(work.failed(&output.complaint()));
+        if !output.success() && (verb != VERIFY || host_results.is_empty()) {
+            return Err(task.failure(&output.redacted_stderr()));
         }
-        all.extend(said);
+        results.extend(host_results);
     }
-    if all.is_empty() {
+    if results.is_empty() {
         return Err(Failure::new(Reason::Unreachable, "the host that takes the backups is unreachable"));
     }
-    Ok(all)
+    Ok(results)
 }
 
 /// Returns the host that stores the backups and starts them, if hacluster manages one.
@@ -103,7 +111,7 @@ pub(super) fn repository_host(world: &World) -> Option<String> {
     backup["host"].as_str().filter(|_| is_managed).map(str::to_owned)
 }
 
-fn require_repository_host(world: &World, reached: &reach::Links) -> Result<(), Failure> {
+fn require_repository_host(world: &World, reached: &reach::HostConnections) -> Result<(), Failure> {
     match repository_host(world).filter(|host| !reached.contains_key(host)) {
         Some(host) => Err(Failure::new(Reason::Unreachable, format!("backup host `{host}` is unreachable"))
             .hint(format!("check the connection with `hacluster ssh {host}`"))),
@@ -111,37 +119,37 @@ fn require_repository_host(world: &World, reached: &reach::Links) -> Result<(), 
     }
 }
 
-async fn reached(
+async fn connect_to_hosts(
     ui: &Ui,
     world: &World,
     names: &[&str],
 ) -> Result<BTreeMap<String, Arc<Connection>>, Failure> {
-    let reporter = Reporter::reading(ui);
-    let reached = reach::connections(world, names, &reporter).await;
+    let reporter = Reporter::for_read_only(ui);
+    let reached = reach::connect_hosts(world, names, &reporter).await;
     reporter.finish();
     Ok(reached?.ok)
 }
 
 /// A long-running backup operation on one host, shown with a progress line.
-struct Work<'w> {
+struct BackupTask<'w> {
     host: &'w str,
-    what: &'w str,
+    label: &'w str,
 }
 
-impl Work<'_> {
+impl BackupTask<'_> {
     async fn run(&self, ui: &Ui, link: &Connection, script: &str) -> Result<Output, Failure> {
-        let reporter = Reporter::reading(ui);
+        let reporter = Reporter::for_read_only(ui);
         let host = self.host.to_owned();
-        reporter.event(Event::BatchStarted { host, steps: vec![self.what.to_owned()] });
-        let mut far = |line: &str| {
+        reporter.event(Event::BatchStarted { host, steps: vec![self.label.to_owned()] });
+        let mut on_progress = |line: &str| {
             reporter.event(Event::Progress { host: self.host.to_owned(), what: line.to_owned() });
         };
-        let output = link.run(script, LONG, Some(&mut far)).await;
+        let output = link.run(script, OPERATION_TIMEOUT, Some(&mut on_progress)).await;
         reporter.finish();
-        output.map_err(|why| self.failed(&why.to_string()))
+        output.map_err(|why| self.failure(&why.to_string()))
     }
 
-    fn failed(&self, why: &str) -> Failure {
+    fn failure(&self, why: &str) -> Failure {
         Failure::new(Reason::Host, format!("{}: {why}", self.host))
     }
 }

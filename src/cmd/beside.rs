@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 
 use super::{bundle_folder, cluster_files};
+use crate::builtin::SourceFiles;
 use crate::cli::Globals;
 use crate::error::{Failure, Reason};
 use crate::expand::Resource;
@@ -11,10 +12,9 @@ use crate::inventory::{self, Catalog, Inventory};
 use crate::playbook;
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
-use crate::shipped::Files;
 
 /// The playbooks of a run, what an inventory may have beside them, and what is wrong there.
-pub(super) fn read(globals: &Globals) -> Result<(Files, &'static Catalog, Vec<Problem>), Failure> {
+pub(super) fn read(globals: &Globals) -> Result<(SourceFiles, &'static Catalog, Vec<Problem>), Failure> {
     let own = folder(globals.playbooks.as_deref(), &globals.file, "playbooks")?;
     let (files, mut problems) = playbook::files(own.as_deref());
     // Nobody has others in most runs: then nothing is read twice.
@@ -34,9 +34,9 @@ pub(super) fn inventory(globals: &Globals) -> Result<Inventory, Failure> {
 }
 
 /// Steps that need files of the operator learn which ones there are.
-pub(super) fn tell(resources: &mut [Resource], file: &Path, playbooks: &Files, templates: &Renderer) {
-    bundle_folder::know(resources, file);
-    cluster_files::know(resources, file, playbooks, templates);
+pub(super) fn tell(resources: &mut [Resource], file: &Path, playbooks: &SourceFiles, templates: &Renderer) {
+    bundle_folder::attach_bundled_images(resources, file);
+    cluster_files::attach_cluster_files(resources, file, playbooks, templates);
 }
 
 /// A named folder must exist; the default one is used where it does.

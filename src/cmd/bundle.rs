@@ -10,28 +10,28 @@ use data_encoding::HEXLOWER;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use super::bundle_folder::FOLDER;
-use super::unlock::Vault;
+use super::bundle_folder::BUNDLE_DIR;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use crate::cli::{BundleArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
 use crate::report::ui::Ui;
-use crate::resource::{ARCHITECTURES, Kind, Pinned, archive};
+use crate::resource::{ARCHITECTURES, Kind, PinnedFile, image_archive_name};
 
 /// A download or container image that belongs in the offline bundle.
 #[derive(PartialEq, Eq)]
-enum Piece {
-    Pinned(Pinned),
+enum BundleArtifact {
+    Pinned(PinnedFile),
     /// The image reference, and the architecture as `uname -m` prints it.
     Image(String, &'static str),
 }
 
-impl Piece {
-    fn file(&self) -> String {
+impl BundleArtifact {
+    fn file_name(&self) -> String {
         match self {
             Self::Pinned(pinned) => pinned.sha256.clone(),
-            Self::Image(image, arch) => archive(image, arch),
+            Self::Image(image, arch) => image_archive_name(image, arch),
         }
     }
 
@@ -43,7 +43,7 @@ impl Piece {
         }
     }
 
-    fn from(&self) -> &str {
+    fn source(&self) -> &str {
         match self {
             Self::Pinned(pinned) => &pinned.url,
             Self::Image(image, _) => image,
@@ -52,71 +52,84 @@ impl Piece {
 
     /// Returns whether `path` holds the complete artifact. An image only has to exist, because it
     /// is renamed into place when it is complete.
-    fn is(&self, there: &Path) -> bool {
+    fn is_complete_at(&self, path: &Path) -> bool {
         match self {
-            Self::Pinned(pinned) => is(there, pinned),
-            Self::Image(..) => there.is_file(),
+            Self::Pinned(pinned) => matches_checksum(path, pinned),
+            Self::Image(..) => path.is_file(),
         }
     }
 
-    fn fetch(&self, there: &Path) -> Result<(), Failure> {
+    fn fetch(&self, path: &Path) -> Result<(), Failure> {
         match self {
-            Self::Pinned(pinned) => fetch(pinned, there),
-            Self::Image(image, arch) => pull(image, arch, there),
+            Self::Pinned(pinned) => download_file(pinned, path),
+            Self::Image(image, arch) => pull_image(image, arch, path),
         }
     }
 }
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &BundleArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
-    let folder = args.folder.clone().unwrap_or_else(|| globals.file.with_file_name(FOLDER));
+    let world = World::load(globals, SecretsAccess::Skip)?;
+    let dir = args.folder.clone().unwrap_or_else(|| globals.file.with_file_name(BUNDLE_DIR));
     let failed =
-        |error: std::io::Error| Failure::new(Reason::Internal, format!("{}: {error}", folder.display()));
-    fs::create_dir_all(&folder).map_err(failed)?;
-    let mut pieces = pieces(&world.resources);
-    pieces.retain(|piece| args.arch.as_deref().is_none_or(|only| ["", only].contains(&piece.arch())));
-    for piece in &pieces {
-        let there = folder.join(piece.file());
-        let fetched = !piece.is(&there);
+        |error: std::io::Error| Failure::new(Reason::Internal, format!("{}: {error}", dir.display()));
+    fs::create_dir_all(&dir).map_err(failed)?;
+    let mut artifacts = required_artifacts(&world.resources);
+    artifacts
+        .retain(|artifact| args.arch.as_deref().is_none_or(|only| ["", only].contains(&artifact.arch())));
+    for artifact in &artifacts {
+        let path = dir.join(artifact.file_name());
+        let fetched = !artifact.is_complete_at(&path);
         if fetched {
-            piece.fetch(&there)?;
+            artifact.fetch(&path)?;
         }
-        let (state, from, arch) = (if fetched { "fetched" } else { "present" }, piece.from(), piece.arch());
-        ui.json(&json!({ "type": "bundled", "from": from, "file": piece.file(), "fetched": fetched }))?;
+        let (state, from, arch) =
+            (if fetched { "fetched" } else { "present" }, artifact.source(), artifact.arch());
+        ui.json(
+            &json!({ "type": "bundled", "from": from, "file": artifact.file_name(), "fetched": fetched }),
+        )?;
         let for_arch = if arch.is_empty() { String::new() } else { format!(" for {arch}") };
-        ui.say(&format!("{state}  {from}{for_arch}\n"))?;
+        ui.print(&format!("{state}  {from}{for_arch}\n"))?;
     }
-    let (folder, count) = (folder.display(), crate::report::page::count(pieces.len(), "file"));
-    ui.say(&format!("{folder}: {count}. `hacluster apply` uploads the bundle to the nodes.\n"))?;
+    let (dir_name, count) = (dir.display(), crate::report::text::pluralize(artifacts.len(), "file"));
+    ui.print(&format!("{dir_name}: {count}. `hacluster apply` uploads the bundle to the nodes.\n"))?;
     Ok(Exit::Clean)
 }
 
 /// Returns the artifacts that the resources need, without duplicates.
-fn pieces(resources: &[Resource]) -> Vec<Piece> {
-    let mut pieces = Vec::new();
+fn required_artifacts(resources: &[Resource]) -> Vec<BundleArtifact> {
+    let mut artifacts = Vec::new();
     for resource in resources {
-        let more: Vec<Piece> = match &resource.kind {
-            Kind::Download(download) => download.needed().cloned().map(Piece::Pinned).collect(),
+        let needed: Vec<BundleArtifact> = match &resource.kind {
+            Kind::Download(download) => {
+                download.files_for_version().cloned().map(BundleArtifact::Pinned).collect()
+            }
             Kind::Images(images) => {
-                let each = |image: &String| ARCHITECTURES.map(|(arch, _)| Piece::Image(image.clone(), arch));
-                images.list.iter().flat_map(each).collect()
+                let per_architecture = |image: &String| {
+                    ARCHITECTURES.map(|(arch, _)| BundleArtifact::Image(image.clone(), arch))
+                };
+                images.list.iter().flat_map(per_architecture).collect()
             }
             _ => continue,
         };
-        pieces.extend(more.into_iter().filter(|piece| !pieces.contains(piece)).collect::<Vec<_>>());
+        artifacts
+            .extend(needed.into_iter().filter(|artifact| !artifacts.contains(artifact)).collect::<Vec<_>>());
     }
-    pieces
+    artifacts
 }
 
 /// Pulls an image with skopeo, which uses the user's registry logins for private images.
-fn pull(image: &str, arch: &str, there: &Path) -> Result<(), Failure> {
-    let named = ARCHITECTURES.into_iter().find(|(own, _)| *own == arch).map_or(arch, |(_, named)| named);
-    let part = there.with_extension("part");
+fn pull_image(image: &str, arch: &str, destination: &Path) -> Result<(), Failure> {
+    let oci_arch = ARCHITECTURES
+        .into_iter()
+        .find(|(uname_arch, _)| *uname_arch == arch)
+        .map_or(arch, |(_, named)| named);
+    let part = destination.with_extension("part");
     let _ = fs::remove_file(&part);
     let mut skopeo = Command::new("skopeo");
-    skopeo.args(["copy", "--quiet", "--override-os", "linux", "--override-arch", named]);
+    skopeo.args(["copy", "--quiet", "--override-os", "linux", "--override-arch", oci_arch]);
     skopeo.arg(format!("docker://{image}")).arg(format!("docker-archive:{}:{image}", part.display()));
-    let failure = |why: String| Failure::new(Reason::Internal, format!("cannot pull {image} for {arch}: {why}"));
+    let failure =
+        |why: String| Failure::new(Reason::Internal, format!("cannot pull {image} for {arch}: {why}"));
     let output = skopeo.output().map_err(|error| {
         failure(format!("cannot run skopeo: {error}")).hint("install it with `apt-get install skopeo`")
     })?;
@@ -125,40 +138,41 @@ fn pull(image: &str, arch: &str, there: &Path) -> Result<(), Failure> {
         let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
         return Err(failure(why).hint("to bundle only one architecture, pass it, as in `--arch x86_64`"));
     }
-    fs::rename(&part, there).map_err(|error| failure(error.to_string()))
+    fs::rename(&part, destination).map_err(|error| failure(error.to_string()))
 }
 
-fn is(path: &Path, file: &Pinned) -> bool {
-    digest(path).is_ok_and(|found| found == file.sha256)
+fn matches_checksum(path: &Path, file: &PinnedFile) -> bool {
+    file_sha256(path).is_ok_and(|found| found == file.sha256)
 }
 
 /// Returns the SHA-256 of a file, read in chunks because it can be hundreds of megabytes.
-fn digest(path: &Path) -> std::io::Result<String> {
-    let (mut file, mut hash, mut piece) = (File::open(path)?, Sha256::new(), vec![0; 1 << 16]);
+fn file_sha256(path: &Path) -> std::io::Result<String> {
+    let (mut file, mut hash, mut buffer) = (File::open(path)?, Sha256::new(), vec![0; 1 << 16]);
     loop {
-        let read = file.read(&mut piece)?;
+        let read = file.read(&mut buffer)?;
         if read == 0 {
             return Ok(HEXLOWER.encode(&hash.finalize()));
         }
-        hash.update(&piece[..read]);
+        hash.update(&buffer[..read]);
     }
 }
 
 /// Downloads a pinned file and verifies its checksum. Like the hosts it uses curl, here with this
 /// machine's proxy settings and CA certificates.
-fn fetch(file: &Pinned, there: &Path) -> Result<(), Failure> {
-    let part: PathBuf = there.with_extension("part");
+fn download_file(file: &PinnedFile, destination: &Path) -> Result<(), Failure> {
+    let part: PathBuf = destination.with_extension("part");
     let mut curl = Command::new("curl");
     curl.args(["-fsSL", "--retry", "3", "--connect-timeout", "10", "-o"]).arg(&part).arg("--").arg(&file.url);
-    let failure = |why: String| Failure::new(Reason::Internal, format!("cannot download {}: {why}", file.url));
+    let failure =
+        |why: String| Failure::new(Reason::Internal, format!("cannot download {}: {why}", file.url));
     let output = curl.output().map_err(|error| failure(format!("cannot run curl: {error}")))?;
     if !output.status.success() {
         let _ = fs::remove_file(&part);
         return Err(failure(String::from_utf8_lossy(&output.stderr).trim().to_owned()));
     }
-    if !is(&part, file) {
+    if !matches_checksum(&part, file) {
         let _ = fs::remove_file(&part);
         return Err(failure("the SHA-256 checksum does not match the pinned checksum".to_owned()));
     }
-    fs::rename(&part, there).map_err(|error| failure(error.to_string()))
+    fs::rename(&part, destination).map_err(|error| failure(error.to_string()))
 }

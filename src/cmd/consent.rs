@@ -6,31 +6,31 @@ use crate::error::{Failure, Reason};
 use crate::report::ui::Ui;
 
 /// Asks `question` and fails unless the user types `yes`.
-pub(super) fn yes(ui: &Ui, question: &str) -> Result<(), Failure> {
+pub(super) fn confirm_yes(ui: &Ui, question: &str) -> Result<(), Failure> {
     let question = format!("{question}\n  Only 'yes' will be accepted: ");
-    match ui.ask(&question)?.as_deref() {
+    match ui.prompt(&question)?.as_deref() {
         Some("yes") => Ok(()),
         Some(_) => Err(declined("cancelled because the answer was not 'yes'")),
-        None => Err(nobody("--auto-approve")),
+        None => Err(cannot_prompt("--auto-approve")),
     }
 }
 
 /// Like `confirm_yes`, but proceeds without a terminal, for commands that scripts run unattended.
-pub(super) fn yes_if_interactive(ui: &Ui, question: &str) -> Result<(), Failure> {
-    if ui.is_interactive() { yes(ui, question) } else { Ok(()) }
+pub(super) fn confirm_if_interactive(ui: &Ui, question: &str) -> Result<(), Failure> {
+    if ui.is_interactive() { confirm_yes(ui, question) } else { Ok(()) }
 }
 
 /// Requires the cluster's name as confirmation, either `given` on the command line or typed at a
 /// prompt.
-pub(super) fn name(ui: &Ui, name: &str, given: Option<&str>) -> Result<(), Failure> {
+pub(super) fn confirm_cluster_name(ui: &Ui, name: &str, given: Option<&str>) -> Result<(), Failure> {
     let typed = match given {
         Some(typed) => Some(typed.to_owned()),
-        None => ui.ask(&format!("\nType the cluster name ({name}) to continue: "))?,
+        None => ui.prompt(&format!("\nType the cluster name ({name}) to continue: "))?,
     };
     match typed.as_deref().map(str::trim) {
         Some(typed) if typed == name => Ok(()),
         Some(_) => Err(declined("the cluster name does not match")),
-        None => Err(nobody(&format!("--confirm {name}"))),
+        None => Err(cannot_prompt(&format!("--confirm {name}"))),
     }
 }
 
@@ -38,7 +38,7 @@ fn declined(why: &str) -> Failure {
     Failure::new(Reason::Declined, format!("{why}: nothing was changed"))
 }
 
-fn nobody(flag: &str) -> Failure {
+fn cannot_prompt(flag: &str) -> Failure {
     declined("cannot prompt for confirmation in a non-interactive session")
         .hint(format!("run the command in a terminal, or pass {flag}"))
 }
@@ -46,14 +46,14 @@ fn nobody(flag: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::ui::Wishes;
+    use crate::report::ui::UiOptions;
 
     #[test]
-    fn with_nobody_to_ask_nothing_is_done() {
-        let nobody = Ui::new(Wishes { json: true, ..Wishes::default() });
-        assert_eq!(yes(&nobody, "Go on?").unwrap_err().reason, Reason::Declined);
-        assert_eq!(name(&nobody, "shop", None).unwrap_err().reason, Reason::Declined);
-        assert_eq!(name(&nobody, "shop", Some("other")).unwrap_err().reason, Reason::Declined);
-        name(&nobody, "shop", Some("shop")).unwrap();
+    fn confirmation_fails_without_a_terminal() {
+        let ui = Ui::new(UiOptions { json: true, ..UiOptions::default() });
+        assert_eq!(confirm_yes(&ui, "Go on?").unwrap_err().reason, Reason::Declined);
+        assert_eq!(confirm_cluster_name(&ui, "shop", None).unwrap_err().reason, Reason::Declined);
+        assert_eq!(confirm_cluster_name(&ui, "shop", Some("other")).unwrap_err().reason, Reason::Declined);
+        confirm_cluster_name(&ui, "shop", Some("shop")).unwrap();
     }
 }

@@ -4,13 +4,13 @@
 
 use super::world::World;
 use crate::facts::{Fact, Facts};
-use crate::plan::Observed;
+use crate::plan::ObservedState;
 use crate::resource::{Directory, Kind};
 use crate::shell::words;
 
 /// A script that prints one line for each directory: the type of the file system that would hold
 /// it, its path, and the mount point above it in /etc/fstab if that is not mounted.
-const ASK: &str = r#"for folder; do
+const MOUNT_PROBE: &str = r#"for folder; do
     there=$folder
     while [ ! -d "$there" ]; do there=${there%/*} there=${there:-/}; done
     point=$(awk -v folder="$folder/" '$1 !~ /^#/ && $2 != "/" && index(folder, $2 "/") == 1 && length($2) > length(point) { point = $2 } END { print point }' /etc/fstab)
@@ -20,71 +20,76 @@ done"#;
 
 /// A data directory that does not hold any data yet.
 #[derive(Debug)]
-pub(super) struct New<'a> {
+pub(super) struct NewDataDir<'a> {
     path: &'a str,
     /// Whether PostgreSQL initializes its data directly in this directory, which must then be
     /// empty.
-    bare: bool,
+    must_be_empty: bool,
     /// Whether the directory contains `lost+found`, which marks the root of a file system.
-    lost_and_found: bool,
+    has_lost_and_found: bool,
 }
 
 /// Returns the data directories of `host` that do not hold any data yet.
-pub(super) fn new<'a>(world: &'a World, observed: &Observed, host: &str) -> Vec<New<'a>> {
+pub(super) fn new_data_dirs<'a>(
+    world: &'a World,
+    observed: &ObservedState,
+    host: &str,
+) -> Vec<NewDataDir<'a>> {
     let Some(facts) = observed.facts.get(host) else { return Vec::new() };
-    let here = world.resources.iter().filter(|resource| resource.host() == Some(host));
+    let host_resources = world.resources.iter().filter(|resource| resource.host() == Some(host));
     let data = |kind: &'a Kind| match kind {
         Kind::Directory(directory) if directory.data => Some(&**directory),
         _ => None,
     };
-    let all: Vec<&Directory> = here.filter_map(|resource| data(&resource.kind)).collect();
-    let within = |path: &str, other: &str| other.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'));
-    let made = |directory: &&&Directory| !directory.may_hold_data(facts);
+    let data_dirs: Vec<&Directory> = host_resources.filter_map(|resource| data(&resource.kind)).collect();
+    let contains_path =
+        |path: &str, other: &str| other.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'));
+    let is_unused = |directory: &&&Directory| !directory.may_hold_data(facts);
     // The Patroni playbook checks the cluster's own data directory.
     let patroni_data = world.inventory.postgres.data.as_deref();
-    let new = |directory: &&'a Directory| {
-        let named = facts.entries.get(&directory.path).and_then(Fact::present);
-        New {
+    let describe = |directory: &&'a Directory| {
+        let listing = facts.entries.get(&directory.path).and_then(Fact::present);
+        NewDataDir {
             path: &directory.path,
-            bare: directory.owner == "postgres"
+            must_be_empty: directory.owner == "postgres"
                 && patroni_data != Some(&directory.path)
-                && !all.iter().any(|other| within(&directory.path, &other.path)),
-            lost_and_found: named.is_some_and(|names| names.contains("lost+found")),
+                && !data_dirs.iter().any(|other| contains_path(&directory.path, &other.path)),
+            has_lost_and_found: listing.is_some_and(|names| names.contains("lost+found")),
         }
     };
-    all.iter().filter(made).map(new).collect()
+    data_dirs.iter().filter(is_unused).map(describe).collect()
 }
 
 /// Returns the probe script for `dirs`, or `None` if there are none.
-pub(super) fn question(folders: &[New<'_>]) -> Option<String> {
-    let paths = words(folders.iter().map(|folder| folder.path));
-    (!folders.is_empty()).then(|| format!("set -- {paths}\n{ASK}"))
+pub(super) fn probe_script(dirs: &[NewDataDir<'_>]) -> Option<String> {
+    let paths = words(dirs.iter().map(|dir| dir.path));
+    (!dirs.is_empty()).then(|| format!("set -- {paths}\n{MOUNT_PROBE}"))
 }
 
 /// Returns a message for each directory that would lose its data or cannot be initialized.
-pub(super) fn against(host: &str, folders: &[New<'_>], facts: &Facts) -> Vec<String> {
-    let said = question(folders).and_then(|question| facts.asks.get(&question)?.present());
-    let mut against = Vec::new();
-    for line in said.map_or("", String::as_str).lines() {
-        let mut words = line.split(' ');
-        let (kind, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
-        let point = words.next().unwrap_or_default();
-        if !point.is_empty() {
-            against.push(format!(
-                "{host}: {path} would be on the wrong disk: {point} is listed in /etc/fstab but is not mounted (run `mount {point}`)"
+pub(super) fn find_problems(host: &str, dirs: &[NewDataDir<'_>], facts: &Facts) -> Vec<String> {
+    let output = probe_script(dirs).and_then(|question| facts.query_outputs.get(&question)?.present());
+    let mut problems = Vec::new();
+    for line in output.map_or("", String::as_str).lines() {
+        let mut columns = line.split(' ');
+        let (fs_type, path) = (columns.next().unwrap_or_default(), columns.next().unwrap_or_default());
+        let mount_point = columns.next().unwrap_or_default();
+        if !mount_point.is_empty() {
+            problems.push(format!(
+                "{host}: {path} would be on the wrong disk: {mount_point} is listed in /etc/fstab but is not mounted (run `mount {mount_point}`)"
             ));
-        } else if ["tmpfs", "ramfs"].contains(&kind) {
-            against.push(format!(
-                "{host}: {path} would be in memory ({kind}) and lose its data on reboot: mount a disk there, or choose another directory"
+        } else if ["tmpfs", "ramfs"].contains(&fs_type) {
+            problems.push(format!(
+                "{host}: {path} would be in memory ({fs_type}) and lose its data on reboot: mount a disk there, or choose another directory"
             ));
         }
     }
-    for New { path, .. } in folders.iter().filter(|folder| folder.bare && folder.lost_and_found) {
-        against.push(format!(
+    for NewDataDir { path, .. } in dirs.iter().filter(|dir| dir.must_be_empty && dir.has_lost_and_found) {
+        problems.push(format!(
             "{host}: {path} is a mount point, but PostgreSQL requires an empty directory: use a subdirectory, such as {path}/data"
         ));
     }
-    against
+    problems
 }
 
 #[cfg(test)]
@@ -92,30 +97,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_lies_where_it_lasts() {
-        let folder = |path, bare, lost_and_found| New { path, bare, lost_and_found };
-        let folders = [
-            folder("/srv/pg", true, true),
-            folder("/mnt/etcd", false, true),
-            folder("/mnt/a/b", true, false),
-        ];
-        let said = "ext2/ext3 /srv/pg \ntmpfs /mnt/etcd \nbtrfs /mnt/a/b /mnt/a\n";
-        let answer = Fact::Present(said.to_owned());
-        let facts = Facts { asks: [(question(&folders).unwrap(), answer)].into(), ..Facts::default() };
-        insta::assert_snapshot!(against("n1", &folders, &facts).join("\n"), @"
+    fn unsuitable_data_directories_are_reported() {
+        let dir =
+            |path, must_be_empty, has_lost_and_found| NewDataDir { path, must_be_empty, has_lost_and_found };
+        let dirs = [dir("/srv/pg", true, true), dir("/mnt/etcd", false, true), dir("/mnt/a/b", true, false)];
+        let output = "ext2/ext3 /srv/pg \ntmpfs /mnt/etcd \nbtrfs /mnt/a/b /mnt/a\n";
+        let answer = Fact::Present(output.to_owned());
+        let facts =
+            Facts { query_outputs: [(probe_script(&dirs).unwrap(), answer)].into(), ..Facts::default() };
+        insta::assert_snapshot!(find_problems("n1", &dirs, &facts).join("\n"), @"
         n1: /mnt/etcd would be in memory (tmpfs) and lose its data on reboot: mount a disk there, or choose another directory
         n1: /mnt/a/b would be on the wrong disk: /mnt/a is listed in /etc/fstab but is not mounted (run `mount /mnt/a`)
         n1: /srv/pg is a mount point, but PostgreSQL requires an empty directory: use a subdirectory, such as /srv/pg/data
         ");
-        assert_eq!(against("n1", &[], &facts), Vec::<String>::new());
+        assert_eq!(find_problems("n1", &[], &facts), Vec::<String>::new());
     }
 
     /// Runs the script with the local shell. /proc has its own file system type and is never an
     /// unmounted fstab entry.
     #[test]
-    fn a_folder_that_is_not_there_yet_lies_where_its_parent_does() {
-        let question = question(&[New { path: "/proc/no/such", bare: false, lost_and_found: false }]);
-        let out = std::process::Command::new("sh").arg("-c").arg(question.unwrap()).output().unwrap();
+    fn missing_directory_reports_the_file_system_of_its_parent() {
+        let script = probe_script(&[NewDataDir {
+            path: "/proc/no/such",
+            must_be_empty: false,
+            has_lost_and_found: false,
+        }]);
+        let out = std::process::Command::new("sh").arg("-c").arg(script.unwrap()).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&out.stdout), "proc /proc/no/such \n");
     }
 }

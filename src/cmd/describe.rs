@@ -4,153 +4,178 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::blame::Blame;
-use super::ownership::{self, destroyed, kept, other_clusters, takes_over};
-use super::reading::{Contents, Reading};
-use super::shown::shown;
+use super::blame::ChangeExplainer;
+use super::ownership::{
+    self, describe_adoption, describe_destroyed_data, describe_foreign_hosts, describe_kept_orphans,
+};
+use super::reading::{FetchedContents, PlanSnapshot};
+use super::shown::redact_field;
 use super::world::World;
-use crate::plan::{AFTER, Assessment, Foreign};
+use crate::plan::{Assessment, CURRENT_AFTER_PREFIX, ForeignStatus};
+use crate::redact::redact_text;
 use crate::report::diff;
-use crate::report::plan::{Action, Deferred, PlanReport, Selected, Sign, Waiting};
-use crate::resource::{Block, Change, Field, Kind, owed, owed_for, sealed};
-use crate::veil::veil;
+use crate::report::plan::{
+    ActionKind, DeferredHost, PlanReport, PlannedAction, SelectionSummary, UnselectedChange,
+};
+use crate::resource::{
+    Block, Change, FieldChange, Kind, is_sensitive_field, parse_pending_action, parse_pending_reason,
+};
 
 /// Builds the report for a plan from the workspace and the observed state of the hosts.
 #[derive(Debug)]
-pub(super) struct Describe<'a> {
+pub(super) struct PlanReportBuilder<'a> {
     world: &'a World,
-    reading: &'a Reading,
-    blame: Blame<'a>,
+    snapshot: &'a PlanSnapshot,
+    explainer: ChangeExplainer<'a>,
     verbose: bool,
 }
 
-impl<'a> Describe<'a> {
-    pub(super) fn new(world: &'a World, reading: &'a Reading, verbose: bool) -> Self {
-        Self { world, reading, blame: Blame::new(world, &reading.observed), verbose }
+impl<'a> PlanReportBuilder<'a> {
+    pub(super) fn new(world: &'a World, snapshot: &'a PlanSnapshot, verbose: bool) -> Self {
+        Self { world, snapshot, explainer: ChangeExplainer::new(world, &snapshot.observed), verbose }
     }
 
-    pub(super) fn report(&self, took: Duration) -> PlanReport {
-        let systems = self.world.systems(&self.reading.observed).remarks();
+    pub(super) fn report(&self, elapsed: Duration) -> PlanReport {
+        let systems = self.world.systems(&self.snapshot.observed).warnings();
         let remarks = self.world.own_playbooks().into_iter().chain(systems);
         let remarks = remarks
-            .chain(kept(&self.reading.plan))
-            .chain(other_clusters(self.world.name(), &self.reading.observed));
-        let others =
-            ownership::others(self.world, &self.reading.observed).into_iter().map(|(index, _, path)| {
+            .chain(describe_kept_orphans(&self.snapshot.plan))
+            .chain(describe_foreign_hosts(self.world.name(), &self.snapshot.observed));
+        let overrides = ownership::unmanaged_overrides(self.world, &self.snapshot.observed).into_iter().map(
+            |(index, _, path)| {
                 format!(
                     "{}: overridden by {path}, which hacluster does not manage: {}",
                     self.world.resources[index].id,
-                    ownership::way_out(&path)
+                    ownership::override_advice(&path)
                 )
-            });
-        let remarks = remarks.chain(others);
-        let lost =
-            destroyed(self.reading.chosen()).into_iter().map(|data| format!("permanently deleted: {data}"));
+            },
+        );
+        let remarks = remarks.chain(overrides);
+        let lost = describe_destroyed_data(self.snapshot.selected_changes())
+            .into_iter()
+            .map(|data| format!("permanently deleted: {data}"));
         PlanReport {
             cluster: self.world.name().to_owned(),
-            actions: self.reading.chosen().map(|assessment| self.action(assessment)).collect(),
+            actions: self.snapshot.selected_changes().map(|assessment| self.action(assessment)).collect(),
             components: self.world.components(|_| true),
-            effects: self.reading.effects.iter().cloned().chain(lost).collect(),
+            effects: self.snapshot.effects.iter().cloned().chain(lost).collect(),
             remarks: remarks.collect(),
             selection: self.selection(),
             deferred: self.deferred(),
-            hosts: self.hosts(),
+            hosts: self.reachable_hosts(),
             refusals: self.refusals(),
-            seconds: took.as_secs_f64(),
+            seconds: elapsed.as_secs_f64(),
         }
     }
 
     /// Returns all reasons why `apply` would refuse the plan. `apply` itself stops at the first
     /// kind that it finds.
     fn refusals(&self) -> Vec<String> {
-        let foreign = ownership::refuse(self.reading.chosen()).err().map(|failure| failure.message);
-        foreign.into_iter().chain(self.reading.refusals.iter().cloned()).collect()
+        let foreign = ownership::check_no_conflicts(self.snapshot.selected_changes())
+            .err()
+            .map(|failure| failure.message);
+        foreign.into_iter().chain(self.snapshot.refusals.iter().cloned()).collect()
     }
 
     /// Returns the selection flags and the steps that they defer, or `None` if the whole plan is
     /// selected.
-    fn selection(&self) -> Option<Selected> {
-        let waits = |(index, why): (&usize, &String)| Waiting {
+    fn selection(&self) -> Option<SelectionSummary> {
+        let to_waiting = |(index, why): (&usize, &String)| UnselectedChange {
             id: self.world.resources[*index].id.to_string(),
             why: why.clone(),
         };
-        let words = Some(self.reading.words.clone()).filter(|words| !words.is_empty());
-        words.map(|words| Selected { words, waiting: self.reading.left_out.iter().map(waits).collect() })
+        let flags = Some(self.snapshot.selection_text.clone()).filter(|words| !words.is_empty());
+        flags.map(|words| SelectionSummary {
+            description: words,
+            unselected: self.snapshot.left_out.iter().map(to_waiting).collect(),
+        })
     }
 
     /// Returns the reachable hosts in inventory order.
-    fn hosts(&self) -> Vec<String> {
+    fn reachable_hosts(&self) -> Vec<String> {
         let names = self.world.hosts.iter().map(|host| &host.name);
-        names.filter(|name| self.reading.observed.facts.contains_key(*name)).cloned().collect()
+        names.filter(|name| self.snapshot.observed.facts.contains_key(*name)).cloned().collect()
     }
 
-    fn action(&self, assessment: &Assessment) -> Action {
+    fn action(&self, assessment: &Assessment) -> PlannedAction {
         let resource = &self.world.resources[assessment.index];
-        let sign = sign(assessment);
-        let text = assessment.kind.text().map(|(_, text)| text.expose());
+        let sign = change_sign(assessment);
+        let text = assessment.kind.path_and_content().map(|(_, text)| text.expose());
         let fields = assessment.change.fields().iter();
-        Action {
+        PlannedAction {
             id: assessment.id.to_string(),
             host: assessment.host.to_string(),
             label: assessment.id.split_once('/').map_or("", |(_, label)| label).to_owned(),
             playbook: resource.playbook.to_string(),
             sign,
             reason: self.reason(assessment, sign),
-            fields: fields.filter(|field| field.name != "content").map(|field| self.field(field)).collect(),
-            lines: text.filter(|_| sign == Sign::Add).map(|text| text.lines().count()),
+            fields: fields
+                .filter(|field| field.name != "content")
+                .map(|field| self.redacted_field(field))
+                .collect(),
+            lines: text.filter(|_| sign == ActionKind::Add).map(|text| text.lines().count()),
             diff: self.diff(assessment, sign),
         }
     }
 
     /// Returns the field as it is displayed. A password is replaced by a description, so that its
     /// hash is never shown.
-    fn field(&self, field: &Field) -> Field {
-        if !sealed(&field.name) {
-            return shown(self.world, field);
+    fn redacted_field(&self, field: &FieldChange) -> FieldChange {
+        if !is_sensitive_field(&field.name) {
+            return redact_field(self.world, field);
         }
         let from = if field.from.is_empty() { "" } else { "a different value" };
-        Field { name: field.name.clone(), from: from.to_owned(), to: "the value in the secrets file".to_owned() }
+        FieldChange {
+            name: field.name.clone(),
+            from: from.to_owned(),
+            to: "the value in the secrets file".to_owned(),
+        }
     }
 
-    fn reason(&self, assessment: &Assessment, sign: Sign) -> String {
+    fn reason(&self, assessment: &Assessment, sign: ActionKind) -> String {
         if let Change::Forget(why) = &assessment.change {
             return why.clone();
         }
-        if let Some(why) = assessment.change.held() {
+        if let Some(why) = assessment.change.blocked_reason() {
             return why.to_owned();
         }
-        if let Some(owes) = assessment.debt().filter(|_| matches!(sign, Sign::Restart | Sign::Reload)) {
-            return owes.to.strip_prefix(AFTER).map_or_else(
+        if let Some(pending_restart) =
+            assessment.pending_action().filter(|_| matches!(sign, ActionKind::Restart | ActionKind::Reload))
+        {
+            return pending_restart.to.strip_prefix(CURRENT_AFTER_PREFIX).map_or_else(
                 || {
-                    owed_for(&owes.from)
+                    parse_pending_reason(&pending_restart.from)
                         .unwrap_or("its configuration changed after it started")
                         .to_owned()
                 },
                 |from| format!("because {} changes", from.split_once('/').map_or(from, |(_, label)| label)),
             );
         }
-        if assessment.foreign != Foreign::No {
-            return takes_over(assessment, changed_text(self.world, &self.reading.contents, assessment));
+        if assessment.foreign != ForeignStatus::NotForeign {
+            return describe_adoption(
+                assessment,
+                content_diff(self.world, &self.snapshot.contents, assessment),
+            );
         }
-        self.blame.reason(assessment, self.reading.observed.ledger(&assessment.host))
+        self.explainer.reason(assessment, self.snapshot.observed.ledger(&assessment.host))
     }
 
-    fn diff(&self, assessment: &Assessment, sign: Sign) -> Option<String> {
-        match assessment.kind.text() {
-            Some((_, new)) if sign == Sign::Add => {
-                self.verbose.then(|| diff::added(&veil(&self.world.masked(new.expose()))))
+    fn diff(&self, assessment: &Assessment, sign: ActionKind) -> Option<String> {
+        match assessment.kind.path_and_content() {
+            Some((_, new)) if sign == ActionKind::Add => {
+                self.verbose.then(|| diff::added(&redact_text(&self.world.masked(new.expose()))))
             }
-            _ => changed_text(self.world, &self.reading.contents, assessment),
+            _ => content_diff(self.world, &self.snapshot.contents, assessment),
         }
     }
 
-    fn deferred(&self) -> Vec<Deferred> {
+    fn deferred(&self) -> Vec<DeferredHost> {
         let mut by_host: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        let unreachable = &self.reading.observed.unreachable;
+        let unreachable = &self.snapshot.observed.unreachable;
         for host in unreachable.keys() {
             by_host.insert(host, Vec::new());
         }
-        for id in self.reading.plan.deferred.keys() {
+        for id in self.snapshot.plan.deferred.keys() {
             let resource = self.world.resources.iter().find(|resource| &resource.id == id);
             let host = resource.and_then(|r| r.hosts.iter().find(|host| unreachable.contains_key(*host)));
             if let Some(steps) = host.and_then(|host| by_host.get_mut(host.as_str())) {
@@ -158,8 +183,8 @@ impl<'a> Describe<'a> {
             }
         }
         let deferred = |(host, steps): (&str, Vec<String>)| {
-            let away = unreachable.get(host)?;
-            Some(Deferred { host: host.to_owned(), kind: away.kind, why: away.why.clone(), steps })
+            let cause = unreachable.get(host)?;
+            Some(DeferredHost { host: host.to_owned(), kind: cause.kind, why: cause.why.clone(), steps })
         };
         by_host.into_iter().filter_map(deferred).collect()
     }
@@ -167,59 +192,68 @@ impl<'a> Describe<'a> {
 
 /// Returns the redacted diff of a resource, or `None` if its current content was not fetched or the
 /// new content cannot be rendered yet.
-pub(super) fn changed_text(world: &World, contents: &Contents, assessment: &Assessment) -> Option<String> {
-    let Some((path, new)) = assessment.kind.text().map(|(path, text)| (path, text.expose())) else {
-        return changed_parts(world, contents, assessment);
+pub(super) fn content_diff(
+    world: &World,
+    contents: &FetchedContents,
+    assessment: &Assessment,
+) -> Option<String> {
+    let Some((path, new)) = assessment.kind.path_and_content().map(|(path, text)| (path, text.expose()))
+    else {
+        return dry_run_diff(world, contents, assessment);
     };
     let masked = world.masked(new);
     let old = contents.get(&(assessment.host.to_string(), path.to_owned()))?;
-    let lines = matches!(assessment.kind, Kind::Block(_)).then(|| Block::lines(old).unwrap_or_default());
+    let lines =
+        matches!(assessment.kind, Kind::Block(_)).then(|| Block::managed_lines(old).unwrap_or_default());
     let old = lines.as_ref().unwrap_or(old);
-    let old = diff::hide_alike(&world.masked(old), new, &masked);
-    Some(diff::changes(path, &veil(&old), &veil(&masked)))
+    let old = diff::redact_old_secrets(&world.masked(old), new, &masked);
+    Some(diff::describe_changes(path, &redact_text(&old), &redact_text(&masked)))
 }
 
 /// Returns the redacted diff of a resource that is not a file, from the output of its dry run.
-fn changed_parts(world: &World, contents: &Contents, assessment: &Assessment) -> Option<String> {
-    let manage = assessment.kind.manage();
-    let said = contents.get(&(assessment.host.to_string(), manage.dry_run()?.0))?;
+fn dry_run_diff(world: &World, contents: &FetchedContents, assessment: &Assessment) -> Option<String> {
+    let kind = assessment.kind.manage();
+    let output = contents.get(&(assessment.host.to_string(), kind.diff_query()?.0))?;
     let mut lines = Vec::new();
-    for part in manage.parts(said) {
+    for part in kind.parse_diff_parts(output) {
         lines.push(world.masked(&part.title));
-        lines.extend(part.fields.iter().map(|field| changed_field(world, field)));
+        lines.extend(part.fields.iter().map(|field| field_diff(world, field)));
     }
     (!lines.is_empty()).then(|| diff::shorten(&lines.join("\n")))
 }
 
 /// Returns the redacted diff of one field of an object.
-pub(super) fn changed_field(world: &World, Field { name, from, to }: &Field) -> String {
+pub(super) fn field_diff(world: &World, FieldChange { name, from, to }: &FieldChange) -> String {
     let new = world.masked(to);
-    let old = diff::hide_alike(&world.masked(from), to, &new);
+    let old = diff::redact_old_secrets(&world.masked(from), to, &new);
     if old.contains('\n') || new.contains('\n') {
-        return format!("{name}:\n{}", diff::unified(&veil(&old), &veil(&new)));
+        return format!("{name}:\n{}", diff::unified(&redact_text(&old), &redact_text(&new)));
     }
     let lines = [('-', old), ('+', new)].into_iter().filter(|(_, value)| !value.is_empty());
-    let lines: Vec<String> = lines.map(|(sign, value)| veil(&format!("{sign}{name}: {value}"))).collect();
+    let lines: Vec<String> =
+        lines.map(|(sign, value)| redact_text(&format!("{sign}{name}: {value}"))).collect();
     lines.join("\n")
 }
 
-fn sign(assessment: &Assessment) -> Sign {
-    let changes = |name: &str| assessment.change.to(name).is_some();
+fn change_sign(assessment: &Assessment) -> ActionKind {
+    let changes = |name: &str| assessment.change.new_value(name).is_some();
     match &assessment.change {
-        _ if assessment.foreign == Foreign::InTheWay => Sign::InTheWay,
-        Change::Create(_) if changes("replaces") => Sign::Replace,
-        Change::Create(_) => Sign::Add,
-        Change::Update(_) if changes("type") => Sign::Replace,
-        Change::Update(_) if changes("removes") => Sign::Remove,
-        Change::Update(fields) => match assessment.debt().and_then(|field| owed(&field.from)) {
-            Some("restart") if fields.len() == 1 => Sign::Restart,
-            Some("reload") if fields.len() == 1 => Sign::Reload,
-            _ => Sign::Change,
-        },
-        Change::Remove => Sign::Remove,
-        Change::Forget(_) => Sign::Forget,
-        Change::Late(_) => Sign::Later,
-        Change::Refused(_) => Sign::Refused,
-        Change::Unreadable(_) | Change::None => Sign::Unreadable,
+        _ if assessment.foreign == ForeignStatus::Conflict => ActionKind::InTheWay,
+        Change::Create(_) if changes("replaces") => ActionKind::Replace,
+        Change::Create(_) => ActionKind::Add,
+        Change::Update(_) if changes("type") => ActionKind::Replace,
+        Change::Update(_) if changes("removes") => ActionKind::Remove,
+        Change::Update(fields) => {
+            match assessment.pending_action().and_then(|field| parse_pending_action(&field.from)) {
+                Some("restart") if fields.len() == 1 => ActionKind::Restart,
+                Some("reload") if fields.len() == 1 => ActionKind::Reload,
+                _ => ActionKind::Change,
+            }
+        }
+        Change::Remove => ActionKind::Remove,
+        Change::Forget(_) => ActionKind::Forget,
+        Change::Late(_) => ActionKind::Later,
+        Change::Refused(_) => ActionKind::Refused,
+        Change::Unreadable(_) | Change::None => ActionKind::Unreadable,
     }
 }

@@ -2,26 +2,32 @@
 //! configuration.
 
 use super::apply::{self, Consent};
-use super::reading::Asked;
-use super::unlock::Vault;
+use super::reading::SnapshotOptions;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, consent};
 use crate::cli::{ApplyArgs, DestroyArgs, Globals};
 use crate::error::{Exit, Failure};
-use crate::facts::Trusted;
-use crate::plan::{Allowed, Selection};
+use crate::facts::HashCachePolicy;
+use crate::plan::{PlanPermissions, Selection};
 use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit, Failure> {
-    let mut world = World::load(globals, Vault::Open)?;
+    let mut world = World::load(globals, SecretsAccess::Required)?;
     world.ask_for_nothing()?;
-    let allowed = Allowed { destroy: args.data, adopt: Vec::new() };
-    let asked = Asked { diff: false, trusted: Trusted::Downloads, allowed, selection: Selection::default() };
+    let allowed = PlanPermissions { destroy: args.data, adopt: Vec::new() };
+    let options = SnapshotOptions {
+        diff: false,
+        trusted: HashCachePolicy::Downloads,
+        allowed,
+        selection: Selection::default(),
+    };
     let name = world.name().to_owned();
     let confirm: Consent<'_> = &|lost| {
-        let stays = "\nAll cluster services will be stopped and removed. Data and backups are kept.\n";
-        ui.say(if lost.is_empty() { stays } else { lost })?;
-        consent::name(ui, &name, args.confirm.as_deref())
+        let data_kept_notice =
+            "\nAll cluster services will be stopped and removed. Data and backups are kept.\n";
+        ui.print(if lost.is_empty() { data_kept_notice } else { lost })?;
+        consent::confirm_cluster_name(ui, &name, args.confirm.as_deref())
     };
-    block_on(apply::whole(ui, &mut world, &ApplyArgs::default(), asked, None, confirm))?
+    block_on(apply::whole(ui, &mut world, &ApplyArgs::default(), options, None, confirm))?
 }

@@ -5,25 +5,30 @@
 
 use std::time::Instant;
 
-use super::blame::Blame;
-use super::describe::changed_text;
+use super::blame::ChangeExplainer;
+use super::describe::content_diff;
 use super::drift_notify::Notifier;
-use super::drift_words::{drifted, wanted};
-use super::reading::{Contents, contents, names, prune, reached_all};
-use super::unlock::Vault;
+use super::drift_words::{describe_drift, describe_pending};
+use super::reading::{
+    FetchedContents, add_and_probe_orphans, fetch_contents, managed_host_names, reachability_exit,
+};
+use super::unlock::SecretsAccess;
 use super::world::World;
-use super::{block_on, drift_metrics, drift_timer, guards, known_drift, lock, ownership, ownership::kept};
+use super::{
+    block_on, drift_metrics, drift_timer, guards, known_drift, lock, ownership,
+    ownership::describe_kept_orphans,
+};
 use super::{reach, show, status};
 use crate::cli::{DriftCheckArgs, DriftCommand, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
-use crate::group::{Waiting, waiting};
+use crate::group::{PendingSetting, pending_settings};
 use crate::inventory::Date;
-use crate::plan::{Assessment, Observed, Plan, Selection, Verdict, verdict};
+use crate::plan::{Assessment, DriftVerdict, ObservedState, Plan, Selection, drift_verdict};
+use crate::redact::redact_value;
 use crate::report::ui::Ui;
-use crate::report::{Reporter, drift::DriftReport, drift::Finding};
-use crate::resource::{Kind, Unit, owed, owed_for};
-use crate::veil::value;
+use crate::report::{Reporter, drift::DriftFinding, drift::DriftReport};
+use crate::resource::{Kind, Unit, parse_pending_action, parse_pending_reason};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<Exit, Failure> {
     if let Some(DriftCommand::Timer(args)) = &args.command {
@@ -34,21 +39,21 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<E
         show(ui, &failure);
     }
     let mut failures = Vec::new();
-    let mut checked = check(ui, globals, args, Vault::IfReadable);
+    let mut checked = check(ui, globals, args, SecretsAccess::IfReadable);
     // Health and most drift need no secrets, so stale or corrupt secrets must not hide an outage.
     if checked.as_ref().is_err_and(|failure| failure.reason == Reason::Secrets) {
         failures.extend(checked.err());
-        checked = check(ui, globals, args, Vault::Shut);
+        checked = check(ui, globals, args, SecretsAccess::Skip);
     }
     let report = match checked {
-        Ok(Checked::Report(report)) => Some(report),
-        Ok(Checked::Skipped { run, exit }) if failures.is_empty() => {
-            ui.say(&format!(
+        Ok(DriftCheckOutcome::Report(report)) => Some(report),
+        Ok(DriftCheckOutcome::Skipped { run, exit }) if failures.is_empty() => {
+            ui.print(&format!(
                 "Check skipped: a run is in progress on {run}, and its changes would look like drift.\n"
             ))?;
             return Ok(exit);
         }
-        Ok(Checked::Skipped { .. }) => None,
+        Ok(DriftCheckOutcome::Skipped { .. }) => None,
         Err(failure) => {
             failures.push(failure);
             None
@@ -96,14 +101,14 @@ fn conclude(
 fn print(ui: &Ui, report: &DriftReport) -> Result<Exit, Failure> {
     report.json().iter().try_for_each(|line| ui.json(line))?;
     let unreachable = if report.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable };
-    let exit = exit(report).max(unreachable);
+    let exit = exit_status(report).max(unreachable);
     if exit != Exit::Clean || !ui.is_quiet() {
-        ui.say(&report.text(ui.paint()))?;
+        ui.print(&report.text(ui.paint()))?;
     }
     Ok(exit)
 }
 
-enum Checked {
+enum DriftCheckOutcome {
     Report(Box<DriftReport>),
     /// Another run holds the lock, and its changes would look like drift.
     Skipped {
@@ -112,176 +117,199 @@ enum Checked {
     },
 }
 
-fn check(ui: &Ui, globals: &Globals, args: &DriftCheckArgs, vault: Vault) -> Result<Checked, Failure> {
+fn check(
+    ui: &Ui,
+    globals: &Globals,
+    args: &DriftCheckArgs,
+    vault: SecretsAccess,
+) -> Result<DriftCheckOutcome, Failure> {
     let start = Instant::now();
     let mut world = World::load(globals, vault)?;
     let selection = world.select(&args.select)?;
-    let reporter = Reporter::reading(ui);
+    let reporter = Reporter::for_read_only(ui);
     let read = block_on(async {
-        let reached = reach::survey(&world, &names(&world), &reporter).await?;
+        let reached = reach::connect_probers_lazily(&world, &managed_host_names(&world), &reporter).await?;
         let mut observed = guards::observe(&world, &reached, args.trust_guards, &reporter).await?;
-        reach::one_cluster(&observed)?;
-        prune(&mut world, &mut observed, &reached, false, &reporter).await?;
+        reach::check_single_cluster(&observed)?;
+        add_and_probe_orphans(&mut world, &mut observed, &reached, false, &reporter).await?;
         world.check_selection(&selection, observed.unreachable.keys())?;
         let plan = world.planner().plan(&observed)?;
-        let contents = contents(&plan, &reached).await;
+        let contents = fetch_contents(&plan, &reached).await;
         Ok::<_, Failure>((observed, plan, contents))
     });
     reporter.finish();
     let (observed, plan, contents) = read??;
-    if let Some(run) = lock::under_way(&observed) {
-        return Ok(Checked::Skipped { run, exit: reached_all(&observed) });
+    if let Some(run) = lock::run_in_progress(&observed) {
+        return Ok(DriftCheckOutcome::Skipped { run, exit: reachability_exit(&observed) });
     }
-    world.newest_secrets(&observed)?;
-    let mut report = judge(&world, &plan, &observed, &contents, &selection);
-    if selection.is_whole() {
-        report.unwell = status::status(&world, &observed).troubles;
+    world.check_secrets_current(&observed)?;
+    let mut report = assess_drift(&world, &plan, &observed, &contents, &selection);
+    if selection.is_everything() {
+        report.unhealthy = status::build_status(&world, &observed).troubles;
     }
     report.seconds = start.elapsed().as_secs_f64();
-    Ok(Checked::Report(Box::new(report)))
+    Ok(DriftCheckOutcome::Report(Box::new(report)))
 }
 
 /// Returns the exit status for the findings. An unreadable resource makes the result incomplete, so
 /// it counts like an unreachable host.
-pub(super) fn exit(report: &DriftReport) -> Exit {
-    let when = |list: &[Finding], exit: Exit| if list.is_empty() { Exit::Clean } else { exit };
-    let unwell = if report.unwell.is_empty() { Exit::Clean } else { Exit::Differs };
-    unwell
-        .max(when(&report.drift, Exit::Differs))
-        .max(when(&report.pending, Exit::Pending))
-        .max(when(&report.unreadable, Exit::Unreachable))
+pub(super) fn exit_status(report: &DriftReport) -> Exit {
+    let if_any = |list: &[DriftFinding], exit: Exit| if list.is_empty() { Exit::Clean } else { exit };
+    let unhealthy = if report.unhealthy.is_empty() { Exit::Clean } else { Exit::Differs };
+    unhealthy
+        .max(if_any(&report.drift, Exit::Differs))
+        .max(if_any(&report.pending, Exit::Pending))
+        .max(if_any(&report.unreadable, Exit::Unreachable))
 }
 
 /// Builds the report by classifying each planned change as drift, pending or unreadable.
-pub(super) fn judge(
+pub(super) fn assess_drift(
     world: &World,
     plan: &Plan,
-    observed: &Observed,
-    contents: &Contents,
+    observed: &ObservedState,
+    contents: &FetchedContents,
     selection: &Selection,
 ) -> DriftReport {
     let covers = |a: &&Assessment| selection.covers(&world.resources[a.index], &a.host);
-    let away = observed.unreachable.clone().into_iter();
+    let unreachable_hosts = observed.unreachable.clone().into_iter();
     let mut report = DriftReport {
         cluster: world.name().to_owned(),
-        unreachable: away.filter(|(host, _)| selection.concerns(host, &world.resources)).collect(),
+        unreachable: unreachable_hosts
+            .filter(|(host, _)| selection.affects_host(host, &world.resources))
+            .collect(),
         hosts: observed.facts.len(),
         resources: plan.assessments.iter().filter(covers).count(),
         remarks: remarks(world, plan, observed),
         ..DriftReport::default()
     };
-    let blame = Blame::new(world, observed);
+    let explainer = ChangeExplainer::new(world, observed);
     // Skip unchanged resources, so that the large ledgers are only parsed if necessary.
-    let same = |a: &&Assessment| a.change.is_none() && !a.lacks_secrets;
-    for assessment in plan.assessments.iter().filter(covers).filter(|a| !same(a)) {
+    let is_unchanged = |a: &&Assessment| a.change.is_none() && !a.lacks_secrets;
+    for assessment in plan.assessments.iter().filter(covers).filter(|a| !is_unchanged(a)) {
         let ledger = observed.ledger(&assessment.host);
-        let drift = || Finding {
-            diff: changed_text(world, contents, assessment),
-            ..finding(assessment, drifted(world, assessment, ledger), String::new())
+        let drift = || DriftFinding {
+            diff: content_diff(world, contents, assessment),
+            ..finding(assessment, describe_drift(world, assessment, ledger), String::new())
         };
-        let pending = || finding(assessment, wanted(world, assessment), blame.reason(assessment, ledger));
-        match verdict(assessment, ledger) {
-            Verdict::Same => {}
-            Verdict::Unreadable(why) => report.unreadable.push(finding(assessment, Vec::new(), why)),
-            Verdict::Drift => report.drift.push(drift()),
-            Verdict::Pending => report.pending.push(pending()),
-            Verdict::Both => {
+        let pending =
+            || finding(assessment, describe_pending(world, assessment), explainer.reason(assessment, ledger));
+        match drift_verdict(assessment, ledger) {
+            DriftVerdict::InSync => {}
+            DriftVerdict::Unreadable(why) => report.unreadable.push(finding(assessment, Vec::new(), why)),
+            DriftVerdict::Drift => report.drift.push(drift()),
+            DriftVerdict::Pending => report.pending.push(pending()),
+            DriftVerdict::Both => {
                 report.drift.push(drift());
                 report.pending.push(pending());
             }
         }
     }
-    report.drift.extend(others(world, observed, selection));
-    report.pending.extend(debts(world, observed, selection));
-    report.pending.extend(restarts(plan, observed));
-    let whole = selection.is_whole() && report.unreachable.is_empty();
-    known_drift::set_apart(&mut report, &world.inventory, &Date::at(observed.view.now), whole);
+    report.drift.extend(unmanaged_overrides(world, observed, selection));
+    report.pending.extend(interrupted_restarts(world, observed, selection));
+    report.pending.extend(outdated_services(plan, observed));
+    let is_complete = selection.is_everything() && report.unreachable.is_empty();
+    known_drift::separate_known_drift(
+        &mut report,
+        &world.inventory,
+        &Date::at(observed.view.now),
+        is_complete,
+    );
     report
 }
 
-fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> Finding {
-    Finding { id: assessment.id.to_string(), host: assessment.host.to_string(), what, why, diff: None }
+fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> DriftFinding {
+    DriftFinding { id: assessment.id.to_string(), host: assessment.host.to_string(), what, why, diff: None }
 }
 
 /// Returns a finding for each unmanaged file that overrides a managed unit.
-fn others(world: &World, observed: &Observed, selection: &Selection) -> Vec<Finding> {
-    let found = ownership::others(world, observed).into_iter();
+fn unmanaged_overrides(world: &World, observed: &ObservedState, selection: &Selection) -> Vec<DriftFinding> {
+    let found = ownership::unmanaged_overrides(world, observed).into_iter();
     let chosen = found.filter(|(index, host, _)| selection.covers(&world.resources[*index], host));
-    let say = |(index, host, path): (usize, String, String)| Finding {
+    let to_finding = |(index, host, path): (usize, String, String)| DriftFinding {
         id: world.resources[index].id.to_string(),
         host,
         what: vec![format!("overridden by {path}, which hacluster does not manage")],
-        why: ownership::way_out(&path),
+        why: ownership::override_advice(&path),
         diff: None,
     };
-    chosen.map(say).collect()
+    chosen.map(to_finding).collect()
 }
 
 /// Returns the restarts and reloads that an interrupted apply left pending.
-fn debts(world: &World, observed: &Observed, selection: &Selection) -> Vec<Finding> {
-    let chosen = |host: &str, unit: &str| {
-        let is = |resource: &&Resource| match &resource.kind {
+fn interrupted_restarts(world: &World, observed: &ObservedState, selection: &Selection) -> Vec<DriftFinding> {
+    let is_selected = |host: &str, unit: &str| {
+        let is_same_unit = |resource: &&Resource| match &resource.kind {
             Kind::Unit(other) => resource.host() == Some(host) && other.full_name() == unit,
             _ => false,
         };
-        selection.is_whole() || world.resources.iter().filter(is).any(|r| selection.covers(r, host))
+        selection.is_everything()
+            || world.resources.iter().filter(is_same_unit).any(|r| selection.covers(r, host))
     };
-    let of_host = |(host, facts): (&String, &crate::facts::Facts)| -> Vec<Finding> {
-        let debt = |(unit, word): (&String, &String)| Finding {
+    let of_host = |(host, facts): (&String, &crate::facts::Facts)| -> Vec<DriftFinding> {
+        let to_finding = |(unit, action): (&String, &String)| DriftFinding {
             id: format!("{host}/unit:{unit}"),
             host: host.clone(),
-            what: vec![format!("pending {word}")],
+            what: vec![format!("pending {action}")],
             why: "its configuration changed after it started".to_owned(),
             diff: None,
         };
-        facts.debts.iter().filter(|(unit, _)| chosen(host, unit)).map(debt).collect()
+        facts.pending_restarts.iter().filter(|(unit, _)| is_selected(host, unit)).map(to_finding).collect()
     };
     observed.facts.iter().flat_map(of_host).collect()
 }
 
 /// Returns the services that still run with outdated settings or binaries.
-fn restarts(plan: &Plan, observed: &Observed) -> impl Iterator<Item = Finding> {
-    let says =
-        |w: Waiting| format!("{} {} -> {}", w.setting, value(&w.setting, &w.from), value(&w.setting, &w.to));
+fn outdated_services(plan: &Plan, observed: &ObservedState) -> impl Iterator<Item = DriftFinding> {
+    let format_setting = |w: PendingSetting| {
+        format!("{} {} -> {}", w.setting, redact_value(&w.setting, &w.from), redact_value(&w.setting, &w.to))
+    };
     plan.assessments.iter().filter_map(move |a| {
-        let debt = a.have.as_ref()?.get(Unit::CONFIGURATION)?;
+        let configuration = a.have.as_ref()?.get(Unit::CONFIGURATION)?;
         let settings = || {
-            let waiting = waiting(&a.host, &observed.view.services.patroni).into_iter().map(says);
-            matches!(a.kind, Kind::PatroniRestart(_)).then(|| waiting.collect::<Vec<_>>().join(", "))
+            let waiting =
+                pending_settings(&a.host, &observed.view.services.patroni).into_iter().map(format_setting);
+            matches!(a.kind, Kind::PatroniRestart(_)).then(|| pending_settings.collect::<Vec<_>>().join(", "))
         };
-        let word = owed(debt)?;
-        let why = owed_for(debt).map(str::to_owned).or_else(settings)?;
-        Some(finding(a, vec![format!("pending {word}")], why))
+        let action = parse_pending_action(configuration)?;
+        let why = parse_pending_reason(configuration).map(str::to_owned).or_else(settings)?;
+        Some(finding(a, vec![format!("pending {action}")], why))
     })
 }
 
 /// Returns notes on orphaned resources and on the limits of this check.
-fn remarks(world: &World, plan: &Plan, observed: &Observed) -> Vec<String> {
-    let mut remarks = kept(plan);
-    let blind = plan.assessments.iter().filter(|assessment| assessment.lacks_secrets).count();
-    if blind > 0 {
+fn remarks(world: &World, plan: &Plan, observed: &ObservedState) -> Vec<String> {
+    let mut remarks = describe_kept_orphans(plan);
+    let without_secrets = plan.assessments.iter().filter(|assessment| assessment.lacks_secrets).count();
+    if without_secrets > 0 {
         let why = world.blind.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
         remarks.push(format!(
             "Without {}{why}, {} could only be compared with the last apply, so configuration changes may be missed",
             world.secrets_path().display(),
-            crate::report::page::count(blind, "resource")
+            crate::report::text::pluralize(without_secrets, "resource")
         ));
     }
-    let fresh: Vec<&str> = observed
+    let never_applied: Vec<&str> = observed
         .facts
         .iter()
         .filter(|(_, facts)| facts.ledger.is_none())
         .map(|(host, _)| host.as_str())
         .collect();
-    if !fresh.is_empty() {
-        remarks.push(format!("Nothing has been applied to {} yet, so all changes are pending", fresh.join(", ")));
+    if !never_applied.is_empty() {
+        remarks.push(format!(
+            "Nothing has been applied to {} yet, so all changes are pending",
+            never_applied.join(", ")
+        ));
     }
-    let open: Vec<&str> =
-        observed.facts.iter().filter(|(_, facts)| !facts.protected).map(|(host, _)| host.as_str()).collect();
-    if !open.is_empty() {
+    let unprotected: Vec<&str> = observed
+        .facts
+        .iter()
+        .filter(|(_, facts)| !facts.is_protected)
+        .map(|(host, _)| host.as_str())
+        .collect();
+    if !unprotected.is_empty() {
         remarks.push(format!(
             "Probes cannot be made read-only on {}, so playbook guards only run there with --trust-guards",
-            open.join(", ")
+            unprotected.join(", ")
         ));
     }
     remarks

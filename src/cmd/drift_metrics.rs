@@ -7,7 +7,7 @@ use std::path::Path;
 
 use crate::error::{Failure, Reason};
 use crate::exec::now;
-use crate::replace::{folder_of, replace};
+use crate::replace::{parent_dir, replace_file};
 use crate::report::drift::DriftReport;
 
 /// Writes the metrics of a report. `errors` counts the failures that limited the check.
@@ -22,7 +22,7 @@ pub(super) fn write(report: &DriftReport, errors: usize, file: &Path) -> Result<
         ("drift_known", "Resources whose drift is listed in drift.known", report.known.len()),
         ("pending", "Resources with configuration that was not applied", report.pending.len()),
         ("unreadable", "Resources that could not be read", report.unreadable.len()),
-        ("unhealthy", "Health problems in the running cluster", report.unwell.len()),
+        ("unhealthy", "Health problems in the running cluster", report.unhealthy.len()),
         ("hosts_unreachable", "Hosts that are unreachable", report.unreachable.len()),
         ("drift_check_errors", "Errors that limited the last check, such as stale secrets", errors),
     ];
@@ -30,7 +30,7 @@ pub(super) fn write(report: &DriftReport, errors: usize, file: &Path) -> Result<
     text.push_str(&gauge("drift_check_time_seconds", "Unix time of the last check", now().to_string()));
     // The exporter runs as another user.
     let written =
-        replace(file, &text).and_then(|()| fs::set_permissions(file, fs::Permissions::from_mode(0o644)));
+        replace_file(file, &text).and_then(|()| fs::set_permissions(file, fs::Permissions::from_mode(0o644)));
     written.map_err(|error| unwritable(file, &error))
 }
 
@@ -39,9 +39,9 @@ pub(super) fn prepare(file: &Path) -> Result<(), Failure> {
     if file.is_dir() {
         return Err(unwritable(file, &io::ErrorKind::IsADirectory.into()));
     }
-    let directory = folder_of(file);
+    let directory = parent_dir(file);
     let probe = directory.join(format!(".hacluster-probe.{}", std::process::id()));
-    let written = fs::create_dir_all(&directory).and_then(|()| replace(&probe, ""));
+    let written = fs::create_dir_all(&directory).and_then(|()| replace_file(&probe, ""));
     written.and_then(|()| fs::remove_file(&probe)).map_err(|error| unwritable(file, &error))
 }
 
@@ -58,8 +58,8 @@ mod tests {
     fn metrics_use_the_prometheus_text_format() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("hacluster.prom");
-        let unwell = vec!["two leaders".to_owned()];
-        write(&DriftReport { cluster: "cold".to_owned(), unwell, ..DriftReport::default() }, 0, &file)
+        let unhealthy = vec!["two leaders".to_owned()];
+        write(&DriftReport { cluster: "cold".to_owned(), unhealthy, ..DriftReport::default() }, 0, &file)
             .unwrap();
         let text = fs::read_to_string(&file).unwrap();
         assert!(text.contains("hacluster_unhealthy{cluster=\"cold\"} 1\n"), "{text}");

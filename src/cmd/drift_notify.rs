@@ -15,12 +15,12 @@ use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::state::state_of_name;
+use super::state::inventory_state_dir_by_name;
 use crate::error::{Failure, Reason};
 use crate::exec::now;
-use crate::replace::replace;
+use crate::replace::replace_file;
 use crate::report::drift::DriftReport;
-use crate::report::ui::Paint;
+use crate::report::ui::OutputStyle;
 use crate::resource::sha256;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
@@ -56,7 +56,7 @@ pub(super) struct Notifier<'a> {
 
 impl<'a> Notifier<'a> {
     pub(super) fn new(command: &'a str, inventory: &'a Path) -> Self {
-        Self { command, inventory, state: state_of_name(inventory) }
+        Self { command, inventory, state: inventory_state_dir_by_name(inventory) }
     }
 
     /// Records the start of a check, and reports earlier checks that never produced a result.
@@ -112,18 +112,19 @@ impl<'a> Notifier<'a> {
             return Err(Failure::new(Reason::Usage, message).hint("the next check sends it again"));
         }
         let _ = fs::remove_file(self.state.join(UNDELIVERED));
-        replace(&self.state.join(DELIVERED), &current.fingerprint).map_err(|error| {
+        replace_file(&self.state.join(DELIVERED), &current.fingerprint).map_err(|error| {
             let message = format!("cannot record the notification in {}: {error}", self.state.display());
             Failure::new(Reason::Usage, message).hint("every check sends it again until this is fixed")
         })
     }
 
     fn text(&self, report: Option<&DriftReport>, failures: &[Failure]) -> String {
-        let mut parts: Vec<String> = failures.iter().map(|failure| failure.text(Paint::default())).collect();
+        let mut parts: Vec<String> =
+            failures.iter().map(|failure| failure.text(OutputStyle::default())).collect();
         if !parts.is_empty() {
             parts.insert(0, format!("hacluster drift-check failed for {}\n", self.inventory.display()));
         }
-        parts.extend(report.map(|report| report.text(Paint::default())));
+        parts.extend(report.map(|report| report.text(OutputStyle::default())));
         parts.join("\n")
     }
 
@@ -139,7 +140,7 @@ impl<'a> Notifier<'a> {
 
     fn store(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
         fs::create_dir_all(&self.state)?;
-        replace(&self.state.join(name), &serde_json::to_string(value)?)
+        replace_file(&self.state.join(name), &serde_json::to_string(value)?)
     }
 }
 
@@ -156,11 +157,11 @@ fn fingerprint(report: Option<&DriftReport>, failures: &[Failure]) -> String {
     if let Some(report) = report {
         let findings = [&report.drift, &report.pending, &report.unreadable].into_iter().flatten();
         lines.extend(findings.map(|finding| format!("{} {:?}", finding.id, finding.what)));
-        lines.extend(report.unwell.iter().map(|problem| without_numbers(problem)));
+        lines.extend(report.unhealthy.iter().map(|problem| without_numbers(problem)));
         lines.extend(report.unreachable.iter().map(|(host, _)| host.clone()));
     }
     for failure in failures {
-        lines.push(format!("{} {}", failure.reason.word(), without_numbers(&failure.message)));
+        lines.push(format!("{} {}", failure.reason.as_str(), without_numbers(&failure.message)));
         lines.extend(failure.problems.iter().map(|problem| problem.message.clone()));
     }
     lines.sort();
@@ -213,9 +214,9 @@ fn run_within(mut command: Command, text: &str, timeout: Duration) -> Result<(),
 mod tests {
     use super::*;
 
-    fn report(unwell: &[&str]) -> DriftReport {
-        let unwell = unwell.iter().map(|text| (*text).to_owned()).collect();
-        DriftReport { cluster: "cold".to_owned(), unwell, ..DriftReport::default() }
+    fn report(problems: &[&str]) -> DriftReport {
+        let unhealthy = problems.iter().map(|text| (*text).to_owned()).collect();
+        DriftReport { cluster: "cold".to_owned(), unhealthy, ..DriftReport::default() }
     }
 
     /// A notifier that appends to `inbox`, and fails while the file `down` exists.
@@ -239,9 +240,9 @@ mod tests {
             Notifier { command: &self.command, inventory: Path::new("c.toml"), state: self.path("state") }
         }
 
-        fn check(&self, unwell: &[&str]) -> Result<(), Failure> {
+        fn check(&self, problems: &[&str]) -> Result<(), Failure> {
             self.notifier().check_started()?;
-            self.notifier().check_finished(Some(&report(unwell)), &[])
+            self.notifier().check_finished(Some(&report(problems)), &[])
         }
 
         fn take(&self) -> String {
@@ -254,7 +255,7 @@ mod tests {
     #[test]
     fn a_problem_and_its_end_are_each_sent_once() {
         let mailbox = Mailbox::new();
-        for (unwell, expected) in [
+        for (problems, expected) in [
             (&[][..], None),
             (&["/ on node1 is nearly full: 900 of 20000 MiB"], Some("node1")),
             (&["/ on node1 is nearly full: 870 of 20000 MiB"], None),
@@ -262,9 +263,9 @@ mod tests {
             (&[], Some("no drift")),
             (&[], None),
         ] {
-            mailbox.check(unwell).unwrap();
+            mailbox.check(problems).unwrap();
             let text = mailbox.take();
-            assert!(expected.map_or(text.is_empty(), |word| text.contains(word)), "{unwell:?}: {text}");
+            assert!(expected.map_or(text.is_empty(), |word| text.contains(word)), "{problems:?}: {text}");
         }
     }
 
@@ -272,8 +273,8 @@ mod tests {
     fn an_outage_that_ended_while_mail_was_down_is_still_reported() {
         let mailbox = Mailbox::new();
         fs::write(mailbox.path("down"), "").unwrap();
-        for unwell in [&["no leader"][..], &["no leader"], &[]] {
-            mailbox.check(unwell).unwrap_err();
+        for problems in [&["no leader"][..], &["no leader"], &[]] {
+            mailbox.check(problems).unwrap_err();
         }
         fs::remove_file(mailbox.path("down")).unwrap();
         mailbox.check(&[]).unwrap();

@@ -14,7 +14,7 @@ use serde_json::json;
 use super::{beside, crontab, drift_metrics, drift_notify};
 use crate::cli::{Globals, TimerArgs};
 use crate::error::{Exit, Failure, Reason};
-use crate::report::page::count;
+use crate::report::text::pluralize;
 use crate::report::ui::Ui;
 
 const UNITS: &str = "/etc/systemd/system";
@@ -33,7 +33,7 @@ pub(super) fn install(ui: &Ui, globals: &Globals, args: &TimerArgs) -> Result<Ex
         Some(_) if args.skip_test => {}
         Some(command) => {
             job.send_test_message(command, &cluster)?;
-            ui.done("Sent a test message. If it does not arrive, alerts will not arrive either.\n")?;
+            ui.print_success("Sent a test message. If it does not arrive, alerts will not arrive either.\n")?;
         }
         None => ui.note("No alerts will be sent. To get them, run this again with --notify COMMAND."),
     }
@@ -133,10 +133,10 @@ fn print_crontab_entry(ui: &Ui, cluster: &str, job: &Job, args: &TimerArgs) -> R
     let log = args.notify.as_ref().map(|_| format!(" 2>&1 | logger -t hacluster-drift-{cluster}"));
     let entry = crontab::entry(args.every, &(job.script() + &log.unwrap_or_default()))?;
     ui.json(&json!({ "type": "crontab_entry", "entry": entry }))?;
-    Ok(ui.say(&format!(
+    Ok(ui.print(&format!(
         "Nothing was installed, because a timer requires root and systemd.\n\
          To check every {}, add this line with `crontab -e`:\n\n{entry}\n\n",
-        count(args.every as usize, "minute")
+        pluralize(args.every as usize, "minute")
     ))?)
 }
 
@@ -152,10 +152,10 @@ fn install_units(ui: &Ui, cluster: &str, job: &Job, every: u32) -> Result<(), Fa
             return Err(Failure::new(Reason::Internal, format!("`systemctl {}` failed", call.join(" "))));
         }
     }
-    Ok(ui.done(&format!(
+    Ok(ui.print_success(&format!(
         "Installed {timer}, which checks every {}.\n\
          `journalctl -u hacluster-drift-{cluster}` shows the results.\n",
-        count(every as usize, "minute")
+        pluralize(every as usize, "minute")
     ))?)
 }
 

@@ -6,134 +6,152 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
-use super::free_hosts::FreeHosts;
-use super::scenario::Scenario;
-use super::unlock::Vault;
+use super::free_hosts::UnlockedHosts;
+use super::scenario::DrillScenario;
+use super::unlock::SecretsAccess;
 use super::world::World;
-use super::{block_on, consent, drill_backups, dsn, page, possible_faults, reach, status};
+use super::{block_on, consent, drill_backups, dsn, html_file, possible_faults, reach, status};
 use crate::cli::{Chosen, DrillArgs, Fault, Globals};
 use crate::component::patroni::drill;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::Listener;
 use crate::group::GroupId;
 use crate::inventory::Host;
-use crate::report::drill::{self as report, Course, Drill, Proof};
+use crate::report::drill::{self as report, DrillCheck, DrillReport, DrillTimeline};
 use crate::report::ui::Ui;
 
 /// The timeout for one command on a host.
-const SHORT: Duration = Duration::from_mins(1);
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(1);
 /// The number of seconds for which the cluster must stay healthy, before and after the fault.
-const CALM: f64 = 5.0;
+const STABLE_SECONDS: f64 = 5.0;
 /// The number of seconds to wait for the members' first successful writes.
 const FIRST: f64 = 60.0;
 /// The number of seconds to wait for recovery. A machine can take minutes to boot.
-const LAST: f64 = 1200.0;
+const RECOVERY_TIMEOUT_SECONDS: f64 = 1200.0;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DrillArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::IfReadable)?;
+    let world = World::load(globals, SecretsAccess::IfReadable)?;
     let faults = match args.fault {
         Chosen::One(fault) => vec![fault],
-        Chosen::All => possible_faults::all(&world),
+        Chosen::All => possible_faults::applicable_faults(&world),
     };
     let mut drills = Vec::new();
     for fault in faults {
-        let drill = block_on(carry_out(ui, &world, fault, args.confirm.as_deref()))??;
+        let drill = block_on(run_drill(ui, &world, fault, args.confirm.as_deref()))??;
         for line in drill.json() {
             ui.json(&line)?;
         }
-        ui.say(&drill.text(ui.paint()))?;
+        ui.print(&drill.text(ui.paint()))?;
         drills.push(drill);
         if let Some(path) = &args.html {
-            page::write(&report::page(&drills, &page::now())?, path)?;
+            html_file::write_html(
+                &report::render_drill_page(&drills, &html_file::current_time_text())?,
+                path,
+            )?;
         }
     }
-    Ok(if drills.iter().all(Drill::passed) { Exit::Clean } else { Exit::Differs })
+    Ok(if drills.iter().all(DrillReport::has_passed) { Exit::Clean } else { Exit::Differs })
 }
 
-async fn carry_out(ui: &Ui, world: &World, fault: Fault, confirm: Option<&str>) -> Result<Drill, Failure> {
-    let (reached, observed) = reach::everyone(ui, world, &status::group_needs(world)).await?;
-    let scenario = Scenario::new(world, &observed, fault)?;
-    ui.say(&scenario.says())?;
-    consent::name(ui, world.name(), confirm)?;
-    let hosts = FreeHosts { links: reached.ok, command: "drill" };
+async fn run_drill(
+    ui: &Ui,
+    world: &World,
+    fault: Fault,
+    confirm: Option<&str>,
+) -> Result<DrillReport, Failure> {
+    let (reached, observed) = reach::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
+    let scenario = DrillScenario::new(world, &observed, fault)?;
+    ui.print(&scenario.describe())?;
+    consent::confirm_cluster_name(ui, world.name(), confirm)?;
+    let hosts = UnlockedHosts { links: reached.ok, command: "drill" };
     // Do not hold the lock during the drill: the service that repairs the etcd quorum waits while a
     // host is locked.
-    hosts.check().await?;
-    hosts.run(&scenario.leader.name, &drill::sql(drill::BEGIN, scenario.port()), SHORT).await?;
+    hosts.check_unlocked().await?;
+    hosts
+        .run(
+            &scenario.leader.name,
+            &drill::sql_command(drill::CREATE_TABLE_SQL, scenario.port()),
+            COMMAND_TIMEOUT,
+        )
+        .await?;
     let mut members = hosts.links.clone();
     members.retain(|name, _| world.hosts.iter().any(|host| &host.name == name && host.has("patroni")));
-    let (listener, witness) = (Listener::default(), drill::witness(&dsn::administrator(world)));
-    let ended = tokio::select! {
+    let (listener, witness) = (Listener::default(), drill::witness_script(&dsn::superuser_url(world)));
+    let outcome = tokio::select! {
         () = listener.listen(&members, &witness) => Err(Failure::new(Reason::Internal, "no PostgreSQL member is reachable to run test writes")),
-        ended = hurt(ui, &hosts, &listener, &scenario) => ended,
+        result = inject_fault(ui, &hosts, &listener, &scenario) => result,
     }?;
-    Ok(Drill {
+    Ok(DrillReport {
         cluster: world.name().to_owned(),
         fault: fault.name(),
-        hit: scenario.names(),
-        at: ended.at,
-        whole: ended.whole,
-        proof: ended.proof,
-        course: Course::of(&listener.said(), listener.now()),
-        rows: rows(ui, world).await?,
-        expected: scenario.expected,
-        synchronous: world.inventory.postgres.synchronous,
+        affected_hosts: scenario.target_names(),
+        fault_time: outcome.at,
+        has_recovered: outcome.whole,
+        check: outcome.proof,
+        timeline: DrillTimeline::from_lines(&listener.lines(), listener.elapsed_seconds()),
+        rows: surviving_rows(ui, world).await?,
+        expected_downtime: scenario.max_downtime,
+        is_synchronous: world.inventory.postgres.synchronous,
     })
 }
 
 /// The result of injecting a fault and waiting for recovery.
-struct Ended {
+struct FaultOutcome {
     /// The time of the fault, in seconds on the listener's clock.
-    at: f64,
+    injected_at: f64,
     /// Whether all members became healthy again.
-    whole: bool,
-    proof: Option<Proof>,
+    has_recovered: bool,
+    proof: Option<DrillCheck>,
 }
 
 /// Injects the fault and waits for the cluster to recover.
-async fn hurt(
+async fn inject_fault(
     ui: &Ui,
-    hosts: &FreeHosts,
+    hosts: &UnlockedHosts,
     listener: &Listener,
-    scenario: &Scenario<'_>,
-) -> Result<Ended, Failure> {
-    if !calm(listener, FIRST).await {
-        return Err(restless(listener));
+    scenario: &DrillScenario<'_>,
+) -> Result<FaultOutcome, Failure> {
+    if !wait_until_stable(listener, FIRST).await {
+        return Err(not_writable_error(listener));
     }
-    let at = listener.now();
-    let hit = async |(index, host): (usize, &&Host)| {
-        sleep(Duration::from_secs(u64::from(scenario.turn) * index as u64)).await;
-        match scenario.script(index) {
-            Some(script) => hosts.run(&host.name, &script, SHORT).await.map(drop),
+    let injected_at = listener.elapsed_seconds();
+    let inject_on_host = async |(index, host): (usize, &&Host)| {
+        sleep(Duration::from_secs(u64::from(scenario.stagger) * index as u64)).await;
+        match scenario.fault_script(index) {
+            Some(script) => hosts.run(&host.name, &script, COMMAND_TIMEOUT).await.map(drop),
             None => Ok(()),
         }
     };
-    try_join_all(scenario.hit.iter().enumerate().map(hit)).await?;
-    let proof = drill_backups::prove(hosts, listener, scenario).await?;
+    try_join_all(scenario.targets.iter().enumerate().map(inject_on_host)).await?;
+    let proof = drill_backups::run_backup_test(hosts, listener, scenario).await?;
     if proof.is_none() {
         ui.note("Fault injected. Waiting for all members to become healthy again.");
     }
-    sleep(Duration::from_secs_f64(scenario.least())).await;
-    Ok(Ended { at, whole: calm(listener, LAST).await, proof })
+    sleep(Duration::from_secs_f64(scenario.min_observation_seconds())).await;
+    Ok(FaultOutcome {
+        injected_at,
+        has_recovered: wait_until_stable(listener, RECOVERY_TIMEOUT_SECONDS).await,
+        proof,
+    })
 }
 
 /// Returns the error for a cluster that is not writable before the fault, with the last write error
 /// as a hint.
-fn restless(listener: &Listener) -> Failure {
-    let said = listener.said();
-    let mut errors = said.iter().rev();
-    let why = errors.find_map(|said| Some(format!("{}: {}", said.host, said.line.strip_prefix("E ")?)));
+fn not_writable_error(listener: &Listener) -> Failure {
+    let lines = listener.lines();
+    let mut errors = lines.iter().rev();
+    let why = errors.find_map(|entry| Some(format!("{}: {}", entry.host, entry.line.strip_prefix("E ")?)));
     let message = "cannot start the drill: the members cannot write through the database address";
     why.into_iter().fold(Failure::new(Reason::Host, message), Failure::hint)
 }
 
 /// Waits up to `within` seconds for the cluster to be stably healthy, and returns whether it is.
-async fn calm(listener: &Listener, within: f64) -> bool {
-    let end = listener.now() + within;
-    while listener.now() < end {
+async fn wait_until_stable(listener: &Listener, within: f64) -> bool {
+    let deadline = listener.elapsed_seconds() + within;
+    while listener.elapsed_seconds() < deadline {
         sleep(Duration::from_secs(1)).await;
-        let now = listener.now();
-        if Course::of(&listener.said(), now).well(now, CALM) {
+        let now = listener.elapsed_seconds();
+        if DrillTimeline::from_lines(&listener.lines(), now).is_healthy(now, STABLE_SECONDS) {
             return true;
         }
     }
@@ -141,15 +159,21 @@ async fn calm(listener: &Listener, within: f64) -> bool {
 }
 
 /// Returns the numbers of the drill's rows that exist on the current primary.
-async fn rows(ui: &Ui, world: &World) -> Result<HashSet<u64>, Failure> {
-    let (reached, observed) = reach::everyone(ui, world, &status::group_needs(world)).await?;
+async fn surviving_rows(ui: &Ui, world: &World) -> Result<HashSet<u64>, Failure> {
+    let (reached, observed) = reach::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     let link = leader.as_ref().and_then(|leader| reached.ok.get(leader));
     let link = link.ok_or_else(|| Failure::new(Reason::Host, "PostgreSQL has no primary after the drill"))?;
-    let output = link.run(&drill::sql(drill::END, world.inventory.postgres.port), SHORT, None).await;
+    let output = link
+        .run(
+            &drill::sql_command(drill::READ_AND_DROP_TABLE_SQL, world.inventory.postgres.port),
+            COMMAND_TIMEOUT,
+            None,
+        )
+        .await;
     let output = output.map_err(|error| Failure::new(Reason::Host, error.to_string()))?;
     if !output.success() {
-        return Err(Failure::new(Reason::Host, output.complaint()));
+        return Err(Failure::new(Reason::Host, output.redacted_stderr()));
     }
     Ok(output.stdout_text().lines().filter_map(|line| line.parse().ok()).collect())
 }

@@ -5,9 +5,9 @@ use clap::{Command, CommandFactory as _};
 use crate::cli::Cli;
 use crate::inventory::nearest;
 
-const OURS: &str = "HACLUSTER_";
+const PREFIX: &str = "HACLUSTER_";
 /// Prefixes of the variables that only the test suite and the benchmarks read.
-const SUITE: [&str; 9] = [
+const TEST_PREFIXES: [&str; 9] = [
     "HACLUSTER_LAB",
     "HACLUSTER_BENCH",
     "HACLUSTER_CASES",
@@ -22,27 +22,29 @@ const SUITE: [&str; 9] = [
 /// Returns a warning for each unknown variable, because a misspelt setting has no effect.
 pub(super) fn warnings(variables: impl Iterator<Item = String>) -> Vec<String> {
     let mut known = Vec::new();
-    collect(&Cli::command(), &mut known);
-    let suite = |name: &str| {
-        SUITE
-            .iter()
-            .any(|ours| name.strip_prefix(ours).is_some_and(|rest| rest.is_empty() || rest.starts_with('_')))
+    collect_declared_variables(&Cli::command(), &mut known);
+    let is_test_variable = |name: &str| {
+        TEST_PREFIXES.iter().any(|prefix| {
+            name.strip_prefix(prefix).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'))
+        })
     };
-    let mut unknown: Vec<String> =
-        variables.filter(|name| name.starts_with(OURS) && !known.contains(name) && !suite(name)).collect();
+    let mut unknown: Vec<String> = variables
+        .filter(|name| name.starts_with(PREFIX) && !known.contains(name) && !is_test_variable(name))
+        .collect();
     unknown.sort();
     let warning = |name: &String| {
-        let similar = nearest(&name[OURS.len()..], known.iter().filter_map(|name| name.strip_prefix(OURS)));
-        let hint = similar.map(|similar| format!("; did you mean {OURS}{similar}?")).unwrap_or_default();
+        let similar =
+            nearest(&name[PREFIX.len()..], known.iter().filter_map(|name| name.strip_prefix(PREFIX)));
+        let hint = similar.map(|similar| format!("; did you mean {PREFIX}{similar}?")).unwrap_or_default();
         format!("warning: ignoring unknown environment variable {name}{hint}")
     };
     unknown.iter().map(warning).collect()
 }
 
-fn collect(command: &Command, known: &mut Vec<String>) {
+fn collect_declared_variables(command: &Command, known: &mut Vec<String>) {
     let names = command.get_arguments().filter_map(|argument| argument.get_env()?.to_str());
     known.extend(names.map(str::to_owned));
-    command.get_subcommands().for_each(|command| collect(command, known));
+    command.get_subcommands().for_each(|command| collect_declared_variables(command, known));
     known.sort();
     known.dedup();
 }

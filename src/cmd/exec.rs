@@ -5,58 +5,63 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::unlock::Vault;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, reach};
 use crate::cli::{ExecArgs, Globals};
 use crate::error::{Exit, Failure};
-use crate::plan::{Selection, Wish};
+use crate::plan::{Selection, Selector};
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::shell::words;
 use crate::transport::Output;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
-    let selection = Selection::new(Wish { on: args.on.clone(), ..Wish::default() }, &world.hosts)?;
+    let world = World::load(globals, SecretsAccess::Skip)?;
+    let selection = Selection::new(Selector { on: args.on.clone(), ..Selector::default() }, &world.hosts)?;
     let names = world.hosts.iter().map(|host| host.name.as_str());
-    let names: Vec<&str> = names.filter(|name| selection.includes(name)).collect();
+    let names: Vec<&str> = names.filter(|name| selection.includes_host(name)).collect();
     let script = match &args.command[..] {
         [text] => text.clone(),
         several => words(several.iter().map(String::as_str)),
     };
-    let limit = Duration::from_secs(args.limit.into());
-    let reporter = Reporter::reading(ui);
-    let done = block_on(async {
-        let reached = reach::connections(&world, &names, &reporter).await?;
+    let timeout = Duration::from_secs(args.limit.into());
+    let reporter = Reporter::for_read_only(ui);
+    let results = block_on(async {
+        let reached = reach::connect_hosts(&world, &names, &reporter).await?;
         reporter.finish();
         let run = async |name: &&str| match (reached.ok.get(*name), reached.failed.get(*name)) {
-            (Some(link), _) => link.run(&script, limit, None).await.map_err(|error| error.to_string()),
-            (None, away) => Err(away.map(|away| away.why.clone()).unwrap_or_default()),
+            (Some(link), _) => link.run(&script, timeout, None).await.map_err(|error| error.to_string()),
+            (None, failed) => Err(failed.map(|away| away.why.clone()).unwrap_or_default()),
         };
         Ok::<_, Failure>(join_all(names.iter().map(run)).await)
     });
     let mut exit = Exit::Clean;
-    for (name, output) in names.iter().zip(done??) {
-        exit = exit.max(tell(ui, name, &output, names.len() == 1)?);
+    for (name, output) in names.iter().zip(results??) {
+        exit = exit.max(print_result(ui, name, &output, names.len() == 1)?);
     }
     Ok(exit)
 }
 
 /// Prints one host's result and returns its exit status. With several hosts, each line is prefixed
 /// with the host name.
-fn tell(ui: &Ui, host: &str, output: &Result<Output, String>, alone: bool) -> Result<Exit, Failure> {
-    let before = if alone { String::new() } else { format!("{host}: ") };
-    let lines = |text: &str| text.lines().map(|line| format!("{before}{line}\n")).collect::<String>();
+fn print_result(
+    ui: &Ui,
+    host: &str,
+    output: &Result<Output, String>,
+    is_only_host: bool,
+) -> Result<Exit, Failure> {
+    let prefix = if is_only_host { String::new() } else { format!("{host}: ") };
+    let lines = |text: &str| text.lines().map(|line| format!("{prefix}{line}\n")).collect::<String>();
     match output {
         Ok(output) => {
             let (stdout, stderr) = (output.stdout_text(), output.stderr_text());
             ui.json(&json!({
                 "type": "output", "host": host, "status": output.status, "stdout": stdout, "stderr": stderr,
             }))?;
-            ui.say(&lines(&stdout))?;
+            ui.print(&lines(&stdout))?;
             if !ui.is_json() && !stderr.is_empty() {
-                ui.complain(&lines(&stderr));
+                ui.print_error(&lines(&stderr));
             }
             if output.success() {
                 return Ok(Exit::Clean);
@@ -67,7 +72,7 @@ fn tell(ui: &Ui, host: &str, output: &Result<Output, String>, alone: bool) -> Re
         Err(why) => {
             ui.json(&json!({ "type": "unreachable", "host": host, "why": why }))?;
             if !ui.is_json() {
-                ui.complain(why);
+                ui.print_error(why);
             }
             Ok(Exit::Unreachable)
         }

@@ -6,72 +6,72 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::world::World;
 use super::{data_folders, package_trial, ports_taken};
-use crate::exec::{Gathered, probe_all};
+use crate::exec::{HostResults, probe_all};
 use crate::facts::Needs;
 use crate::inventory::Host;
-use crate::plan::{Assessment, Observed};
+use crate::plan::{Assessment, ObservedState};
 use crate::resource::{Change, Kind};
 use crate::transport::Prober;
 
 /// The services and packages that the plan starts or installs on one host.
 #[derive(Debug, Default)]
-struct Begins<'a> {
+struct HostAdditions<'a> {
     /// The playbooks whose units will be started.
-    starts: BTreeSet<&'a str>,
+    started_playbooks: BTreeSet<&'a str>,
     /// The packages that will be installed or upgraded.
     packages: Vec<&'a str>,
 }
 
 /// Runs the probes and returns a message for each problem that blocks the apply.
-pub(super) async fn look<'a>(
+pub(super) async fn find_blockers<'a>(
     world: &'a World,
-    observed: &Observed,
+    observed: &ObservedState,
     chosen: impl Iterator<Item = &'a Assessment>,
-    reached: &Gathered<Prober>,
+    reached: &HostResults<Prober>,
 ) -> Vec<String> {
-    let begins = begins(world, chosen);
-    let folders = |host: &str| data_folders::new(world, observed, host);
-    let ask = |host: &Host| {
-        let (begins, mut needs) = (begins.get(&*host.name)?, Needs::default());
-        if !begins.packages.is_empty() {
-            needs.asks.insert(package_trial::question(&begins.packages));
+    let additions = additions_by_host(world, chosen);
+    let data_dirs = |host: &str| data_folders::new_data_dirs(world, observed, host);
+    let host_needs = |host: &Host| {
+        let (additions, mut needs) = (additions.get(&*host.name)?, Needs::default());
+        if !additions.packages.is_empty() {
+            needs.queries.insert(package_trial::dry_run_query(&additions.packages));
         }
-        if !ports_taken::needed(world, host, &begins.starts).is_empty() {
-            needs.asks.insert(ports_taken::ASK.to_owned());
+        if !ports_taken::required_ports(world, host, &additions.started_playbooks).is_empty() {
+            needs.queries.insert(ports_taken::LISTENERS_QUERY.to_owned());
         }
-        if !begins.starts.is_empty() {
-            needs.asks.extend(data_folders::question(&folders(&host.name)));
+        if !additions.started_playbooks.is_empty() {
+            needs.queries.extend(data_folders::probe_script(&data_dirs(&host.name)));
         }
-        (!needs.asks.is_empty()).then(|| (host.name.clone(), needs))
+        (!needs.queries.is_empty()).then(|| (host.name.clone(), needs))
     };
-    let probed = probe_all(&reached.ok, &world.hosts.iter().filter_map(ask).collect(), &()).await.ok;
-    let mut against = Vec::new();
+    let probed = probe_all(&reached.ok, &world.hosts.iter().filter_map(host_needs).collect(), &()).await.ok;
+    let mut blockers = Vec::new();
     for host in &world.hosts {
         let name = host.name.as_str();
-        let (Some(begins), Some(facts)) = (begins.get(name), probed.get(name)) else { continue };
-        against.extend(package_trial::against(name, &begins.packages, facts));
-        against.extend(data_folders::against(name, &folders(name), facts));
-        against.extend(ports_taken::taken(world, host, &begins.starts, facts));
+        let (Some(additions), Some(facts)) = (additions.get(name), probed.get(name)) else { continue };
+        blockers.extend(package_trial::install_blockers(name, &additions.packages, facts));
+        blockers.extend(data_folders::find_problems(name, &data_dirs(name), facts));
+        blockers.extend(ports_taken::port_conflicts(world, host, &additions.started_playbooks, facts));
     }
-    against
+    blockers
 }
 
-fn begins<'a>(
+fn additions_by_host<'a>(
     world: &'a World,
     chosen: impl Iterator<Item = &'a Assessment>,
-) -> BTreeMap<&'a str, Begins<'a>> {
-    let mut begins: BTreeMap<&str, Begins<'_>> = BTreeMap::new();
-    for one in chosen {
-        match &one.kind {
-            Kind::Unit(_) if one.change.to("state") == Some("active") => {
-                let here = begins.entry(&one.host).or_default();
-                here.starts.insert(&world.resources[one.index].playbook);
+) -> BTreeMap<&'a str, HostAdditions<'a>> {
+    let mut additions: BTreeMap<&str, HostAdditions<'_>> = BTreeMap::new();
+    for assessment in chosen {
+        match &assessment.kind {
+            Kind::Unit(_) if assessment.change.new_value("state") == Some("active") => {
+                let on_host = additions.entry(&assessment.host).or_default();
+                on_host.started_playbooks.insert(&world.resources[assessment.index].playbook);
             }
-            Kind::Package(package) if matches!(one.change, Change::Create(_) | Change::Update(_)) => {
-                begins.entry(&one.host).or_default().packages.push(&package.name);
+            Kind::Package(package) if matches!(assessment.change, Change::Create(_) | Change::Update(_)) => {
+                additions.entry(&assessment.host).or_default().packages.push(&package.name);
             }
             _ => {}
         }
     }
-    begins
+    additions
 }

@@ -5,9 +5,9 @@ use serde_json::json;
 use crate::cli::Globals;
 use crate::error::{Exit, Failure, Reason};
 use crate::inventory::{Catalog, examine, laid_out};
-use crate::plain_file::{self, LIMIT};
+use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::problem::Problems;
-use crate::replace::replace;
+use crate::replace::replace_file;
 use crate::report::ui::Ui;
 
 /// Codes of a file that is no TOML; other mistakes do not keep it from being laid out.
@@ -19,7 +19,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, check: bool) -> Result<Exit, Failu
     problems.retain(|problem| problem.code.starts_with(UNREAD));
     Problems::check(problems)?;
     let failed = |what: &str| Failure::new(Reason::Internal, format!("{} {what}", file.display()));
-    let old = plain_file::text(file, LIMIT).map_err(|error| failed(&format!("cannot be read: {error}")))?;
+    let old = plain_file::read_text(file, MAX_FILE_BYTES)
+        .map_err(|error| failed(&format!("cannot be read: {error}")))?;
     let new = laid_out(&old);
     let values = |text: &str| toml::from_str::<toml::Table>(text.trim_start_matches('\u{feff}')).ok();
     if values(&old) != values(&new) {
@@ -28,14 +29,14 @@ pub(super) fn run(ui: &Ui, globals: &Globals, check: bool) -> Result<Exit, Failu
     let changes = old != new;
     ui.json(&json!({ "type": "layout", "file": file, "changes": changes }))?;
     if !changes {
-        ui.done(&format!("{} is laid out well.\n", file.display()))?;
+        ui.print_success(&format!("{} is laid out well.\n", file.display()))?;
         return Ok(Exit::Clean);
     }
     if check {
-        ui.say(&format!("{} is laid out otherwise: `hacluster fmt` mends that.", file.display()))?;
+        ui.print(&format!("{} is laid out otherwise: `hacluster fmt` mends that.", file.display()))?;
         return Ok(Exit::Differs);
     }
-    replace(file, &new).map_err(|error| failed(&format!("cannot be written: {error}")))?;
-    ui.done(&format!("{} is laid out anew.\n", file.display()))?;
+    replace_file(file, &new).map_err(|error| failed(&format!("cannot be written: {error}")))?;
+    ui.print_success(&format!("{} is laid out anew.\n", file.display()))?;
     Ok(Exit::Clean)
 }

@@ -10,26 +10,30 @@ use crate::exec::LockedHosts;
 use crate::transport::Connection;
 
 /// Connections to hosts that stay unlocked between scripts.
-pub(super) struct FreeHosts {
+pub(super) struct UnlockedHosts {
     /// The connections to the hosts that were reachable when the command started.
     pub(super) links: BTreeMap<String, Arc<Connection>>,
     /// The command name that other runs see while a host is locked.
     pub(super) command: &'static str,
 }
 
-impl FreeHosts {
+impl UnlockedHosts {
     /// Fails if another run holds the lock on any host.
-    pub(super) async fn check(&self) -> Result<(), Failure> {
+    pub(super) async fn check_unlocked(&self) -> Result<(), Failure> {
         LockedHosts::lock(&self.links, self.command).await.map(drop).map_err(apply::failure)
     }
 
     /// Locks `host`, runs `script` on it and returns the script's stdout.
-    pub(super) async fn run(&self, host: &str, script: &str, patience: Duration) -> Result<String, Failure> {
-        let one = self.links.iter().filter(|(name, _)| *name == host);
-        let one = one.map(|(name, link)| (name.clone(), Arc::clone(link))).collect();
-        let hosts = LockedHosts::lock(&one, self.command).await.map_err(apply::failure)?;
+    pub(super) async fn run(&self, host: &str, script: &str, timeout: Duration) -> Result<String, Failure> {
+        let matching = self.links.iter().filter(|(name, _)| *name == host);
+        let host_link = matching.map(|(name, link)| (name.clone(), Arc::clone(link))).collect();
+        let hosts = LockedHosts::lock(&host_link, self.command).await.map_err(apply::failure)?;
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
-        let output = hosts.run(host, script, patience).await.map_err(failed)?;
-        if output.success() { Ok(output.stdout_text().into_owned()) } else { Err(failed(output.complaint())) }
+        let output = hosts.run(host, script, timeout).await.map_err(failed)?;
+        if output.success() {
+            Ok(output.stdout_text().into_owned())
+        } else {
+            Err(failed(output.redacted_stderr()))
+        }
     }
 }

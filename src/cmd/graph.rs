@@ -9,67 +9,69 @@ use petgraph::graph::{DiGraph, EdgeReference, NodeIndex};
 use petgraph::visit::EdgeRef as _;
 use serde_json::{Value, json};
 
-use super::unlock::Vault;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use crate::cli::{Globals, GraphArgs, GraphFormat};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
-use crate::graph::{Component, Edge, Graph, Node};
-use crate::report::picture::Picture;
+use crate::graph::{ComponentSummary, Edge, Graph, GraphNode};
+use crate::report::diagram::ComponentDiagram;
 use crate::report::ui::Ui;
 use crate::shared::Shared;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &GraphArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
+    let world = World::load(globals, SecretsAccess::Skip)?;
     let selection = world.select(&args.select)?;
     world.check_selection(&selection, [])?;
-    let asked = |resource: &Resource| resource.hosts.iter().any(|host| selection.covers(resource, host));
-    let part = (!selection.is_whole()).then(|| world.graph.below(|index| asked(&world.resources[index])));
-    let graph = part.as_ref().unwrap_or(&world.graph);
+    let is_selected =
+        |resource: &Resource| resource.hosts.iter().any(|host| selection.covers(resource, host));
+    let subgraph = (!selection.is_everything())
+        .then(|| world.graph.dependency_subgraph(|index| is_selected(&world.resources[index])));
+    let graph = subgraph.as_ref().unwrap_or(&world.graph);
     let steps: BTreeSet<usize> = graph.resources().collect();
     let components = world.components(|index| steps.contains(&index));
-    ui.json(&json(graph, &world.resources, &components))?;
-    let picture = Picture::new(&components);
+    ui.json(&graph_to_json(graph, &world.resources, &components))?;
+    let picture = ComponentDiagram::new(&components);
     let text = match (args.format, args.steps) {
-        (GraphFormat::Dot, true) => dot(graph, &world.resources),
-        (GraphFormat::Mermaid, true) => mermaid(graph, &world.resources),
-        (GraphFormat::Svg, true) => return Err(too_many()),
+        (GraphFormat::Dot, true) => steps_to_dot(graph, &world.resources),
+        (GraphFormat::Mermaid, true) => steps_to_mermaid(graph, &world.resources),
+        (GraphFormat::Svg, true) => return Err(too_many_steps_error()),
         (GraphFormat::Dot, false) => picture.dot(),
         (GraphFormat::Mermaid, false) => picture.mermaid(),
         (GraphFormat::Svg, false) => picture.svg()?,
     };
-    ui.say(&text)?;
+    ui.print(&text)?;
     Ok(Exit::Clean)
 }
 
-fn too_many() -> Failure {
+fn too_many_steps_error() -> Failure {
     Failure::new(Reason::Usage, "cannot render the step graph as SVG: too many steps")
         .hint("omit --steps, or run `hacluster graph --steps | dot -Tsvg`")
 }
 
 /// Renders the step graph in DOT format. A solid edge requires success; a dashed edge only requires
 /// that the earlier step has finished.
-fn dot(graph: &Graph, resources: &[Resource]) -> String {
+fn steps_to_dot(graph: &Graph, resources: &[Resource]) -> String {
     let edge = |edge: &Edge| {
-        let style = if edge.soft { ", style=dashed" } else { "" };
+        let style = if edge.is_soft { ", style=dashed" } else { "" };
         format!("label={:?}{style}", edge.why)
     };
     let config = [Config::NodeNoLabel, Config::EdgeNoLabel, Config::RankDir(petgraph::dot::RankDir::LR)];
-    let node = |index: NodeIndex, node: &Node| {
-        let shape = if matches!(node, Node::Resource(_)) { "box" } else { "ellipse" };
+    let node = |index: NodeIndex, node: &GraphNode| {
+        let shape = if matches!(node, GraphNode::Resource(_)) { "box" } else { "ellipse" };
         format!("label={:?}, shape={shape}", graph.label(index, resources))
     };
     let edges = |_: &DiGraph<_, _>, reference: EdgeReference<'_, Shared<Edge>>| edge(reference.weight());
-    let nodes = |_: &DiGraph<_, _>, (index, of): (NodeIndex, &Node)| node(index, of);
+    let nodes = |_: &DiGraph<_, _>, (index, of): (NodeIndex, &GraphNode)| node(index, of);
     let dot = Dot::with_attr_getters(&graph.dag, &config, &edges, &nodes);
     format!("{dot:?}")
 }
 
 /// Renders the graph as JSON. Nodes are identified by index and listed in a valid execution order.
-fn json(graph: &Graph, resources: &[Resource], components: &[Component]) -> Value {
+fn graph_to_json(graph: &Graph, resources: &[Resource], components: &[ComponentSummary]) -> Value {
     let node = |node: &NodeIndex| json!({ "id": node.index(), "label": graph.label(*node, resources) });
     let edge = |edge: EdgeReference<'_, Shared<Edge>>| {
-        let Edge { why, soft, .. } = **edge.weight();
+        let Edge { why, is_soft: soft, .. } = **edge.weight();
         json!({ "from": edge.source().index(), "to": edge.target().index(), "why": why, "soft": soft })
     };
     let edges: Vec<Value> = graph.dag.edge_references().map(edge).collect();
@@ -77,19 +79,19 @@ fn json(graph: &Graph, resources: &[Resource], components: &[Component]) -> Valu
     json!({ "type": "graph", "components": components, "nodes": nodes, "edges": edges })
 }
 
-fn mermaid(graph: &Graph, resources: &[Resource]) -> String {
+fn steps_to_mermaid(graph: &Graph, resources: &[Resource]) -> String {
     let mut text = String::from("flowchart LR\n");
     for node in &graph.order {
         let label = graph.label(*node, resources).replace('"', "#quot;");
         let _ = match graph.dag[*node] {
-            Node::Resource(_) => writeln!(text, "  n{}[\"{label}\"]", node.index()),
+            GraphNode::Resource(_) => writeln!(text, "  n{}[\"{label}\"]", node.index()),
             _ => writeln!(text, "  n{}([\"{label}\"])", node.index()),
         };
     }
     for edge in graph.dag.edge_references() {
         let (from, to, why) = (edge.source().index(), edge.target().index(), edge.weight().why);
         let why = why.replace('`', "'");
-        let arrow = if edge.weight().soft { "-.->" } else { "-->" };
+        let arrow = if edge.weight().is_soft { "-.->" } else { "-->" };
         let _ = writeln!(text, "  n{from} {arrow}|\"{why}\"| n{to}");
     }
     text

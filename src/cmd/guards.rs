@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::world::World;
 use super::{reach, services};
 use crate::error::Failure;
-use crate::exec::{Gathered, Sink, now, probe_all};
+use crate::exec::{EventSink, HostResults, now, probe_all};
 use crate::expand::needs;
 use crate::facts::Needs;
-use crate::plan::Observed;
+use crate::plan::ObservedState;
 use crate::resource::Kind;
 use crate::transport::Prober;
 
@@ -17,20 +17,20 @@ use crate::transport::Prober;
 /// a probe from writing, or where they are trusted.
 pub(super) async fn observe(
     world: &World,
-    reached: &Gathered<Prober>,
+    reached: &HostResults<Prober>,
     trusted: bool,
-    sink: &dyn Sink,
-) -> Result<Observed, Failure> {
+    sink: &dyn EventSink,
+) -> Result<ObservedState, Failure> {
     let mut first = needs(&world.resources);
     let strangers = strangers(world);
     for (host, needs) in &mut first {
         needs.checks.clear();
-        needs.asks.retain(|ask| trusted || !strangers.contains(&ask.as_str()));
+        needs.queries.retain(|ask| trusted || !strangers.contains(&ask.as_str()));
         services::ask(world, host, needs, &|playbook| trusted || world.is_built_in(playbook));
     }
     let mut observed = reach::observe(world, reached, &first, sink).await?;
     let mut guards = guards(world, trusted);
-    guards.retain(|host, _| observed.facts.get(host).is_some_and(|facts| trusted || facts.protected));
+    guards.retain(|host, _| observed.facts.get(host).is_some_and(|facts| trusted || facts.is_protected));
     let more = probe_all(&reached.ok, &guards, sink).await;
     observed.unreachable.extend(more.failed);
     observed.update(more.ok, now());

@@ -2,52 +2,57 @@
 //! host.
 
 use super::beside;
-use super::state::{recorded_runs, state_of};
+use super::state::{inventory_state_dir, recorded_runs};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure};
-use crate::exec::{Operation, OperationOutcome, Past, operations};
-use crate::report::plan::tagged;
-use crate::report::table::aligned;
+use crate::exec::{Operation, OperationOutcome, PastRun, operations};
+use crate::report::plan::tagged_json;
+use crate::report::table::format_table;
 use crate::report::ui::Ui;
 
 /// The number of failed steps that are listed by name. The rest are only counted.
-const NAMED: usize = 2;
+const MAX_LISTED_FAILURES: usize = 2;
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let inventory = beside::inventory(globals)?;
-    let (state, name) = (state_of(&globals.file), &inventory.cluster.name);
+    let (state, name) = (inventory_state_dir(&globals.file), &inventory.cluster.name);
     let (past, operations) = (recorded_runs(&globals.file, name)?, operations(&state, name));
-    for one in &past {
-        ui.json(&tagged("run", one))?;
+    for run in &past {
+        ui.json(&tagged_json("run", run))?;
     }
-    for one in &operations {
-        ui.json(&tagged("operation", one))?;
+    for operation in &operations {
+        ui.json(&tagged_json("operation", operation))?;
     }
     if past.is_empty() && operations.is_empty() {
-        ui.done(&format!("No runs of {} are recorded on this machine.\n", &*inventory.cluster.name))?;
+        ui.print_success(&format!(
+            "No runs of {} are recorded on this machine.\n",
+            &*inventory.cluster.name
+        ))?;
         return Ok(Exit::Clean);
     }
     let mut rows: Vec<Vec<String>> =
-        past.iter().map(row).chain(operations.iter().map(operation_row)).collect();
+        past.iter().map(apply_row).chain(operations.iter().map(operation_row)).collect();
     rows.sort();
-    ui.say(&aligned(&["RUN", "DURATION", "CHANGED", "FAILED", "COMMAND"], &rows))?;
+    ui.print(&format_table(&["RUN", "DURATION", "CHANGED", "FAILED", "COMMAND"], &rows))?;
     Ok(Exit::Clean)
 }
 
-fn row(past: &Past) -> Vec<String> {
-    let took = past.seconds.map_or_else(|| "unfinished".to_owned(), |seconds| format!("{seconds} s"));
-    let more = past.failed.len().saturating_sub(NAMED);
+fn apply_row(past: &PastRun) -> Vec<String> {
+    let duration = past.seconds.map_or_else(|| "unfinished".to_owned(), |seconds| format!("{seconds} s"));
+    let more = past.failed.len().saturating_sub(MAX_LISTED_FAILURES);
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    let failed = past.failed.iter().take(NAMED).map(String::as_str).collect::<Vec<_>>().join(", ");
-    vec![past.run.clone(), took, past.changed.to_string(), failed + &more, "apply".to_owned()]
+    let failed =
+        past.failed.iter().take(MAX_LISTED_FAILURES).map(String::as_str).collect::<Vec<_>>().join(", ");
+    vec![past.run.clone(), duration, past.changed.to_string(), failed + &more, "apply".to_owned()]
 }
 
 fn operation_row(operation: &Operation) -> Vec<String> {
-    let took = operation.seconds.map_or_else(|| "unfinished".to_owned(), |seconds| format!("{seconds} s"));
+    let duration =
+        operation.seconds.map_or_else(|| "unfinished".to_owned(), |seconds| format!("{seconds} s"));
     let failed = match operation.outcome {
         Some(OperationOutcome::Failed) => "yes",
         Some(OperationOutcome::Interrupted) => "interrupted",
         Some(OperationOutcome::Succeeded) | None => "",
     };
-    vec![operation.run.clone(), took, "-".to_owned(), failed.to_owned(), operation.command.clone()]
+    vec![operation.run.clone(), duration, "-".to_owned(), failed.to_owned(), operation.command.clone()]
 }

@@ -6,19 +6,21 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::unlock::Vault;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, place, reach};
 use crate::cli::{Globals, HostsCommand, TrustArgs};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::away;
+use crate::exec::classify_unreachable;
 use crate::plan::{Unreachable, UnreachableKind};
 use crate::report::ui::Ui;
-use crate::transport::{Dialer, Offered, Target, TransportError, offered, pin, recognise};
+use crate::transport::{
+    Dialer, OfferedKey, SshTarget, TransportError, pin_host_key, scan_host_keys, verify_host_key,
+};
 
 /// The result of comparing a host's key with the known-hosts files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Standing {
+enum HostKeyStatus {
     Known,
     New,
     Changed { file: PathBuf, line: usize, pinned: String },
@@ -26,43 +28,44 @@ enum Standing {
 
 /// The action to take for a host. The number is an index into its offered keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Choice {
-    Already,
-    Take(usize),
-    Ask(usize),
+enum TrustDecision {
+    AlreadyTrusted,
+    Trust(usize),
+    Prompt(usize),
 }
 
 /// The keys that a host offers, and how they compare with the known-hosts files.
-struct Sight {
-    target: Target,
-    offers: Vec<Offered>,
-    standing: Standing,
+struct HostKeyScan {
+    target: SshTarget,
+    offers: Vec<OfferedKey>,
+    status: HostKeyStatus,
 }
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &HostsCommand) -> Result<Exit, Failure> {
     let HostsCommand::Trust(args) = command;
-    trust(ui, &World::load(globals, Vault::Shut)?, args)
+    trust(ui, &World::load(globals, SecretsAccess::Skip)?, args)
 }
 
 /// Scans and trusts the keys of the hosts in `args`. Returns `Exit::Unreachable` if a host could
 /// not be scanned.
 pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Failure> {
-    let (targets, strangers) = block_on(reach::ways(world, &args.nodes))??;
-    world.check_hosts(&strangers)?;
+    let (targets, unknown_names) = block_on(reach::resolve_targets(world, &args.nodes))??;
+    world.check_hosts(&unknown_names)?;
     let mut exit = Exit::Clean;
     // Hosts are handled one at a time. An unreachable host does not stop the others.
     for target in targets {
         let host = target.name.clone();
-        let lines = |failure| place::of_host(world, failure, &host, UnreachableKind::Untrusted);
-        match block_on(look(target, args))? {
-            Ok(sight) => settle(ui, &sight, args).map_err(lines)?,
+        let with_location =
+            |failure| place::add_connection_hints(world, failure, &host, UnreachableKind::Untrusted);
+        match block_on(scan_host_keys(target, args))? {
+            Ok(scan) => trust_scanned_host(ui, &scan, args).map_err(with_location)?,
             Err(error @ TransportError::HostKeyRevoked { .. }) => {
-                return Err(lines(Failure::new(Reason::Unsafe, error.to_string())));
+                return Err(with_location(Failure::new(Reason::Unsafe, error.to_string())));
             }
             Err(error) => {
-                let mut hosts = BTreeMap::from([(host, away(&error))]);
-                place::away(world, &mut hosts);
-                tell(ui, &hosts)?;
+                let mut hosts = BTreeMap::from([(host, classify_unreachable(&error))]);
+                place::annotate_unreachable(world, &mut hosts);
+                print_unreachable(ui, &hosts)?;
                 exit = Exit::Unreachable;
             }
         }
@@ -70,54 +73,60 @@ pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Fa
     Ok(exit)
 }
 
-fn tell(ui: &Ui, hosts: &BTreeMap<String, Unreachable>) -> Result<(), Failure> {
+fn print_unreachable(ui: &Ui, hosts: &BTreeMap<String, Unreachable>) -> Result<(), Failure> {
     for (host, Unreachable { kind, why }) in hosts {
         ui.json(&json!({ "type": "unreachable", "host": host, "kind": kind, "why": why }))?;
         if !ui.is_json() {
-            ui.complain(why);
+            ui.print_error(why);
         }
     }
     Ok(())
 }
 
-async fn look(target: Target, args: &TrustArgs) -> Result<Sight, TransportError> {
+async fn scan_host_keys(target: SshTarget, args: &TrustArgs) -> Result<HostKeyScan, TransportError> {
     let dialer = Dialer::default();
-    let named = |offer: &Offered| args.fingerprint.contains(&offer.fingerprint);
-    let enough = |offer: &Offered| named(offer) || (args.accept_new && args.fingerprint.is_empty());
-    let offers = offered(&target, &dialer, enough).await?;
-    let standing = match recognise(&target, &dialer).await {
-        Ok(()) => Standing::Known,
-        Err(TransportError::HostKeyUnknown(_)) => Standing::New,
+    let is_requested = |offer: &OfferedKey| args.fingerprint.contains(&offer.fingerprint);
+    let is_sufficient =
+        |offer: &OfferedKey| is_requested(offer) || (args.accept_new && args.fingerprint.is_empty());
+    let offers = scan_host_keys(&target, &dialer, is_sufficient).await?;
+    let status = match verify_host_key(&target, &dialer).await {
+        Ok(()) => HostKeyStatus::Known,
+        Err(TransportError::HostKeyUnknown(_)) => HostKeyStatus::New,
         Err(TransportError::HostKeyChanged(change)) => {
-            Standing::Changed { file: change.place.file, line: change.place.line, pinned: change.pinned }
+            HostKeyStatus::Changed { file: change.place.file, line: change.place.line, pinned: change.pinned }
         }
         Err(error) => return Err(error),
     };
-    Ok(Sight { target, offers, standing })
+    Ok(HostKeyScan { target, offers, status })
 }
 
 /// Decides whether to trust a key, prompts if necessary, and pins the key.
-fn settle(ui: &Ui, sight: &Sight, args: &TrustArgs) -> Result<(), Failure> {
-    let prints: Vec<&str> = sight.offers.iter().map(|offer| offer.fingerprint.as_str()).collect();
-    let choice = decide(&sight.target.name, &sight.standing, &prints, args)?;
-    ui.say(&sight.text(choice))?;
-    let taken = match choice {
-        Choice::Already => None,
-        Choice::Take(number) => Some(number),
-        Choice::Ask(number) => {
-            ask(ui, sight, number)?;
-            Some(number)
+fn trust_scanned_host(ui: &Ui, scan: &HostKeyScan, args: &TrustArgs) -> Result<(), Failure> {
+    let fingerprints: Vec<&str> = scan.offers.iter().map(|offer| offer.fingerprint.as_str()).collect();
+    let decision = decide_trust(&scan.target.name, &scan.status, &fingerprints, args)?;
+    ui.print(&scan.text(decision))?;
+    let trusted_index = match decision {
+        TrustDecision::AlreadyTrusted => None,
+        TrustDecision::Trust(index) => Some(index),
+        TrustDecision::Prompt(index) => {
+            prompt_for_trust(ui, scan, index)?;
+            Some(index)
         }
     };
-    if let Some(number) = taken {
-        let file = sight.file();
+    if let Some(index) = trusted_index {
+        let file = scan.known_hosts_file();
         let failed =
             |error| Failure::new(Reason::Internal, format!("cannot write {}: {error}", file.display()));
-        pin(&sight.target, file, &sight.offers[number]).map_err(failed)?;
-        let said = format!("{}: trusted host key {} (saved in {}).", sight.target.name, prints[number], file.display());
-        ui.say(&format!("{said}\n"))?;
+        pin_host_key(&scan.target, file, &scan.offers[index]).map_err(failed)?;
+        let message = format!(
+            "{}: trusted host key {} (saved in {}).",
+            scan.target.name,
+            fingerprints[index],
+            file.display()
+        );
+        ui.print(&format!("{message}\n"))?;
     }
-    ui.json(&sight.json(taken))?;
+    ui.json(&scan.json(trusted_index))?;
     Ok(())
 }
 
@@ -125,26 +134,33 @@ fn settle(ui: &Ui, sight: &Sight, args: &TrustArgs) -> Result<(), Failure> {
 ///
 /// A fingerprint given on the command line overrides a pinned key. Without one, a changed key
 /// always requires a prompt.
-fn decide(node: &str, standing: &Standing, prints: &[&str], args: &TrustArgs) -> Result<Choice, Failure> {
-    let named = prints.iter().position(|print| args.fingerprint.iter().any(|given| given == print));
-    match (standing, named) {
+fn decide_trust(
+    node: &str,
+    status: &HostKeyStatus,
+    fingerprints: &[&str],
+    args: &TrustArgs,
+) -> Result<TrustDecision, Failure> {
+    let requested =
+        fingerprints.iter().position(|offered| args.fingerprint.iter().any(|given| given == offered));
+    match (status, requested) {
         (_, None) if !args.fingerprint.is_empty() => {
             let message =
-                format!("no host key of {node} matches --fingerprint; it offers {}", prints.join(", "));
-            Err(Failure::new(Reason::Unsafe, message)
-                .hint("possible man-in-the-middle attack: verify the key on the node's console; no key was trusted"))
+                format!("no host key of {node} matches --fingerprint; it offers {}", fingerprints.join(", "));
+            Err(Failure::new(Reason::Unsafe, message).hint(
+                "possible man-in-the-middle attack: verify the key on the node's console; no key was trusted",
+            ))
         }
-        (Standing::Known, _) => Ok(Choice::Already),
-        (_, Some(number)) => Ok(Choice::Take(number)),
-        (Standing::New, None) if args.accept_new => Ok(Choice::Take(0)),
-        _ => Ok(Choice::Ask(0)),
+        (HostKeyStatus::Known, _) => Ok(TrustDecision::AlreadyTrusted),
+        (_, Some(index)) => Ok(TrustDecision::Trust(index)),
+        (HostKeyStatus::New, None) if args.accept_new => Ok(TrustDecision::Trust(0)),
+        _ => Ok(TrustDecision::Prompt(0)),
     }
 }
 
-fn ask(ui: &Ui, sight: &Sight, number: usize) -> Result<(), Failure> {
-    let node = &sight.target.name;
-    let question = format!("Trust the {} key?\n  Only 'yes' will be accepted: ", sight.offers[number].kind);
-    match ui.ask(&question)?.as_deref() {
+fn prompt_for_trust(ui: &Ui, scan: &HostKeyScan, index: usize) -> Result<(), Failure> {
+    let node = &scan.target.name;
+    let question = format!("Trust the {} key?\n  Only 'yes' will be accepted: ", scan.offers[index].kind);
+    match ui.prompt(&question)?.as_deref() {
         Some("yes") => Ok(()),
         Some(_) => Err(Failure::new(Reason::Declined, format!("{node}: no key was trusted"))),
         None => {
@@ -152,42 +168,43 @@ fn ask(ui: &Ui, sight: &Sight, number: usize) -> Result<(), Failure> {
                 Reason::Declined,
                 format!("{node}: cannot prompt in a non-interactive session: no key was trusted"),
             );
-            let print = &sight.offers[number].fingerprint;
-            let hint =
-                format!("verify the key on the node's console, then run this again with --fingerprint {print}");
-            let changed = sight.standing != Standing::New;
-            let never = "--accept-new does not accept a changed host key";
-            Err(if changed { failure.hint(hint).hint(never) } else { failure.hint(hint) })
+            let offered = &scan.offers[index].fingerprint;
+            let hint = format!(
+                "verify the key on the node's console, then run this again with --fingerprint {offered}"
+            );
+            let changed = scan.status != HostKeyStatus::New;
+            let accept_new_hint = "--accept-new does not accept a changed host key";
+            Err(if changed { failure.hint(hint).hint(accept_new_hint) } else { failure.hint(hint) })
         }
     }
 }
 
-impl Sight {
+impl HostKeyScan {
     /// Returns the known-hosts file to write: the one with the outdated key, or else the first.
-    fn file(&self) -> &Path {
-        match &self.standing {
-            Standing::Changed { file, .. } => file,
+    fn known_hosts_file(&self) -> &Path {
+        match &self.status {
+            HostKeyStatus::Changed { file, .. } => file,
             _ => self.target.known_hosts.first().map_or(Path::new(""), PathBuf::as_path),
         }
     }
 
-    fn text(&self, choice: Choice) -> String {
+    fn text(&self, decision: TrustDecision) -> String {
         let (node, peer) = (&self.target.name, self.target.peer());
-        if choice == Choice::Already {
+        if decision == TrustDecision::AlreadyTrusted {
             return format!("{node} ({peer}) is already trusted.\n");
         }
         let mut text = format!("{node} ({peer}) offers these host keys:\n");
         for offer in &self.offers {
             text.push_str(&format!("  {} {}\n", offer.kind, offer.fingerprint));
         }
-        let file = self.file().display();
-        text.push_str(&match &self.standing {
-            Standing::Changed { line, pinned, .. } => format!(
+        let file = self.known_hosts_file().display();
+        text.push_str(&match &self.status {
+            HostKeyStatus::Changed { line, pinned, .. } => format!(
                 "{file}:{line} has a different key:\n  {pinned}\nEither the node was reinstalled, or this is a man-in-the-middle attack.\n"
             ),
             _ => format!("{file} has no key for this node.\n"),
         });
-        if let Choice::Take(number) | Choice::Ask(number) = choice {
+        if let TrustDecision::Trust(number) | TrustDecision::Prompt(number) = decision {
             text.push_str(&format!(
                 "Verify the fingerprint on the node's console: ssh-keygen -lf {}\nOtherwise, this is trust on first use.\n",
                 self.offers[number].file
@@ -196,10 +213,10 @@ impl Sight {
         text
     }
 
-    fn json(&self, taken: Option<usize>) -> serde_json::Value {
+    fn json(&self, trusted_index: Option<usize>) -> serde_json::Value {
         let offers = self.offers.iter();
-        let pinned = match &self.standing {
-            Standing::Changed { pinned, .. } => Some(pinned),
+        let pinned = match &self.status {
+            HostKeyStatus::Changed { pinned, .. } => Some(pinned),
             _ => None,
         };
         json!({
@@ -207,7 +224,7 @@ impl Sight {
             "host": self.target.name,
             "offered": offers.map(|o| json!({ "kind": o.kind, "fingerprint": o.fingerprint })).collect::<Vec<_>>(),
             "pinned": pinned,
-            "trusted": taken.map(|number| &self.offers[number].fingerprint),
+            "trusted": trusted_index.map(|number| &self.offers[number].fingerprint),
         })
     }
 }
@@ -217,34 +234,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_trusted_without_a_question() {
+    fn trust_decision_depends_on_key_status_and_flags() {
         let changed =
-            Standing::Changed { file: "known_hosts".into(), line: 3, pinned: "ssh-rsa SHA256:x".into() };
+            HostKeyStatus::Changed { file: "known_hosts".into(), line: 3, pinned: "ssh-rsa SHA256:x".into() };
         let args = |fingerprint: &[&str], accept_new| TrustArgs {
             fingerprint: fingerprint.iter().map(|print| (*print).to_owned()).collect(),
             accept_new,
             ..TrustArgs::default()
         };
-        let decide = |standing: &Standing, args: &TrustArgs| decide("n1", standing, &["a", "b"], args);
+        let decide = |status: &HostKeyStatus, args: &TrustArgs| decide_trust("n1", status, &["a", "b"], args);
         // Columns: key status, --fingerprint, --accept-new, expected decision.
-        for (standing, prints, new, choice) in [
-            (&Standing::Known, &[][..], false, Choice::Already),
-            (&Standing::Known, &["b"], false, Choice::Already),
-            (&Standing::New, &[], false, Choice::Ask(0)),
-            (&Standing::New, &[], true, Choice::Take(0)),
-            (&Standing::New, &["other", "b"], false, Choice::Take(1)),
-            (&changed, &[], false, Choice::Ask(0)),
-            (&changed, &[], true, Choice::Ask(0)),
-            (&changed, &["b"], false, Choice::Take(1)),
+        for (status, fingerprints, new, expected) in [
+            (&HostKeyStatus::Known, &[][..], false, TrustDecision::AlreadyTrusted),
+            (&HostKeyStatus::Known, &["b"], false, TrustDecision::AlreadyTrusted),
+            (&HostKeyStatus::New, &[], false, TrustDecision::Prompt(0)),
+            (&HostKeyStatus::New, &[], true, TrustDecision::Trust(0)),
+            (&HostKeyStatus::New, &["other", "b"], false, TrustDecision::Trust(1)),
+            (&changed, &[], false, TrustDecision::Prompt(0)),
+            (&changed, &[], true, TrustDecision::Prompt(0)),
+            (&changed, &["b"], false, TrustDecision::Trust(1)),
         ] {
             assert_eq!(
-                decide(standing, &args(prints, new)).unwrap(),
-                choice,
-                "{standing:?} {prints:?} {new}"
+                decide(status, &args(fingerprints, new)).unwrap(),
+                expected,
+                "{status:?} {fingerprints:?} {new}"
             );
         }
-        for standing in [&Standing::Known, &Standing::New, &changed] {
-            let failure = decide(standing, &args(&["c"], true)).unwrap_err();
+        for status in [&HostKeyStatus::Known, &HostKeyStatus::New, &changed] {
+            let failure = decide(status, &args(&["c"], true)).unwrap_err();
             assert!(failure.message.contains("it offers a, b"), "{}", failure.message);
         }
     }

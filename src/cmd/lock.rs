@@ -3,48 +3,51 @@
 
 use std::collections::BTreeMap;
 
-use super::reading::reached_all;
-use super::unlock::Vault;
+use super::reading::reachability_exit;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, reach};
 use crate::cli::{Globals, LockCommand};
 use crate::error::{Exit, Failure};
 use crate::facts::Needs;
-use crate::plan::{Observed, UnreachableKind};
+use crate::plan::{ObservedState, UnreachableKind};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, lock as lock_report};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<Exit, Failure> {
     let LockCommand::Status = command;
-    let world = World::load(globals, Vault::Shut)?;
+    let world = World::load(globals, SecretsAccess::Skip)?;
     let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
     // Every probe returns the host's identity, which includes the lock.
     let needs: BTreeMap<String, Needs> =
         names.iter().map(|name| ((*name).to_owned(), Needs::default())).collect();
-    let reporter = Reporter::reading(ui);
+    let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = reach::probers(&world, &names, &reporter).await?;
+        let reached = reach::connect_probers(&world, &names, &reporter).await?;
         reach::observe(&world, &reached, &needs, &reporter).await
     });
     reporter.finish();
     let observed = observed??;
     for name in &names {
         let identity = observed.facts.get(*name).map(|facts| &facts.identity);
-        let away = observed.unreachable.get(*name).map_or(UnreachableKind::Silent, |away| away.kind);
-        ui.json(&lock_report::json(name, identity, away))?;
-        let busy = identity.is_none_or(|found| found.holder.is_some() || found.running.is_some());
-        if busy || !ui.is_quiet() {
-            ui.say(&lock_report::text(name, identity, away))?;
+        let unreachable_kind =
+            observed.unreachable.get(*name).map_or(UnreachableKind::Silent, |away| away.kind);
+        ui.json(&lock_report::json(name, identity, unreachable_kind))?;
+        let is_busy = identity.is_none_or(|found| found.holder.is_some() || found.running.is_some());
+        if is_busy || !ui.is_quiet() {
+            ui.print(&lock_report::text(name, identity, unreachable_kind))?;
         }
     }
-    Ok(reached_all(&observed))
+    Ok(reachability_exit(&observed))
 }
 
 /// Describes the first host on which a run holds the lock or has left a step running.
-pub(super) fn under_way(observed: &Observed) -> Option<String> {
+pub(super) fn run_in_progress(observed: &ObservedState) -> Option<String> {
     observed.facts.iter().find_map(|(host, facts)| match (&facts.identity.holder, &facts.identity.running) {
         (Some(holder), _) => Some(format!("{host} ({holder})")),
-        (None, Some(left)) => Some(format!("{host} (run {} was interrupted and left {left} running)", left.run)),
+        (None, Some(running)) => {
+            Some(format!("{host} (run {} was interrupted and left {running} running)", running.run))
+        }
         (None, None) => None,
     })
 }

@@ -14,7 +14,7 @@ mod consent;
 mod crontab;
 mod describe;
 mod destroy;
-mod dictionary;
+mod explain_keys;
 mod disks;
 mod data_folders;
 mod drill;
@@ -31,7 +31,7 @@ mod explain;
 mod first_look;
 mod fmt;
 mod requirements;
-mod former;
+mod existing_cluster;
 mod free_hosts;
 mod graph;
 mod guards;
@@ -42,22 +42,22 @@ mod init;
 mod keys;
 mod kubeconfig;
 mod kubectl;
-mod lowered;
-mod machine;
+mod tolerance_warning;
+mod nas_machine;
 mod maintenance;
 mod members;
 mod moved;
-mod likely;
+mod likely_causes;
 mod limits;
 mod known_drift;
 mod leader;
 mod lock;
-mod look;
+mod discovery;
 mod no_host;
 mod node;
 mod node_hand_over;
 mod node_remove;
-mod own_files;
+mod local_files;
 mod own_key;
 mod own_playbooks;
 mod ownership;
@@ -65,7 +65,7 @@ mod package_trial;
 mod pins;
 mod place;
 mod plan;
-mod page;
+mod html_file;
 mod ports_taken;
 mod possible_faults;
 mod preflight;
@@ -104,7 +104,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::{Cli, Command, Globals, NodeCommand, asks_for_json};
 use crate::error::{Exit, Failure, Reason};
-use crate::report::ui::{Ui, Wishes};
+use crate::report::ui::{Ui, UiOptions};
 
 /// Parses the arguments and runs the command.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
@@ -113,7 +113,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() && asks_for_json(&arguments) => {
             let failure = Failure::from(error);
-            show(&Ui::new(Wishes { json: true, ..Wishes::default() }), &failure);
+            show(&Ui::new(UiOptions { json: true, ..UiOptions::default() }), &failure);
             return failure.exit();
         }
         Err(error) => {
@@ -127,7 +127,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     for warning in environment::warnings(variables) {
         ui.note(&warning);
     }
-    let result = match (own_files::identity(&cli.globals), &cli.command) {
+    let result = match (local_files::check_identity_exists(&cli.globals), &cli.command) {
         (Ok(()), _) => run(&ui, &cli),
         (Err(failure), Command::DriftCheck(args)) => drift_check::fail(&ui, &cli.globals, args, failure),
         (Err(failure), _) => Err(failure),
@@ -141,8 +141,8 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     }
 }
 
-fn wishes(globals: &Globals) -> Wishes {
-    Wishes {
+fn wishes(globals: &Globals) -> UiOptions {
+    UiOptions {
         color: globals.color.decide(|name| std::env::var(name).ok()),
         json: globals.json,
         verbose: globals.verbose,
@@ -171,9 +171,11 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Backup(command) => backup::run(ui, globals, command),
         Command::Restore(args) => restore::run(ui, globals, args),
         Command::Switchover(args) => leader::switchover_command(ui, globals, args),
-        Command::Restart(args) => leader::run(ui, globals, leader::Wish::Restart(&args.name)),
+        Command::Restart(args) => leader::run(ui, globals, leader::LeaderAction::Restart(&args.name)),
         Command::Reinit(args) => leader::reinit_command(ui, globals, args),
-        Command::Maintenance(command) => leader::run(ui, globals, leader::Wish::Maintenance(*command)),
+        Command::Maintenance(command) => {
+            leader::run(ui, globals, leader::LeaderAction::Maintenance(*command))
+        }
         Command::Drill(args) => drill::run(ui, globals, args),
         Command::Exec(args) => exec::run(ui, globals, args),
         Command::Ssh(args) => ssh::run(ui, globals, args),
@@ -185,7 +187,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Explain(args) => explain::run(ui, globals, args),
         Command::History => history::run(ui, globals),
         Command::Rollback { run, auto_approve } => rollback::run(ui, globals, run.as_deref(), *auto_approve),
-        Command::Schema => dictionary::schema(ui, globals),
+        Command::Schema => explain_keys::print_schema(ui, globals),
         Command::Completions { shell } => completions::run(ui, *shell),
     }
 }
@@ -201,7 +203,7 @@ fn show(ui: &Ui, failure: &Failure) {
         }
         return;
     }
-    ui.complain(&failure.text(ui.error_paint()));
+    ui.print_error(&failure.text(ui.error_paint()));
 }
 
 /// Runs what contacts hosts.

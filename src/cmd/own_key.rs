@@ -5,19 +5,19 @@ use std::fs;
 
 use crate::age::Age;
 use crate::plain_file::without_bom;
-use crate::transport::identity::{KeyFile, read};
+use crate::transport::identity::{KeyFile, read_key_file};
 
 /// Returns the user's `~/.ssh/id_ed25519.pub` in the form that `recipients` accepts.
-pub(super) fn public() -> Option<String> {
+pub(super) fn default_public_key() -> Option<String> {
     let own = fs::read_to_string(env::home_dir()?.join(".ssh/id_ed25519.pub")).ok()?;
     let own = without_bom(&own);
     own.starts_with("ssh-ed25519 ").then(|| own.trim().to_owned())
 }
 
 /// Returns the public key only if `age` is installed and the private key has no passphrase.
-pub(super) fn ready() -> Option<String> {
+pub(super) fn usable_public_key() -> Option<String> {
     let private = env::home_dir()?.join(".ssh/id_ed25519");
-    let opens = matches!(read(&private), Ok(KeyFile::Open(_)));
-    let program = Age::find(env::var_os("PATH").as_deref()).is_ok();
-    public().filter(|_| opens && program)
+    let is_unencrypted = matches!(read_key_file(&private), Ok(KeyFile::Open(_)));
+    let has_age = Age::find(env::var_os("PATH").as_deref()).is_ok();
+    default_public_key().filter(|_| is_unencrypted && has_age)
 }

@@ -30,6 +30,6 @@ impl World {
     /// Whether a playbook came with the program.
     pub(super) fn is_built_in(&self, name: &str) -> bool {
         let of = |playbook: &&Playbook| playbook.name == name;
-        self.playbooks.iter().find(of).is_some_and(|playbook| playbook.source.built_in)
+        self.playbooks.iter().find(of).is_some_and(|playbook| playbook.source.is_built_in)
     }
 }

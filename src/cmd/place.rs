@@ -2,40 +2,40 @@
 
 use std::collections::BTreeMap;
 
-use super::reads::named_values;
+use super::reads::referenced_inventory_keys;
 use super::world::World;
 use crate::error::Failure;
-use crate::exec::Summary;
+use crate::exec::RunSummary;
 use crate::inventory::Host;
 use crate::plan::{Unreachable, UnreachableKind};
-use crate::report::problems::{line_of, quote_of};
+use crate::report::problems::{format_location, quote_location};
 
 /// The maximum number of inventory lines quoted for one failed step.
-const NAMED: usize = 3;
+const MAX_QUOTED_LINES: usize = 3;
 
 /// Attaches to each unreachable host the inventory lines used to connect to it.
-pub(super) fn away(world: &World, hosts: &mut BTreeMap<String, Unreachable>) {
-    for (host, away) in hosts {
-        for line in lines(world, host, away.kind) {
-            away.why = format!("{}\n{line}", away.why);
+pub(super) fn annotate_unreachable(world: &World, hosts: &mut BTreeMap<String, Unreachable>) {
+    for (host, error) in hosts {
+        for line in connection_lines(world, host, error.kind) {
+            error.why = format!("{}\n{line}", error.why);
         }
-        if away.kind == UnreachableKind::Silent && is_made(world, host) {
-            away.why.push_str("\nthis node runs on TrueNAS; run `hacluster apply` to create or start it");
+        if error.kind == UnreachableKind::Silent && is_managed_nas_guest(world, host) {
+            error.why.push_str("\nthis node runs on TrueNAS; run `hacluster apply` to create or start it");
         }
     }
 }
 
 /// Returns whether `host` is the machine that hacluster creates on TrueNAS.
-fn is_made(world: &World, host: &str) -> bool {
+fn is_managed_nas_guest(world: &World, host: &str) -> bool {
     world.hosts.iter().any(Host::carries)
         && world.hosts.iter().any(|known| known.is_nas && known.name == host)
 }
 
 /// Returns the quoted inventory lines that are relevant to a connection failure of this kind.
-pub(super) fn lines(world: &World, host: &str, kind: UnreachableKind) -> Vec<String> {
-    let jumps = |known: &Host| known.ssh_jump.iter().any(|jump| jump.to_string() == host);
+pub(super) fn connection_lines(world: &World, host: &str, kind: UnreachableKind) -> Vec<String> {
+    let uses_jump_host = |known: &Host| known.ssh_jump.iter().any(|jump| jump.to_string() == host);
     // A name that is not a host may be a jump host.
-    let behind = || Some((world.hosts.iter().position(jumps)?, UnreachableKind::Behind));
+    let behind = || Some((world.hosts.iter().position(uses_jump_host)?, UnreachableKind::Behind));
     let own = world.hosts.iter().position(|known| known.name == host).map(|index| (index, kind));
     let Some((index, kind)) = own.or_else(behind) else { return Vec::new() };
     let known = &world.hosts[index];
@@ -53,94 +53,102 @@ pub(super) fn lines(world: &World, host: &str, kind: UnreachableKind) -> Vec<Str
         UnreachableKind::NoRoot => &["user"],
         UnreachableKind::Refused => &["user", "key"],
     };
-    let mut places: Vec<_> = keys.iter().filter_map(|key| written(key)).collect();
-    if places.is_empty() {
-        places.extend(written(address));
+    let mut locations: Vec<_> = keys.iter().filter_map(|key| written(key)).collect();
+    if locations.is_empty() {
+        locations.extend(written(address));
     }
-    places.iter().map(quote_of).collect()
+    locations.iter().map(quote_location).collect()
 }
 
 /// Adds the inventory lines used to connect to `host` as hints.
-pub(super) fn of_host(world: &World, failure: Failure, host: &str, kind: UnreachableKind) -> Failure {
-    lines(world, host, kind).into_iter().fold(failure, Failure::hint)
+pub(super) fn add_connection_hints(
+    world: &World,
+    failure: Failure,
+    host: &str,
+    kind: UnreachableKind,
+) -> Failure {
+    connection_lines(world, host, kind).into_iter().fold(failure, Failure::hint)
 }
 
 /// Adds the inventory line that sets `key` as a hint, if there is one.
-pub(super) fn hint(world: &World, failure: Failure, key: &str) -> Failure {
+pub(super) fn add_key_hint(world: &World, failure: Failure, key: &str) -> Failure {
     match world.inventory.written(key) {
-        Some(place) => failure.hint(quote_of(&place)),
+        Some(location) => failure.hint(quote_location(&location)),
         None => failure,
     }
 }
 
 /// Appends to each failed step's error its location in the playbook and the inventory lines that it
 /// reads.
-pub(super) fn failed(world: &World, summary: &mut Summary) {
+pub(super) fn annotate_failed_steps(world: &World, summary: &mut RunSummary) {
     let flat = world.flat_inventory();
     // Packages in one apt transaction fail together, so no single step is to blame.
     let all = summary.failed.clone();
-    let package = |id: &str| id.contains("/package:");
-    let together = |id: &str, why: &str| {
-        package(id) && all.iter().filter(|(other, same)| package(other) && same == why).count() > 1
+    let is_package = |id: &str| id.contains("/package:");
+    let failed_together = |id: &str, why: &str| {
+        is_package(id) && all.iter().filter(|(other, same)| is_package(other) && same == why).count() > 1
     };
     for (id, why) in &mut summary.failed {
-        if together(id, why) {
+        if failed_together(id, why) {
             continue;
         }
         let Some(index) = world.resources.iter().position(|resource| resource.id == *id) else { continue };
         let step = &world.resources[index].place;
-        let mut places: Vec<String> = named_values(world, index, &flat)
+        let mut locations: Vec<String> = referenced_inventory_keys(world, index, &flat)
             .iter()
             .filter_map(|key| world.inventory.written(key))
-            .map(|place| quote_of(&place))
+            .map(|location| quote_location(&location))
             .collect();
-        places.dedup();
-        places.truncate(NAMED);
-        places.insert(0, format!("{}: the step is defined here", line_of(step)));
-        *why = format!("{}\n{}", why.trim_end(), places.join("\n"));
+        locations.dedup();
+        locations.truncate(MAX_QUOTED_LINES);
+        locations.insert(0, format!("{}: the step is defined here", format_location(step)));
+        *why = format!("{}\n{}", why.trim_end(), locations.join("\n"));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::tests::load;
+    use crate::cmd::tests::load_workspace;
 
     fn lab() -> World {
-        load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into())
+        load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into())
     }
 
     #[test]
-    fn a_host_that_is_away_names_its_own_lines() {
+    fn an_unreachable_host_quotes_its_inventory_lines() {
         let world = lab();
-        let told = |host: &str, kind| -> Vec<String> {
+        let quoted = |host: &str, kind| -> Vec<String> {
             let end = |line: &String| line.rsplit_once(".toml:").map_or("", |(_, end)| end).to_owned();
-            lines(&world, host, kind).iter().map(end).collect()
+            connection_lines(&world, host, kind).iter().map(end).collect()
         };
-        assert_eq!(told("node2", UnreachableKind::Silent), [r#"24: address = "192.168.15.102""#]);
-        assert_eq!(told("nas", UnreachableKind::NoRoot), [r#"13: user        = "root""#]);
+        assert_eq!(quoted("node2", UnreachableKind::Silent), [r#"24: address = "192.168.15.102""#]);
+        assert_eq!(quoted("nas", UnreachableKind::NoRoot), [r#"13: user        = "root""#]);
         let key = r#"15: key         = "~/.cache/hacluster-lab/id_ed25519""#;
-        assert_eq!(told("nas", UnreachableKind::Refused), [r#"13: user        = "root""#, key]);
+        assert_eq!(quoted("nas", UnreachableKind::Refused), [r#"13: user        = "root""#, key]);
         assert_eq!(
-            told("node1", UnreachableKind::Behind),
+            quoted("node1", UnreachableKind::Behind),
             [r#"20: address = "192.168.15.101""#],
             "no jump is written"
         );
-        assert_eq!(told("stranger", UnreachableKind::Silent), Vec::<String>::new());
+        assert_eq!(quoted("stranger", UnreachableKind::Silent), Vec::<String>::new());
     }
 
     #[test]
-    fn a_failed_step_names_its_playbook_and_what_it_is_made_of() {
+    fn a_failed_step_cites_its_playbook_and_inventory_values() {
         let world = lab();
-        let made = |id: &str| {
+        let annotate = |id: &str| {
             let mut summary =
-                Summary { failed: vec![(id.to_owned(), "no".to_owned())], ..Summary::default() };
-            failed(&world, &mut summary);
+                RunSummary { failed: vec![(id.to_owned(), "no".to_owned())], ..RunSummary::default() };
+            annotate_failed_steps(&world, &mut summary);
             summary.failed[0].1.clone()
         };
-        let said = made("node1/file:/etc/patroni/config.yml");
-        assert!(said.starts_with("no\nbuilt-in playbooks/patroni.toml:"), "{said}");
-        assert!(said.contains("lab.toml:") && said.lines().count() <= 2 + NAMED, "{said}");
-        assert_eq!(made("cluster/gate:etcd"), "no");
+        let message = annotate("node1/file:/etc/patroni/config.yml");
+        assert!(message.starts_with("no\nbuilt-in playbooks/patroni.toml:"), "{message}");
+        assert!(
+            message.contains("lab.toml:") && message.lines().count() <= 2 + MAX_QUOTED_LINES,
+            "{message}"
+        );
+        assert_eq!(annotate("cluster/gate:etcd"), "no");
     }
 }

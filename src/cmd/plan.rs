@@ -3,59 +3,59 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use super::describe::Describe;
-use super::reading::{self, Asked};
-use super::unlock::Vault;
+use super::describe::PlanReportBuilder;
+use super::reading::{self, SnapshotOptions};
+use super::unlock::SecretsAccess;
 use super::world::World;
-use super::{block_on_this_thread, ownership, page, reach, saved, validate};
+use super::{block_on_this_thread, html_file, ownership, reach, saved, validate};
 use crate::cli::{Globals, PlanArgs};
 use crate::error::{Exit, Failure};
-use crate::facts::Trusted;
+use crate::facts::HashCachePolicy;
 use crate::report::Reporter;
 use crate::report::plan::PlanReport;
 use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, Failure> {
     let start = Instant::now();
-    let mut world = World::load(globals, Vault::Open)?;
-    let allowed = ownership::allowed(&args.allow);
-    ownership::adopt(&mut world, &allowed.adopt)?;
+    let mut world = World::load(globals, SecretsAccess::Required)?;
+    let allowed = ownership::plan_permissions(&args.allow);
+    ownership::mark_adopted(&mut world, &allowed.adopt)?;
     let selection = world.select(&args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
-    let asked = Asked { diff, trusted: trusted(args), allowed, selection };
+    let asked = SnapshotOptions { diff, trusted: trusted(args), allowed, selection };
     validate::warn(ui, &world)?;
-    let reporter = Reporter::reading(ui);
+    let reporter = Reporter::for_read_only(ui);
     let reading = block_on_this_thread(async {
-        let names = reading::names(&world);
-        let reached = reach::survey(&world, &names, &reporter).await?;
-        reading::read(&mut world, ui, &reached, &asked, &reporter).await
+        let names = reading::managed_host_names(&world);
+        let reached = reach::connect_probers_lazily(&world, &names, &reporter).await?;
+        reading::take_snapshot(&mut world, ui, &reached, &asked, &reporter).await
     });
     reporter.finish();
     let reading = reading??;
     if let Some(path) = &args.out {
-        saved::write(&world, &reading, asked.allowed.clone(), path)?;
+        saved::write_plan(&world, &reading, asked.allowed.clone(), path)?;
     }
-    let report = Describe::new(&world, &reading, ui.is_verbose()).report(start.elapsed());
+    let report = PlanReportBuilder::new(&world, &reading, ui.is_verbose()).report(start.elapsed());
     if let Some(path) = &args.html {
-        page::write(&report.page(&page::now(), ui.is_verbose())?, path)?;
+        html_file::write_html(&report.html(&html_file::current_time_text(), ui.is_verbose())?, path)?;
     }
     let short = args.summary && !ui.is_quiet();
-    tell(ui, &report, &if short { report.short(ui.paint()) } else { text(ui, &report) })?;
+    tell(ui, &report, &if short { report.short_text(ui.paint()) } else { text(ui, &report) })?;
     // The last word on a plan that `apply` would refuse is why.
     if report.refusals.is_empty() {
-        ui.done(&kept(args))?;
+        ui.print_success(&kept(args))?;
     }
-    let some = reading.chosen().next().is_some();
+    let some = reading.selected_changes().next().is_some();
     let changes = if args.detailed_exitcode && some { Exit::Differs } else { Exit::Clean };
-    Ok(changes.max(reading.reached(&world, &asked.selection)))
+    Ok(changes.max(reading.selection_exit(&world, &asked.selection)))
 }
 
 /// A saved plan is carried out later, so it trusts no more than `apply` does.
-fn trusted(args: &PlanArgs) -> Trusted {
+fn trusted(args: &PlanArgs) -> HashCachePolicy {
     match args {
-        PlanArgs { full: true, .. } => Trusted::Nothing,
-        PlanArgs { out: Some(_), .. } => Trusted::Downloads,
-        _ => Trusted::All,
+        PlanArgs { full: true, .. } => HashCachePolicy::Nothing,
+        PlanArgs { out: Some(_), .. } => HashCachePolicy::Downloads,
+        _ => HashCachePolicy::All,
     }
 }
 
@@ -75,7 +75,7 @@ fn tell(ui: &Ui, report: &PlanReport, text: &str) -> Result<(), Failure> {
     for line in report.json() {
         ui.json(&line)?;
     }
-    ui.say(text)?;
+    ui.print(text)?;
     Ok(())
 }
 

@@ -10,21 +10,21 @@ use crate::inventory::Host;
 
 /// Returns the faults that apply to this cluster, the least disruptive first. `FillDisk` runs only
 /// on request, because other programs may share the disk.
-pub(super) fn all(world: &World) -> Vec<Fault> {
+pub(super) fn applicable_faults(world: &World) -> Vec<Fault> {
     let Some(member) = world.hosts.iter().find(|host| host.has("patroni")) else { return Vec::new() };
     let in_turn = world.inventory.etcd.last_man_standing;
-    let fits = |fault: &Fault| match fault {
+    let is_applicable = |fault: &Fault| match fault {
         Fault::FillDisk => false,
         Fault::IsolateInTurn if !in_turn => false,
-        fault => !hit(world, member, *fault).is_empty(),
+        fault => !fault_targets(world, member, *fault).is_empty(),
     };
-    let mut all: Vec<Fault> = Fault::value_variants().iter().copied().filter(fits).collect();
-    all.reverse();
-    all
+    let mut faults: Vec<Fault> = Fault::value_variants().iter().copied().filter(is_applicable).collect();
+    faults.reverse();
+    faults
 }
 
 /// Returns the hosts that a fault targets, or none if the fault does not apply to this cluster.
-pub(super) fn hit<'w>(world: &'w World, leader: &'w Host, fault: Fault) -> Vec<&'w Host> {
+pub(super) fn fault_targets<'w>(world: &'w World, leader: &'w Host, fault: Fault) -> Vec<&'w Host> {
     let with = |role: &'static str| world.hosts.iter().filter(move |host| host.has(role));
     let members = || with("patroni");
     let standbys = || members().filter(|host| host.name != leader.name);
@@ -39,8 +39,8 @@ pub(super) fn hit<'w>(world: &'w World, leader: &'w Host, fault: Fault) -> Vec<&
         Fault::IsolateInTurn if nas(true).next().is_some() => nas(false).collect(),
         Fault::IsolateInTurn => Vec::new(),
         Fault::CorruptBackup => {
-            let keeper = &world.inventory.context()["backup"]["host"];
-            with("backup").filter(|host| keeper == &host.name).collect()
+            let backup_host = &world.inventory.context()["backup"]["host"];
+            with("backup").filter(|host| backup_host == &host.name).collect()
         }
         Fault::RestorePitr => with("backup")
             .filter(|host| host.has("patroni"))
@@ -51,7 +51,7 @@ pub(super) fn hit<'w>(world: &'w World, leader: &'w Host, fault: Fault) -> Vec<&
 }
 
 /// Returns what the cluster is missing if `fault` has no targets.
-pub(super) fn lacks(fault: Fault) -> &'static str {
+pub(super) fn missing_prerequisite(fault: Fault) -> &'static str {
     match fault {
         Fault::CorruptBackup => "backup repository on any of its nodes",
         Fault::RestorePitr => "backups",
@@ -63,18 +63,18 @@ pub(super) fn lacks(fault: Fault) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::tests::load;
+    use crate::cmd::tests::load_workspace;
 
     fn world(text: &str) -> World {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.toml");
         std::fs::write(&file, text).unwrap();
-        load(file)
+        load_workspace(file)
     }
 
     #[test]
-    fn all_faults_are_those_that_the_cluster_can_have() {
-        let two = all(&world(include_str!("../../inventories/lab.toml")));
+    fn only_faults_that_apply_to_the_cluster_are_listed() {
+        let two = applicable_faults(&world(include_str!("../../inventories/lab.toml")));
         assert!(two.contains(&Fault::IsolateNas) && two.contains(&Fault::WipeStandby));
         assert!(!two.contains(&Fault::IsolateInTurn) && !two.contains(&Fault::FillDisk), "{two:?}");
         assert!(!two.contains(&Fault::RestorePitr), "it has no backups: {two:?}");
@@ -82,13 +82,16 @@ mod tests {
             .replace("[backup]\nenabled = false", "[backup]\nhost = \"nas\"");
         let backed = world(&backed);
         let hits = |fault| {
-            hit(&backed, &backed.hosts[0], fault).iter().map(|host| host.name.clone()).collect::<Vec<_>>()
+            fault_targets(&backed, &backed.hosts[0], fault)
+                .iter()
+                .map(|host| host.name.clone())
+                .collect::<Vec<_>>()
         };
         assert_eq!(
             (hits(Fault::CorruptBackup), hits(Fault::RestorePitr)),
             (vec!["nas".into()], vec!["node3".into()])
         );
-        let one = all(&world(
+        let one = applicable_faults(&world(
             "[cluster]\nname = \"one\"\nha = false\n[network]\nsubnet = \"192.168.15.0/24\"\n[[node]]\nname = \"a\"\naddress = \"192.168.15.101\"\n[postgres]\n",
         ));
         assert!(!one.contains(&Fault::IsolateNas) && !one.contains(&Fault::WipeStandby), "{one:?}");

@@ -7,22 +7,22 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::keys::{self, Files};
+use super::keys::{self, SshKeyFiles};
 use super::no_host;
 use super::place;
 use super::world::World;
-use crate::component::hearsay;
+use crate::component::peer_probe;
 use crate::error::{Failure, Reason};
-use crate::exec::{Gathered, Sink, connect, now, probe_all};
+use crate::exec::{EventSink, HostResults, connect, now, probe_all};
 use crate::facts::{Facts, Needs};
 use crate::inventory::{Host, HostKeys, JumpHost};
-use crate::plan::Observed;
+use crate::plan::ObservedState;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
-use crate::transport::{Connection, Dialer, Keyring, Prober, Target, expand_home};
+use crate::transport::{Connection, Dialer, Keyring, Prober, SshTarget, expand_home};
 
 /// Open connections, by host name.
-pub(super) type Links = BTreeMap<String, Arc<Connection>>;
+pub(super) type HostConnections = BTreeMap<String, Arc<Connection>>;
 
 /// The key files that are tried, in this order, if the inventory names none.
 const DEFAULT_KEYS: [&str; 3] = ["id_ed25519", "id_ecdsa", "id_rsa"];
@@ -32,36 +32,37 @@ const GLOBAL_KNOWN_HOSTS: &str = "/etc/ssh/ssh_known_hosts";
 
 /// The maximum number of connections that a plan keeps open between probes. Each uses about 0.15
 /// MB.
-const KEPT: usize = 32;
+const MAX_OPEN_CONNECTIONS: usize = 32;
 
 /// The user's home directory and SSH agent socket.
 #[derive(Debug)]
-struct Home {
-    folder: PathBuf,
-    agent: Option<PathBuf>,
+struct UserEnvironment {
+    home_dir: PathBuf,
+    agent_socket: Option<PathBuf>,
 }
 
-impl Home {
-    fn read() -> Self {
+impl UserEnvironment {
+    fn from_env() -> Self {
         let agent = std::env::var_os("SSH_AUTH_SOCK").filter(|path| !path.is_empty());
-        Self { folder: std::env::home_dir().unwrap_or_default(), agent: agent.map(PathBuf::from) }
+        Self { home_dir: std::env::home_dir().unwrap_or_default(), agent_socket: agent.map(PathBuf::from) }
     }
 }
 
 /// Returns the SSH targets of the named hosts, which authenticate with `keyring`.
-pub(super) fn targets(world: &World, names: &[&str], keyring: &Arc<Keyring>) -> Vec<Target> {
-    let home = Home::read();
+pub(super) fn ssh_targets(world: &World, names: &[&str], keyring: &Arc<Keyring>) -> Vec<SshTarget> {
+    let home = UserEnvironment::from_env();
     let wanted = |name: &str| names.contains(&name);
     let hosts = world.hosts.iter().filter(|host| wanted(&host.name));
     hosts.map(|host| target(world, host, &home, keyring)).collect()
 }
 
-fn target(world: &World, host: &Host, home: &Home, keyring: &Arc<Keyring>) -> Target {
+fn target(world: &World, host: &Host, home: &UserEnvironment, keyring: &Arc<Keyring>) -> SshTarget {
     let ssh = &world.inventory.ssh;
     // A file named in the inventory replaces OpenSSH's default files.
-    let usual = || vec![home.folder.join(".ssh/known_hosts"), PathBuf::from(GLOBAL_KNOWN_HOSTS)];
-    let known_hosts = ssh.known_hosts.as_ref().map_or_else(usual, |path| vec![resolve(world, home, path)]);
-    let hop = |name: String, address: String, port: u16, user: &str, via: Option<Arc<Target>>| Target {
+    let default_files = || vec![home.home_dir.join(".ssh/known_hosts"), PathBuf::from(GLOBAL_KNOWN_HOSTS)];
+    let known_hosts =
+        ssh.known_hosts.as_ref().map_or_else(default_files, |path| vec![resolve_path(world, home, path)]);
+    let hop = |name: String, address: String, port: u16, user: &str, via: Option<Arc<SshTarget>>| SshTarget {
         name,
         address,
         port,
@@ -72,7 +73,7 @@ fn target(world: &World, host: &Host, home: &Home, keyring: &Arc<Keyring>) -> Ta
         connect_timeout: ssh.connect_timeout.length(),
         via,
     };
-    let jump = |via: Option<Arc<Target>>, jump: &JumpHost| {
+    let jump = |via: Option<Arc<SshTarget>>, jump: &JumpHost| {
         let user = jump.user.as_deref().unwrap_or(&ssh.user);
         Some(Arc::new(hop(jump.to_string(), jump.host.clone(), jump.port, user, via)))
     };
@@ -82,113 +83,119 @@ fn target(world: &World, host: &Host, home: &Home, keyring: &Arc<Keyring>) -> Ta
 
 /// Resolves names of hosts or jump hosts to SSH targets, and also returns the unknown names.
 /// Private keys are loaded only if a jump host requires a login.
-pub(super) async fn ways(world: &World, names: &[String]) -> Result<(Vec<Target>, Vec<String>), Failure> {
-    let through = world.hosts.iter().any(|host| !host.ssh_jump.is_empty());
-    let keyring = if through { keyring(world).await? } else { Arc::default() };
+pub(super) async fn resolve_targets(
+    world: &World,
+    names: &[String],
+) -> Result<(Vec<SshTarget>, Vec<String>), Failure> {
+    let has_jump_hosts = world.hosts.iter().any(|host| !host.ssh_jump.is_empty());
+    let keyring = if has_jump_hosts { load_keyring(world).await? } else { Arc::default() };
     let hosts: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
-    let way = |target| std::iter::successors(Some(Arc::new(target)), |next: &Arc<Target>| next.via.clone());
-    let known: Vec<Arc<Target>> = targets(world, &hosts, &keyring).into_iter().flat_map(way).collect();
-    let find =
-        |name: &String| known.iter().find(|target| &target.name == name).map(|target| Target::clone(target));
-    let strangers = names.iter().filter(|name| find(name).is_none()).cloned().collect();
-    Ok((names.iter().filter_map(find).collect(), strangers))
+    let hops =
+        |target| std::iter::successors(Some(Arc::new(target)), |next: &Arc<SshTarget>| next.via.clone());
+    let known: Vec<Arc<SshTarget>> =
+        ssh_targets(world, &hosts, &keyring).into_iter().flat_map(hops).collect();
+    let find = |name: &String| {
+        known.iter().find(|target| &target.name == name).map(|target| SshTarget::clone(target))
+    };
+    let unknown_names = names.iter().filter(|name| find(name).is_none()).cloned().collect();
+    Ok((names.iter().filter_map(find).collect(), unknown_names))
 }
 
 /// Loads the private keys, prompting for a passphrase if necessary.
-async fn keyring(world: &World) -> Result<Arc<Keyring>, Failure> {
-    let (home, ssh) = (Home::read(), &world.inventory.ssh);
-    let usual = || DEFAULT_KEYS.iter().map(|name| home.folder.join(".ssh").join(name)).collect();
-    let paths = ssh.key.as_ref().map_or_else(usual, |key| vec![resolve(world, &home, key)]);
-    let files = Files { paths, named: ssh.key.is_some() };
-    let keyring = keys::keyring(&files, home.agent.clone().filter(|_| ssh.agent)).await;
-    keyring.map(Arc::new).map_err(|failure| place::hint(world, failure, "ssh.key"))
+async fn load_keyring(world: &World) -> Result<Arc<Keyring>, Failure> {
+    let (home, ssh) = (UserEnvironment::from_env(), &world.inventory.ssh);
+    let default_paths = || DEFAULT_KEYS.iter().map(|name| home.home_dir.join(".ssh").join(name)).collect();
+    let paths = ssh.key.as_ref().map_or_else(default_paths, |key| vec![resolve_path(world, &home, key)]);
+    let files = SshKeyFiles { paths, is_explicit: ssh.key.is_some() };
+    let keyring = keys::load_keyring(&files, home.agent_socket.clone().filter(|_| ssh.agent)).await;
+    keyring.map(Arc::new).map_err(|failure| place::add_key_hint(world, failure, "ssh.key"))
 }
 
 /// Resolves a path from the inventory to a file on this machine.
-pub(super) fn local(world: &World, path: &str) -> PathBuf {
-    resolve(world, &Home::read(), path)
+pub(super) fn local_path(world: &World, path: &str) -> PathBuf {
+    resolve_path(world, &UserEnvironment::from_env(), path)
 }
 
-fn resolve(world: &World, home: &Home, path: &str) -> PathBuf {
-    beside(&world.file, &expand_home(Path::new(path), &home.folder))
+fn resolve_path(world: &World, home: &UserEnvironment, path: &str) -> PathBuf {
+    relative_to_inventory(&world.file, &expand_home(Path::new(path), &home.home_dir))
 }
 
 /// Resolves `path` against the directory of the inventory `file`, whatever the working directory
 /// is.
-fn beside(file: &Path, path: &Path) -> PathBuf {
-    file.parent().map_or_else(|| path.to_owned(), |folder| folder.join(path))
+fn relative_to_inventory(file: &Path, path: &Path) -> PathBuf {
+    file.parent().map_or_else(|| path.to_owned(), |dir| dir.join(path))
 }
 
 /// Connects to the named hosts and returns only read-only handles.
-pub(super) async fn probers(
+pub(super) async fn connect_probers(
     world: &World,
     names: &[&str],
-    sink: &dyn Sink,
-) -> Result<Gathered<Prober>, Failure> {
-    Ok(handles(&connections(world, names, sink).await?))
+    sink: &dyn EventSink,
+) -> Result<HostResults<Prober>, Failure> {
+    Ok(probers_for(&connect_hosts(world, names, sink).await?))
 }
 
 /// Returns probers for a command that probes every named host.
 ///
 /// With more than `MAX_OPEN_CONNECTIONS` hosts, each is connected on demand, so an unreachable host
 /// is detected only when it is probed.
-pub(super) async fn survey(
+pub(super) async fn connect_probers_lazily(
     world: &World,
     names: &[&str],
-    sink: &dyn Sink,
-) -> Result<Gathered<Prober>, Failure> {
-    if names.len() <= KEPT {
-        return probers(world, names, sink).await;
+    sink: &dyn EventSink,
+) -> Result<HostResults<Prober>, Failure> {
+    if names.len() <= MAX_OPEN_CONNECTIONS {
+        return connect_probers(world, names, sink).await;
     }
-    let (targets, dialer) = (targets(world, names, &keyring(world).await?), Dialer::default());
-    let prober = |target: Target| (target.name.clone(), Prober::on_demand(target, &dialer));
-    Ok(Gathered { ok: targets.into_iter().map(prober).collect(), failed: BTreeMap::new() })
+    let (targets, dialer) = (ssh_targets(world, names, &load_keyring(world).await?), Dialer::default());
+    let prober = |target: SshTarget| (target.name.clone(), Prober::on_demand(target, &dialer));
+    Ok(HostResults { ok: targets.into_iter().map(prober).collect(), failed: BTreeMap::new() })
 }
 
 /// Returns a read-only prober for each open connection.
-pub(super) fn handles(connections: &Gathered<Arc<Connection>>) -> Gathered<Prober> {
+pub(super) fn probers_for(connections: &HostResults<Arc<Connection>>) -> HostResults<Prober> {
     let prober =
         |(host, connection): (&String, &Arc<Connection>)| (host.clone(), Prober::new(Arc::clone(connection)));
-    Gathered { ok: connections.ok.iter().map(prober).collect(), failed: connections.failed.clone() }
+    HostResults { ok: connections.ok.iter().map(prober).collect(), failed: connections.failed.clone() }
 }
 
-pub(super) async fn connections(
+pub(super) async fn connect_hosts(
     world: &World,
     names: &[&str],
-    sink: &dyn Sink,
-) -> Result<Gathered<Arc<Connection>>, Failure> {
-    let keyring = keyring(world).await?;
-    let mut gathered = connect(&targets(world, names, &keyring), sink).await;
-    place::away(world, &mut gathered.failed);
+    sink: &dyn EventSink,
+) -> Result<HostResults<Arc<Connection>>, Failure> {
+    let keyring = load_keyring(world).await?;
+    let mut gathered = connect(&ssh_targets(world, names, &keyring), sink).await;
+    place::annotate_unreachable(world, &mut gathered.failed);
     Ok(gathered)
 }
 
 /// Connects to every host, and returns the connections together with the gathered facts.
-pub(super) async fn everyone(
+pub(super) async fn connect_and_observe_all(
     ui: &Ui,
     world: &World,
     needs: &BTreeMap<String, Needs>,
-) -> Result<(Gathered<Arc<Connection>>, Observed), Failure> {
+) -> Result<(HostResults<Arc<Connection>>, ObservedState), Failure> {
     let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
-    let reporter = Reporter::reading(ui);
-    let reached = connections(world, &names, &reporter).await;
+    let reporter = Reporter::for_read_only(ui);
+    let reached = connect_hosts(world, &names, &reporter).await;
     let reached = reached.inspect_err(|_| reporter.finish())?;
-    let observed = observe(world, &handles(&reached), needs, &reporter).await;
+    let observed = observe(world, &probers_for(&reached), needs, &reporter).await;
     reporter.finish();
     Ok((reached, observed?))
 }
 
 /// Connects to a node that is no longer in the inventory, using the SSH settings of the first host.
-pub(super) async fn stranger(
+pub(super) async fn connect_unlisted_node(
     world: &World,
     name: &str,
     address: &str,
-    sink: &dyn Sink,
-) -> Result<Gathered<Arc<Connection>>, Failure> {
-    let keyring = keyring(world).await?;
+    sink: &dyn EventSink,
+) -> Result<HostResults<Arc<Connection>>, Failure> {
+    let keyring = load_keyring(world).await?;
     let first: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).take(1).collect();
-    let like = |like| Target { name: name.to_owned(), address: address.to_owned(), ..like };
-    let target: Vec<Target> = targets(world, &first, &keyring).into_iter().map(like).collect();
+    let like = |like| SshTarget { name: name.to_owned(), address: address.to_owned(), ..like };
+    let target: Vec<SshTarget> = ssh_targets(world, &first, &keyring).into_iter().map(like).collect();
     Ok(connect(&target, sink).await)
 }
 
@@ -196,36 +203,41 @@ pub(super) async fn stranger(
 /// host is reachable.
 pub(super) async fn observe(
     world: &World,
-    reached: &Gathered<Prober>,
+    reached: &HostResults<Prober>,
     needs: &BTreeMap<String, Needs>,
-    sink: &dyn Sink,
-) -> Result<Observed, Failure> {
-    let probed: Gathered<Facts> = probe_all(&reached.ok, needs, sink).await;
+    sink: &dyn EventSink,
+) -> Result<ObservedState, Failure> {
+    let probed: HostResults<Facts> = probe_all(&reached.ok, needs, sink).await;
     let (mut unreachable, mut lost) = (reached.failed.clone(), probed.failed);
-    place::away(world, &mut lost);
+    place::annotate_unreachable(world, &mut lost);
     unreachable.extend(lost);
     if probed.ok.is_empty() && !unreachable.is_empty() {
-        return Err(no_host::failure(world, &unreachable));
+        return Err(no_host::no_usable_host_error(world, &unreachable));
     }
-    let mut observed = Observed::new(probed.ok, unreachable, now());
-    let others = hearsay::questions(&world.hosts, world.vip(), needs, &observed);
-    if !others.is_empty() {
-        observed.update(probe_all(&reached.ok, &others, sink).await.ok, now());
+    let mut observed = ObservedState::new(probed.ok, unreachable, now());
+    let peer_queries = peer_probe::peer_probes(&world.hosts, world.vip(), needs, &observed);
+    if !peer_queries.is_empty() {
+        observed.update(probe_all(&reached.ok, &peer_queries, sink).await.ok, now());
     }
     Ok(observed)
 }
 
 /// Fails on a split brain, because a plan would overwrite one of the two clusters. Also fails if a
 /// later release wrote a ledger.
-pub(super) fn one_cluster(observed: &Observed) -> Result<(), Failure> {
+pub(super) fn check_single_cluster(observed: &ObservedState) -> Result<(), Failure> {
     observed.check_ledger_formats()?;
-    let divided = observed.view.services.divided();
-    if divided.is_empty() {
+    let split_brain = observed.view.services.split_brain_messages();
+    if split_brain.is_empty() {
         return Ok(());
     }
-    let failure = Failure::new(Reason::Divided, "split brain: the hosts do not form a single cluster; nothing was changed");
-    let failure = divided.into_iter().fold(failure, Failure::hint);
-    Err(failure.hint("copy the data of the members that do not belong, stop them manually, then run this command again"))
+    let failure = Failure::new(
+        Reason::SplitBrain,
+        "split brain: the hosts do not form a single cluster; nothing was changed",
+    );
+    let failure = split_brain.into_iter().fold(failure, Failure::hint);
+    Err(failure.hint(
+        "copy the data of the members that do not belong, stop them manually, then run this command again",
+    ))
 }
 
 #[cfg(test)]
@@ -234,9 +246,11 @@ mod tests {
 
     #[test]
     fn paths_are_relative_to_the_inventory() {
-        let beside = |file: &str, path: &str| beside(Path::new(file), Path::new(path)).display().to_string();
-        assert_eq!(beside("lab/cluster.toml", "keys/id"), "lab/keys/id");
-        assert_eq!(beside("cluster.toml", "keys/id"), "keys/id");
-        assert_eq!(beside("lab/cluster.toml", "/etc/key"), "/etc/key");
+        let resolved = |file: &str, path: &str| {
+            relative_to_inventory(Path::new(file), Path::new(path)).display().to_string()
+        };
+        assert_eq!(resolved("lab/cluster.toml", "keys/id"), "lab/keys/id");
+        assert_eq!(resolved("cluster.toml", "keys/id"), "keys/id");
+        assert_eq!(resolved("lab/cluster.toml", "/etc/key"), "/etc/key");
     }
 }

@@ -9,8 +9,12 @@ use crate::resource::Kind;
 
 /// Returns the sorted keys of the flattened inventory `flat` that resource `index` refers to
 /// directly.
-pub(super) fn named_values(world: &World, index: usize, flat: &BTreeMap<String, String>) -> Vec<String> {
-    let mut names = reads(world, index);
+pub(super) fn referenced_inventory_keys(
+    world: &World,
+    index: usize,
+    flat: &BTreeMap<String, String>,
+) -> Vec<String> {
+    let mut names = referenced_names(world, index);
     names.retain(|name| flat.contains_key(name));
     names.sort();
     names.dedup();
@@ -18,15 +22,15 @@ pub(super) fn named_values(world: &World, index: usize, flat: &BTreeMap<String, 
 }
 
 /// Returns every name that the step and templates of resource `index` refer to.
-pub(super) fn reads(world: &World, index: usize) -> Vec<String> {
+pub(super) fn referenced_names(world: &World, index: usize) -> Vec<String> {
     let resource = &world.resources[index];
     let templates = resource.kind.manage().templates().into_iter();
-    let mut reads: Vec<String> = templates.flat_map(|name| world.renderer.reads(name)).collect();
-    reads.extend(placeholders(step_text(resource)));
+    let mut names: Vec<String> = templates.flat_map(|name| world.renderer.reads(name)).collect();
+    names.extend(placeholders(step_text(resource)));
     if let Kind::Package(package) = &resource.kind {
-        reads.push(format!("packages.versions.{}", package.name));
+        names.push(format!("packages.versions.{}", package.name));
     }
-    reads
+    names
 }
 
 /// Returns the playbook text of the step that defines the resource.
@@ -39,8 +43,8 @@ fn step_text(resource: &Resource) -> &str {
 /// Returns the dotted names that appear between `{{` and `}}`.
 fn placeholders(text: &str) -> Vec<String> {
     let inside = text.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
-    let name = |c: char| c.is_alphanumeric() || c == '_' || c == '.';
-    let names = inside.flat_map(|inside| inside.split(move |c| !name(c)));
+    let is_name_char = |c: char| c.is_alphanumeric() || c == '_' || c == '.';
+    let names = inside.flat_map(|inside| inside.split(move |c| !is_name_char(c)));
     let mut names: Vec<String> =
         names.filter(|n| n.starts_with(char::is_alphabetic)).map(str::to_owned).collect();
     names.sort();
@@ -53,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn placeholders_are_names() {
+    fn names_are_extracted_from_placeholders() {
         let text =
             "path = \"/etc/{{ it.name }}.env\"\nx = \"{{ computed.etcd | join(',') }} {{ vip.database }}\"";
         assert_eq!(placeholders(text), ["computed.etcd", "it.name", "join", "vip.database"]);

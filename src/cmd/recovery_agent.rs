@@ -13,29 +13,33 @@ use tokio::task::JoinHandle;
 
 use crate::component::pgbackrest::{Catalog, Instance};
 use crate::error::{Failure, Reason};
-use crate::exec::{Event, Sink};
-use crate::transport::{Connection, Held};
+use crate::exec::{Event, EventSink};
+use crate::transport::{Connection, HeldProcess};
 
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
-pub(super) struct Agent {
+pub(super) struct RecoveryAgent {
     pub(super) host: String,
     /// `None` once the agent has exited.
-    process: Option<Held>,
+    process: Option<HeldProcess>,
     heartbeat: JoinHandle<()>,
 }
 
-impl Drop for Agent {
+impl Drop for RecoveryAgent {
     fn drop(&mut self) {
         self.heartbeat.abort();
     }
 }
 
-impl Agent {
+impl RecoveryAgent {
     pub(super) async fn start(host: &str, link: &Connection, instance: &Instance) -> Result<Self, Failure> {
         let process = link.hold(&instance.session_script()).await;
         let process = process.map_err(|error| Failure::new(Reason::Host, format!("{host}: {error}")))?;
-        Ok(Self { host: host.to_owned(), heartbeat: process.pulse(HEARTBEAT), process: Some(process) })
+        Ok(Self {
+            host: host.to_owned(),
+            heartbeat: process.spawn_heartbeat(HEARTBEAT),
+            process: Some(process),
+        })
     }
 
     /// Calls a method of the agent's `Restore`. `fields` is an object of its arguments.
@@ -51,7 +55,7 @@ impl Agent {
         &mut self,
         method: &str,
         mut fields: Value,
-        progress: &dyn Sink,
+        progress: &dyn EventSink,
     ) -> Result<T, Failure> {
         fields["request"] = method.into();
         self.send(&fields);
@@ -90,11 +94,11 @@ impl Agent {
 
     fn send(&mut self, request: &Value) {
         // If the connection is lost, `receive` finds out and the cause is reported then.
-        let _ = self.process.as_mut().map(|process| process.beat(&request.to_string()));
+        let _ = self.process.as_mut().map(|process| process.send_line(&request.to_string()));
     }
 
     async fn receive(&mut self) -> Option<Value> {
-        let line = self.process.as_mut()?.line().await?;
+        let line = self.process.as_mut()?.next_line().await?;
         Some(serde_json::from_str(&line).unwrap_or_default())
     }
 
@@ -102,7 +106,7 @@ impl Agent {
         self.heartbeat.abort();
         let Some(process) = self.process.take() else { return self.failure("the connection was lost") };
         match process.close().await {
-            Ok(output) => self.failure(&format!("the recovery agent failed: {}", output.complaint())),
+            Ok(output) => self.failure(&format!("the recovery agent failed: {}", output.redacted_stderr())),
             Err(error) => self.failure(&error.to_string()),
         }
     }

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use crate::age::{self, Age};
 use crate::inventory::Inventory;
-use crate::replace::{create_untracked_directory, replace};
+use crate::replace::{create_untracked_directory, replace_file};
 use crate::report::ui::Ui;
 
 /// The number of characters from the end of the public key that identify the key's file.
@@ -43,7 +43,7 @@ impl RecoveryKey {
              # To use it: hacluster --identity THIS_FILE secrets rekey\n{}",
             key.expose()
         );
-        let written = create_untracked_directory(&directory).and_then(|()| replace(&path, &text));
+        let written = create_untracked_directory(&directory).and_then(|()| replace_file(&path, &text));
         written.map_err(|error| format!("cannot write {}: {error}", path.display()))?;
         Ok(Self { recipient, path })
     }

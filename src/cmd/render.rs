@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::unlock::Vault;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, reach};
 use crate::cli::{Globals, RenderArgs};
@@ -15,75 +15,76 @@ use crate::expand::{Resource, needs};
 use crate::facts::{Facts, Needs, probe_body};
 use crate::render::{RenderError, Renderer};
 use crate::report::Reporter;
-use crate::report::clean::clean;
+use crate::report::sanitize::sanitize_text;
 use crate::report::ui::Ui;
 use crate::secrets::Secrets;
 use serde_json::json;
 
 /// The template to render and the host to render it for.
-struct Wanted<'a> {
+struct RenderRequest<'a> {
     template: &'a str,
     host: &'a str,
 }
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RenderArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
+    let world = World::load(globals, SecretsAccess::Skip)?;
     match (&args.probe, &args.template, &args.host) {
-        (Some(host), _, _) => probe(ui, &world, host),
-        (None, Some(template), Some(host)) => template_for(ui, &world, &Wanted { template, host }),
+        (Some(host), _, _) => print_probe_script(ui, &world, host),
+        (None, Some(template), Some(host)) => print_template(ui, &world, &RenderRequest { template, host }),
         _ => Err(Failure::new(Reason::Usage, "specify a template and a host".to_owned())),
     }
 }
 
 /// Prints the probe script that `plan` sends to `host`.
-fn probe(ui: &Ui, world: &World, host: &str) -> Result<Exit, Failure> {
+fn print_probe_script(ui: &Ui, world: &World, host: &str) -> Result<Exit, Failure> {
     world.check_hosts([&host.to_owned()])?;
     let all = needs(&world.resources);
     let text = probe_body(all.get(host).unwrap_or(&Needs::default()), "hacluster");
     ui.json(&json!({ "type": "probe", "host": host, "text": text }))?;
-    ui.say(&text)?;
+    ui.print(&text)?;
     Ok(Exit::Clean)
 }
 
-fn template_for(ui: &Ui, world: &World, args: &Wanted<'_>) -> Result<Exit, Failure> {
+fn print_template(ui: &Ui, world: &World, args: &RenderRequest<'_>) -> Result<Exit, Failure> {
     world.check_hosts([&args.host.to_owned()])?;
     if !world.renderer.has(args.template) {
-        return Err(unknown(world, args.template));
+        return Err(unknown_template_error(world, args.template));
     }
-    let facts = if asks_facts(&world.renderer, args.template) {
-        facts(ui, world, args.host)?
+    let facts = if may_use_facts(&world.renderer, args.template) {
+        gather_facts(ui, world, args.host)?
     } else {
         Facts::default()
     };
     let referred = world.inventory.secrets_referred();
     let of_components = world.inventory.secrets_of_components();
     let referred = referred.iter().map(|one| one.name.as_str());
-    let read: Vec<&str> = referred.chain(of_components.iter().map(|(_, name)| name.as_str())).collect();
-    let secrets = Arc::new(Secrets::generate(world.name(), now())?.with(&read));
+    let secret_names: Vec<&str> =
+        referred.chain(of_components.iter().map(|(_, name)| name.as_str())).collect();
+    let secrets = Arc::new(Secrets::generate(world.name(), now())?.with_generated(&secret_names));
     let renderer = world.renderer_with(Some(Arc::clone(&secrets)));
-    let found = users(world, args);
+    let found = resources_using_template(world, args);
     if found.is_empty() {
         return Err(Failure::new(
             Reason::Usage,
             format!("cannot render a template for {}: the host has no resources", args.host),
         ));
     }
-    let named = found.len() > 1;
+    let needs_headings = found.len() > 1;
     for resource in found {
-        let text = resource.render(&renderer, args.template, &facts).map_err(failure)?;
-        let text = clean(&secrets.mask().hide(&text));
+        let text = resource.render(&renderer, args.template, &facts).map_err(render_failure)?;
+        let text = sanitize_text(&secrets.mask().redact(&text));
         ui.json(&json!({ "type": "rendered", "id": resource.id, "template": args.template, "text": text }))?;
-        if named {
+        if needs_headings {
             ui.note(&format!("# {}", resource.id));
         }
-        ui.say(&text)?;
+        ui.print(&text)?;
     }
     Ok(Exit::Clean)
 }
 
 /// Returns the host's resources that use the template. If there are none, returns any one resource
 /// of the host to provide a rendering context.
-fn users<'w>(world: &'w World, args: &Wanted<'_>) -> Vec<&'w Resource> {
+fn resources_using_template<'w>(world: &'w World, args: &RenderRequest<'_>) -> Vec<&'w Resource> {
     let here =
         || world.resources.iter().filter(|resource| resource.hosts.iter().any(|host| host == args.host));
     let users: Vec<&Resource> =
@@ -92,15 +93,15 @@ fn users<'w>(world: &'w World, args: &Wanted<'_>) -> Vec<&'w Resource> {
 }
 
 /// Returns whether the template may read host facts, directly or through another template.
-fn asks_facts(renderer: &Renderer, name: &str) -> bool {
+fn may_use_facts(renderer: &Renderer, name: &str) -> bool {
     let text = renderer.text(name).unwrap_or_default();
-    ["host.facts", "include", "import", "extends"].iter().any(|word| text.contains(word))
+    ["host.facts", "include", "import", "extends"].iter().any(|keyword| text.contains(keyword))
 }
 
-fn facts(ui: &Ui, world: &World, host: &str) -> Result<Facts, Failure> {
-    let reporter = Reporter::reading(ui);
+fn gather_facts(ui: &Ui, world: &World, host: &str) -> Result<Facts, Failure> {
+    let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = reach::probers(world, &[host], &reporter).await?;
+        let reached = reach::connect_probers(world, &[host], &reporter).await?;
         let needs = [(host.to_owned(), Needs::default())].into();
         reach::observe(world, &reached, &needs, &reporter).await
     });
@@ -109,14 +110,14 @@ fn facts(ui: &Ui, world: &World, host: &str) -> Result<Facts, Failure> {
     Ok(observed.facts.remove(host).unwrap_or_default())
 }
 
-fn failure(error: RenderError) -> Failure {
+fn render_failure(error: RenderError) -> Failure {
     match error {
         RenderError::Problems(problems) => problems.into(),
         RenderError::NoSecrets => Failure::new(Reason::Secrets, error.to_string()),
     }
 }
 
-fn unknown(world: &World, name: &str) -> Failure {
+fn unknown_template_error(world: &World, name: &str) -> Failure {
     let failure = Failure::new(Reason::Usage, format!("unknown template {name}"));
     let near = |known: &&str| strsim::jaro_winkler(known, name) > 0.8;
     let mut near: Vec<&str> = world.renderer.names().filter(near).collect();

@@ -4,8 +4,8 @@ use super::state::recorded_runs;
 use super::{apply, beside, consent, node};
 use crate::cli::{ApplyArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::Past;
-use crate::replace::replace;
+use crate::exec::PastRun;
+use crate::replace::replace_file;
 use crate::report::diff::unified;
 use crate::report::ui::Ui;
 
@@ -14,28 +14,31 @@ pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> R
     let (file, current) = (&globals.file, &inventory.source().text);
     let mut past = recorded_runs(file, &inventory.cluster.name)?;
     past.retain(|past| !past.text.is_empty());
-    let target = run.map_or_else(|| before_last_change(&past), |run| named(&past, run))?;
-    ui.say(&format!("Rolling back to the inventory of run {}.\n", target.run))?;
+    let target = run.map_or_else(|| before_last_change(&past), |run| find_run(&past, run))?;
+    ui.print(&format!("Rolling back to the inventory of run {}.\n", target.run))?;
     if !target.failed.is_empty() || target.seconds.is_none() {
         ui.note("That run did not complete. To choose another, see `hacluster history`.");
     }
     if target.text != *current {
-        let shown = file.display();
-        ui.say(&format!("{shown} changes as follows:\n\n{}\n", unified(current, &target.text)))?;
+        let file_name = file.display();
+        ui.print(&format!("{file_name} changes as follows:\n\n{}\n", unified(current, &target.text)))?;
         if !yes {
-            consent::yes(ui, &format!("Overwrite {shown}?"))?;
+            consent::confirm_yes(ui, &format!("Overwrite {file_name}?"))?;
         }
         let saved = file.with_extension("toml.old");
-        replace(&saved, current).map_err(|error| {
+        replace_file(&saved, current).map_err(|error| {
             Failure::new(Reason::Internal, format!("cannot write {}: {error}", saved.display()))
         })?;
-        node::write(&inventory, file, &target.text, "after the rollback")?;
-        ui.done(&format!("Restored {shown}. Its previous content is in {}.\n\n", saved.display()))?;
+        node::write_inventory(&inventory, file, &target.text, "after the rollback")?;
+        ui.print_success(&format!(
+            "Restored {file_name}. Its previous content is in {}.\n\n",
+            saved.display()
+        ))?;
     }
     apply::run(ui, globals, &ApplyArgs { auto_approve: yes, ..ApplyArgs::default() })
 }
 
-fn named<'a>(past: &'a [Past], run: &str) -> Result<&'a Past, Failure> {
+fn find_run<'a>(past: &'a [PastRun], run: &str) -> Result<&'a PastRun, Failure> {
     let found = past.iter().find(|past| past.run == run);
     found.ok_or_else(|| not_found(format!("no inventory is recorded for run {run}")))
 }
@@ -44,15 +47,17 @@ fn named<'a>(past: &'a [Past], run: &str) -> Result<&'a Past, Failure> {
 ///
 /// The inventory on disk is ignored, because it may have been edited since. A run that failed
 /// without changing anything was never in effect, so it is not a state to return to.
-fn before_last_change(past: &[Past]) -> Result<&Past, Failure> {
+fn before_last_change(past: &[PastRun]) -> Result<&PastRun, Failure> {
     let Some((last, earlier)) = past.split_last() else {
         return Err(not_found("nothing to roll back: no apply is recorded on this machine".to_owned()));
     };
-    let took_effect = |past: &&Past| past.changed > 0 || past.failed.is_empty();
+    let took_effect = |past: &&PastRun| past.changed > 0 || past.failed.is_empty();
     let found = earlier.iter().filter(took_effect).rfind(|past| !has_same_settings(&past.text, &last.text));
     found.ok_or_else(|| {
-        not_found("nothing to roll back: no earlier run on this machine applied different settings".to_owned())
-            .hint(format!("to discard edits that were not applied, run `hacluster rollback {}`", last.run))
+        not_found(
+            "nothing to roll back: no earlier run on this machine applied different settings".to_owned(),
+        )
+        .hint(format!("to discard edits that were not applied, run `hacluster rollback {}`", last.run))
     })
 }
 
@@ -72,12 +77,12 @@ fn not_found(message: String) -> Failure {
 mod tests {
     use super::*;
 
-    fn runs(texts: &[&str]) -> Vec<Past> {
-        let run = |(index, text): (usize, &&str)| Past {
+    fn runs(texts: &[&str]) -> Vec<PastRun> {
+        let run = |(index, text): (usize, &&str)| PastRun {
             run: index.to_string(),
             text: (*text).to_owned(),
             changed: 1,
-            ..Past::default()
+            ..PastRun::default()
         };
         texts.iter().enumerate().map(run).collect()
     }
@@ -97,7 +102,7 @@ mod tests {
         (past[1].changed, past[1].failed) = (0, vec!["n1/unit:a".to_owned()]);
         assert_eq!(before_last_change(&past).unwrap().run, "0");
         assert_eq!(before_last_change(&past[..2]).unwrap().run, "0");
-        assert_eq!(named(&past, "1").unwrap().text, "a = 2");
-        assert!(named(&past, "9").is_err());
+        assert_eq!(find_run(&past, "1").unwrap().text, "a = 2");
+        assert!(find_run(&past, "9").is_err());
     }
 }

@@ -7,102 +7,117 @@ use std::path::{Path, PathBuf};
 
 use data_encoding::HEXLOWER;
 
-use super::reading::Reading;
+use super::reading::PlanSnapshot;
 use super::world::World;
 use crate::error::{Failure, Reason};
 use crate::plain_file;
-use crate::plan::{Allowed, Basis, Parts, Saved, Stale};
-use crate::report::problems::line_of;
+use crate::plan::{ConfigParts, PlanInputs, PlanPermissions, SavedPlan, SavedPlanError};
+use crate::report::problems::format_location;
 
 /// The maximum number of resources or inputs listed in an error. The rest are counted.
-const NAMED: usize = 8;
+const MAX_LISTED: usize = 8;
 /// The maximum size of a plan file. A plan for 1000 hosts takes about 20 MB.
-const LARGEST: u64 = 64 * 1024 * 1024;
+const MAX_PLAN_BYTES: u64 = 64 * 1024 * 1024;
 
 /// Saves the selected changes to `path` atomically. An existing file is overwritten only if it is a
 /// saved plan.
-pub(super) fn write(world: &World, reading: &Reading, allowed: Allowed, path: &Path) -> Result<(), Failure> {
-    let parts = parts(world);
-    let basis = basis(world, &parts)?;
-    let made = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
+pub(super) fn write_plan(
+    world: &World,
+    reading: &PlanSnapshot,
+    allowed: PlanPermissions,
+    path: &Path,
+) -> Result<(), Failure> {
+    let parts = config_parts(world);
+    let basis = plan_inputs(world, &parts)?;
+    let created_at = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
     let salt = HEXLOWER.encode(&rand::random::<[u8; 16]>());
-    let saved = Saved::new(reading.chosen(), allowed, basis, salt, made);
-    if path.symlink_metadata().is_ok() && read(path).is_err() {
+    let saved = SavedPlan::new(reading.selected_changes(), allowed, basis, salt, created_at);
+    if path.symlink_metadata().is_ok() && read_plan(path).is_err() {
         let message = format!("refusing to overwrite {}: it is not a saved plan", path.display());
         return Err(Failure::new(Reason::Usage, message).hint("choose another file with --out"));
     }
-    put(path, &saved.text())
+    write_private_file(path, &saved.to_json())
         .map_err(|error| Failure::new(Reason::Internal, format!("cannot write {}: {error}", path.display())))
 }
 
 /// Replaces `path` atomically with a file that only its owner can read.
-pub(super) fn put(path: &Path, text: &str) -> std::io::Result<()> {
+pub(super) fn write_private_file(path: &Path, text: &str) -> std::io::Result<()> {
     let mut name = path.as_os_str().to_owned();
     name.push(format!(".{}", std::process::id()));
-    let beside = PathBuf::from(name);
-    let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&beside)?;
+    let temp_path = PathBuf::from(name);
+    let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&temp_path)?;
     let done = file.write_all(text.as_bytes()).and_then(|()| file.sync_all());
-    done.and_then(|()| fs::rename(&beside, path)).inspect_err(|_| drop(fs::remove_file(&beside)))
+    done.and_then(|()| fs::rename(&temp_path, path)).inspect_err(|_| drop(fs::remove_file(&temp_path)))
 }
 
 /// Reads a plan that `write_plan` saved.
-pub(super) fn read(path: &Path) -> Result<Saved, Failure> {
-    let text = plain_file::text(path, LARGEST).map_err(|error| error.to_string());
-    text.and_then(|text| Saved::read(plain_file::without_bom(&text))).map_err(|why| {
+pub(super) fn read_plan(path: &Path) -> Result<SavedPlan, Failure> {
+    let text = plain_file::read_text(path, MAX_PLAN_BYTES).map_err(|error| error.to_string());
+    text.and_then(|text| SavedPlan::parse(plain_file::without_bom(&text))).map_err(|why| {
         let failure = Failure::new(Reason::Usage, format!("{}: {why}", path.display()));
         failure.hint("create a plan with `hacluster plan --out FILE`")
     })
 }
 
 /// Fails if the configuration or the secrets have changed since the plan was saved.
-pub(super) fn check(world: &World, saved: &Saved) -> Result<(), Failure> {
-    let parts = parts(world);
-    saved.check(basis(world, &parts)?).map_err(|stale| {
+pub(super) fn check_inputs_unchanged(world: &World, saved: &SavedPlan) -> Result<(), Failure> {
+    let parts = config_parts(world);
+    saved.check(plan_inputs(world, &parts)?).map_err(|stale| {
         let stale = match stale {
-            Stale::Configuration(names) => Stale::Configuration(named(world, &names)),
+            SavedPlanError::Configuration(names) => {
+                SavedPlanError::Configuration(with_locations(world, &names))
+            }
             other => other,
         };
-        refused(&stale.to_string())
+        stale_plan_error(&stale.to_string())
     })
 }
 
 /// Fails if any resource that the plan touches has changed on its host since the plan was saved.
-pub(super) fn fresh(world: &World, saved: &Saved, reading: &Reading) -> Result<(), Failure> {
-    let Some(secrets) = &world.secrets else { return Err(no_secrets()) };
-    let mut moved = saved.moved(&reading.plan, secrets);
+pub(super) fn check_hosts_unchanged(
+    world: &World,
+    saved: &SavedPlan,
+    reading: &PlanSnapshot,
+) -> Result<(), Failure> {
+    let Some(secrets) = &world.secrets else { return Err(missing_secrets_error()) };
+    let mut changed = saved.stale_changes(&reading.plan, secrets);
     for (index, why) in &reading.left_out {
         let id = &world.resources[*index].id;
-        if saved.ids().any(|other| &other == id) && !moved.contains(&id.to_string()) {
-            moved.push(format!("{id} ({why})"));
+        if saved.ids().any(|other| &other == id) && !changed.contains(&id.to_string()) {
+            changed.push(format!("{id} ({why})"));
         }
     }
-    if moved.is_empty() {
+    if changed.is_empty() {
         return Ok(());
     }
-    let more = moved.len().saturating_sub(NAMED);
+    let more = changed.len().saturating_sub(MAX_LISTED);
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    moved.truncate(NAMED);
-    Err(refused(&format!("these resources have changed since it was saved: {}{more}", moved.join(", "))))
+    changed.truncate(MAX_LISTED);
+    Err(stale_plan_error(&format!(
+        "these resources have changed since it was saved: {}{more}",
+        changed.join(", ")
+    )))
 }
 
-fn refused(why: &str) -> Failure {
-    let failure = Failure::new(Reason::Stale, format!("the saved plan is stale, so nothing was changed: {why}"));
+fn stale_plan_error(why: &str) -> Failure {
+    let failure =
+        Failure::new(Reason::StalePlan, format!("the saved plan is stale, so nothing was changed: {why}"));
     failure.hint("create a new plan with `hacluster plan --out FILE` and review it")
 }
 
-fn no_secrets() -> Failure {
+fn missing_secrets_error() -> Failure {
     Failure::new(Reason::Secrets, "a saved plan requires the cluster's secrets file, which is missing")
         .hint("copy the secrets file from the machine on which the plan was created")
 }
 
-fn basis<'a>(world: &'a World, parts: &'a Parts) -> Result<Basis<'a>, Failure> {
-    let secrets = world.secrets.as_deref().ok_or_else(no_secrets)?;
-    Ok(Basis { cluster: world.name(), secrets, parts })
+fn plan_inputs<'a>(world: &'a World, parts: &'a ConfigParts) -> Result<PlanInputs<'a>, Failure> {
+    let secrets = world.secrets.as_deref().ok_or_else(missing_secrets_error)?;
+    Ok(PlanInputs { cluster: world.name(), secrets, parts })
 }
 
 /// Returns the inputs of a plan other than secrets and facts: inventory values, playbooks and
 /// templates.
-fn parts(world: &World) -> Parts {
+fn config_parts(world: &World) -> ConfigParts {
     let playbooks = world.playbooks.iter().map(|p| (format!("playbook {}", p.name), p.source.text.clone()));
     let template =
         |name: &str| (format!("template {name}"), world.renderer.text(name).unwrap_or_default().to_owned());
@@ -110,13 +125,13 @@ fn parts(world: &World) -> Parts {
 }
 
 /// Lists the changed inputs, with the location of each that is still in the inventory.
-fn named(world: &World, names: &[String]) -> Vec<String> {
-    let place = |name: &String| world.inventory.place_of(name).map(|place| line_of(&place));
-    let name = |name: &String| match place(name).filter(|_| !name.contains(' ')) {
-        Some(place) => format!("{name} ({place})"),
+fn with_locations(world: &World, names: &[String]) -> Vec<String> {
+    let locate = |name: &String| world.inventory.place_of(name).map(|place| format_location(&place));
+    let name = |name: &String| match locate(name).filter(|_| !name.contains(' ')) {
+        Some(location) => format!("{name} ({location})"),
         None => name.clone(),
     };
-    let more = names.len().saturating_sub(NAMED);
+    let more = names.len().saturating_sub(MAX_LISTED);
     let more = (more > 0).then(|| format!("{more} more"));
-    names.iter().take(NAMED).map(name).chain(more).collect()
+    names.iter().take(MAX_LISTED).map(name).chain(more).collect()
 }

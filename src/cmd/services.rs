@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use super::world::World;
 use crate::component::sections;
 use crate::facts::{Fact, Facts, Health, Needs};
-use crate::plan::Observed;
-use crate::report::faults::Place;
-use crate::report::status::Service;
-use crate::resource::{Kind, Manage as _, Manifest, State, Unit};
+use crate::plan::ObservedState;
+use crate::report::faults::ServicePlacement;
+use crate::report::status::ServiceStatus;
+use crate::resource::{Kind, Manifest, ResourceKind as _, Unit, UnitState};
 
 /// Component, host, and a unit that must run there.
 fn units(world: &World) -> impl Iterator<Item = (&str, &str, &Unit)> {
     let declared = world.resources.iter().filter(|resource| world.inventory.declares(&resource.playbook));
     declared.filter_map(|resource| match &resource.kind {
-        Kind::Unit(unit) if unit.state == Some(State::Started) => {
+        Kind::Unit(unit) if unit.state == Some(UnitState::Started) => {
             Some((resource.playbook.as_str(), resource.host()?, &**unit))
         }
         _ => None,
@@ -36,7 +36,7 @@ fn manifests(world: &World) -> impl Iterator<Item = (&str, &[String], &Manifest)
 const KUBERNETES: &str = "Kubernetes";
 
 /// Each component, the hosts that serve it, and what follows when one of them is lost.
-pub(super) fn places(world: &World) -> Vec<Place> {
+pub(super) fn places(world: &World) -> Vec<ServicePlacement> {
     let pods = manifests(world).map(|(component, ..)| (component, KUBERNETES));
     let mut places = BTreeMap::<_, Vec<_>>::new();
     for (component, host) in units(world).map(|(component, host, _)| (component, host)).chain(pods) {
@@ -53,10 +53,10 @@ pub(super) fn places(world: &World) -> Vec<Place> {
             _ => "the others go on",
         };
         let specific = outcomes.iter().find(|outcome| outcome.component == component);
-        let then = specific.map_or_else(|| then.to_owned(), |outcome| outcome.then.clone());
+        let then = specific.map_or_else(|| then.to_owned(), |outcome| outcome.description.clone());
         let is_in_pods = hosts == [KUBERNETES];
         let own = if is_in_pods { Vec::new() } else { hosts.iter().map(|host| (*host).to_owned()).collect() };
-        Place { component: component.to_owned(), hosts: own, is_in_pods, then }
+        ServicePlacement { component: component.to_owned(), hosts: own, is_in_pods, outcome: then }
     };
     places.into_iter().map(place).collect()
 }
@@ -68,25 +68,25 @@ pub(super) fn ask(world: &World, host: &str, needs: &mut Needs, trusted: &dyn Fn
         needs.checks.extend(unit.healthy.clone().filter(|_| trusted(component)));
     }
     for (.., manifest) in manifests(world).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host)) {
-        manifest.needs(needs);
+        manifest.add_needs(needs);
     }
     if let Some(host) = world.hosts.iter().find(|known| known.name == host) {
-        sections::ask(&world.inventory, host, needs);
+        sections::add_status_needs(&world.inventory, host, needs);
     }
 }
 
-pub(super) fn services(world: &World, observed: &Observed) -> Vec<Service> {
+pub(super) fn services(world: &World, observed: &ObservedState) -> Vec<ServiceStatus> {
     let service = |(component, host, unit): (&str, &str, &Unit)| {
         let (health, state) = observed.facts.get(host).map_or_else(unknown, |facts| state(unit, facts));
         let (component, host) = (component.to_owned(), host.to_owned());
-        Service { component, host, unit: unit.full_name(), health, state }
+        ServiceStatus { component, host, unit: unit.full_name(), health, state }
     };
     let objects = |(component, hosts, manifest): (&str, &[String], &Manifest)| {
         let said = hosts.iter().filter_map(|host| Some(manifest.health(observed.facts.get(host)?)));
         let known = said.clone().find(|(health, _)| *health != Health::Unknown);
         let (health, state) = known.unwrap_or_else(unknown);
         let (component, unit) = (component.to_owned(), manifest.name.clone());
-        Service { component, host: KUBERNETES.to_owned(), unit, health, state }
+        ServiceStatus { component, host: KUBERNETES.to_owned(), unit, health, state }
     };
     units(world).map(service).chain(manifests(world).map(objects)).collect()
 }

@@ -2,26 +2,26 @@
 //! secrets.
 
 use super::world::World;
-use crate::resource::Field;
-use crate::veil::{value, veil};
+use crate::redact::{redact_text, redact_value};
+use crate::resource::FieldChange;
 
-pub(super) fn shown(world: &World, field: &Field) -> Field {
-    masked(field, &|text| world.masked(text))
+pub(super) fn redact_field(world: &World, field: &FieldChange) -> FieldChange {
+    redact_field_with(field, &|text| world.masked(text))
 }
 
 /// Redacts a field, using `mask_known` for known secrets. An old line that differs from a new one
 /// only in its redacted part is marked, so that the change stays visible.
-fn masked(field: &Field, known: &dyn Fn(&str) -> String) -> Field {
-    let hide = |text: &str| value(&field.name, &known(text));
+fn redact_field_with(field: &FieldChange, mask_known: &dyn Fn(&str) -> String) -> FieldChange {
+    let hide = |text: &str| redact_value(&field.name, &mask_known(text));
     let to = hide(&field.to);
     let line = |line: &str| {
-        let shown = hide(line);
-        let differs = shown != line && !field.to.lines().any(|other| other == line);
-        let alike = differs && to.lines().any(|other| other == shown);
-        if alike { format!("{shown} (different value)") } else { shown }
+        let redacted = hide(line);
+        let differs = redacted != line && !field.to.lines().any(|other| other == line);
+        let looks_unchanged = differs && to.lines().any(|other| other == redacted);
+        if looks_unchanged { format!("{redacted} (different value)") } else { redacted }
     };
     let from = field.from.lines().map(line).collect::<Vec<_>>().join("\n");
-    Field { name: veil(&known(&field.name)), from, to }
+    FieldChange { name: redact_text(&mask_known(&field.name)), from, to }
 }
 
 #[cfg(test)]
@@ -31,8 +31,9 @@ mod tests {
     #[test]
     fn no_part_of_a_field_shows_a_secret() {
         let shown = |name: &str, from: &str, to: &str| {
-            let field = Field { name: name.into(), from: from.into(), to: to.into() };
-            let Field { name, from, to } = masked(&field, &|text| text.replace("known", "(a.name)"));
+            let field = FieldChange { name: name.into(), from: from.into(), to: to.into() };
+            let FieldChange { name, from, to } =
+                redact_field_with(&field, &|text| text.replace("known", "(a.name)"));
             format!("{name}|{from}|{to}")
         };
         assert_eq!(shown("mode", "0600", "0640"), "mode|0600|0640");

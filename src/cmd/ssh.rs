@@ -4,7 +4,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::Arc;
 
-use super::unlock::Vault;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, reach, status};
 use crate::cli::{Globals, SshArgs};
@@ -12,25 +12,29 @@ use crate::error::{Exit, Failure, Reason};
 use crate::group::GroupId;
 use crate::report::ui::Ui;
 use crate::shell::words;
-use crate::transport::Target;
+use crate::transport::SshTarget;
 
 const LEADER: &str = "leader";
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
-    let called = world.hosts.iter().any(|host| host.name == LEADER);
-    let name = if args.node == LEADER && !called { leader(ui, &world)? } else { args.node.clone() };
+    let world = World::load(globals, SecretsAccess::Skip)?;
+    let has_host_named_leader = world.hosts.iter().any(|host| host.name == LEADER);
+    let name = if args.node == LEADER && !has_host_named_leader {
+        find_primary(ui, &world)?
+    } else {
+        args.node.clone()
+    };
     world.check_hosts([&name])?;
-    let target = reach::targets(&world, &[&name], &Arc::default()).remove(0);
+    let target = reach::ssh_targets(&world, &[&name], &Arc::default()).remove(0);
     let key = world.inventory.ssh.key.as_ref();
-    let key = key.map(|key| reach::local(&world, key).to_string_lossy().into_owned());
+    let key = key.map(|key| reach::local_path(&world, key).to_string_lossy().into_owned());
     // `exec` replaces this process, so that ssh has full control of the terminal.
-    let error = Command::new("ssh").args(way(&target, key.as_deref())).args(&args.command).exec();
+    let error = Command::new("ssh").args(ssh_arguments(&target, key.as_deref())).args(&args.command).exec();
     Err(Failure::new(Reason::Usage, format!("cannot run ssh: {error}")).hint("install openssh-client"))
 }
 
-fn leader(ui: &Ui, world: &World) -> Result<String, Failure> {
-    let (_, observed) = block_on(reach::everyone(ui, world, &status::group_needs(world)))??;
+fn find_primary(ui: &Ui, world: &World) -> Result<String, Failure> {
+    let (_, observed) = block_on(reach::connect_and_observe_all(ui, world, &status::group_needs(world)))??;
     let none = || {
         Failure::new(Reason::Unsafe, "PostgreSQL has no primary")
             .hint("check the members with `hacluster status`")
@@ -40,25 +44,25 @@ fn leader(ui: &Ui, world: &World) -> Result<String, Failure> {
 
 /// Returns the `ssh` arguments that connect to `target`. Jump hosts are verified against the same
 /// `known_hosts` files.
-fn way(target: &Target, key: Option<&str>) -> Vec<String> {
+fn ssh_arguments(target: &SshTarget, key: Option<&str>) -> Vec<String> {
     let files = target.known_hosts.iter().map(|file| file.to_string_lossy());
     let files = files.collect::<Vec<_>>().join(" ");
-    let mut way = vec![
+    let mut args = vec![
         "-p".to_owned(),
         target.port.to_string(),
         "-o".to_owned(),
         format!("UserKnownHostsFile={files}"),
     ];
     if let Some(key) = key {
-        way.extend(["-i".to_owned(), key.to_owned()]);
+        args.extend(["-i".to_owned(), key.to_owned()]);
     }
     if let Some(via) = &target.via {
         let mut jump = vec!["ssh".to_owned(), "-W".to_owned(), "%h:%p".to_owned()];
-        jump.extend(self::way(via, key));
-        way.extend(["-o".to_owned(), format!("ProxyCommand={}", words(jump.iter().map(String::as_str)))]);
+        jump.extend(self::ssh_arguments(via, key));
+        args.extend(["-o".to_owned(), format!("ProxyCommand={}", words(jump.iter().map(String::as_str)))]);
     }
-    way.push(format!("{}@{}", target.user, target.address));
-    way
+    args.push(format!("{}@{}", target.user, target.address));
+    args
 }
 
 #[cfg(test)]
@@ -68,8 +72,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_behind_another_is_reached_through_it() {
-        let target = |address: &str, via: Option<Target>| Target {
+    fn a_jump_host_becomes_a_proxy_command() {
+        let target = |address: &str, via: Option<SshTarget>| SshTarget {
             name: String::new(),
             address: address.to_owned(),
             port: 22,
@@ -80,9 +84,9 @@ mod tests {
             connect_timeout: Duration::ZERO,
             via: via.map(Arc::new),
         };
-        let way = way(&target("10.0.0.1", Some(target("gate", None))), Some("/key"));
+        let args = ssh_arguments(&target("10.0.0.1", Some(target("gate", None))), Some("/key"));
         assert_eq!(
-            way.join(" "),
+            args.join(" "),
             "-p 22 -o UserKnownHostsFile=/k -i /key -o ProxyCommand=ssh -W %h:%p -p 22 -o UserKnownHostsFile=/k -i /key root@gate root@10.0.0.1"
         );
     }

@@ -2,9 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::exec::{Past, check_journal_formats, history};
+use crate::exec::{PastRun, check_journal_formats, history};
 use crate::format_version::NewerFormat;
-use crate::replace::{folder_of, target_of};
+use crate::replace::{parent_dir, resolve_symlinks};
 use crate::resource::sha256;
 
 /// Returns the XDG state directory of hacluster. State belongs to the user, not to the repository.
@@ -16,14 +16,14 @@ fn state_dir() -> PathBuf {
 
 /// Returns the state directory of an inventory. It is keyed by the file's path, because two
 /// clusters may have the same name.
-pub(super) fn state_of(inventory: &Path) -> PathBuf {
+pub(super) fn inventory_state_dir(inventory: &Path) -> PathBuf {
     let path = std::fs::canonicalize(inventory).unwrap_or_else(|_| inventory.to_owned());
     state_dir().join(&sha256(&path.to_string_lossy())[..16])
 }
 
 /// Returns the applies that this machine recorded for the cluster, oldest first.
-pub(super) fn recorded_runs(inventory: &Path, cluster: &str) -> Result<Vec<Past>, NewerFormat> {
-    let state = state_of(inventory);
+pub(super) fn recorded_runs(inventory: &Path, cluster: &str) -> Result<Vec<PastRun>, NewerFormat> {
+    let state = inventory_state_dir(inventory);
     check_journal_formats(&state, cluster)?;
     let mut runs = history(&state, cluster);
     // The first release filed its journals under the cluster's name alone.
@@ -35,8 +35,8 @@ pub(super) fn recorded_runs(inventory: &Path, cluster: &str) -> Result<Vec<Past>
 
 /// Returns the state directory like `inventory_state_dir`, but without following a symlink in the
 /// file name, so that the directory stays the same while the inventory is missing.
-pub(super) fn state_of_name(inventory: &Path) -> PathBuf {
-    let path = target_of(&folder_of(inventory)).join(inventory.file_name().unwrap_or_default());
+pub(super) fn inventory_state_dir_by_name(inventory: &Path) -> PathBuf {
+    let path = resolve_symlinks(&parent_dir(inventory)).join(inventory.file_name().unwrap_or_default());
     state_dir().join(&sha256(&path.to_string_lossy())[..16])
 }
 
@@ -45,16 +45,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_clusters_of_one_name_have_journals_of_their_own() {
+    fn clusters_with_the_same_name_have_separate_state() {
         let dir = tempfile::tempdir().unwrap();
-        let file = |folder: &str| {
-            std::fs::create_dir(dir.path().join(folder)).unwrap();
-            let file = dir.path().join(folder).join("cluster.toml");
+        let file = |subdir: &str| {
+            std::fs::create_dir(dir.path().join(subdir)).unwrap();
+            let file = dir.path().join(subdir).join("cluster.toml");
             std::fs::write(&file, "").unwrap();
             file
         };
         let (one, other) = (file("one"), file("other"));
-        assert_ne!(state_of(&one), state_of(&other));
-        assert_eq!(state_of(&one), state_of(&dir.path().join("other/../one/cluster.toml")));
+        assert_ne!(inventory_state_dir(&one), inventory_state_dir(&other));
+        assert_eq!(
+            inventory_state_dir(&one),
+            inventory_state_dir(&dir.path().join("other/../one/cluster.toml"))
+        );
     }
 }

@@ -4,48 +4,53 @@ use std::path::PathBuf;
 
 use crate::cli::Globals;
 use crate::inventory::Inventory;
-use crate::secrets::{Keys, Secrets, SecretsError, Store};
+use crate::secrets::{DecryptionPaths, Secrets, SecretsError, SecretsStore};
 
 /// Whether a command reads the secrets file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Vault {
-    Shut,
-    Open,
+pub(super) enum SecretsAccess {
+    Skip,
+    Required,
     /// Reads the secrets if they can be decrypted on this machine, and otherwise continues without
     /// them.
     IfReadable,
 }
 
 /// Returns the store that holds this inventory's secrets.
-pub(super) fn store(globals: &Globals, inventory: &Inventory) -> Store {
+pub(super) fn secrets_store(globals: &Globals, inventory: &Inventory) -> SecretsStore {
     let home = std::env::home_dir().unwrap_or_default();
     let xdg = std::env::var_os("XDG_CONFIG_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    let keys = Keys {
-        named: globals.identity.clone(),
+    let keys = DecryptionPaths {
+        identity_file: globals.identity.clone(),
         config: xdg.unwrap_or_else(|| home.join(".config")),
         home,
         path: std::env::var_os("PATH"),
     };
     let recipients = inventory.secrets.recipients.iter().map(ToString::to_string).collect();
-    Store::beside(&globals.file, recipients, keys)
+    SecretsStore::for_inventory(&globals.file, recipients, keys)
 }
 
 /// Returns the playbooks' template context: the inventory, and whether a rotation of secrets is in
 /// progress.
-pub(super) fn context(inventory: &Inventory, secrets: Option<&Secrets>) -> serde_json::Value {
+pub(super) fn template_context(inventory: &Inventory, secrets: Option<&Secrets>) -> serde_json::Value {
     let mut context = inventory.context();
-    context["computed"]["rotating"] = secrets.is_some_and(|secrets| secrets.settled().is_some()).into();
+    context["computed"]["rotating"] = secrets.is_some_and(|secrets| secrets.after_rollout().is_some()).into();
     context
 }
 
 /// Reads the secrets as `access` requires. If `IfReadable` skips them, the second value is the
 /// reason.
-pub(super) fn read(store: &Store, vault: Vault) -> Result<(Option<Secrets>, Option<String>), SecretsError> {
-    if vault == Vault::Shut {
+pub(super) fn load_secrets(
+    store: &SecretsStore,
+    access: SecretsAccess,
+) -> Result<(Option<Secrets>, Option<String>), SecretsError> {
+    if access == SecretsAccess::Skip {
         return Ok((None, None));
     }
     match store.load() {
-        Err(error) if vault == Vault::IfReadable && error.lacks_key() => Ok((None, Some(error.to_string()))),
-        read => read.map(|secrets| (secrets, None)),
+        Err(error) if access == SecretsAccess::IfReadable && error.is_missing_key() => {
+            Ok((None, Some(error.to_string())))
+        }
+        loaded => loaded.map(|secrets| (secrets, None)),
     }
 }

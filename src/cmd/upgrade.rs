@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use serde_json::Value;
 
-use super::members::Members;
-use super::unlock::Vault;
+use super::members::PostgresMembers;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{apply, block_on, consent, reach, status};
 use crate::cli::{ApplyArgs, Globals, UpgradeArgs};
 use crate::component::patroni::facts::PatroniFact;
-use crate::component::postgres::upgrade::{Act, upgrade};
+use crate::component::postgres::upgrade::{UpgradeMode, upgrade_script};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::LockedHosts;
 use crate::group::GroupId;
@@ -29,7 +29,7 @@ const AFTERWARDS: &str = "systemctl reset-failed hacluster-analyze 2>/dev/null\n
     systemd-run -q --collect --unit=hacluster-analyze --uid=postgres --working-directory=/ vacuumdb --all --analyze-in-stages\n";
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Open)?;
+    let world = World::load(globals, SecretsAccess::Required)?;
     if !block_on(take_over(ui, &world, args))?? {
         return Ok(Exit::Clean);
     }
@@ -43,7 +43,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit
 
 /// Whether there is new data now, for which `apply` has to start the new version.
 async fn take_over(ui: &Ui, world: &World, args: &UpgradeArgs) -> Result<bool, Failure> {
-    let (reached, observed) = reach::everyone(ui, world, &status::group_needs(world)).await?;
+    let (reached, observed) = reach::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
     let wanted = *world.inventory.postgres.version;
     let members: Vec<&str> =
         world.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str()).collect();
@@ -57,9 +57,9 @@ async fn take_over(ui: &Ui, world: &World, args: &UpgradeArgs) -> Result<bool, F
     };
     let first = GroupId::PATRONI.leader_host(&observed.view).ok_or_else(none)?;
     let patroni = observed.facts.get(&first).and_then(|facts| facts.services.patroni.as_ref()?.present());
-    let now = patroni.and_then(PatroniFact::serves).ok_or_else(none)?;
+    let now = patroni.and_then(PatroniFact::major_version).ok_or_else(none)?;
     if now == wanted {
-        ui.done(&format!("PostgreSQL {now} runs already.\n"))?;
+        ui.print_success(&format!("PostgreSQL {now} runs already.\n"))?;
         return Ok(false);
     }
     if now > wanted {
@@ -73,7 +73,13 @@ async fn take_over(ui: &Ui, world: &World, args: &UpgradeArgs) -> Result<bool, F
     }
     let hosts = LockedHosts::lock(&reached.ok, "upgrade").await.map_err(apply::failure)?;
     let others = members.iter().filter(|name| **name != first).map(|name| (*name).to_owned()).collect();
-    let members = Members { ui, hosts, first, others, port: world.inventory.postgres.rest_port };
+    let members = PostgresMembers {
+        ui,
+        hosts,
+        primary: first,
+        replicas: others,
+        rest_port: world.inventory.postgres.rest_port,
+    };
     let from_to = format!("PostgreSQL {now} -> {wanted}");
     Upgrade { world, members, from_to, context: world.inventory.context() }.run(args).await
 }
@@ -90,7 +96,7 @@ fn moves_too(world: &World, now: u32) -> Option<Failure> {
 
 struct Upgrade<'a> {
     world: &'a World,
-    members: Members<'a>,
+    members: PostgresMembers<'a>,
     from_to: String,
     /// What templates know.
     context: Value,
@@ -98,27 +104,27 @@ struct Upgrade<'a> {
 
 impl Upgrade<'_> {
     async fn run(&self, args: &UpgradeArgs) -> Result<bool, Failure> {
-        let (ui, first, started) = (self.members.ui, &self.members.first, Instant::now());
+        let (ui, first, started) = (self.members.ui, &self.members.primary, Instant::now());
         let untouched =
             |failure: Failure| failure.hint("PostgreSQL runs as before, and its data is untouched");
         self.install().await.map_err(untouched)?;
-        self.data(Act::Check).await.map_err(untouched)?;
-        self.members.done(&format!("{}: the data fits", self.from_to), started)?;
+        self.data(UpgradeMode::Check).await.map_err(untouched)?;
+        self.members.report_done(&format!("{}: the data fits", self.from_to), started)?;
         if args.check {
             return Ok(false);
         }
-        ui.say(&format!(
+        ui.print(&format!(
             "\nNobody can read or write while {first} copies its data and the others copy it from there.\n\
              The old data stays on every host. All else that `hacluster plan` shows is done, too.\n"
         ))?;
-        consent::name(ui, self.world.name(), args.confirm.as_deref())?;
+        consent::confirm_cluster_name(ui, self.world.name(), args.confirm.as_deref())?;
         let started = Instant::now();
         self.members.stop().await?;
-        if let Err(failure) = self.data(Act::Go).await {
+        if let Err(failure) = self.data(UpgradeMode::Upgrade).await {
             self.members.start("true").await?;
             return Err(failure.hint("the old version runs again, with all its data"));
         }
-        self.members.done(&format!("{}: the data is taken over", self.from_to), started)?;
+        self.members.report_done(&format!("{}: the data is taken over", self.from_to), started)?;
         self.tell_repository().await;
         Ok(true)
     }
@@ -126,16 +132,16 @@ impl Upgrade<'_> {
     /// Backups of the old version stay, and PostgreSQL may hand over what is of the new one. It
     /// has to start in any case.
     async fn tell_repository(&self) {
-        let words = words([self.world.name(), &self.members.first, self.folder()]);
+        let words = words([self.world.name(), &self.members.primary, self.folder()]);
         let script = format!(
             "[ ! -x /etc/pgbackrest/backup ] || runuser -u postgres -- /etc/pgbackrest/backup upgraded {words}"
         );
         for host in &self.world.hosts {
             if let Err(failure) = self.on(host.name.clone(), script.clone()).await {
                 let message = failure.message;
-                self.members
-                    .ui
-                    .complain(&format!("{message}\nThere are no backups until you run this there: {script}"));
+                self.members.ui.print_error(&format!(
+                    "{message}\nThere are no backups until you run this there: {script}"
+                ));
             }
         }
     }
@@ -146,7 +152,7 @@ impl Upgrade<'_> {
 
     /// The new programs come beside the old ones.
     async fn install(&self) -> Result<(), Failure> {
-        let members = self.members.others.iter().chain([&self.members.first]);
+        let members = self.members.replicas.iter().chain([&self.members.primary]);
         let proxy = self.world.inventory.network.proxy.as_deref();
         let install = |host: &String| {
             let of =
@@ -159,27 +165,27 @@ impl Upgrade<'_> {
                     _ => None,
                 })
                 .collect();
-            let script = Package::install(&packages, &[]);
-            self.on(host.clone(), script.alone(proxy))
+            let script = Package::install_script(&packages, &[]);
+            self.on(host.clone(), script.standalone(proxy))
         };
         try_join_all(members.map(install)).await.map(drop)
     }
 
-    async fn data(&self, act: Act) -> Result<(), Failure> {
-        let script = upgrade(act, self.folder(), *self.world.inventory.postgres.version);
-        self.on(self.members.first.clone(), script).await
+    async fn data(&self, act: UpgradeMode) -> Result<(), Failure> {
+        let script = upgrade_script(act, self.folder(), *self.world.inventory.postgres.version);
+        self.on(self.members.primary.clone(), script).await
     }
 
     async fn on(&self, host: String, script: String) -> Result<(), Failure> {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
         let output = self.members.hosts.run(&host, &script, LONG).await.map_err(failed)?;
-        if output.success() { Ok(()) } else { Err(failed(output.complaint())) }
+        if output.success() { Ok(()) } else { Err(failed(output.redacted_stderr())) }
     }
 }
 
 /// Statistics of the new data.
 async fn afterwards(ui: &Ui, world: &World) -> Result<(), Failure> {
-    let (reached, observed) = reach::everyone(ui, world, &status::group_needs(world)).await?;
+    let (reached, observed) = reach::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
     let Some(leader) = GroupId::PATRONI.leader_host(&observed.view) else { return Ok(()) };
     let hosts = LockedHosts::lock(&reached.ok, "upgrade").await.map_err(apply::failure)?;
     let failed = |why: String| {
@@ -188,16 +194,16 @@ async fn afterwards(ui: &Ui, world: &World) -> Result<(), Failure> {
     };
     let output = hosts.run(&leader, AFTERWARDS, LONG).await.map_err(failed)?;
     if !output.success() {
-        return Err(failed(output.complaint()));
+        return Err(failed(output.redacted_stderr()));
     }
-    ui.done("Statistics are gathered in the background: `journalctl -u hacluster-analyze`.\n")?;
+    ui.print_success("Statistics are gathered in the background: `journalctl -u hacluster-analyze`.\n")?;
     Ok(())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::tests::load;
+    use crate::cmd::tests::load_workspace;
 
     #[test]
     fn timescaledb_keeps_its_version() {
@@ -206,7 +212,7 @@ mod tests {
             let file = dir.path().join("cluster.toml");
             let text = include_str!("../../inventories/lab.toml").replace("[timescaledb]", table);
             std::fs::write(&file, text).unwrap();
-            let failure = moves_too(&load(file), 15)?;
+            let failure = moves_too(&load_workspace(file), 15)?;
             Some((failure.message, failure.hints))
         };
         assert!(refused("[timescaledb]\nenabled = false").is_none());

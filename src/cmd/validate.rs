@@ -2,9 +2,9 @@
 
 use serde_json::json;
 
-use super::unlock::Vault;
+use super::unlock::SecretsAccess;
 use super::world::World;
-use super::{lowered, own_files};
+use super::{local_files, tolerance_warning};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure};
 use crate::inventory::Votes;
@@ -13,9 +13,9 @@ use crate::report::problems;
 use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
-    let (world, mut problems) = World::examine(globals, Vault::Shut)?;
-    problems.extend(own_files::problems(&world));
-    problems.extend(world.unmade_secrets());
+    let (world, mut problems) = World::examine(globals, SecretsAccess::Skip)?;
+    problems.extend(local_files::ssh_file_problems(&world));
+    problems.extend(world.undefined_secret_problems());
     if !problems.is_empty() {
         problems.extend(world.warnings());
     }
@@ -36,10 +36,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
         return Ok(Exit::Clean);
     }
     for line in world.own_playbooks() {
-        ui.say(&format!("{line}."))?;
+        ui.print(&format!("{line}."))?;
     }
     let valid = ui.paint().green("valid");
-    ui.say(&format!("{}: {valid}. {hosts} hosts, {resources} resources{}.", world.name(), words(&votes)))?;
+    ui.print(&format!("{}: {valid}. {hosts} hosts, {resources} resources{}.", world.name(), words(&votes)))?;
     Ok(Exit::Clean)
 }
 
@@ -52,7 +52,7 @@ pub(super) fn warn(ui: &Ui, world: &World) -> Result<(), Failure> {
     if !warnings.is_empty() {
         ui.note(&problems::text(&warnings, ui.error_paint()));
     }
-    lowered::warn(ui, world)
+    tolerance_warning::warn_if_reduced(ui, world)
 }
 
 /// `, votes 1,1,1,2 (quorum 3): can lose any 2 nodes, or nas`

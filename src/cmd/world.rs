@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::moved::flat;
-use super::unlock::{self, Vault};
+use super::moved::flatten_inventory;
+use super::unlock::{self, SecretsAccess};
 use super::{beside, limits, pins};
 use crate::cli::{Globals, SelectArgs};
 use crate::error::{Failure, Reason};
 use crate::expand::{Resource, expand};
-use crate::graph::{Component, Graph};
+use crate::graph::{ComponentSummary, Graph};
 use crate::inventory::{self, Host, Inventory, Sketch, VirtualRouter};
-use crate::plan::{Observed, Planner, Selection, Systems, Wish};
+use crate::plan::{ObservedState, Planner, Selection, Selector, SystemCompatibility};
 use crate::playbook::{self, Playbook};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
-use crate::secrets::{Mask, Secrets, Store};
+use crate::secrets::{SecretMask, Secrets, SecretsStore};
 
 /// Everything that follows from the files.
 #[derive(Debug)]
@@ -29,8 +29,8 @@ pub(super) struct World {
     pub(super) graph: Graph,
     pub(super) renderer: Renderer,
     pub(super) secrets: Option<Arc<Secrets>>,
-    pub(super) mask: Mask,
-    pub(super) store: Store,
+    pub(super) mask: SecretMask,
+    pub(super) store: SecretsStore,
     /// Why secrets that are there were not read.
     pub(super) blind: Option<String>,
     pub(super) file: PathBuf,
@@ -40,7 +40,7 @@ pub(super) struct World {
 }
 
 impl World {
-    pub(super) fn load(globals: &Globals, vault: Vault) -> Result<Self, Failure> {
+    pub(super) fn load(globals: &Globals, vault: SecretsAccess) -> Result<Self, Failure> {
         let (world, mut problems) = Self::examine(globals, vault)?;
         if !problems.is_empty() {
             problems.extend(world.warnings());
@@ -51,27 +51,29 @@ impl World {
 
     /// What the files come to, and every error in them: one that a file has hides none
     /// of another. Where something is wrong, nothing is unlocked and no step is made.
-    pub(super) fn examine(globals: &Globals, vault: Vault) -> Result<(Self, Vec<Problem>), Failure> {
+    pub(super) fn examine(globals: &Globals, vault: SecretsAccess) -> Result<(Self, Vec<Problem>), Failure> {
         let (files, catalog, mut problems) = beside::read(globals)?;
         let (inventory, wrong) = inventory::examine(&globals.file, catalog);
         problems.extend(wrong);
         let templates = beside::folder(globals.templates.as_deref(), &globals.file, "templates")?;
         let playbooks = kept(playbook::read(&files), &mut problems);
         let Some(inventory) = inventory else { return Err(all(problems).into()) };
-        problems.extend(playbooks.iter().flat_map(|playbooks| limits::unused(&inventory, playbooks)));
-        let store = unlock::store(globals, &inventory);
+        problems.extend(
+            playbooks.iter().flat_map(|playbooks| limits::check_unused_limits(&inventory, playbooks)),
+        );
+        let store = unlock::secrets_store(globals, &inventory);
         let sound = problems.is_empty();
-        let (secrets, blind) = unlock::read(&store, if sound { vault } else { Vault::Shut })?;
+        let (secrets, blind) = unlock::load_secrets(&store, if sound { vault } else { SecretsAccess::Skip })?;
         let secrets = secrets.map(Arc::new);
         let renderer = Renderer::new(templates.as_deref(), secrets.clone());
         problems.extend(renderer.unread.iter().cloned());
         let playbooks = playbooks.filter(|_| problems.is_empty()).unwrap_or_default();
-        let context = unlock::context(&inventory, secrets.as_deref());
+        let context = unlock::template_context(&inventory, secrets.as_deref());
         let mut resources = kept(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();
         beside::tell(&mut resources, &globals.file, &files, &renderer);
         if problems.is_empty() {
-            problems.extend(pins::unused(&inventory, &resources));
-            problems.extend(pins::unpinned(&inventory, &resources));
+            problems.extend(pins::unused_version_pins(&inventory, &resources));
+            problems.extend(pins::unpinned_downloads(&inventory, &resources));
         }
         let world = Self {
             hosts: inventory.hosts(),
@@ -103,8 +105,8 @@ impl World {
             resources: Vec::new(),
             renderer: Renderer::new(None, None),
             secrets: None,
-            mask: Mask::default(),
-            store: unlock::store(globals, &inventory),
+            mask: SecretMask::default(),
+            store: unlock::secrets_store(globals, &inventory),
             blind: None,
             goes: false,
             templates: None,
@@ -145,8 +147,8 @@ impl World {
     }
 
     /// What the hosts that answered run.
-    pub(super) fn systems<'a>(&'a self, observed: &'a Observed) -> Systems<'a> {
-        Systems { inventory: &self.inventory, hosts: &self.hosts, facts: &observed.facts }
+    pub(super) fn systems<'a>(&'a self, observed: &'a ObservedState) -> SystemCompatibility<'a> {
+        SystemCompatibility { inventory: &self.inventory, hosts: &self.hosts, facts: &observed.facts }
     }
 
     /// The same templates with other secrets.
@@ -176,7 +178,7 @@ impl World {
 
     /// Flat inventory values, as ledgers keep them.
     pub(super) fn flat_inventory(&self) -> BTreeMap<String, String> {
-        flat(&self.inventory)
+        flatten_inventory(&self.inventory)
     }
 
     /// Names of hosts must be known.
@@ -196,7 +198,8 @@ impl World {
     pub(super) fn select(&self, args: &SelectArgs) -> Result<Selection, Failure> {
         // An empty variable is none.
         let words = |list: &[String]| list.iter().filter(|word| !word.is_empty()).cloned().collect();
-        let wish = Wish { target: words(&args.target), exclude: words(&args.exclude), on: words(&args.on) };
+        let wish =
+            Selector { target: words(&args.target), exclude: words(&args.exclude), on: words(&args.on) };
         Selection::new(wish, &self.hosts).map_err(Failure::from)
     }
 
@@ -217,18 +220,21 @@ impl World {
 
     /// Secrets taken out of a text that people will read.
     pub(super) fn masked(&self, text: &str) -> String {
-        self.mask.hide(text)
+        self.mask.redact(text)
     }
 
     /// What the cluster is made of, in the order in which it builds upon each other; the
     /// user's own come last. `asked`: by the resource's number.
-    pub(super) fn components(&self, asked: impl Fn(usize) -> bool) -> Vec<Component> {
+    pub(super) fn components(&self, asked: impl Fn(usize) -> bool) -> Vec<ComponentSummary> {
         let known = inventory::components(&self.inventory);
         let mut playbooks: Vec<&Playbook> = self.playbooks.iter().collect();
         let place = |name: &str| known.iter().position(|component| component.name == name);
         playbooks.sort_by_key(|playbook| place(&playbook.name).unwrap_or(known.len()));
         let resources = self.resources.iter().enumerate();
-        Component::all(&playbooks, resources.filter(|(index, _)| asked(*index)).map(|(_, resource)| resource))
+        ComponentSummary::all(
+            &playbooks,
+            resources.filter(|(index, _)| asked(*index)).map(|(_, resource)| resource),
+        )
     }
 }
 

@@ -12,7 +12,7 @@
 //! modules it may import. The architecture test enforces this.
 
 pub mod etcd;
-pub(crate) mod hearsay;
+pub(crate) mod peer_probe;
 pub(crate) mod ingress;
 pub mod k3s;
 mod keepalived;
@@ -26,7 +26,7 @@ pub(crate) mod sentinel;
 pub mod services;
 pub mod services_view;
 
-pub use postgres::systems::Systems;
+pub use postgres::systems::SystemCompatibility;
 
 /// Predicts the restarts that a plan's own changes will require.
 pub(crate) use patroni::restarts as foresight;

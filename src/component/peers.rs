@@ -22,7 +22,7 @@ pub struct Peer {
 pub struct PeerNeeds {
     pub peers: BTreeMap<String, Peer>,
     /// The etcd member to query for the time since each Patroni lease was renewed.
-    pub locks: Option<EtcdEndpoint>,
+    pub lease_endpoint: Option<EtcdEndpoint>,
 }
 
 /// The results of probing one peer.
@@ -37,7 +37,7 @@ pub struct PeerFact {
 pub struct PeerFacts {
     pub peers: BTreeMap<String, PeerFact>,
     /// The seconds since each Patroni lease was renewed, oldest first.
-    pub locks: Vec<u64>,
+    pub lease_ages: Vec<u64>,
 }
 
 fn etcd_section(host: &str, member: &str) -> String {
@@ -48,29 +48,38 @@ fn patroni_section(host: &str) -> String {
     format!("peer:{host}:patroni")
 }
 
-const LOCKS: &str = "locks";
+const LEASES_SECTION: &str = "locks";
 
 /// Returns the name and script of each probe section. Any of them may block on a dead host until it
 /// times out.
 pub(super) fn sections(needs: &PeerNeeds) -> Vec<(String, String)> {
     let mut sections = Vec::new();
     for (host, peer) in &needs.peers {
-        let members = peer.etcd.iter().map(|(name, at)| (etcd_section(host, name), etcd::from_outside(at)));
+        let members = peer
+            .etcd
+            .iter()
+            .map(|(name, endpoint)| (etcd_section(host, name), etcd::remote_probe_script(endpoint)));
         sections.extend(members);
-        sections.extend(peer.patroni.iter().map(|at| (patroni_section(host), patroni::from_outside(at))));
+        sections.extend(
+            peer.patroni
+                .iter()
+                .map(|endpoint| (patroni_section(host), patroni::remote_probe_script(endpoint))),
+        );
     }
-    sections.extend(needs.locks.iter().map(|at| (LOCKS.to_owned(), locks(at))));
+    sections.extend(
+        needs.lease_endpoint.iter().map(|endpoint| (LEASES_SECTION.to_owned(), lease_probe(endpoint))),
+    );
     sections
 }
 
 /// Returns a script that prints the TTL of every lease in Patroni's etcd, one response per line.
 /// Each Patroni holds one lease. No password is needed, because the requests name no key.
-fn locks(at: &EtcdEndpoint) -> String {
-    let ask = format!("curl -q {}", etcd::tls(at));
-    let url = |path: &str| quote(&format!("{}/v3/lease/{path}", at.client_url));
+fn lease_probe(endpoint: &EtcdEndpoint) -> String {
+    let curl = format!("curl -q {}", etcd::curl_options(endpoint));
+    let url = |path: &str| quote(&format!("{}/v3/lease/{path}", endpoint.client_url));
     format!(
-        "{{\nfor i in $({ask} -d '{{}}' {} | tr -s ',{{}}[]' '\\n' | sed -n 's/^ *\"ID\": *\"\\([0-9]*\\)\"$/\\1/p'); do\n\
-         {ask} -d \"{{\\\"ID\\\":\\\"$i\\\"}}\" {}\ndone\n}}",
+        "{{\nfor i in $({curl} -d '{{}}' {} | tr -s ',{{}}[]' '\\n' | sed -n 's/^ *\"ID\": *\"\\([0-9]*\\)\"$/\\1/p'); do\n\
+         {curl} -d \"{{\\\"ID\\\":\\\"$i\\\"}}\" {}\ndone\n}}",
         url("leases"),
         url("timetolive"),
     )
@@ -78,23 +87,28 @@ fn locks(at: &EtcdEndpoint) -> String {
 
 /// Parses the results, using `section` to look up a section's output by name. Missing sections are
 /// skipped.
-pub(super) fn read<'a>(needs: &PeerNeeds, section: impl Fn(&str) -> Option<&'a str>) -> PeerFacts {
+pub(super) fn parse_facts<'a>(needs: &PeerNeeds, section: impl Fn(&str) -> Option<&'a str>) -> PeerFacts {
     let mut facts = PeerFacts::default();
     for (host, peer) in &needs.peers {
-        let etcd = |name: &String| Some((name.clone(), etcd::read(section(&etcd_section(host, name))?)));
+        let etcd =
+            |name: &String| Some((name.clone(), etcd::parse_fact(section(&etcd_section(host, name))?)));
         let fact = PeerFact {
             etcd: peer.etcd.keys().filter_map(etcd).collect(),
-            patroni: peer.patroni.as_ref().and_then(|_| section(&patroni_section(host))).map(patroni::read),
+            patroni: peer
+                .patroni
+                .as_ref()
+                .and_then(|_| section(&patroni_section(host)))
+                .map(patroni::parse_fact),
         };
         facts.peers.insert(host.clone(), fact);
     }
-    if needs.locks.is_some() {
-        facts.locks = section(LOCKS).map(ages).unwrap_or_default();
+    if needs.lease_endpoint.is_some() {
+        facts.lease_ages = section(LEASES_SECTION).map(parse_lease_ages).unwrap_or_default();
     }
     facts
 }
 
-fn ages(body: &str) -> Vec<u64> {
+fn parse_lease_ages(body: &str) -> Vec<u64> {
     let number = |json: &Value, key: &str| json.get(key)?.as_str()?.parse::<u64>().ok();
     let age = |line: &str| {
         let json: Value = serde_json::from_str(line).ok()?;
@@ -111,11 +125,11 @@ mod tests {
 
     /// The responses are from etcd 3.5.16. The last lease expired during the query.
     #[test]
-    fn the_age_of_a_lock_is_what_is_gone_of_its_lease() {
+    fn the_age_of_a_lease_is_its_elapsed_ttl() {
         let body = r#"{"header":{"member_id":"59"}, "ID":"5771822721872816700", "TTL":"17", "grantedTTL":"20"}
 {"header":{"member_id":"59"}, "ID":"4036810965428331822", "TTL":"9", "grantedTTL":"20"}
 {"header":{"member_id":"59"}, "ID":"1", "TTL":"-1"}
 curl: (28) Operation timed out"#;
-        assert_eq!(ages(body), [11, 3]);
+        assert_eq!(parse_lease_ages(body), [11, 3]);
     }
 }

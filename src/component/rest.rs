@@ -9,7 +9,7 @@ pub(super) const REST_SECONDS: u32 = 3;
 pub(super) const CONNECT_SECONDS: u32 = 1;
 
 /// Parses each line as a JSON document, and skips the lines that are not JSON.
-pub(super) fn answers(body: &str) -> impl Iterator<Item = Value> {
+pub(super) fn json_responses(body: &str) -> impl Iterator<Item = Value> {
     body.lines().filter_map(|line| serde_json::from_str(line).ok())
 }
 

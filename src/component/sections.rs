@@ -3,11 +3,11 @@
 use super::{etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, sentinel};
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
-use crate::report::faults::{Losses, Outcome};
-use crate::report::section::{Cluster, Section};
+use crate::report::faults::{LossOutcome, QuorumLosses};
+use crate::report::section::{StatusContext, StatusSection};
 
 /// The functions that build the sections of `status`, in column order.
-pub(crate) const SECTIONS: [fn(&Cluster<'_>) -> Section; 7] = [
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 7] = [
     etcd::status::section,
     patroni::status::section,
     postgres::status::section,
@@ -18,28 +18,28 @@ pub(crate) const SECTIONS: [fn(&Cluster<'_>) -> Section; 7] = [
 ];
 
 /// Adds the probes that `status` needs on a host beyond those that the steps request.
-pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
-    k3s::status::ask(inventory, needs);
-    ingress::status::ask(inventory, host, needs);
+pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+    k3s::status::add_needs(inventory, needs);
+    ingress::status::add_needs(inventory, host, needs);
     patroni::promotion_hook::add_needs(host, needs);
-    pgbackrest::status::ask(inventory, host, needs);
-    postgres::status::ask(inventory, host, needs);
+    pgbackrest::status::add_needs(inventory, host, needs);
+    postgres::status::add_needs(inventory, host, needs);
 }
 
 /// The failure analyses of the components that depend on a quorum.
-pub(crate) const LOSSES: [fn(&Inventory) -> Option<Losses>; 3] =
+pub(crate) const LOSSES: [fn(&Inventory) -> Option<QuorumLosses>; 3] =
     [patroni::losses::losses, k3s::losses::losses, sentinel::losses::losses];
 
 /// Returns the effect of losing one host on the services whose hosts are not interchangeable.
-pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<Outcome> {
+pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {
     pgbackrest::losses::single_loss(inventory).into_iter().collect()
 }
 
 /// Returns the effect of losing the `lost` hosts on the components for which it matters which hosts
 /// are lost.
-pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
-    [patroni::losses::without, pgbackrest::losses::without]
+pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<LossOutcome> {
+    [patroni::losses::outcomes_without, pgbackrest::losses::outcomes_without]
         .iter()
-        .flat_map(|of| of(inventory, lost))
+        .flat_map(|outcomes| outcomes(inventory, lost))
         .collect()
 }

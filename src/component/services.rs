@@ -8,10 +8,10 @@ use super::k3s::facts::{self as k3s, K3sEndpoint};
 use super::patroni::facts::{self as patroni, PatroniEndpoint, PatroniFact};
 use super::peers::{self, PeerFacts, PeerNeeds};
 use super::postgres::facts::{self as postgres, PostgresFacts, PostgresNeeds, PostgresServer};
-use crate::reading::{Fact, missing};
+use crate::reading::{Fact, unanswered_fact};
 
 /// The name and shell script of one section of a probe.
-pub type Section = (String, String);
+pub type ProbeSection = (String, String);
 
 /// The service probes to run on one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -21,7 +21,7 @@ pub struct ServiceNeeds {
     pub patroni: Option<PatroniEndpoint>,
     /// Whether Patroni should respond without waiting for PostgreSQL, because the probe is repeated
     /// soon.
-    pub patroni_at_once: bool,
+    pub patroni_no_wait: bool,
     pub k3s: Option<K3sEndpoint>,
     /// The queries for each local PostgreSQL server, by port.
     pub postgres: BTreeMap<String, PostgresNeeds>,
@@ -37,62 +37,68 @@ impl ServiceNeeds {
 
     /// Keeps only the probes that report the health of groups and their members.
     #[must_use]
-    pub fn of_groups(self) -> Self {
+    pub fn group_probes_only(self) -> Self {
         Self { etcd: self.etcd, patroni: self.patroni, k3s: self.k3s, ..Self::default() }
     }
 
     /// Returns only the health probes of the named group, for polling it.
     #[must_use]
-    pub fn of_group(&self, word: &str) -> Self {
-        match word {
+    pub fn probes_for_group(&self, group: &str) -> Self {
+        match group {
             "etcd" => Self { etcd: self.etcd.clone(), ..Self::default() },
             "patroni" => Self {
                 patroni: self.patroni.clone(),
-                patroni_at_once: self.patroni.is_some(),
+                patroni_no_wait: self.patroni.is_some(),
                 ..Self::default()
             },
             "k3s" => Self { k3s: self.k3s.clone(), ..Self::default() },
-            _ => self.clone().of_groups(),
+            _ => self.clone().group_probes_only(),
         }
     }
 
     /// Returns the probe sections as lists. The lists run in parallel, and the sections within a
     /// list run in sequence.
-    pub fn sections(&self, seconds: u32) -> Vec<Vec<Section>> {
-        let members = self.etcd.iter().map(|(name, at)| (format!("etcd:{name}"), etcd::question(at)));
-        let patroni =
-            self.patroni.iter().map(|at| ("patroni".to_owned(), patroni::question(at, self.patroni_at_once)));
-        let k3s = self.k3s.iter().map(|at| ("k3s".to_owned(), k3s::question(at)));
+    pub fn sections(&self, seconds: u32) -> Vec<Vec<ProbeSection>> {
+        let members =
+            self.etcd.iter().map(|(name, endpoint)| (format!("etcd:{name}"), etcd::probe_script(endpoint)));
+        let patroni = self
+            .patroni
+            .iter()
+            .map(|endpoint| ("patroni".to_owned(), patroni::probe_script(endpoint, self.patroni_no_wait)));
+        let k3s = self.k3s.iter().map(|endpoint| ("k3s".to_owned(), k3s::probe_script(endpoint)));
         let servers = self.postgres.iter();
         let servers =
-            servers.map(|(port, asked)| (format!("postgres:{port}"), postgres::question(asked, seconds)));
-        let others = peers::sections(&self.peers).into_iter().map(|section| vec![section]);
+            servers.map(|(port, needs)| (format!("postgres:{port}"), postgres::question(needs, seconds)));
+        let peer_sections = peers::sections(&self.peers).into_iter().map(|section| vec![section]);
         [members.collect(), patroni.collect(), k3s.collect(), servers.collect()]
             .into_iter()
-            .chain(others)
+            .chain(peer_sections)
             .collect()
     }
 
     /// Parses the results, using `section` to look up a section's output and exit status by name.
-    pub fn read<'a>(&self, section: impl Fn(&str) -> Option<(&'a str, i32)>) -> ServiceFacts {
+    pub fn parse_facts<'a>(&self, section: impl Fn(&str) -> Option<(&'a str, i32)>) -> ServiceFacts {
         let body = |name: &str| section(name).map(|(body, _)| body);
         let member = |name: &String| {
-            let said = body(&format!("etcd:{name}"));
-            (name.clone(), said.map_or_else(missing, |said| Fact::Present(etcd::read(said))))
+            let output = body(&format!("etcd:{name}"));
+            (name.clone(), output.map_or_else(unanswered_fact, |said| Fact::Present(etcd::parse_fact(said))))
         };
-        let patroni = || body("patroni").map_or_else(missing, |said| Fact::Present(patroni::read(said)));
-        let k3s = || body("k3s").map_or_else(missing, |said| Fact::Present(k3s::read(said)));
-        let server = |(port, asked): (&String, &PostgresNeeds)| {
-            (port.clone(), postgres::read(asked, section(&format!("postgres:{port}"))))
+        let patroni = || {
+            body("patroni").map_or_else(unanswered_fact, |output| Fact::Present(patroni::parse_fact(output)))
         };
-        let asked = self.k3s.as_ref().filter(|at| !at.more.is_empty());
+        let k3s =
+            || body("k3s").map_or_else(unanswered_fact, |output| Fact::Present(k3s::parse_fact(output)));
+        let server = |(port, needs): (&String, &PostgresNeeds)| {
+            (port.clone(), postgres::parse_facts(needs, section(&format!("postgres:{port}"))))
+        };
+        let api_endpoint = self.k3s.as_ref().filter(|endpoint| !endpoint.extra_paths.is_empty());
         ServiceFacts {
             etcd: self.etcd.keys().map(member).collect(),
             patroni: self.patroni.as_ref().map(|_| patroni()),
             k3s: self.k3s.as_ref().map(|_| k3s()),
-            kubernetes: asked.and_then(|_| body("k3s")).map(kubernetes::read),
+            kubernetes: api_endpoint.and_then(|_| body("k3s")).map(kubernetes::parse_fact),
             postgres: self.postgres.iter().map(server).collect(),
-            peers: peers::read(&self.peers, body),
+            peers: peers::parse_facts(&self.peers, body),
         }
     }
 }
@@ -119,16 +125,16 @@ impl ServiceFacts {
     }
 
     /// Discards the state that members reported, and keeps only whether they have data.
-    pub fn forget_members(&mut self) {
+    pub fn clear_member_state(&mut self) {
         for fact in self.etcd.values_mut().chain(&mut self.k3s) {
             if let Fact::Present(member) = fact {
-                *member = EtcdFact { data: member.data, ..EtcdFact::default() };
+                *member = EtcdFact { has_data: member.has_data, ..EtcdFact::default() };
             }
         }
         if let Some(Fact::Present(member)) = &mut self.patroni {
-            *member = PatroniFact { data: member.data, ..PatroniFact::default() };
+            *member = PatroniFact { has_data: member.has_data, ..PatroniFact::default() };
         }
-        self.postgres.values_mut().for_each(|server| server.in_force = None);
+        self.postgres.values_mut().for_each(|server| server.runtime_config = None);
     }
 
     /// Overwrites these facts with those in `newer`, and keeps the facts that `newer` did not

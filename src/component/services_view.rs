@@ -7,9 +7,9 @@ use super::k3s::facts::K3S_ETCD;
 use super::k3s::facts::kubernetes::KubernetesFact;
 use super::patroni::facts::PatroniView;
 use super::peers::PeerFacts;
-use super::postgres::facts::{InForce, PostgresFacts};
+use super::postgres::facts::{PostgresFacts, RuntimeConfig};
 use super::services::ServiceFacts;
-use crate::reading::{Fact, several};
+use crate::reading::{Fact, describe_split_brain};
 
 /// The combined state of all services, with one field per product.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -20,62 +20,63 @@ pub struct ServicesView {
     pub kubernetes: KubernetesFact,
     pub patroni: PatroniView,
     /// The effective configuration of each PostgreSQL server that reported it, by host and port.
-    pub in_force: BTreeMap<String, BTreeMap<String, InForce>>,
+    pub runtime_configs: BTreeMap<String, BTreeMap<String, RuntimeConfig>>,
 }
 
 impl ServicesView {
     /// Adds the facts of one host. If the host has become unreachable, its facts are stale and do
     /// not count as its current state.
-    pub(crate) fn add(&mut self, host: &str, said: &ServiceFacts, silent: bool) {
-        for (name, fact) in &said.etcd {
-            self.etcd.asked(name, host, fact, silent);
+    pub(crate) fn add(&mut self, host: &str, facts: &ServiceFacts, is_unreachable: bool) {
+        for (name, fact) in &facts.etcd {
+            self.etcd.add_probe_result(name, host, fact, is_unreachable);
         }
-        if let Some(fact) = &said.k3s {
-            self.k3s.asked(host, host, fact, silent);
+        if let Some(fact) = &facts.k3s {
+            self.k3s.add_probe_result(host, host, fact, is_unreachable);
         }
-        if let Some(fact) = said.kubernetes.as_ref().filter(|_| !silent) {
-            self.kubernetes.add(fact);
+        if let Some(fact) = facts.kubernetes.as_ref().filter(|_| !is_unreachable) {
+            self.kubernetes.merge(fact);
         }
-        if let Some(Fact::Present(fact)) = &said.patroni {
+        if let Some(Fact::Present(fact)) = &facts.patroni {
             self.patroni.add(host, fact);
-            if !silent {
-                self.patroni.asked.insert(host.to_owned());
+            if !is_unreachable {
+                self.patroni.probed_hosts.insert(host.to_owned());
             }
         }
-        self.hear(host, &said.peers);
-        let told = |(port, server): (&String, &PostgresFacts)| {
-            Some((port.clone(), server.in_force.as_ref()?.present()?.clone()))
+        self.add_peer_facts(host, &facts.peers);
+        let runtime_config = |(port, server): (&String, &PostgresFacts)| {
+            Some((port.clone(), server.runtime_config.as_ref()?.present()?.clone()))
         };
-        self.in_force.insert(host.to_owned(), said.postgres.iter().filter_map(told).collect());
+        self.runtime_configs
+            .insert(host.to_owned(), facts.postgres.iter().filter_map(runtime_config).collect());
     }
 
     /// Adds the results of the peer probes that `observer` ran. One successful probe outweighs any
     /// number of failed ones.
-    fn hear(&mut self, by: &str, said: &PeerFacts) {
-        for (host, fact) in &said.peers {
+    fn add_peer_facts(&mut self, observer: &str, facts: &PeerFacts) {
+        for (host, fact) in &facts.peers {
             for (name, member) in &fact.etcd {
-                self.etcd.hear(by, name, member.healthy);
+                self.etcd.add_peer_report(observer, name, member.is_healthy);
             }
             if let Some(patroni) = &fact.patroni {
-                self.patroni.hear(by, host, patroni.member.as_ref());
+                self.patroni.add_peer_report(observer, host, patroni.member.as_ref());
             }
         }
-        if self.patroni.locks.is_empty() {
-            self.patroni.locks.clone_from(&said.locks);
+        if self.patroni.lease_ages.is_empty() {
+            self.patroni.lease_ages.clone_from(&facts.lease_ages);
         }
     }
 
     /// Returns the effective configuration of the PostgreSQL server that Patroni manages on `host`.
-    pub fn patroni_runs_with(&self, host: &str) -> Option<&InForce> {
-        let own = self.patroni.members.iter().find(|row| row.name == self.patroni.name(host));
-        let port = own.and_then(|row| row.port).map(|port| port.to_string());
-        let servers = self.in_force.get(host)?;
+    pub fn patroni_runtime_config(&self, host: &str) -> Option<&RuntimeConfig> {
+        let member = self.patroni.members.iter().find(|row| row.name == self.patroni.member_name(host));
+        let port = member.and_then(|row| row.port).map(|port| port.to_string());
+        let servers = self.runtime_configs.get(host)?;
         port.map_or_else(|| servers.values().next(), |port| servers.get(&port))
     }
 
     /// Returns a message, including the remedy, for each etcd cluster whose alarms block writes.
     pub fn alarms(&self) -> Vec<String> {
-        self.etcd.alarm("etcd").into_iter().chain(self.k3s.alarm(K3S_ETCD)).collect()
+        self.etcd.alarm_message("etcd").into_iter().chain(self.k3s.alarm_message(K3S_ETCD)).collect()
     }
 
     /// Returns the address of the named member, if Patroni or either etcd cluster lists it.
@@ -92,15 +93,18 @@ impl ServicesView {
 
     /// Returns a message for each split brain, listing the hosts on each side. Nothing may be
     /// changed during a split brain, because a change would discard one of the sides.
-    pub fn divided(&self) -> Vec<String> {
-        let identifiers = self.patroni.identifiers();
-        let leaders = self.patroni.leaders();
+    pub fn split_brain_messages(&self) -> Vec<String> {
+        let identifiers = self.patroni.hosts_by_system_identifier();
+        let leaders = self.patroni.primary_hosts();
         let leaders = (leaders.len() > 1 && identifiers.len() < 2)
             .then(|| format!("{} PostgreSQL primaries are running: {}", leaders.len(), leaders.join(", ")));
         [
-            several("separate etcd clusters are running, by cluster ID", &self.etcd.clusters),
-            several("separate K3s clusters are running, by cluster ID", &self.k3s.clusters),
-            several("separate PostgreSQL clusters are running, by system identifier", &identifiers),
+            describe_split_brain("separate etcd clusters are running, by cluster ID", &self.etcd.clusters),
+            describe_split_brain("separate K3s clusters are running, by cluster ID", &self.k3s.clusters),
+            describe_split_brain(
+                "separate PostgreSQL clusters are running, by system identifier",
+                &identifiers,
+            ),
             leaders,
         ]
         .into_iter()

@@ -10,30 +10,33 @@ use crate::group::GroupId;
 use crate::transport::Connection;
 
 /// The time limit for the leader, which may have to flush all of its memory to a slow disk.
-const LEADER: Duration = Duration::from_mins(5);
+const LEADER_TIMEOUT: Duration = Duration::from_mins(5);
 /// The time limit for each host. It is short because clients may be paused in the meantime.
-const EVERYONE: Duration = Duration::from_secs(5);
+const HOST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs the group's preparation scripts, first on the leader and then on all hosts. Returns a
 /// warning for each script that failed.
-pub(super) async fn announce(
+pub(super) async fn announce_handover(
     links: &BTreeMap<String, Arc<Connection>>,
     group: GroupId,
     leader: &str,
 ) -> Vec<String> {
-    let Some(scripts) = group.announcement() else { return Vec::new() };
+    let Some(scripts) = group.handover_hooks() else { return Vec::new() };
     let first = match links.get(leader) {
-        Some(link) => tell(leader, link, scripts.leader, LEADER).await,
+        Some(link) => prepare_host(leader, link, scripts.on_leader, LEADER_TIMEOUT).await,
         None => None,
     };
-    let all = join_all(links.iter().map(|(host, link)| tell(host, link, scripts.everyone, EVERYONE))).await;
+    let all = join_all(
+        links.iter().map(|(host, link)| prepare_host(host, link, scripts.on_every_host, HOST_TIMEOUT)),
+    )
+    .await;
     first.into_iter().chain(all.into_iter().flatten()).collect()
 }
 
-async fn tell(host: &str, link: &Connection, script: &str, limit: Duration) -> Option<String> {
+async fn prepare_host(host: &str, link: &Connection, script: &str, limit: Duration) -> Option<String> {
     let why = match link.run(script, limit, None).await {
         Ok(output) if output.success() => return None,
-        Ok(output) => output.complaint(),
+        Ok(output) => output.redacted_stderr(),
         Err(error) => error.to_string(),
     };
     Some(format!("{host}: cannot prepare for the switchover, so clients may see errors: {why}"))
@@ -43,20 +46,23 @@ async fn tell(host: &str, link: &Connection, script: &str, limit: Duration) -> O
 mod tests {
     use super::*;
     use crate::transport::Output;
-    use crate::transport::fake::Fake;
+    use crate::transport::fake::FakeConnection;
 
     #[tokio::test]
-    async fn the_leader_gets_ready_first_and_a_host_that_does_not_is_named() {
+    async fn leader_prepares_first_and_failing_hosts_are_reported() {
         let busy = Output { status: 1, stderr: b"still at work".to_vec(), ..Output::default() };
-        let hosts =
-            [("a", Output::default()), ("b", busy)].map(|(name, said)| (name, Fake::new(name).on("", said)));
+        let hosts = [("a", Output::default()), ("b", busy)]
+            .map(|(name, output)| (name, FakeConnection::new(name).on("", output)));
         let links =
             hosts.clone().map(|(name, fake)| (name.to_owned(), Arc::new(Connection::Fake(fake)))).into();
-        assert_eq!(announce(&links, GroupId::ETCD, "a").await, [""; 0]);
-        let said = announce(&links, GroupId::PATRONI, "a").await;
-        assert_eq!(said, ["b: cannot prepare for the switchover, so clients may see errors: still at work"]);
-        let scripts = GroupId::PATRONI.announcement().unwrap();
-        assert_eq!(hosts[0].1.calls(), [scripts.leader, scripts.everyone]);
-        assert_eq!(hosts[1].1.calls(), [scripts.everyone]);
+        assert_eq!(announce_handover(&links, GroupId::ETCD, "a").await, [""; 0]);
+        let warnings = announce_handover(&links, GroupId::PATRONI, "a").await;
+        assert_eq!(
+            warnings,
+            ["b: cannot prepare for the switchover, so clients may see errors: still at work"]
+        );
+        let scripts = GroupId::PATRONI.handover_hooks().unwrap();
+        assert_eq!(hosts[0].1.calls(), [scripts.on_leader, scripts.on_every_host]);
+        assert_eq!(hosts[1].1.calls(), [scripts.on_every_host]);
     }
 }

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 
-use super::batch::{Shortcut, Step};
-use super::compose::{Composed, compose};
+use super::batch::{BatchStep, FastPath};
+use super::compose::{ComposedBatch, compose_batch};
 use crate::expand::Resource;
 use crate::graph::Graph;
 use crate::plan::{Assessment, Planner};
-use crate::resource::{Joint, Kind};
+use crate::resource::{BulkOp, Kind};
 
 /// A resource, and those of its batch that it requires.
 type Ordered = (usize, Vec<usize>);
@@ -21,12 +21,13 @@ pub(super) fn arranged(
     judged: &BTreeMap<usize, Assessment>,
     steps: &[Ordered],
     guard: Option<&str>,
-) -> Composed {
+) -> ComposedBatch {
     let Planner { graph, resources, .. } = planner;
     if guard.is_some() {
-        return compose(resources, judged, steps, guard);
+        return compose_batch(resources, judged, steps, guard);
     }
-    let (mut steps, positions) = compose(resources, judged, &files_first(graph, resources, steps), None);
+    let (mut steps, positions) =
+        compose_batch(resources, judged, &files_first(graph, resources, steps), None);
     join(graph, judged, &positions, &mut steps);
     (steps, positions)
 }
@@ -38,7 +39,7 @@ fn files_first(graph: &Graph, resources: &[Resource], steps: &[Ordered]) -> Vec<
     for step @ (index, _) in steps {
         match &resources[*index].kind {
             Kind::Unit(_) => {
-                behind.extend(graph.after(*index));
+                behind.extend(graph.descendants(*index));
                 units.push(step.clone());
                 continue;
             }
@@ -59,21 +60,21 @@ fn files_first(graph: &Graph, resources: &[Resource], steps: &[Ordered]) -> Vec<
 #[derive(Default)]
 struct Row<'a> {
     first: usize,
-    changes: Vec<Joint<'a>>,
+    changes: Vec<BulkOp<'a>>,
     /// Resources that wait for a unit of it.
     behind: BTreeSet<usize>,
 }
 
 impl Row<'_> {
-    fn takes(&self, index: usize, position: usize, change: &Joint<'_>) -> bool {
+    fn takes(&self, index: usize, position: usize, change: &BulkOp<'_>) -> bool {
         let alike = self.changes.first().is_some_and(|first| discriminant(first) == discriminant(change));
         alike && position == self.first + self.changes.len() && !self.behind.contains(&index)
     }
 
-    fn close(self, steps: &mut [Step]) {
+    fn close(self, steps: &mut [BatchStep]) {
         if self.changes.len() > 1 {
-            let shortcut = Shortcut { script: Joint::script(&self.changes), steps: self.changes.len() };
-            steps[self.first].shortcut = Some(shortcut);
+            let shortcut = FastPath { script: BulkOp::script(&self.changes), steps: self.changes.len() };
+            steps[self.first].fast_path = Some(shortcut);
         }
     }
 }
@@ -83,19 +84,19 @@ fn join(
     graph: &Graph,
     judged: &BTreeMap<usize, Assessment>,
     positions: &BTreeMap<usize, usize>,
-    steps: &mut [Step],
+    steps: &mut [BatchStep],
 ) {
     let resources: BTreeMap<usize, usize> = positions.iter().map(|(index, at)| (*at, *index)).collect();
     let mut row = Row::default();
     for (position, index) in resources {
         // A debt is written down before its file changes, and the way back with it.
-        let plain = judged.get(&index).filter(|_| steps[position].owes.is_empty());
-        let Some(change) = plain.and_then(|a| a.kind.manage().joint(&a.change)) else { continue };
+        let plain = judged.get(&index).filter(|_| steps[position].pending_restarts.is_empty());
+        let Some(change) = plain.and_then(|a| a.kind.manage().bulk_op(&a.change)) else { continue };
         if !row.takes(index, position, &change) {
             std::mem::replace(&mut row, Row { first: position, ..Row::default() }).close(steps);
         }
-        if matches!(change, Joint::Start { .. }) {
-            row.behind.extend(graph.after(index));
+        if matches!(change, BulkOp::Start { .. }) {
+            row.behind.extend(graph.descendants(index));
         }
         row.changes.push(change);
     }

@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use crate::facts::Running;
+use crate::facts::RunningBatch;
 use crate::resource::{PRELUDE, Script};
 use crate::shell::quote;
 
 /// One step of a batch: a script with its preconditions.
 #[derive(Debug, Clone)]
-pub(super) struct Step {
+pub(super) struct BatchStep {
     /// The ids of the resources that the step applies. A package transaction has several.
     pub ids: Vec<String>,
     pub script: Script,
@@ -18,14 +18,14 @@ pub(super) struct Step {
     pub requires: Vec<usize>,
     /// The units that are marked as pending a restart or reload as soon as the step begins, each
     /// with that action.
-    pub owes: Vec<(String, &'static str)>,
-    pub shortcut: Option<Shortcut>,
+    pub pending_restarts: Vec<(String, &'static str)>,
+    pub fast_path: Option<FastPath>,
 }
 
-impl Step {
+impl BatchStep {
     /// Creates a step without dependencies.
     pub(super) fn new(id: String, script: Script) -> Self {
-        Self { ids: vec![id], script, requires: Vec::new(), owes: Vec::new(), shortcut: None }
+        Self { ids: vec![id], script, requires: Vec::new(), pending_restarts: Vec::new(), fast_path: None }
     }
 }
 
@@ -34,7 +34,7 @@ impl Step {
 /// It prints one dot for each step that it completed, starting with the first. The remaining steps
 /// then run individually.
 #[derive(Debug, Clone)]
-pub(super) struct Shortcut {
+pub(super) struct FastPath {
     pub script: Script,
     /// The number of steps that the script covers.
     pub steps: usize,
@@ -42,7 +42,7 @@ pub(super) struct Shortcut {
 
 /// Re-executes the script in a clean environment, so that steps do not inherit the variables that
 /// systemd sets for services. `HAC_APT_SECONDS` is kept so that tests can shorten the wait for apt.
-const ALONE: &str = "[ -n \"${HAC_ALONE:-}\" ] || exec /usr/bin/env -i HAC_ALONE=yes HAC_APT_SECONDS=\"${HAC_APT_SECONDS:-}\" LC_ALL=C \
+const RESET_ENVIRONMENT: &str = "[ -n \"${HAC_ALONE:-}\" ] || exec /usr/bin/env -i HAC_ALONE=yes HAC_APT_SECONDS=\"${HAC_APT_SECONDS:-}\" LC_ALL=C \
                      PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin sh \"$0\"";
 
 /// Opens the step lock as descriptor 9. Any user who can read the file can hold the lock, so only
@@ -53,10 +53,15 @@ pub(super) const OPEN_STEP_LOCK: &str = "umask 077; exec 9>>/run/hacluster/step.
 ///
 /// `fence` is the lock's fencing token: if another run has taken the lock since, the script exits
 /// before its first step. `proxy` is used only for downloads.
-pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy: Option<&str>) -> String {
+pub(super) fn batch_script(
+    steps: &[BatchStep],
+    running: &RunningBatch,
+    fence: Option<u64>,
+    proxy: Option<&str>,
+) -> String {
     let (nonce, run) = (running.nonce.as_str(), running.run.as_str());
     let mut text = format!(
-        "{ALONE}\nrm -f -- \"$0\"\nHAC_TMP=/run/hacluster/{unit}.tmp\nHAC_RUN={}\nexport HAC_RUN HAC_TMP\nhac_proxy={}\numask 022\n\
+        "{RESET_ENVIRONMENT}\nrm -f -- \"$0\"\nHAC_TMP=/run/hacluster/{unit}.tmp\nHAC_RUN={}\nexport HAC_RUN HAC_TMP\nhac_proxy={}\numask 022\n\
          [ -d /var/lib/hacluster ] || mkdir -p /var/lib/hacluster\n\
          {OPEN_STEP_LOCK}\nflock 9\n: >/run/hacluster/enable\n\
          hac_nonce={nonce}\n{PRELUDE}\n",
@@ -89,17 +94,20 @@ pub(super) fn body(steps: &[Step], running: &Running, fence: Option<u64>, proxy:
 
 /// Returns the part of the script that runs the steps. In it, `hac_done` holds one dot for each
 /// upcoming step that a fast path has already completed.
-fn steps_text(steps: &[Step], nonce: &str) -> String {
+fn steps_text(steps: &[BatchStep], nonce: &str) -> String {
     let mut text = String::from("hac_done=\n");
     for (position, step) in steps.iter().enumerate() {
-        let (guard, shortcut) = (guard(&step.requires), shortcut(steps, position));
-        let owes: String =
-            step.owes.iter().map(|(unit, action)| format!("hac_owe {} {action}\n", quote(unit))).collect();
+        let (guard, fast_path) = (success_condition(&step.requires), fast_path_text(steps, position));
+        let mark_pending: String = step
+            .pending_restarts
+            .iter()
+            .map(|(unit, action)| format!("hac_owe {} {action}\n", quote(unit)))
+            .collect();
         let _ = write!(
             text,
-            "hac_{position}=skipped\nif {guard}; then\nprintf '%s begin %s\\n' {nonce} {position}\n{shortcut}\
+            "hac_{position}=skipped\nif {guard}; then\nprintf '%s begin %s\\n' {nonce} {position}\n{fast_path}\
              if [ -n \"$hac_done\" ]; then hac_done=${{hac_done#.}}; else\n\
-             (\nset -eu\n{owes}{}\n) </dev/null 2>&1 9>&-\nfi\n\
+             (\nset -eu\n{mark_pending}{}\n) </dev/null 2>&1 9>&-\nfi\n\
              hac_{position}=$?\nfi\nprintf '\\n%s end %s %s\\n' {nonce} {position} \"$hac_{position}\"\n",
             step.script.expose()
         );
@@ -108,23 +116,23 @@ fn steps_text(steps: &[Step], nonce: &str) -> String {
 }
 
 /// Returns a shell condition that is true if the steps at `positions` succeeded.
-fn guard<'a>(positions: impl IntoIterator<Item = &'a usize>) -> String {
+fn success_condition<'a>(positions: impl IntoIterator<Item = &'a usize>) -> String {
     positions.into_iter().map(|p| format!("[ \"$hac_{p}\" = 0 ] && ")).collect::<String>() + "true"
 }
 
 /// Returns the shell code for the fast path that starts at `first`, if there is one. It runs only
 /// if the earlier dependencies of all of its steps succeeded.
-fn shortcut(steps: &[Step], first: usize) -> String {
-    let Some(Shortcut { script, steps: count }) = &steps[first].shortcut else { return String::new() };
+fn fast_path_text(steps: &[BatchStep], first: usize) -> String {
+    let Some(FastPath { script, steps: count }) = &steps[first].fast_path else { return String::new() };
     let required = steps[first..first + count].iter().flat_map(|step| &step.requires);
-    let guard = guard(required.filter(|position| **position < first).collect::<BTreeSet<_>>());
+    let guard = success_condition(required.filter(|position| **position < first).collect::<BTreeSet<_>>());
     let script = script.expose();
     format!("if {guard}; then\nhac_done=$(\nexec </dev/null 2>/dev/null 9>&-\nset -eu\n{script}\n)\nfi\n")
 }
 
 /// The number of bytes that must be free for a batch's output, without which the step results would
 /// be lost.
-const ROOM: usize = 64 << 10;
+const OUTPUT_RESERVE_BYTES: usize = 64 << 10;
 
 /// Returns the script that starts `body` as a detached unit and streams its output. The unit is
 /// stopped after `seconds`. Nothing runs unless the whole body fits into `/run`.
@@ -132,16 +140,16 @@ const ROOM: usize = 64 << 10;
 /// The output file stays until the next run takes the lock, because the host cannot know whether it
 /// was read completely. Files that may contain secrets are removed when the unit ends, however it
 /// ends.
-pub(super) fn launch(body: &str, unit: &str, seconds: u64) -> String {
-    let mut end = "HACLUSTER_BATCH_END".to_owned();
-    while body.contains(&end) {
-        end.push('_');
+pub(super) fn launch_script(body: &str, unit: &str, seconds: u64) -> String {
+    let mut delimiter = "HACLUSTER_BATCH_END".to_owned();
+    while body.contains(&delimiter) {
+        delimiter.push('_');
     }
     format!(
         "hac=/run/hacluster/{unit}\n[ -d /run/hacluster ] || mkdir -m 0755 /run/hacluster\n\
          umask 077\nmkdir -p \"$hac.tmp\"\n\
-         hac_body() {{ cat <<'{end}'\n{body}{end}\n}}\n\
-         if ! hac_body >\"$hac.tmp/steps\" || ! printf '%{ROOM}s' '' >\"$hac.out\"; then\n\
+         hac_body() {{ cat <<'{delimiter}'\n{body}{delimiter}\n}}\n\
+         if ! hac_body >\"$hac.tmp/steps\" || ! printf '%{OUTPUT_RESERVE_BYTES}s' '' >\"$hac.out\"; then\n\
          rm -rf \"$hac.tmp\" \"$hac.out\"\n\
          echo \"nothing was run: not enough space in /run on this node ($(df -P -k /run/hacluster | sed -n '2s/.* \\([0-9]*\\)  *[0-9-]*% .*/\\1/p') KiB available); free some space there\" >&2\n\
          exit 1\nfi\n: >\"$hac.out\"\n\
@@ -160,7 +168,7 @@ pub(super) fn launch(body: &str, unit: &str, seconds: u64) -> String {
 ///
 /// It also waits for the step lock, which a batch holds until it ends, so that it works on hosts
 /// without systemd.
-pub(super) fn follow(unit: &str) -> String {
+pub(super) fn reattach_script(unit: &str) -> String {
     format!(
         "hac=/run/hacluster/{unit}\n[ -e \"$hac.out\" ] || exit 1\n\
          hac_pid=$(systemctl show -p MainPID --value {unit} 2>/dev/null)\n\
@@ -171,50 +179,50 @@ pub(super) fn follow(unit: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::receipt::{Reader, Receipt};
+    use super::super::step_result::{BatchOutputParser, StepResult};
     use super::*;
     use std::process::Command;
 
-    fn step(script: &str, requires: &[usize]) -> Step {
-        Step { requires: requires.to_vec(), ..Step::new(script.into(), Script::new(script)) }
+    fn step(script: &str, requires: &[usize]) -> BatchStep {
+        BatchStep { requires: requires.to_vec(), ..BatchStep::new(script.into(), Script::new(script)) }
     }
 
     /// Runs the steps in a shell and parses their results.
-    fn run(steps: &[Step]) -> Reader {
+    fn run(steps: &[BatchStep]) -> BatchOutputParser {
         let text = steps_text(steps, "N") + "printf '%s over\\n' N\n";
         let out = Command::new("sh").arg("-c").arg(&text).output().unwrap();
-        let mut reader = Reader::new("N", steps.len());
+        let mut parser = BatchOutputParser::new("N", steps.len());
         for line in String::from_utf8(out.stdout).unwrap().lines() {
-            reader.line(line);
+            parser.parse_line(line);
         }
-        reader
+        parser
     }
 
     #[test]
-    fn a_failed_step_skips_what_requires_it_and_nothing_else() {
-        let reader = run(&[
+    fn failed_step_skips_only_its_dependents() {
+        let parser = run(&[
             step("echo one; false; echo never", &[]),
             step("echo two", &[0]),
             step("printf three", &[]),
         ]);
-        let statuses: Vec<_> = reader.receipts.iter().map(|r| r.status).collect();
+        let statuses: Vec<_> = parser.results.iter().map(|r| r.status).collect();
         assert_eq!(statuses, [Some(1), None, Some(0)]);
-        assert_eq!(reader.receipts[0].lines, ["one"]);
-        assert_eq!(reader.receipts[2].lines, ["three"]);
-        assert!(reader.over);
+        assert_eq!(parser.results[0].lines, ["one"]);
+        assert_eq!(parser.results[2].lines, ["three"]);
+        assert!(parser.is_finished);
     }
 
     #[test]
-    fn what_a_shortcut_did_not_do_runs_by_itself() {
-        let ran = |before: &str, shortcut: &str| {
-            let shortcut = Some(Shortcut { script: Script::new(shortcut), steps: 3 });
-            let first = Step { shortcut, ..step("echo a", &[]) };
+    fn steps_not_completed_by_fast_path_run_individually() {
+        let ran = |before: &str, fast_path: &str| {
+            let fast_path = Some(FastPath { script: Script::new(fast_path), steps: 3 });
+            let first = BatchStep { fast_path, ..step("echo a", &[]) };
             let steps =
                 [step(before, &[]), first, step("echo b", &[1]), step("echo c", &[0]), step("echo d", &[])];
-            let told = |r: &Receipt| {
+            let describe = |r: &StepResult| {
                 format!("{}{}", r.lines.concat(), r.status.map_or("-".into(), |s| s.to_string()))
             };
-            run(&steps).receipts[1..].iter().map(told).collect::<Vec<_>>().join(" ")
+            run(&steps).results[1..].iter().map(describe).collect::<Vec<_>>().join(" ")
         };
         assert_eq!(ran("true", "printf ..."), "0 0 0 d0");
         assert_eq!(ran("true", "printf .; echo why >&2; false; printf .."), "0 b0 c0 d0");
@@ -223,23 +231,23 @@ mod tests {
 
     /// After a boot the lock file does not exist, so the script that opens it sets its mode.
     #[test]
-    fn the_lock_of_steps_is_for_root_alone() {
-        let folder = tempfile::tempdir().unwrap();
+    fn step_lock_is_accessible_only_to_root() {
+        let dir = tempfile::tempdir().unwrap();
         let text = format!("{OPEN_STEP_LOCK}; stat -c %a step.lock; umask").replace("/run/hacluster/", "");
-        let said = Command::new("sh").args(["-c", &text]).current_dir(folder.path()).output().unwrap();
-        assert_eq!(String::from_utf8_lossy(&said.stdout), "600\n0022\n");
+        let output = Command::new("sh").args(["-c", &text]).current_dir(dir.path()).output().unwrap();
+        assert_eq!(String::from_utf8_lossy(&output.stdout), "600\n0022\n");
     }
 
     #[test]
-    fn an_unset_variable_ends_the_step_only() {
-        let reader = run(&[step("echo \"$nope\"", &[]), step("true", &[])]);
-        assert_ne!(reader.receipts[0].status, Some(0));
-        assert_eq!(reader.receipts[1].status, Some(0));
+    fn unset_variable_fails_only_its_own_step() {
+        let parser = run(&[step("echo \"$nope\"", &[]), step("true", &[])]);
+        assert_ne!(parser.results[0].status, Some(0));
+        assert_eq!(parser.results[1].status, Some(0));
     }
 
     #[test]
-    fn a_step_cannot_fake_a_receipt_without_the_nonce() {
-        let reader = run(&[step("echo 'M end 0 0'; exit 3", &[])]);
-        assert_eq!(reader.receipts[0].status, Some(3));
+    fn step_cannot_forge_a_result_without_the_nonce() {
+        let parser = run(&[step("echo 'M end 0 0'; exit 3", &[])]);
+        assert_eq!(parser.results[0].status, Some(3));
     }
 }

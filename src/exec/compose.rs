@@ -3,85 +3,91 @@
 
 use std::collections::BTreeMap;
 
-use super::batch::Step;
-use super::revert_timer::armed;
+use super::batch::BatchStep;
+use super::revert_timer::with_revert_timer;
 use crate::expand::Resource;
 use crate::plan::Assessment;
 use crate::resource::{Change, Kind, Package};
 
 /// The steps of a batch, and a map from resource index to step position.
-pub(super) type Composed = (Vec<Step>, BTreeMap<usize, usize>);
+pub(super) type ComposedBatch = (Vec<BatchStep>, BTreeMap<usize, usize>);
 
 /// Builds the steps of a batch from assessed resources. Changes that need confirmation arm the
 /// revert timer with the id `guard`.
-pub(super) fn compose(
+pub(super) fn compose_batch(
     resources: &[Resource],
-    judged: &BTreeMap<usize, Assessment>,
+    assessments: &BTreeMap<usize, Assessment>,
     steps: &[(usize, Vec<usize>)],
     guard: Option<&str>,
-) -> Composed {
-    let mut made: Vec<Step> = Vec::new();
+) -> ComposedBatch {
+    let mut batch: Vec<BatchStep> = Vec::new();
     let mut positions = BTreeMap::new();
     let mut packages: Option<(usize, Vec<&Package>)> = None;
     for (index, requires) in steps {
-        let Some(assessment) = judged.get(index) else { continue };
+        let Some(assessment) = assessments.get(index) else { continue };
         let requires: Vec<usize> = requires.iter().filter_map(|r| positions.get(r).copied()).collect();
-        let mut position = made.len();
-        if let Some(package) = installs(assessment) {
+        let mut position = batch.len();
+        if let Some(package) = package_to_install(assessment) {
             // A package that depends on the open transaction, or on a later step, starts a new one.
             let open = packages.take().filter(|(first, _)| requires.iter().all(|r| r < first));
             let (first, mut names) = open.unwrap_or((position, Vec::new()));
             names.push(package);
-            if let Some(step) = made.get_mut(first) {
+            if let Some(step) = batch.get_mut(first) {
                 step.ids.push(assessment.id.to_string());
                 step.requires.extend(&requires);
-                step.script = Package::install(&names, &held(resources, &assessment.host));
+                step.script = Package::install_script(&names, &held_units(resources, &assessment.host));
             }
             position = first;
             packages = Some((first, names));
         }
         positions.insert(*index, position);
-        if position == made.len() {
-            made.push(step(resources, assessment, requires, guard));
+        if position == batch.len() {
+            batch.push(build_step(resources, assessment, requires, guard));
         }
     }
-    (made, positions)
+    (batch, positions)
 }
 
-fn step(resources: &[Resource], assessment: &Assessment, requires: Vec<usize>, guard: Option<&str>) -> Step {
+fn build_step(
+    resources: &[Resource],
+    assessment: &Assessment,
+    requires: Vec<usize>,
+    guard: Option<&str>,
+) -> BatchStep {
     let resource = &resources[assessment.index];
-    let script = match installs(assessment) {
-        Some(package) => Package::install(&[package], &held(resources, &assessment.host)),
-        None => assessment.kind.manage().apply(&assessment.change),
+    let script = match package_to_install(assessment) {
+        Some(package) => Package::install_script(&[package], &held_units(resources, &assessment.host)),
+        None => assessment.kind.manage().apply_script(&assessment.change),
     };
     let unit = match &assessment.kind {
         Kind::Unit(unit) => Some(unit.full_name()),
         _ => None,
     };
     let guard = guard.filter(|_| resource.confirm);
-    let owes = resource.notifies.iter().filter_map(|(unit, on)| on.word().map(|word| (unit.clone(), word)));
-    Step {
+    let pending_restarts =
+        resource.notifies.iter().filter_map(|(unit, on)| on.action_name().map(|word| (unit.clone(), word)));
+    BatchStep {
         ids: vec![assessment.id.to_string()],
-        script: guard.map_or(script.clone(), |id| armed(id, unit.as_deref(), &script)),
+        script: guard.map_or(script.clone(), |id| with_revert_timer(id, unit.as_deref(), &script)),
         requires,
-        owes: owes.collect(),
-        shortcut: None,
+        pending_restarts: pending_restarts.collect(),
+        fast_path: None,
     }
 }
 
 /// Returns the units on `host` that package maintainer scripts must not restart, because hacluster
 /// restarts them in order.
-fn held(resources: &[Resource], host: &str) -> Vec<String> {
-    let here = resources.iter().filter(|resource| resource.host() == Some(host));
+fn held_units(resources: &[Resource], host: &str) -> Vec<String> {
+    let on_host = resources.iter().filter(|resource| resource.host() == Some(host));
     let unit = |resource: &Resource| match &resource.kind {
         Kind::Unit(unit) if !unit.packages.is_empty() => Some(unit.full_name()),
         _ => None,
     };
-    here.filter_map(unit).collect()
+    on_host.filter_map(unit).collect()
 }
 
 /// Returns the package that the assessment installs or updates, if any.
-fn installs(assessment: &Assessment) -> Option<&Package> {
+fn package_to_install(assessment: &Assessment) -> Option<&Package> {
     match (&assessment.kind, &assessment.change) {
         (_, Change::Remove | Change::Forget(_)) => None,
         (Kind::Package(package), _) => Some(package),

@@ -6,8 +6,8 @@ use petgraph::algo::has_path_connecting;
 use petgraph::graph::NodeIndex;
 
 use super::schedule::Schedule;
-use super::task::State;
-use crate::graph::Node;
+use super::task::NodeState;
+use crate::graph::GraphNode;
 use crate::resource::Kind;
 
 impl Schedule<'_> {
@@ -16,24 +16,24 @@ impl Schedule<'_> {
     ///
     /// If the change were confirmed before the unit loaded it, a power failure in between would
     /// activate an untested change with nothing to revert it.
-    pub(super) fn too_early(&self, index: usize) -> bool {
+    pub(super) fn must_wait_for_notified_unit(&self, index: usize) -> bool {
         self.resources[index].confirm
             && self.resource_nodes().find(|(_, other)| *other == index).is_some_and(|(node, _)| {
-                let mut readers = self.readers(index);
-                readers.any(|reader| self.held_up(reader, node))
+                let mut units = self.notified_units(index);
+                units.any(|unit| self.is_blocked(unit, node))
             })
     }
 
     /// Returns whether the step's dependents must go into a later batch. This holds for serial
     /// steps, except those that need confirmation, whose units must follow in the same batch.
-    pub(super) fn ends_turn(&self, index: usize) -> bool {
-        self.tasks.get(&index).is_some_and(|task| task.serial) && !self.resources[index].confirm
+    pub(super) fn ends_batch(&self, index: usize) -> bool {
+        self.tasks.get(&index).is_some_and(|task| task.is_serial) && !self.resources[index].confirm
     }
 
     /// Returns the waiting units on the same host that the step notifies.
-    fn readers(&self, index: usize) -> impl Iterator<Item = NodeIndex> {
+    fn notified_units(&self, index: usize) -> impl Iterator<Item = NodeIndex> {
         let step = &self.resources[index];
-        let reads = |other: usize| match &self.resources[other].kind {
+        let is_notified = |other: usize| match &self.resources[other].kind {
             Kind::Unit(unit) if self.resources[other].hosts == step.hosts => {
                 let name = unit.full_name();
                 step.notifies.iter().any(|(notified, _)| *notified == name)
@@ -42,31 +42,31 @@ impl Schedule<'_> {
         };
         self.resource_nodes()
             .filter(move |(node, other)| {
-                reads(*other) && *self.state(*node) == State::Waiting && !self.needs_no_work(*node)
+                is_notified(*other) && *self.state(*node) == NodeState::Waiting && !self.needs_no_work(*node)
             })
             .map(|(node, _)| node)
     }
 
     /// Returns whether `unit` has an unfinished dependency that neither depends on `change` nor can
     /// join its batch.
-    fn held_up(&self, reader: NodeIndex, change: NodeIndex) -> bool {
-        let (mut open, mut seen) = (vec![reader], BTreeSet::new());
-        while let Some(node) = open.pop() {
+    fn is_blocked(&self, unit: NodeIndex, change: NodeIndex) -> bool {
+        let (mut stack, mut seen) = (vec![unit], BTreeSet::new());
+        while let Some(node) = stack.pop() {
             for (from, edge) in self.graph.predecessors(node) {
-                let waits = || has_path_connecting(&self.graph.dag, change, from, None);
-                if self.passed(from, edge, node) || !seen.insert(from) || waits() {
+                let depends_on_change = || has_path_connecting(&self.graph.dag, change, from, None);
+                if self.is_satisfied(from, edge, node) || !seen.insert(from) || depends_on_change() {
                     continue;
                 }
-                if !self.needs_no_work(from) && !self.is_confirmed(from) {
+                if !self.needs_no_work(from) && !self.needs_confirmation(from) {
                     return true;
                 }
-                open.push(from);
+                stack.push(from);
             }
         }
         false
     }
 
-    fn is_confirmed(&self, node: NodeIndex) -> bool {
-        matches!(self.graph.dag[node], Node::Resource(index) if self.resources[index].confirm)
+    fn needs_confirmation(&self, node: NodeIndex) -> bool {
+        matches!(self.graph.dag[node], GraphNode::Resource(index) if self.resources[index].confirm)
     }
 }

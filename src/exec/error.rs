@@ -1,7 +1,7 @@
 //! Errors that abort a run, as opposed to failures of individual steps.
 
-use crate::facts::Holder;
-use crate::plan::Outdated;
+use crate::facts::LockHolder;
+use crate::plan::OutdatedSecrets;
 use crate::problem::Problems;
 
 /// The error for a host whose lock is held by another run.
@@ -9,16 +9,16 @@ use crate::problem::Problems;
 #[error(
     "{host}: another hacluster run holds the lock ({holder}); it is released when that run ends, or 30 s after its machine becomes unreachable; check with `hacluster lock status`"
 )]
-pub struct Busy {
+pub struct LockConflict {
     pub host: String,
-    pub holder: Holder,
+    pub holder: LockHolder,
 }
 
 /// The reason why a run was aborted.
 #[derive(Debug, thiserror::Error)]
 pub enum ApplyError {
     #[error(transparent)]
-    Locked(Box<Busy>),
+    Locked(Box<LockConflict>),
     /// The lock could not be acquired, for example because the host has become unreachable.
     #[error("{host}: cannot acquire the lock: {why}")]
     NoLock { host: String, why: String },
@@ -27,17 +27,19 @@ pub enum ApplyError {
     #[error("cannot write the journal: {0}")]
     Journal(#[from] std::io::Error),
     /// The hosts changed between planning and locking. Holds the id of an affected resource.
-    #[error("the nodes have changed since the plan was shown ({0}); nothing was changed, run `hacluster apply` again")]
-    Moved(String),
+    #[error(
+        "the nodes have changed since the plan was shown ({0}); nothing was changed, run `hacluster apply` again"
+    )]
+    StalePlan(String),
     /// The hosts report more than one cluster.
     #[error("split brain: {0}; nothing was changed")]
-    Divided(String),
+    SplitBrain(String),
     /// Files that hacluster does not manage occupy paths that the plan would write.
     #[error("the plan would overwrite files that hacluster does not manage: {0}; nothing was changed")]
-    Foreign(String),
+    UnmanagedFiles(String),
     /// Another run rotated and applied the secrets between planning and locking.
     #[error(transparent)]
-    Outdated(#[from] Outdated),
+    Outdated(#[from] OutdatedSecrets),
     #[error(transparent)]
     Problems(#[from] Problems),
 }

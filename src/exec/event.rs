@@ -1,10 +1,10 @@
 //! The progress events of a run. Reporters decide how to display them, so events must never contain
 //! a secret.
 
-use crate::group::{Reason, Refusal};
+use crate::group::{Refusal, RefusalReason};
 use serde::Serialize;
 
-use super::deed::Deed;
+use super::step_action::StepAction;
 use crate::plan::UnreachableKind;
 
 /// The way in which a step ended.
@@ -79,7 +79,7 @@ pub enum Event {
         id: String,
         outcome: Outcome,
         /// The action that the step performed, if it changed anything.
-        deed: Option<Deed>,
+        deed: Option<StepAction>,
         millis: u64,
     },
     /// The run is waiting for `what`, such as a host or a group, whose current state is `seen`.
@@ -88,7 +88,7 @@ pub enum Event {
         seen: String,
         /// The category of the reason, if a group cannot currently spare a member.
         #[serde(skip_serializing_if = "Option::is_none")]
-        reason: Option<Reason>,
+        reason: Option<RefusalReason>,
     },
     /// A gate or health check has passed.
     Healthy {
@@ -119,16 +119,16 @@ impl Event {
 
     /// Creates the event for a wait in which a group cannot yet spare the member named by `what`.
     pub(super) fn refused(what: String, why: Refusal) -> Self {
-        Self::Waiting { what, seen: why.says, reason: Some(why.reason) }
+        Self::Waiting { what, seen: why.message, reason: Some(why.reason) }
     }
 }
 
 /// A receiver of events.
-pub trait Sink: Send + Sync {
+pub trait EventSink: Send + Sync {
     fn event(&self, event: Event);
 }
 
 /// Discards all events.
-impl Sink for () {
+impl EventSink for () {
     fn event(&self, _event: Event) {}
 }

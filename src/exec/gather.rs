@@ -9,53 +9,53 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::task::JoinSet;
 
-use super::event::{Event, Sink};
-use crate::facts::{Facts, Needs, parse, probe_body, probe_program};
+use super::event::{Event, EventSink};
+use crate::facts::{Facts, Needs, parse_facts, probe_body, probe_program};
 use crate::plan::{Unreachable, UnreachableKind};
-use crate::transport::{Connection, Dialer, ProbeText, Prober, Protection, Target, TransportError};
+use crate::transport::{Connection, Dialer, ProbeScript, Prober, SshTarget, TransportError, WriteProtection};
 
 /// The time limit for a probe. A healthy host needs a tenth of a second, but each REST query to a
 /// frozen service takes up to 3 s.
-const PROBE_LIMIT: Duration = Duration::from_mins(1);
+const PROBE_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// The initial number of concurrent probes. Each response is buffered until it is complete, which
 /// takes 0.3 MB for 440 steps.
-const AT_ONCE: usize = 16;
+const INITIAL_CONCURRENCY: usize = 16;
 /// The maximum number of concurrent probes. Unreachable hosts cost time but no memory, so each
 /// failure allows three more probes.
-const AT_MOST: usize = 128;
+const MAX_CONCURRENCY: usize = 128;
 
 /// The maximum number of characters reported from the last line of a failed probe's stderr.
-const LAST_WORDS: usize = 300;
+const MAX_STDERR_CHARS: usize = 300;
 
 /// The results from the hosts that responded, and the errors of the other hosts.
 #[derive(Debug)]
-pub struct Gathered<T> {
+pub struct HostResults<T> {
     pub ok: BTreeMap<String, T>,
     pub failed: BTreeMap<String, Unreachable>,
 }
 
-impl<T> Default for Gathered<T> {
+impl<T> Default for HostResults<T> {
     fn default() -> Self {
         Self { ok: BTreeMap::new(), failed: BTreeMap::new() }
     }
 }
 
-impl<T> Gathered<T> {
-    fn add(&mut self, host: String, result: Result<T, Unreachable>, sink: &dyn Sink) {
+impl<T> HostResults<T> {
+    fn add(&mut self, host: String, result: Result<T, Unreachable>, sink: &dyn EventSink) {
         match result {
             Ok(value) => drop(self.ok.insert(host, value)),
-            Err(away) => {
-                let (kind, why) = (away.kind, away.why.clone());
+            Err(unreachable) => {
+                let (kind, why) = (unreachable.kind, unreachable.why.clone());
                 sink.event(Event::Unreachable { host: host.clone(), kind, why });
-                self.failed.insert(host, away);
+                self.failed.insert(host, unreachable);
             }
         }
     }
 }
 
 /// Connects to all targets in parallel.
-pub async fn connect(targets: &[Target], sink: &dyn Sink) -> Gathered<Arc<Connection>> {
+pub async fn connect(targets: &[SshTarget], sink: &dyn EventSink) -> HostResults<Arc<Connection>> {
     let dialer = Dialer::default();
     let mut tasks = JoinSet::new();
     for target in targets {
@@ -66,14 +66,14 @@ pub async fn connect(targets: &[Target], sink: &dyn Sink) -> Gathered<Arc<Connec
             (target.name.clone(), Connection::open(&target, &dialer).await, start.elapsed())
         });
     }
-    let mut gathered = Gathered::default();
+    let mut gathered = HostResults::default();
     while let Some(Ok((host, result, took))) = tasks.join_next().await {
         if result.is_ok() {
             sink.event(Event::Connected { host: host.clone(), millis: millis(took) });
         }
-        gathered.add(host, result.map(Arc::new).map_err(|error| away(&error)), sink);
+        gathered.add(host, result.map(Arc::new).map_err(|error| classify_unreachable(&error)), sink);
     }
-    for text in dialer.notes() {
+    for text in dialer.take_notes() {
         sink.event(Event::Note { text });
     }
     gathered
@@ -83,12 +83,12 @@ pub async fn connect(targets: &[Target], sink: &dyn Sink) -> Gathered<Arc<Connec
 pub async fn probe_all(
     probers: &BTreeMap<String, Prober>,
     needs: &BTreeMap<String, Needs>,
-    sink: &dyn Sink,
-) -> Gathered<Facts> {
+    sink: &dyn EventSink,
+) -> HostResults<Facts> {
     let mut waiting = needs.iter();
-    let (mut running, mut gathered) = (FuturesUnordered::new(), Gathered::<Facts>::default());
+    let (mut running, mut gathered) = (FuturesUnordered::new(), HostResults::<Facts>::default());
     loop {
-        while running.len() < AT_MOST.min(AT_ONCE + 3 * gathered.failed.len())
+        while running.len() < MAX_CONCURRENCY.min(INITIAL_CONCURRENCY + 3 * gathered.failed.len())
             && let Some((host, needs)) = waiting.next()
         {
             let Some(prober) = probers.get(host) else { continue };
@@ -96,7 +96,7 @@ pub async fn probe_all(
             running.push(async move { (host, probe(prober, needs).await, start.elapsed()) });
         }
         let Some((host, mut result, took)) = running.next().await else { break };
-        for text in probers[host].notes() {
+        for text in probers[host].take_notes() {
             sink.event(Event::Note { text });
         }
         if let Ok(facts) = &mut result {
@@ -109,7 +109,7 @@ pub async fn probe_all(
 }
 
 /// Classifies a transport error by the reason why the host is unreachable.
-pub fn away(error: &TransportError) -> Unreachable {
+pub fn classify_unreachable(error: &TransportError) -> Unreachable {
     let kind = match error {
         TransportError::NoRoute { .. } => UnreachableKind::NoRoute,
         TransportError::Jump { .. } => UnreachableKind::Behind,
@@ -124,16 +124,17 @@ pub fn away(error: &TransportError) -> Unreachable {
 
 async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
     let nonce = format!("hac-{}", HEXLOWER.encode(&rand::random::<[u8; 8]>()));
-    let script = || ProbeText::read_only(probe_body(needs, &nonce));
-    let text = probe_program(needs, &nonce).map_or_else(script, ProbeText::read_only_perl);
-    let answer = prober.probe(&text, PROBE_LIMIT).await.map_err(|e| away(&e))?;
-    let mut facts = parse(&answer.output.stdout_text(), needs, &nonce).map_err(|error| {
-        let stderr = answer.output.complaint();
-        let last: String = stderr.lines().next_back().unwrap_or_default().chars().take(LAST_WORDS).collect();
+    let script = || ProbeScript::read_only(probe_body(needs, &nonce));
+    let text = probe_program(needs, &nonce).map_or_else(script, ProbeScript::read_only_perl);
+    let answer = prober.probe(&text, PROBE_TIMEOUT).await.map_err(|e| classify_unreachable(&e))?;
+    let mut facts = parse_facts(&answer.output.stdout_text(), needs, &nonce).map_err(|error| {
+        let stderr = answer.output.redacted_stderr();
+        let last: String =
+            stderr.lines().next_back().unwrap_or_default().chars().take(MAX_STDERR_CHARS).collect();
         let last = if last.is_empty() { "no output on stderr" } else { &last };
         Unreachable { kind: UnreachableKind::Unreadable, why: format!("{error} ({last})") }
     })?;
-    facts.protected = answer.protection == Protection::ReadOnly;
+    facts.is_protected = answer.protection == WriteProtection::ReadOnly;
     Ok(facts)
 }
 
@@ -144,37 +145,38 @@ pub(super) fn millis(took: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::known_hosts::Place;
-    use crate::transport::{Lack, NoRoot};
+    use crate::transport::known_hosts::KnownHostsLocation;
+    use crate::transport::{MissingPrivilege, NoRoot};
     use UnreachableKind::{Behind, NoRoot as Rootless, NoRoute, Refused, Silent, Unreadable, Untrusted};
 
     #[test]
-    fn times_are_told_in_milliseconds() {
+    fn durations_are_rounded_down_to_milliseconds() {
         assert_eq!(millis(Duration::from_micros(2_999)), 2);
     }
 
     #[test]
-    fn why_a_host_is_away_decides_what_a_run_does_without_it() {
+    fn transport_errors_map_to_unreachable_kinds() {
         let [node, peer] = ["n1", "10.0.0.1"].map(str::to_owned);
-        let place = || (node.clone(), peer.clone());
-        let (n, p) = place();
+        let names = || (node.clone(), peer.clone());
+        let (n, p) = names();
         let no_route = TransportError::NoRoute { node: n, peer: p };
-        let (node, jump) = place();
+        let (node, jump) = names();
         let behind = TransportError::Jump { node, jump, why: Box::new(no_route.clone()) };
-        let (node, user) = place();
-        let no_root = NoRoot { node, user, lack: Lack::Password };
-        let (node, peer) = place();
+        let (node, user) = names();
+        let no_root = NoRoot { node, user, lack: MissingPrivilege::PasswordRequired };
+        let (node, peer) = names();
         let refused = TransportError::AuthFailed { node, peer, user: "root".to_owned(), tried: Vec::new() };
-        let (node, what) = place();
+        let (node, what) = names();
         let unreadable = TransportError::Io { node, what, why: "it is full".to_owned() };
-        let (node, what) = place();
-        let silent = TransportError::Timeout { node, what, after: Duration::from_secs(1) };
-        let (node, peer) = place();
-        let place = Place { file: "/known_hosts".into(), line: 1 };
-        let untrusted = TransportError::HostKeyRevoked { node, peer, place, shown: "a key".to_owned() };
+        let (node, what) = names();
+        let timed_out = TransportError::Timeout { node, what, after: Duration::from_secs(1) };
+        let (node, peer) = names();
+        let location = KnownHostsLocation { file: "/known_hosts".into(), line: 1 };
+        let untrusted =
+            TransportError::HostKeyRevoked { node, peer, place: location, shown: "a key".to_owned() };
         let no_root = TransportError::NoRoot(Box::new(no_root));
-        let errors = [no_route, behind, no_root, refused, unreadable, untrusted, silent];
+        let errors = [no_route, behind, no_root, refused, unreadable, untrusted, timed_out];
         let kinds = [NoRoute, Behind, Rootless, Refused, Unreadable, Untrusted, Silent];
-        assert_eq!(errors.map(|error| away(&error).kind), kinds);
+        assert_eq!(errors.map(|error| classify_unreachable(&error).kind), kinds);
     }
 }

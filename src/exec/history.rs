@@ -6,13 +6,13 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use super::journal::{Record, VERSION, records, runs};
+use super::journal::{JournalRecord, VERSION, parse_records, runs_dir};
 use super::operation;
 use crate::format_version::NewerFormat;
 
 /// The summary of an earlier run by this user.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Past {
+pub struct PastRun {
     /// The run id, which starts with the time: `20261220T222112Z-fdf4`.
     pub run: String,
     /// The duration of the run, or `None` if it did not finish.
@@ -26,18 +26,19 @@ pub struct Past {
 }
 
 /// Returns the recorded runs, oldest first. Journals without any record are skipped.
-pub fn history(state: &Path, cluster: &str) -> Vec<Past> {
-    let files = fs::read_dir(runs(state, cluster)).into_iter().flatten().flatten();
-    let mut past: Vec<Past> = files.filter_map(|file| read(&fs::read(file.path()).ok()?)).collect();
+pub fn history(state: &Path, cluster: &str) -> Vec<PastRun> {
+    let files = fs::read_dir(runs_dir(state, cluster)).into_iter().flatten().flatten();
+    let mut past: Vec<PastRun> =
+        files.filter_map(|file| summarize_journal(&fs::read(file.path()).ok()?)).collect();
     past.sort_by(|one, other| one.run.cmp(&other.run));
     past
 }
 
 /// Returns the text of the inventory that the newest run applied.
-pub fn applied(state: &Path, cluster: &str) -> Option<String> {
-    let files = fs::read_dir(runs(state, cluster)).ok()?.flatten().map(|file| file.path());
+pub fn last_applied_inventory(state: &Path, cluster: &str) -> Option<String> {
+    let files = fs::read_dir(runs_dir(state, cluster)).ok()?.flatten().map(|file| file.path());
     // Only the first record is needed, and megabytes may follow it.
-    Some(read(&first_line(&files.max()?)?)?.text).filter(|text| !text.is_empty())
+    Some(summarize_journal(&first_line(&files.max()?)?)?.text).filter(|text| !text.is_empty())
 }
 
 /// Fails if a later release wrote any journal or operation record of the cluster.
@@ -46,7 +47,7 @@ pub fn check_journal_formats(state: &Path, cluster: &str) -> Result<(), NewerFor
     struct Header {
         version: u32,
     }
-    let directories = [runs(state, cluster), operation::directory(state, cluster)];
+    let directories = [runs_dir(state, cluster), operation::directory(state, cluster)];
     for file in directories.iter().flat_map(fs::read_dir).flatten().flatten() {
         let path = file.path();
         if let Some(Ok(Header { version })) = first_line(&path).map(|line| serde_json::from_slice(&line)) {
@@ -60,19 +61,19 @@ fn first_line(path: &Path) -> Option<Vec<u8>> {
     BufReader::new(fs::File::open(path).ok()?).split(b'\n').next()?.ok()
 }
 
-fn read(bytes: &[u8]) -> Option<Past> {
+fn summarize_journal(bytes: &[u8]) -> Option<PastRun> {
     let (mut past, mut began) = (None, 0);
-    for record in records(bytes) {
+    for record in parse_records(bytes) {
         match (record, &mut past) {
-            (Record::RunStarted { run, time, text, .. }, _) => {
-                (past, began) = (Some(Past { run, text, ..Past::default() }), time);
+            (JournalRecord::RunStarted { run, time, text, .. }, _) => {
+                (past, began) = (Some(PastRun { run, text, ..PastRun::default() }), time);
             }
-            (Record::StepEnded { id, outcome, .. }, Some(past)) => match outcome.as_str() {
+            (JournalRecord::StepEnded { id, outcome, .. }, Some(past)) => match outcome.as_str() {
                 "changed" => past.changed += 1,
                 "failed" => past.failed.push(id),
                 _ => {}
             },
-            (Record::RunEnded { time }, Some(past)) => past.seconds = Some(time.saturating_sub(began)),
+            (JournalRecord::RunEnded { time }, Some(past)) => past.seconds = Some(time.saturating_sub(began)),
             _ => {}
         }
     }
@@ -84,43 +85,43 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_journal_tells_how_a_run_went() {
+    fn a_journal_is_summarized() {
         let lines = r#"{"record":"run_started","run":"r","cluster":"c","time":10,"text":"a = 1"}
 {"record":"step_ended","id":"n1/a","outcome":"changed","time":11}
 {"record":"step_ended","id":"n1/b","outcome":"failed","time":12}
 {"record":"step_ended","id":"n1/c","outcome":"unchanged","time":12}
 "#;
-        let past = Past {
+        let past = PastRun {
             run: "r".into(),
             seconds: None,
             changed: 1,
             failed: vec!["n1/b".into()],
             text: "a = 1".into(),
         };
-        assert_eq!(read(lines.as_bytes()), Some(past.clone()));
+        assert_eq!(summarize_journal(lines.as_bytes()), Some(past.clone()));
         let ended = format!("{lines}{{\"record\":\"run_ended\",\"time\":15}}\n");
-        assert_eq!(read(ended.as_bytes()), Some(Past { seconds: Some(5), ..past }));
-        assert_eq!(read(b""), None);
+        assert_eq!(summarize_journal(ended.as_bytes()), Some(PastRun { seconds: Some(5), ..past }));
+        assert_eq!(summarize_journal(b""), None);
     }
 
     #[test]
-    fn runs_are_told_in_their_order_and_the_newest_has_the_file() {
+    fn runs_are_sorted_and_the_newest_provides_the_inventory() {
         let state = tempfile::tempdir().unwrap();
-        let folder = runs(state.path(), "c");
-        fs::create_dir_all(&folder).unwrap();
+        let dir = runs_dir(state.path(), "c");
+        fs::create_dir_all(&dir).unwrap();
         let write = |run: &str, text: &str| {
             let line = format!(
                 "{{\"record\":\"run_started\",\"run\":\"{run}\",\"cluster\":\"c\",\"time\":1,\"text\":\"{text}\"}}\n"
             );
-            fs::write(folder.join(format!("{run}.jsonl")), line).unwrap();
+            fs::write(dir.join(format!("{run}.jsonl")), line).unwrap();
         };
-        assert_eq!(applied(state.path(), "c"), None);
+        assert_eq!(last_applied_inventory(state.path(), "c"), None);
         write("2", "b = 2");
         write("1", "a = 1");
         let names: Vec<String> = history(state.path(), "c").into_iter().map(|past| past.run).collect();
         assert_eq!(names, ["1", "2"]);
-        assert_eq!(applied(state.path(), "c").as_deref(), Some("b = 2"));
+        assert_eq!(last_applied_inventory(state.path(), "c").as_deref(), Some("b = 2"));
         write("3", "");
-        assert_eq!(applied(state.path(), "c"), None, "it was not kept");
+        assert_eq!(last_applied_inventory(state.path(), "c"), None, "it was not kept");
     }
 }

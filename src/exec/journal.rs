@@ -19,7 +19,7 @@ pub(super) const VERSION: u32 = 1;
 /// One line of the journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "record")]
-pub(super) enum Record {
+pub(super) enum JournalRecord {
     RunStarted {
         #[serde(default = "format_version::first")]
         version: u32,
@@ -57,26 +57,26 @@ pub(super) enum Record {
 
 /// An earlier run that did not finish.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Cut {
+pub struct InterruptedRun {
     pub run: String,
     /// The steps that started and have no recorded result.
     pub steps: Vec<String>,
 }
 
 /// The maximum number of steps listed. The rest are counted.
-const NAMED: usize = 4;
+const MAX_LISTED: usize = 4;
 
-impl Cut {
+impl InterruptedRun {
     /// Describes where the run stopped: the first unfinished step of each host, and a count of the
     /// rest.
-    pub fn place(&self) -> String {
+    pub fn describe_position(&self) -> String {
         let mut hosts = BTreeSet::new();
         let first = self.steps.iter().filter(|step| hosts.insert(step.split('/').next()));
-        let named: Vec<&str> = first.take(NAMED).map(String::as_str).collect();
-        match self.steps.len() - named.len() {
-            _ if named.is_empty() => "between two steps".to_owned(),
-            0 => named.join(", "),
-            more => format!("{} and {more} more", named.join(", ")),
+        let listed: Vec<&str> = first.take(MAX_LISTED).map(String::as_str).collect();
+        match self.steps.len() - listed.len() {
+            _ if listed.is_empty() => "between two steps".to_owned(),
+            0 => listed.join(", "),
+            more => format!("{} and {more} more", listed.join(", ")),
         }
     }
 }
@@ -91,10 +91,10 @@ impl Journal {
     /// Opens `STATE/CLUSTER/runs/RUN.jsonl`, creating the file with mode 0600 and its directories
     /// with 0700.
     pub(super) fn open(state: &Path, cluster: &str, run: &str) -> io::Result<Self> {
-        let dir = runs(state, cluster);
-        let mut folder = fs::DirBuilder::new();
-        std::os::unix::fs::DirBuilderExt::mode(&mut folder, 0o700);
-        folder.recursive(true).create(&dir)?;
+        let dir = runs_dir(state, cluster);
+        let mut builder = fs::DirBuilder::new();
+        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+        builder.recursive(true).create(&dir)?;
         let mut options = OpenOptions::new();
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
         let file = options.create(true).append(true).open(dir.join(format!("{run}.jsonl")))?;
@@ -103,13 +103,13 @@ impl Journal {
     }
 
     /// Appends a record and waits until it and all earlier records are on disk.
-    pub(super) fn write(&mut self, record: &Record) -> io::Result<()> {
-        self.note(record)?;
+    pub(super) fn write(&mut self, record: &JournalRecord) -> io::Result<()> {
+        self.append_unsynced(record)?;
         self.commit()
     }
 
     /// Appends a record without syncing, so that the results of a batch can be committed together.
-    pub(super) fn note(&mut self, record: &Record) -> io::Result<()> {
+    pub(super) fn append_unsynced(&mut self, record: &JournalRecord) -> io::Result<()> {
         #[cfg(test)]
         kill::point();
         let mut line = serde_json::to_string(record).map_err(io::Error::other)?;
@@ -132,17 +132,17 @@ pub(super) mod kill {
     use std::sync::mpsc::Sender;
 
     thread_local! {
-        static LEFT: RefCell<Option<(usize, Sender<bool>)>> = const { RefCell::new(None) };
+        static REMAINING: RefCell<Option<(usize, Sender<bool>)>> = const { RefCell::new(None) };
     }
 
     /// Makes this thread stop at the kill point with this index, and signal `stopped` when it does.
-    pub(in crate::exec) fn at(point: usize, told: Sender<bool>) {
-        LEFT.set(Some((point, told)));
+    pub(in crate::exec) fn at_point(point: usize, stopped: Sender<bool>) {
+        REMAINING.set(Some((point, stopped)));
     }
 
     pub(super) fn point() {
-        let over = LEFT.with_borrow_mut(|left| match left {
-            Some((0, told)) => told.send(true).is_ok(),
+        let over = REMAINING.with_borrow_mut(|left| match left {
+            Some((0, stopped)) => stopped.send(true).is_ok(),
             Some((more, _)) => {
                 *more -= 1;
                 false
@@ -157,12 +157,12 @@ pub(super) mod kill {
     }
 }
 
-pub(super) fn runs(state: &Path, cluster: &str) -> PathBuf {
+pub(super) fn runs_dir(state: &Path, cluster: &str) -> PathBuf {
     state.join(cluster).join("runs")
 }
 
 /// Returns the name under which the journal stores an outcome.
-pub(super) fn word(outcome: &Outcome) -> &'static str {
+pub(super) fn outcome_name(outcome: &Outcome) -> &'static str {
     match outcome {
         Outcome::Changed => "changed",
         Outcome::Unchanged => "unchanged",
@@ -174,39 +174,39 @@ pub(super) fn word(outcome: &Outcome) -> &'static str {
 
 /// Returns the cluster's newest run if it did not finish. A journal without any record is skipped,
 /// because that run changed nothing.
-pub(super) fn last_cut(state: &Path, cluster: &str) -> Option<Cut> {
+pub(super) fn last_interrupted_run(state: &Path, cluster: &str) -> Option<InterruptedRun> {
     let mut files: Vec<PathBuf> =
-        fs::read_dir(runs(state, cluster)).ok()?.flatten().map(|e| e.path()).collect();
+        fs::read_dir(runs_dir(state, cluster)).ok()?.flatten().map(|e| e.path()).collect();
     files.sort();
-    let began = |bytes: &Vec<u8>| records(bytes).next().is_some();
-    let newest = files.iter().rev().filter_map(|file| fs::read(file).ok()).find(began)?;
+    let has_records = |bytes: &Vec<u8>| parse_records(bytes).next().is_some();
+    let newest = files.iter().rev().filter_map(|file| fs::read(file).ok()).find(has_records)?;
     replay(&newest)
 }
 
 /// Parses the records of a journal, skipping torn or invalid lines.
-pub(super) fn records(bytes: &[u8]) -> impl Iterator<Item = Record> {
+pub(super) fn parse_records(bytes: &[u8]) -> impl Iterator<Item = JournalRecord> {
     bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok())
 }
 
 /// Returns the run in a journal if it did not finish. The journal may be truncated or corrupt, so a
 /// step counts as ended only if an intact record shows it.
-pub fn replay(bytes: &[u8]) -> Option<Cut> {
-    let mut found: Option<Cut> = None;
-    for record in records(bytes) {
+pub fn replay(bytes: &[u8]) -> Option<InterruptedRun> {
+    let mut found: Option<InterruptedRun> = None;
+    for record in parse_records(bytes) {
         match record {
-            Record::RunStarted { run, .. } => found = Some(Cut { run, steps: Vec::new() }),
-            Record::BatchStarted { steps, .. } => {
-                if let Some(cut) = &mut found {
-                    cut.steps.extend(steps);
+            JournalRecord::RunStarted { run, .. } => found = Some(InterruptedRun { run, steps: Vec::new() }),
+            JournalRecord::BatchStarted { steps, .. } => {
+                if let Some(interrupted) = &mut found {
+                    interrupted.steps.extend(steps);
                 }
             }
-            Record::StepEnded { id, .. } => {
-                if let Some(cut) = &mut found {
-                    cut.steps.retain(|step| step != &id);
+            JournalRecord::StepEnded { id, .. } => {
+                if let Some(interrupted) = &mut found {
+                    interrupted.steps.retain(|step| step != &id);
                 }
             }
-            Record::Adopted { .. } => {}
-            Record::RunEnded { .. } => found = None,
+            JournalRecord::Adopted { .. } => {}
+            JournalRecord::RunEnded { .. } => found = None,
         }
     }
     found

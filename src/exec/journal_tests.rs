@@ -3,32 +3,32 @@
 use super::*;
 
 #[test]
-fn a_cut_run_names_what_it_was_doing() {
+fn an_interrupted_run_lists_its_unfinished_steps() {
     let dir = tempfile::tempdir().unwrap();
     let mut journal = Journal::open(dir.path(), "cold", "run1").unwrap();
     let (run, cluster, text) = ("run1".to_owned(), "cold".to_owned(), String::new());
     journal
-        .write(&Record::RunStarted { version: VERSION, run: run.clone(), cluster, time: 1, text })
+        .write(&JournalRecord::RunStarted { version: VERSION, run: run.clone(), cluster, time: 1, text })
         .unwrap();
     let steps = vec!["node1/a".to_owned(), "node1/b".to_owned()];
     let host = "node1".to_owned();
-    journal.write(&Record::BatchStarted { host, unit: "u".into(), steps, time: 2 }).unwrap();
-    let ended = Record::StepEnded { id: "node1/a".into(), outcome: "changed".into(), time: 3 };
+    journal.write(&JournalRecord::BatchStarted { host, unit: "u".into(), steps, time: 2 }).unwrap();
+    let ended = JournalRecord::StepEnded { id: "node1/a".into(), outcome: "changed".into(), time: 3 };
     journal.write(&ended).unwrap();
-    let cut = Some(Cut { run, steps: vec!["node1/b".into()] });
-    assert_eq!(last_cut(dir.path(), "cold"), cut);
+    let interrupted = Some(InterruptedRun { run, steps: vec!["node1/b".into()] });
+    assert_eq!(last_interrupted_run(dir.path(), "cold"), interrupted);
     // Add a line that is torn inside a character, and a newer run that was killed before its first
     // record.
     std::io::Write::write_all(&mut journal.file, b"{\"record\":\"step_ended\",\"id\":\"\xc3").unwrap();
     Journal::open(dir.path(), "cold", "run2").unwrap();
-    assert_eq!(last_cut(dir.path(), "cold"), cut);
+    assert_eq!(last_interrupted_run(dir.path(), "cold"), interrupted);
     journal.file.write_all(b"\n").unwrap();
-    journal.write(&Record::RunEnded { time: 4 }).unwrap();
-    assert_eq!(last_cut(dir.path(), "cold"), None);
+    journal.write(&JournalRecord::RunEnded { time: 4 }).unwrap();
+    assert_eq!(last_interrupted_run(dir.path(), "cold"), None);
 }
 
 #[test]
-fn each_outcome_has_its_word() {
+fn each_outcome_has_a_stable_name() {
     let why = || "why".to_owned();
     let all = [
         (Outcome::Changed, "changed"),
@@ -37,8 +37,8 @@ fn each_outcome_has_its_word() {
         (Outcome::Skipped { because: why() }, "skipped"),
         (Outcome::Deferred { because: why() }, "deferred"),
     ];
-    for (outcome, said) in all {
-        assert_eq!(word(&outcome), said);
+    for (outcome, expected) in all {
+        assert_eq!(outcome_name(&outcome), expected);
     }
 }
 
@@ -46,15 +46,15 @@ fn each_outcome_has_its_word() {
 fn a_torn_last_line_counts_as_not_written() {
     let whole = "{\"record\":\"run_started\",\"run\":\"r\",\"cluster\":\"c\",\"time\":1}\n";
     let torn = format!("{whole}{{\"record\":\"run_en");
-    assert_eq!(replay(torn.as_bytes()), Some(Cut { run: "r".into(), steps: vec![] }));
+    assert_eq!(replay(torn.as_bytes()), Some(InterruptedRun { run: "r".into(), steps: vec![] }));
 }
 #[test]
-fn a_run_that_was_cut_on_many_hosts_names_them() {
-    let place = |steps: &[&str]| {
+fn the_position_lists_one_step_per_host() {
+    let position = |steps: &[&str]| {
         let steps = steps.iter().map(|step| (*step).to_owned()).collect();
-        Cut { run: "r".into(), steps }.place()
+        InterruptedRun { run: "r".into(), steps }.describe_position()
     };
-    assert_eq!(place(&[]), "between two steps");
-    assert_eq!(place(&["a/x", "b/x"]), "a/x, b/x");
-    assert_eq!(place(&["a/x", "a/y", "b/x", "c/x", "d/x", "e/x"]), "a/x, b/x, c/x, d/x and 2 more");
+    assert_eq!(position(&[]), "between two steps");
+    assert_eq!(position(&["a/x", "b/x"]), "a/x, b/x");
+    assert_eq!(position(&["a/x", "a/y", "b/x", "c/x", "d/x", "e/x"]), "a/x, b/x, c/x, d/x and 2 more");
 }

@@ -9,103 +9,104 @@ use futures_util::future::join_all;
 use super::event::Event;
 use super::mutex::lock;
 use super::remember::remember;
-use super::work::Worker;
-use crate::facts::{LEDGER, LEDGER_KEY, STATE};
-use crate::ledger::{Head, Ledger, Owned, VERSION};
+use super::worker::Worker;
+use crate::facts::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE};
+use crate::ledger::{Ledger, LedgerHeader, OwnedResource, VERSION};
 use crate::plan::{Assessment, Plan};
 use crate::resource::{Change, Kind, PRELUDE};
 use crate::shell::quote;
 
 /// The time limit for writing a ledger, which is only a few kilobytes.
-const WRITE_LIMIT: std::time::Duration = std::time::Duration::from_secs(30);
+const WRITE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
 impl Worker<'_> {
     /// Records, before the first change, the resources that the run will create and the generation
     /// of the secrets it uses. Both are then known even if the run is interrupted.
-    pub(super) async fn claim(&self, deferred: &BTreeMap<usize, String>) {
-        let assessed: Vec<Assessment> =
-            lock(&self.assessed).values().filter(|a| !deferred.contains_key(&a.index)).cloned().collect();
-        let texts = self.texts(|host, ledger| {
-            for assessment in assessed.iter().filter(|a| self.concerns(host, a) && a.change.is_work()) {
+    pub(super) async fn claim_resources(&self, deferred: &BTreeMap<usize, String>) {
+        let assessments: Vec<Assessment> =
+            lock(&self.assessments).values().filter(|a| !deferred.contains_key(&a.index)).cloned().collect();
+        let ledgers = self.changed_ledgers(|host, ledger| {
+            for assessment in
+                assessments.iter().filter(|a| self.belongs_in_ledger(host, a) && a.change.needs_work())
+            {
                 if !ledger.owned.contains_key(&*assessment.id)
-                    && let Some(owned) = self.owned(assessment)
+                    && let Some(owned) = self.ownership_entry(assessment)
                 {
                     ledger.owned.insert(assessment.id.to_string(), owned);
                 }
             }
         });
-        self.put(texts, |_| String::new()).await;
+        self.store_ledgers(ledgers, |_| String::new()).await;
     }
 
     /// Records the converged resources after the last change, and drops the entries of resources
     /// that are no longer managed.
     pub(super) async fn write_ledgers(&self, plan: &Plan) {
-        let texts = self.texts(|host, ledger| {
-            let mut whole = true;
-            for assessment in plan.assessments.iter().filter(|a| self.concerns(host, a)) {
+        let ledgers = self.changed_ledgers(|host, ledger| {
+            let mut is_converged = true;
+            for assessment in plan.assessments.iter().filter(|a| self.belongs_in_ledger(host, a)) {
                 if assessment.change.is_none() && !matches!(assessment.kind, Kind::Gone(_)) {
-                    self.reached(ledger, assessment);
+                    self.record_converged(ledger, assessment);
                 }
-                whole &= !assessment.change.is_work();
+                is_converged &= !assessment.change.needs_work();
             }
             if ledger.cluster == self.cluster {
-                let held = self.held(host, plan);
-                ledger.resources.retain(|id, _| held.contains(id.as_str()));
-                ledger.owned.retain(|id, _| held.contains(id.as_str()));
+                let retained = self.retained_ids(host, plan);
+                ledger.resources.retain(|id, _| retained.contains(id.as_str()));
+                ledger.owned.retain(|id, _| retained.contains(id.as_str()));
             }
-            if whole {
+            if is_converged {
                 ledger.inventory.clone_from(&self.inventory);
             }
         });
-        self.put(texts, |host| remember(host, self.planner.resources)).await;
+        self.store_ledgers(ledgers, |host| remember(host, self.planner.resources)).await;
     }
 
     /// Returns whether the resource is recorded in the ledger of `host`. A run-once resource is
     /// recorded on every host where it may run, because the leader can change.
-    fn concerns(&self, host: &str, assessment: &Assessment) -> bool {
+    fn belongs_in_ledger(&self, host: &str, assessment: &Assessment) -> bool {
         let resource = &self.planner.resources[assessment.index];
-        let may = || resource.once.is_some() && resource.hosts.iter().any(|other| other == host);
-        assessment.host == host || may()
+        let may_run_here = || resource.once.is_some() && resource.hosts.iter().any(|other| other == host);
+        assessment.host == host || may_run_here()
     }
 
-    fn owned(&self, assessment: &Assessment) -> Option<Owned> {
+    fn ownership_entry(&self, assessment: &Assessment) -> Option<OwnedResource> {
         let resource = &self.planner.resources[assessment.index];
-        Owned::new(resource, &assessment.change, assessment.have.as_ref())
+        OwnedResource::new(resource, &assessment.change, assessment.have.as_ref())
     }
 
-    fn reached(&self, ledger: &mut Ledger, assessment: &Assessment) {
-        let want = assessment.want();
-        ledger.resources.insert(assessment.id.to_string(), ledger.protect(&want));
-        if let Some(newer) = self.owned(assessment) {
+    fn record_converged(&self, ledger: &mut Ledger, assessment: &Assessment) {
+        let want = assessment.desired_fields();
+        ledger.resources.insert(assessment.id.to_string(), ledger.protect_hashes(&want));
+        if let Some(newer) = self.ownership_entry(assessment) {
             let known = ledger.owned.get(&*assessment.id);
-            let owned = known.map_or(newer.clone(), |known| known.renewed(newer));
+            let owned = known.map_or(newer.clone(), |known| known.updated_from(newer));
             ledger.owned.insert(assessment.id.to_string(), owned);
         }
     }
 
     /// Returns the ids that stay in the ledger: configured resources, and orphaned resources that
     /// still exist.
-    fn held<'a>(&'a self, host: &str, plan: &'a Plan) -> BTreeSet<&'a str> {
-        let asked = self.planner.resources.iter().filter(|r| !matches!(r.kind, Kind::Gone(_)));
-        let there = plan
-            .assessments
-            .iter()
-            .filter(|a| self.concerns(host, a) && a.have.is_some() && !matches!(a.change, Change::Forget(_)));
-        asked.map(|r| r.id.as_str()).chain(there.map(|a| a.id.as_str())).collect()
+    fn retained_ids<'a>(&'a self, host: &str, plan: &'a Plan) -> BTreeSet<&'a str> {
+        let configured = self.planner.resources.iter().filter(|r| !matches!(r.kind, Kind::Gone(_)));
+        let existing = plan.assessments.iter().filter(|a| {
+            self.belongs_in_ledger(host, a) && a.have.is_some() && !matches!(a.change, Change::Forget(_))
+        });
+        configured.map(|r| r.id.as_str()).chain(existing.map(|a| a.id.as_str())).collect()
     }
 
     /// Applies `change` to the ledger of each selected host, and returns the ledgers that now
     /// differ from the stored ones.
-    fn texts(&self, change: impl Fn(&str, &mut Ledger)) -> BTreeMap<String, Ledger> {
+    fn changed_ledgers(&self, change: impl Fn(&str, &mut Ledger)) -> BTreeMap<String, Ledger> {
         let observed = lock(&self.observed);
-        let mut texts = BTreeMap::new();
+        let mut ledgers = BTreeMap::new();
         for (host, facts) in &observed.facts {
-            if self.touched.as_ref().is_some_and(|touched| !touched.contains(host)) {
+            if self.selected_hosts.as_ref().is_some_and(|touched| !touched.contains(host)) {
                 continue;
             }
-            let old = Ledger::of(facts);
+            let old = Ledger::from_facts(facts);
             // A later release may have run between the plan and the lock.
-            if old.is_none() && Head::of(facts).is_some_and(|head| head.version > VERSION) {
+            if old.is_none() && LedgerHeader::from_facts(facts).is_some_and(|head| head.version > VERSION) {
                 continue;
             }
             let mut ledger = old.clone().unwrap_or_else(|| Ledger::new(&self.cluster, String::new()));
@@ -118,29 +119,30 @@ impl Worker<'_> {
                 continue;
             }
             // These secrets descend from those the host had, or the run would have been refused.
-            let given = self.planner.secrets.and_then(|secrets| secrets.generation());
-            ledger.secrets = given.map(str::to_owned).or(ledger.secrets);
+            let current_generation = self.planner.secrets.and_then(|secrets| secrets.generation());
+            ledger.secrets = current_generation.map(str::to_owned).or(ledger.secrets);
             if old.as_ref() != Some(&ledger) {
-                texts.insert(host.clone(), ledger);
+                ledgers.insert(host.clone(), ledger);
             }
         }
-        texts
+        ledgers
     }
 
     /// Writes the ledgers to their hosts. `extra_script` returns the shell code to run afterwards
     /// on each host.
-    async fn put(&self, ledgers: BTreeMap<String, Ledger>, then: impl Fn(&str) -> String) {
-        join_all(ledgers.iter().map(|(host, ledger)| self.put_one(host, ledger, then(host)))).await;
+    async fn store_ledgers(&self, ledgers: BTreeMap<String, Ledger>, extra_script: impl Fn(&str) -> String) {
+        join_all(ledgers.iter().map(|(host, ledger)| self.store_ledger(host, ledger, extra_script(host))))
+            .await;
     }
 
-    async fn put_one(&self, host: &str, ledger: &Ledger, then: String) {
-        let Some(connection) = self.links.get(host) else { return };
+    async fn store_ledger(&self, host: &str, ledger: &Ledger, extra_script: String) {
+        let Some(connection) = self.connections.get(host) else { return };
         // A ledger is written only on hosts that this run has locked.
         let Some(fence) = self.lock.fences.get(host) else { return };
-        let script = puts(&self.run, *fence, ledger) + &then;
-        let why = match connection.run(&script, WRITE_LIMIT, None).await {
+        let script = write_ledger_script(&self.run, *fence, ledger) + &extra_script;
+        let why = match connection.run(&script, WRITE_TIMEOUT, None).await {
             Ok(output) if output.success() => return,
-            Ok(output) => output.complaint(),
+            Ok(output) => output.redacted_stderr(),
             Err(error) => error.to_string(),
         };
         let text = format!("{host}: cannot write the ledger: {why}");
@@ -152,17 +154,17 @@ impl Worker<'_> {
 ///
 /// The ledger's key is stored in a separate file. Backup copies of ledgers in the older format
 /// contain the key, so all backup copies are deleted.
-pub(super) fn puts(run: &str, fence: u64, ledger: &Ledger) -> String {
+pub(super) fn write_ledger_script(run: &str, fence: u64, ledger: &Ledger) -> String {
     let text = serde_json::to_string(ledger).unwrap_or_default();
     format!(
-        "HAC_RUN={}\nread -r hac_fence <{STATE}/fence\n\
+        "HAC_RUN={}\nread -r hac_fence <{HOST_STATE_DIR}/fence\n\
          [ \"$hac_fence\" = {fence} ] || {{ echo 'another hacluster run took over' >&2; exit 1; }}\n\
          umask 077\n{PRELUDE}\nhac_keep() {{ :; }}\nset -e\nkey={}\n\
-         if ! {{ read -r known <{STATE}/{LEDGER_KEY}; }} 2>/dev/null || [ \"$known\" != \"$key\" ]; then\n\
-         printf '%s\\n' \"$key\" >{STATE}/.{LEDGER_KEY}\nsync {STATE}/.{LEDGER_KEY}\n\
-         mv -fT {STATE}/.{LEDGER_KEY} {STATE}/{LEDGER_KEY}\nfi\n\
-         printf '%s\\n' {} | hac_put {STATE}/{LEDGER} 0600 root root\n\
-         for old in {STATE}/previous/*{STATE}/{LEDGER}; do [ ! -e \"$old\" ] || rm -f \"$old\"; done\n",
+         if ! {{ read -r known <{HOST_STATE_DIR}/{LEDGER_KEY_FILE}; }} 2>/dev/null || [ \"$known\" != \"$key\" ]; then\n\
+         printf '%s\\n' \"$key\" >{HOST_STATE_DIR}/.{LEDGER_KEY_FILE}\nsync {HOST_STATE_DIR}/.{LEDGER_KEY_FILE}\n\
+         mv -fT {HOST_STATE_DIR}/.{LEDGER_KEY_FILE} {HOST_STATE_DIR}/{LEDGER_KEY_FILE}\nfi\n\
+         printf '%s\\n' {} | hac_put {HOST_STATE_DIR}/{LEDGER_FILE} 0600 root root\n\
+         for old in {HOST_STATE_DIR}/previous/*{HOST_STATE_DIR}/{LEDGER_FILE}; do [ ! -e \"$old\" ] || rm -f \"$old\"; done\n",
         quote(run),
         quote(&ledger.salt),
         quote(&text)

@@ -11,13 +11,13 @@ use tokio::time::sleep;
 use crate::transport::Connection;
 
 /// The connection counts as lost if no line arrives for this long.
-const SILENCE: Duration = Duration::from_secs(3);
-const RETRY: Duration = Duration::from_millis(300);
-const LIMIT: Duration = Duration::from_hours(1);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
+const SCRIPT_TIMEOUT: Duration = Duration::from_hours(1);
 
 /// A line of output from a host, with its arrival time.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Said {
+pub struct ReceivedLine {
     pub host: String,
     /// The arrival time, in seconds since the listener was created.
     pub at: f64,
@@ -27,25 +27,25 @@ pub struct Said {
 /// A collector of timestamped output lines from several hosts.
 #[derive(Debug)]
 pub struct Listener {
-    begun: Instant,
-    said: Mutex<Vec<Said>>,
+    started_at: Instant,
+    lines: Mutex<Vec<ReceivedLine>>,
 }
 
 impl Default for Listener {
     fn default() -> Self {
-        Self { begun: Instant::now(), said: Mutex::default() }
+        Self { started_at: Instant::now(), lines: Mutex::default() }
     }
 }
 
 impl Listener {
     /// Returns the seconds since the listener was created.
-    pub fn now(&self) -> f64 {
-        self.begun.elapsed().as_secs_f64()
+    pub fn elapsed_seconds(&self) -> f64 {
+        self.started_at.elapsed().as_secs_f64()
     }
 
     /// Returns all lines received so far, oldest first.
-    pub fn said(&self) -> Vec<Said> {
-        self.said.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn lines(&self) -> Vec<ReceivedLine> {
+        self.lines.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Runs `script` on every host until the future is dropped. The script must print a line at
@@ -57,18 +57,19 @@ impl Listener {
     async fn follow(&self, host: &str, link: &Arc<Connection>, script: &str) {
         let mut link = Arc::clone(link);
         loop {
-            let heard = Mutex::new(Instant::now());
-            let mut hear = |line: &str| {
-                *heard.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
-                let said = Said { host: host.to_owned(), at: self.now(), line: line.to_owned() };
-                self.said.lock().unwrap_or_else(PoisonError::into_inner).push(said);
+            let last_line_at = Mutex::new(Instant::now());
+            let mut on_line = |line: &str| {
+                *last_line_at.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+                let received =
+                    ReceivedLine { host: host.to_owned(), at: self.elapsed_seconds(), line: line.to_owned() };
+                self.lines.lock().unwrap_or_else(PoisonError::into_inner).push(received);
             };
             tokio::select! {
-                _ = link.run(script, LIMIT, Some(&mut hear)) => {}
-                () = silence(&heard) => {}
+                _ = link.run(script, SCRIPT_TIMEOUT, Some(&mut on_line)) => {}
+                () = wait_for_idle_timeout(&last_line_at) => {}
             }
             link = loop {
-                sleep(RETRY).await;
+                sleep(RETRY_INTERVAL).await;
                 if let Ok(new) = link.reopen().await {
                     break new;
                 }
@@ -77,32 +78,32 @@ impl Listener {
     }
 }
 
-async fn silence(heard: &Mutex<Instant>) {
-    while heard.lock().unwrap_or_else(PoisonError::into_inner).elapsed() < SILENCE {
-        sleep(RETRY).await;
+async fn wait_for_idle_timeout(last_line_at: &Mutex<Instant>) {
+    while last_line_at.lock().unwrap_or_else(PoisonError::into_inner).elapsed() < IDLE_TIMEOUT {
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::local::Local;
+    use crate::transport::local::LocalConnection;
 
     #[test]
-    fn its_seconds_go_on() {
+    fn elapsed_time_starts_near_zero_and_increases() {
         let listener = Listener::default();
-        let before = listener.now();
+        let before = listener.elapsed_seconds();
         std::thread::sleep(Duration::from_millis(2));
-        assert!(before < listener.now() && before < 1.0);
+        assert!(before < listener.elapsed_seconds() && before < 1.0);
     }
 
     /// A script ends when its host reboots, for example.
     #[tokio::test]
-    async fn a_host_that_comes_back_is_heard_again() {
-        let links = [("node1".to_owned(), Arc::new(Connection::Local(Local::new("node1"))))].into();
+    async fn script_is_restarted_after_it_ends() {
+        let links = [("node1".to_owned(), Arc::new(Connection::Local(LocalConnection::new("node1"))))].into();
         let listener = Listener::default();
         let twice = async {
-            while listener.said().len() < 4 {
+            while listener.lines().len() < 4 {
                 sleep(Duration::from_millis(10)).await;
             }
         };
@@ -110,7 +111,7 @@ mod tests {
             () = listener.listen(&links, "echo one; echo two") => {}
             () = twice => {}
         }
-        let told: Vec<String> = listener.said().into_iter().map(|said| said.line).collect();
-        assert_eq!(told[..4], ["one", "two", "one", "two"]);
+        let lines: Vec<String> = listener.lines().into_iter().map(|said| said.line).collect();
+        assert_eq!(lines[..4], ["one", "two", "one", "two"]);
     }
 }

@@ -8,108 +8,110 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::task::JoinHandle;
 
-use super::error::{ApplyError, Busy};
-use super::event::{Event, Sink};
-use crate::facts::{Holder, Running};
+use super::error::{ApplyError, LockConflict};
+use super::event::{Event, EventSink};
+use crate::facts::{LockHolder, RunningBatch};
 use crate::shell::quote;
-use crate::transport::{Connection, Held, TransportError};
+use crate::transport::{Connection, HeldProcess, TransportError};
 
 /// The interval between heartbeats. A plain `flock` is not enough, because sshd can keep the
 /// session of a vanished client alive for hours.
-const BEAT: Duration = Duration::from_secs(5);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// The number of seconds without a heartbeat after which a host releases the lock.
-const SILENCE_SECONDS: u32 = 30;
-const HOLD: &str = include_str!("lock.sh");
+const HEARTBEAT_TIMEOUT_SECONDS: u32 = 30;
+const LOCK_SCRIPT: &str = include_str!("lock.sh");
 
-pub(super) fn run_id() -> String {
+pub(super) fn new_run_id() -> String {
     let stamp = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
     format!("{stamp}-{:04x}", rand::random::<u16>())
 }
 
 /// Returns the description of this process that other runs show when they find a host locked.
-pub(super) fn who(command: &str, run: &str) -> String {
-    let name = |path: &str| std::fs::read_to_string(path).unwrap_or_default().trim().to_owned();
+pub(super) fn describe_holder(command: &str, run: &str) -> String {
+    let read_trimmed = |path: &str| std::fs::read_to_string(path).unwrap_or_default().trim().to_owned();
     let user = std::env::var("USER").unwrap_or_else(|_| "someone".to_owned());
-    let machine = name("/proc/sys/kernel/hostname");
+    let machine = read_trimmed("/proc/sys/kernel/hostname");
     format!("{user} on {machine}, hacluster {command}, run {run}, process {}", std::process::id())
 }
 
 /// The lock on all hosts of a run. Dropping it releases the hosts.
 #[derive(Debug, Default)]
-pub struct Lock {
+pub struct ClusterLock {
     /// The fencing token of each locked host. A host rejects batches that carry an older token.
     pub fences: BTreeMap<String, u64>,
     /// The batches that an earlier run left running, by host. They have ended by now.
-    pub(super) adopted: BTreeMap<String, Running>,
+    pub(super) adopted: BTreeMap<String, RunningBatch>,
     /// The hosts that had become unreachable when the lock was requested.
-    pub(super) lost: BTreeMap<String, TransportError>,
-    holders: Vec<Kept>,
+    pub(super) unreachable: BTreeMap<String, TransportError>,
+    holders: Vec<HostLock>,
 }
 
 /// The lock on one host and the heartbeat task that keeps it alive.
 #[derive(Debug)]
-struct Kept {
-    held: Held,
-    pulse: JoinHandle<()>,
+struct HostLock {
+    process: HeldProcess,
+    heartbeat: JoinHandle<()>,
 }
 
-impl Drop for Kept {
+impl Drop for HostLock {
     fn drop(&mut self) {
-        self.pulse.abort();
+        self.heartbeat.abort();
     }
 }
 
 /// The result of locking one host.
-struct Taken {
-    kept: Kept,
+struct AcquiredLock {
+    lock: HostLock,
     fence: u64,
-    adopted: Option<Running>,
+    adopted: Option<RunningBatch>,
 }
 
-pub(super) fn script(who: &str) -> String {
-    format!("hac_who={} hac_silence={SILENCE_SECONDS}\n{HOLD}", quote(who))
+pub(super) fn lock_script(holder: &str) -> String {
+    format!("hac_who={} hac_silence={HEARTBEAT_TIMEOUT_SECONDS}\n{LOCK_SCRIPT}", quote(holder))
 }
 
 /// Locks one host. The inner error means that the host is unreachable, which does not abort the
 /// run.
-async fn take(
+async fn lock_host(
     host: &str,
     connection: &Connection,
-    who: &str,
-    sink: &dyn Sink,
-) -> Result<Result<Taken, TransportError>, ApplyError> {
-    let not = |why: String| ApplyError::NoLock { host: host.to_owned(), why };
-    let held = match connection.hold(&script(who)).await {
+    holder: &str,
+    sink: &dyn EventSink,
+) -> Result<Result<AcquiredLock, TransportError>, ApplyError> {
+    let lock_error = |why: String| ApplyError::NoLock { host: host.to_owned(), why };
+    let held = match connection.hold(&lock_script(holder)).await {
         Ok(held) => held,
         Err(error) if error.is_unreachable() => return Ok(Err(error)),
-        Err(error) => return Err(not(error.to_string())),
+        Err(error) => return Err(lock_error(error.to_string())),
     };
-    let mut kept = Kept { pulse: held.pulse(BEAT), held };
-    let (mut at, mut adopted) = (None, None);
+    let mut host_lock = HostLock { heartbeat: held.spawn_heartbeat(HEARTBEAT_INTERVAL), process: held };
+    let (mut current_batch, mut adopted) = (None, None);
     loop {
-        let line = kept.held.line().await.unwrap_or_default();
+        let line = host_lock.process.next_line().await.unwrap_or_default();
         match line.split_once(' ') {
             Some(("waits", what)) => {
-                let running = Running::parse(what).unwrap_or_default();
+                let running = RunningBatch::parse(what).unwrap_or_default();
                 let text = format!("waiting for {host} to finish the steps of an earlier run: {running}");
                 sink.event(Event::Note { text });
                 adopted = Some(running);
             }
             Some(("held", fence)) => {
                 let fence = fence.trim().parse().unwrap_or(0);
-                return Ok(Ok(Taken { kept, fence, adopted }));
+                return Ok(Ok(AcquiredLock { lock: host_lock, fence, adopted }));
             }
-            Some(("at", running)) => at = Running::parse(running),
-            Some(("busy", rest)) => return Err(ApplyError::Locked(Box::new(busy(host, rest, at)))),
-            _ => return Err(not("check whether /run is full or read-only on the node".to_owned())),
+            Some(("at", running)) => current_batch = RunningBatch::parse(running),
+            Some(("busy", rest)) => {
+                return Err(ApplyError::Locked(Box::new(parse_conflict(host, rest, current_batch))));
+            }
+            _ => return Err(lock_error("check whether /run is full or read-only on the node".to_owned())),
         }
     }
 }
 
-fn busy(host: &str, rest: &str, running: Option<Running>) -> Busy {
+fn parse_conflict(host: &str, rest: &str, running: Option<RunningBatch>) -> LockConflict {
     let (seconds, by) = rest.split_once(' ').unwrap_or((rest, "unknown"));
-    let holder = Holder { by: by.to_owned(), seconds: seconds.parse().unwrap_or(0), running };
-    Busy { host: host.to_owned(), holder }
+    let holder = LockHolder { description: by.to_owned(), seconds: seconds.parse().unwrap_or(0), running };
+    LockConflict { host: host.to_owned(), holder }
 }
 
 /// Locks all hosts in parallel, waiting for any batch that an interrupted run left running.
@@ -118,16 +120,16 @@ fn busy(host: &str, rest: &str, running: Option<Running>) -> Busy {
 /// two runs do not block each other.
 pub async fn acquire(
     connections: &BTreeMap<String, Arc<Connection>>,
-    who: &str,
-    sink: &dyn Sink,
-) -> Result<Lock, ApplyError> {
+    holder: &str,
+    sink: &dyn EventSink,
+) -> Result<ClusterLock, ApplyError> {
     let mut tries = 3;
     loop {
         let taken = join_all(connections.iter().map(|(host, connection)| async move {
-            take(host, connection, who, sink).await.map(|taken| (host.clone(), taken))
+            lock_host(host, connection, holder, sink).await.map(|taken| (host.clone(), taken))
         }));
         match taken.await.into_iter().collect::<Result<Vec<_>, ApplyError>>() {
-            Ok(taken) => return settle(taken),
+            Ok(taken) => return combine_host_locks(taken),
             Err(ApplyError::Locked(_)) if tries > 1 => tries -= 1,
             Err(error) => return Err(error),
         }
@@ -135,19 +137,21 @@ pub async fn acquire(
     }
 }
 
-fn settle(taken: Vec<(String, Result<Taken, TransportError>)>) -> Result<Lock, ApplyError> {
-    let mut lock = Lock::default();
+fn combine_host_locks(
+    taken: Vec<(String, Result<AcquiredLock, TransportError>)>,
+) -> Result<ClusterLock, ApplyError> {
+    let mut lock = ClusterLock::default();
     for (host, taken) in taken {
         match taken {
             Ok(taken) => {
                 lock.fences.insert(host.clone(), taken.fence);
-                lock.holders.push(taken.kept);
+                lock.holders.push(taken.lock);
                 lock.adopted.extend(taken.adopted.map(|running| (host, running)));
             }
-            Err(error) => drop(lock.lost.insert(host, error)),
+            Err(error) => drop(lock.unreachable.insert(host, error)),
         }
     }
-    match lock.lost.iter().next() {
+    match lock.unreachable.iter().next() {
         Some((host, error)) if lock.fences.is_empty() => {
             Err(ApplyError::NoLock { host: host.clone(), why: error.to_string() })
         }

@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use super::journal::VERSION;
-use super::lock::run_id;
+use super::lock::new_run_id;
 use super::summary::now;
 use crate::format_version;
-use crate::replace::replace;
+use crate::replace::replace_file;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -41,7 +41,7 @@ pub struct Operation {
 
 impl Operation {
     pub fn start(state: &Path, cluster: &str, command: String) -> io::Result<Self> {
-        let (run, directory) = (run_id(), directory(state, cluster));
+        let (run, directory) = (new_run_id(), directory(state, cluster));
         fs::DirBuilder::new().mode(0o700).recursive(true).create(&directory)?;
         let file = directory.join(format!("{run}.json"));
         let operation =
@@ -55,7 +55,7 @@ impl Operation {
     }
 
     fn save(&self) -> io::Result<()> {
-        replace(&self.file, &serde_json::to_string(self)?)
+        replace_file(&self.file, &serde_json::to_string(self)?)
     }
 }
 

@@ -14,7 +14,7 @@ use crate::transport::Connection;
 
 /// The time limit for each script. A clean PostgreSQL shutdown ends with a checkpoint, for which
 /// its unit allows 120 s.
-const LIMIT: Duration = Duration::from_mins(5);
+const SCRIPT_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// A host that is being taken out of service, together with the lock on all hosts.
 #[derive(Debug)]
@@ -39,32 +39,32 @@ impl Retirement {
     }
 
     /// Prepares all hosts for a handover from this host. See [`LockedHosts::announce_handover`].
-    pub async fn announce(&self, group: GroupId) -> Vec<String> {
-        self.hosts.announce(group, &self.host).await
+    pub async fn announce_handover(&self, group: GroupId) -> Vec<String> {
+        self.hosts.announce_handover(group, &self.host).await
     }
 
     /// Runs `script` on the host to hand over its leadership.
     pub async fn hand_over(&self, script: &Script) -> Result<(), ApplyError> {
-        self.run(&hands_over(script)).await
+        self.run(&handover_script(script)).await
     }
 
     /// Stops and disables `units` in the given order. The host's data is not touched.
     pub async fn stop(&self, units: &[String]) -> Result<(), ApplyError> {
-        self.run(&stops(units)).await
+        self.run(&stop_units_script(units)).await
     }
 
     async fn run(&self, script: &str) -> Result<(), ApplyError> {
         let failed = |why: String| ApplyError::NotRetired { host: self.host.clone(), why };
-        let output = self.hosts.run(&self.host, script, LIMIT).await.map_err(failed)?;
-        if output.success() { Ok(()) } else { Err(failed(output.complaint())) }
+        let output = self.hosts.run(&self.host, script, SCRIPT_TIMEOUT).await.map_err(failed)?;
+        if output.success() { Ok(()) } else { Err(failed(output.redacted_stderr())) }
     }
 }
 
-pub(super) fn hands_over(script: &Script) -> String {
+pub(super) fn handover_script(script: &Script) -> String {
     format!("(\nset -eu\n{}\n) </dev/null", script.expose())
 }
 
-pub(super) fn stops(units: &[String]) -> String {
+pub(super) fn stop_units_script(units: &[String]) -> String {
     let units = words(units.iter().map(String::as_str));
     format!(
         "for unit in {units}; do\n  systemctl cat \"$unit\" >/dev/null 2>&1 || continue\n  \

@@ -7,23 +7,23 @@ use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use super::deed::Deed;
+use super::connections::RunConnections;
 use super::error::ApplyError;
-use super::event::{Event, Sink};
-use super::freshness::Freshness;
+use super::event::{Event, EventSink};
+use super::freshness::ProbeFreshness;
 use super::gather::millis;
+use super::health_poll::group_needs;
 use super::journal::Journal;
-use super::links::Links;
-use super::lock::{self, run_id};
-use super::look::group_needs;
-use super::majority::outvoted;
-use super::run_loop::{Stops, drive, interrupts, presses};
+use super::lock::{self, new_run_id};
+use super::majority::no_majority_reason;
+use super::run_loop::{StopSignals, listen_for_stop_signals, run_schedule, wait_for_signals};
 use super::schedule::Schedule;
-use super::serial::{disrupts, serial};
-use super::summary::Summary;
+use super::serial::{is_disruptive_change, is_serial_change};
+use super::step_action::StepAction;
+use super::summary::RunSummary;
 use super::task::{Parallelism, Task};
-use super::work::Worker;
-use crate::plan::{Assessment, LeftOut, Observed, Plan, Planner, Selection};
+use super::worker::Worker;
+use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, Planner, Selection};
 use crate::resource::{Change, Kind};
 use crate::transport::Connection;
 
@@ -31,13 +31,13 @@ use crate::transport::Connection;
 pub struct Apply<'a> {
     pub planner: Planner<'a>,
     pub plan: Plan,
-    pub observed: Observed,
+    pub observed: ObservedState,
     /// The time at which the hosts were probed for the plan.
-    pub read: Instant,
+    pub observed_at: Instant,
     pub connections: BTreeMap<String, Arc<Connection>>,
     pub cluster: String,
     /// The text of the inventory, which is stored in the journal so that it can be recovered.
-    pub text: String,
+    pub inventory_text: String,
     /// The flattened inventory values, which are stored in the ledgers.
     pub inventory: BTreeMap<String, String>,
     /// The time limit for one step.
@@ -50,13 +50,13 @@ pub struct Apply<'a> {
     /// that hosts do not have to download them.
     pub bundle: Option<PathBuf>,
     /// Whether to continue with a new plan if the hosts changed before the lock was acquired.
-    pub approved: bool,
+    pub auto_approve: bool,
     /// Whether to start no new work on any host after the first failure.
     pub fail_fast: bool,
     /// The resources to apply. The rest of the plan is deferred.
     pub selection: Selection,
     pub parallelism: Parallelism,
-    pub sink: Arc<dyn Sink>,
+    pub sink: Arc<dyn EventSink>,
 }
 
 impl std::fmt::Debug for Apply<'_> {
@@ -66,18 +66,22 @@ impl std::fmt::Debug for Apply<'_> {
 }
 
 /// Runs the final phase of a run. A second Ctrl-C, counted over the whole run, aborts it.
-async fn last_look(worker: Worker<'_>, summary: &mut Summary, stops: &mut Stops) -> Result<(), ApplyError> {
-    let more = if summary.interrupted { 1 } else { 2 };
-    let ended = tokio::select! {
-        ended = worker.finish(summary) => Some(ended),
-        () = presses(stops, more) => None,
+async fn finish_run(
+    worker: Worker<'_>,
+    summary: &mut RunSummary,
+    stops: &mut StopSignals,
+) -> Result<(), ApplyError> {
+    let signals_to_abort = if summary.interrupted { 1 } else { 2 };
+    let result = tokio::select! {
+        result = worker.finish(summary) => Some(result),
+        () = wait_for_signals(stops, signals_to_abort) => None,
     };
-    summary.aborted = ended.is_none();
+    summary.aborted = result.is_none();
     summary.interrupted |= summary.aborted;
-    ended.unwrap_or(Ok(()))
+    result.unwrap_or(Ok(()))
 }
 
-fn ended(summary: &Summary) -> Event {
+fn run_ended_event(summary: &RunSummary) -> Event {
     Event::RunEnded {
         changed: summary.changed,
         failed: summary.failed.len(),
@@ -92,55 +96,58 @@ impl<'a> Apply<'a> {
     ///
     /// After the first Ctrl-C, no new work starts and running work is awaited. After the second,
     /// the run returns at once and running batches continue on their hosts.
-    pub async fn run(self) -> Result<Summary, ApplyError> {
-        self.run_until(interrupts()).await
+    pub async fn run(self) -> Result<RunSummary, ApplyError> {
+        self.run_until(listen_for_stop_signals()).await
     }
 
-    pub(super) async fn run_until(mut self, mut stops: Stops) -> Result<Summary, ApplyError> {
+    pub(super) async fn run_until(mut self, mut stops: StopSignals) -> Result<RunSummary, ApplyError> {
         let started = Instant::now();
-        let run = run_id();
+        let run = new_run_id();
         let sink = Arc::clone(&self.sink);
         // Each phase is a future of several kilobytes. Boxing keeps the caller's future small.
-        let begun = tokio::select! {
-            begun = Box::pin(self.begin(&run)) => Some(begun?),
-            () = presses(&mut stops, 1) => None,
+        let prepared = tokio::select! {
+            prepared = Box::pin(self.prepare(&run)) => Some(prepared?),
+            () = wait_for_signals(&mut stops, 1) => None,
         };
-        let Some((lock, journal)) = begun else {
-            return Ok(Summary { run, interrupted: true, ..Summary::default() });
+        let Some((lock, journal)) = prepared else {
+            return Ok(RunSummary { run, interrupted: true, ..RunSummary::default() });
         };
-        let left_out = self.left_out(&self.plan);
+        let left_out = self.unselected_changes(&self.plan);
         let unselected = left_out.keys().copied().collect();
-        let (deferred, tasks, limit) = (self.deferred(left_out, &lock), self.tasks(), self.run_timeout);
+        let (deferred, tasks, limit) =
+            (self.deferred_resources(left_out, &lock), self.tasks(), self.run_timeout);
         let fail_fast = self.fail_fast;
-        let asked = |host: &String| self.selection.concerns(host, self.planner.resources);
-        let unreachable = self.observed.unreachable.keys().any(asked);
-        let mut summary = Summary { run: run.clone(), unreachable, ..Summary::default() };
-        let parallelism = self.paced();
-        let worker = self.worker(run, lock, journal, &deferred);
+        let is_selected = |host: &String| self.selection.affects_host(host, self.planner.resources);
+        let unreachable = self.observed.unreachable.keys().any(is_selected);
+        let mut summary = RunSummary { run: run.clone(), unreachable, ..RunSummary::default() };
+        let parallelism = self.take_parallelism();
+        let worker = self.into_worker(run, lock, journal, &deferred);
         let mut schedule = Schedule::new(worker.planner.graph, worker.planner.resources, tasks, &deferred)
-            .leaving_out(unselected, &worker.began)
-            .within(parallelism)
+            .with_unselected(unselected, &worker.initial_view)
+            .with_parallelism(parallelism)
             .fail_fast(fail_fast);
-        worker.claim(&deferred).await;
-        let waited = Box::pin(drive(&worker, &mut schedule, &mut summary, limit, &mut stops)).await;
-        summary.aborted = !waited;
+        worker.claim_resources(&deferred).await;
+        let has_drained =
+            Box::pin(run_schedule(&worker, &mut schedule, &mut summary, limit, &mut stops)).await;
+        summary.aborted = !has_drained;
         for (index, because) in deferred {
             summary.deferred.push((worker.planner.resources[index].id.to_string(), because));
         }
-        if waited {
-            Box::pin(last_look(worker, &mut summary, &mut stops)).await?;
+        if has_drained {
+            Box::pin(finish_run(worker, &mut summary, &mut stops)).await?;
         }
         summary.millis = millis(started.elapsed());
-        sink.event(ended(&summary));
+        sink.event(run_ended_event(&summary));
         Ok(summary)
     }
 
     /// Takes the parallelism limits and lowers the named limit of each package update to one host,
     /// because an update loads the disks of live servers and may be faulty.
-    pub(super) fn paced(&mut self) -> Parallelism {
+    pub(super) fn take_parallelism(&mut self) -> Parallelism {
         let mut parallelism = std::mem::take(&mut self.parallelism);
-        let update = |a: &&Assessment| matches!((&a.kind, &a.change), (Kind::Package(_), Change::Update(_)));
-        for update in self.plan.changes().filter(update) {
+        let is_update =
+            |a: &&Assessment| matches!((&a.kind, &a.change), (Kind::Package(_), Change::Update(_)));
+        for update in self.plan.changes().filter(is_update) {
             let limit = self.planner.resources[update.index].limit.clone();
             parallelism.named.extend(limit.map(|limit| (limit.to_string(), 1)));
         }
@@ -152,12 +159,12 @@ impl<'a> Apply<'a> {
             let step = &self.planner.resources[a.index];
             let task = Task {
                 host: a.host.to_string(),
-                changes: a.change.is_work(),
-                unknown: a.change.held().is_some(),
-                serial: serial(step, a),
-                starts: matches!(a.kind, Kind::Unit(_)) && a.change.to("state") == Some("active"),
-                disturbs: a.kind.manage().disturbs(&a.change),
-                disrupts: disrupts(step, a),
+                has_change: a.change.needs_work(),
+                is_unknown: a.change.blocked_reason().is_some(),
+                is_serial: is_serial_change(step, a),
+                starts_unit: matches!(a.kind, Kind::Unit(_)) && a.change.new_value("state") == Some("active"),
+                interrupts_service: a.kind.manage().is_disrupted_by(&a.change),
+                disrupts_host: is_disruptive_change(step, a),
             };
             (a.index, task)
         };
@@ -166,70 +173,81 @@ impl<'a> Apply<'a> {
 
     /// Returns the id of a selected resource whose change is different in `newer`. Unselected
     /// resources are ignored.
-    pub(super) fn moved(&self, newer: &Plan) -> Option<String> {
-        if self.selection.is_whole() {
-            return self.plan.moved(newer);
+    pub(super) fn first_plan_difference(&self, newer: &Plan) -> Option<String> {
+        if self.selection.is_everything() {
+            return self.plan.first_differing_change(newer);
         }
         let view = &self.observed.view;
-        let chosen = |plan: &Plan| self.planner.without(plan, &self.left_out(plan), view);
-        chosen(&self.plan).moved(&chosen(newer))
+        let selected_part =
+            |plan: &Plan| self.planner.filter_plan(plan, &self.unselected_changes(plan), view);
+        selected_part(&self.plan).first_differing_change(&selected_part(newer))
     }
 
-    pub(super) fn left_out(&self, plan: &Plan) -> LeftOut {
-        self.planner.left_out(&self.selection, plan, &self.observed.view)
+    pub(super) fn unselected_changes(&self, plan: &Plan) -> ExcludedChanges {
+        self.planner.excluded_changes(&self.selection, plan, &self.observed.view)
     }
 
     /// Returns the resources that this run defers, each with the reason: those that are unselected
     /// or on an unreachable host, and all group resources if the locked hosts are not a majority.
-    fn deferred(&self, left_out: LeftOut, lock: &lock::Lock) -> BTreeMap<usize, String> {
+    fn deferred_resources(
+        &self,
+        left_out: ExcludedChanges,
+        lock: &lock::ClusterLock,
+    ) -> BTreeMap<usize, String> {
         let mut deferred = left_out;
-        let outvoted = outvoted(self.planner.resources, |host| lock.fences.contains_key(host));
+        let no_majority = no_majority_reason(self.planner.resources, |host| lock.fences.contains_key(host));
         for (index, resource) in self.planner.resources.iter().enumerate() {
-            let outvoted = outvoted.as_ref().filter(|_| resource.group.is_some());
-            if let Some(why) = self.plan.deferred.get(&*resource.id).or(outvoted) {
+            let no_majority = no_majority.as_ref().filter(|_| resource.group.is_some());
+            if let Some(why) = self.plan.deferred.get(&*resource.id).or(no_majority) {
                 deferred.insert(index, why.clone());
             }
         }
         deferred
     }
 
-    pub(super) fn worker(
+    pub(super) fn into_worker(
         self,
         run: String,
-        lock: lock::Lock,
+        lock: lock::ClusterLock,
         journal: Journal,
         deferred: &BTreeMap<usize, String>,
     ) -> Worker<'a> {
         let group_needs = group_needs(self.planner.resources);
-        let began = self.observed.view.clone();
+        let initial_view = self.observed.view.clone();
         // In a partial run, only hosts with selected changes have their ledger written.
-        let chosen = self.plan.changes().filter(|a| !deferred.contains_key(&a.index));
-        let touched = (!self.selection.is_whole()).then(|| chosen.map(|a| a.host.to_string()).collect());
-        let deeds = self.plan.assessments.iter().filter_map(|a| Some((a.index, Deed::of(a)?))).collect();
+        let selected = self.plan.changes().filter(|a| !deferred.contains_key(&a.index));
+        let selected_hosts =
+            (!self.selection.is_everything()).then(|| selected.map(|a| a.host.to_string()).collect());
+        let actions = self
+            .plan
+            .assessments
+            .iter()
+            .filter_map(|a| Some((a.index, StepAction::from_assessment(a)?)))
+            .collect();
         Worker {
             planner: self.planner,
-            deeds: Mutex::new(deeds),
-            assessed: Mutex::new(self.plan.assessments.into_iter().map(|a| (a.index, a)).collect()),
+            actions: Mutex::new(actions),
+            assessments: Mutex::new(self.plan.assessments.into_iter().map(|a| (a.index, a)).collect()),
             observed: Mutex::new(self.observed),
-            began,
-            links: Links::new(self.connections),
-            freshness: Freshness::default(),
+            initial_view,
+            connections: RunConnections::new(self.connections),
+            freshness: ProbeFreshness::default(),
             group_needs,
             cluster: self.cluster,
             inventory: self.inventory,
             selection: self.selection,
-            touched,
+            selected_hosts,
             run,
             bundle: self.bundle,
             step_timeout: self.step_timeout,
             lock,
             journal: Mutex::new(journal),
-            batches: AtomicU32::default(),
-            broken: Mutex::default(),
-            taken_back: Mutex::default(),
-            sent_back: Mutex::default(),
-            took: Mutex::default(),
-            stopped: AtomicBool::default(),
+            batch_count: AtomicU32::default(),
+            failed_units: Mutex::default(),
+            rolled_back: Mutex::default(),
+            requeued: Mutex::default(),
+            step_millis: Mutex::default(),
+            is_stopped: AtomicBool::default(),
             sink: self.sink,
         }
     }

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 
-use super::batch::{self, Step};
-use super::event::{Event, Sink};
-use super::links::Links;
-use super::receipt::{Line, Reader, Receipt};
-use crate::facts::Running;
-use crate::secrets::Mask;
+use super::batch::{self, BatchStep};
+use super::connections::RunConnections;
+use super::event::{Event, EventSink};
+use super::step_result::{BatchLine, BatchOutputParser, StepResult};
+use crate::facts::RunningBatch;
+use crate::redact::{Redactor, redact_text};
+use crate::secrets::SecretMask;
 use crate::transport::{Connection, Output, TransportError};
-use crate::veil::{Veil, veil};
 
 /// The extra time to wait for a batch's output after its own time limit.
 const GRACE: Duration = Duration::from_secs(30);
@@ -21,76 +21,79 @@ const RECONNECT_PAUSE: Duration = if cfg!(test) { Duration::from_millis(20) } el
 
 /// The context that is needed to run batches on one host.
 #[derive(Debug)]
-pub(super) struct Lane<'a> {
+pub(super) struct BatchRunner<'a> {
     pub host: &'a str,
-    pub links: &'a Links,
+    pub connections: &'a RunConnections,
     pub run: &'a str,
     pub fence: Option<u64>,
-    pub known: Mask,
+    pub known_secrets: SecretMask,
     /// The proxy that the host uses for downloads.
     pub proxy: Option<String>,
     /// The time limit per step. A batch's limit is the sum over its steps.
     pub step_timeout: Duration,
 }
 
-impl Lane<'_> {
+impl BatchRunner<'_> {
     /// Runs `steps` as one detached unit and returns one result per step.
     pub(super) async fn run(
         &self,
         unit: &str,
-        steps: &[Step],
-        sink: &dyn Sink,
-    ) -> Result<Vec<Receipt>, TransportError> {
+        steps: &[BatchStep],
+        sink: &dyn EventSink,
+    ) -> Result<Vec<StepResult>, TransportError> {
         let nonce = format!("hac-{}", HEXLOWER.encode(&rand::random::<[u8; 8]>()));
         let limit = self.step_timeout * u32::try_from(steps.len()).unwrap_or(u32::MAX);
-        let running = Running {
+        let running = RunningBatch {
             unit: unit.to_owned(),
             run: self.run.to_owned(),
             nonce: nonce.clone(),
             steps: steps.iter().map(|step| step.ids.clone()).collect(),
         };
-        let body = batch::body(steps, &running, self.fence, self.proxy.as_deref());
-        let script = batch::launch(&body, unit, limit.as_secs());
-        let mut reader = Reader::new(&nonce, steps.len());
-        match self.send(&script, limit + GRACE, &mut reader, sink).await {
-            Ok(output) if !reader.over && reader.is_untouched() => {
-                let why = self.mask(&output.complaint());
-                reader.receipts.iter_mut().for_each(|r| r.lines = vec![why.clone()]);
+        let body = batch::batch_script(steps, &running, self.fence, self.proxy.as_deref());
+        let script = batch::launch_script(&body, unit, limit.as_secs());
+        let mut parser = BatchOutputParser::new(&nonce, steps.len());
+        match self.send(&script, limit + GRACE, &mut parser, sink).await {
+            Ok(output) if !parser.is_finished && parser.has_no_started_step() => {
+                let why = self.redact(&output.redacted_stderr());
+                parser.results.iter_mut().for_each(|r| r.lines = vec![why.clone()]);
             }
             Ok(_) => {}
             Err(lost @ TransportError::Disconnected { sent: true, .. }) => {
                 let seen = "the connection was lost".to_owned();
                 sink.event(Event::waiting(self.host, seen));
-                reader = self.again(unit, &nonce, steps.len(), limit + GRACE).await.ok_or(lost)?;
+                parser = self
+                    .reconnect_and_reattach(unit, &nonce, steps.len(), limit + GRACE)
+                    .await
+                    .ok_or(lost)?;
             }
             Err(error) => return Err(error),
         }
-        if !reader.over {
-            reader.cut(limit.as_secs());
+        if !parser.is_finished {
+            parser.mark_interrupted(limit.as_secs());
         }
-        if !reader.stray.is_empty() {
-            let stray = std::mem::take(&mut reader.stray);
-            reader
-                .receipts
+        if !parser.stray_lines.is_empty() {
+            let stray = std::mem::take(&mut parser.stray_lines);
+            parser
+                .results
                 .iter_mut()
                 .filter(|r| r.status.is_none())
                 .for_each(|r| r.lines.extend(stray.clone()));
         }
-        Ok(reader.receipts)
+        Ok(parser.results)
     }
 
     /// Redacts the cluster's known secrets from `text`, and anything else that looks like a secret.
-    fn mask(&self, text: &str) -> String {
-        veil(&self.known.hide(text))
+    fn redact(&self, text: &str) -> String {
+        redact_text(&self.known_secrets.redact(text))
     }
 
     /// Redacts the next line of a batch's output. A secret can span several lines, but never a
     /// marker line, so a marker resets the redactor.
-    fn mask_next(&self, veil: &mut Veil, reader: &Reader, line: &str) -> String {
-        if reader.is_own(line) {
-            *veil = Veil::default();
+    fn redact_line(&self, redactor: &mut Redactor, parser: &BatchOutputParser, line: &str) -> String {
+        if parser.is_marker(line) {
+            *redactor = Redactor::default();
         }
-        veil.line(&self.known.hide(line))
+        redactor.redact_line(&self.known_secrets.redact(line))
     }
 
     /// Runs `script` and streams its output to `parser` and `sink`. If the connection was lost
@@ -99,24 +102,29 @@ impl Lane<'_> {
         &self,
         script: &str,
         limit: Duration,
-        reader: &mut Reader,
-        sink: &dyn Sink,
+        parser: &mut BatchOutputParser,
+        sink: &dyn EventSink,
     ) -> Result<Output, TransportError> {
         let host = self.host;
         // Redact before the parser truncates, because a partial secret would not be recognized.
-        let mut veil = Veil::default();
-        let mut on_line = |line: &str| match reader.line(&self.mask_next(&mut veil, reader, line)) {
-            Line::Said(line) => sink.event(Event::Output { host: host.to_owned(), line }),
-            Line::Waits(what, seen) => sink.event(Event::waiting(format!("{what} on {host}"), seen)),
-            Line::Free(what, millis) => sink.event(Event::Free { what: format!("{what} on {host}"), millis }),
-            Line::Does(what) => sink.event(Event::Progress { host: host.to_owned(), what: self.mask(&what) }),
-            Line::Began(_) | Line::Ended(_) | Line::Nothing => {}
+        let mut redactor = Redactor::default();
+        let mut on_line = |line: &str| match parser.parse_line(&self.redact_line(&mut redactor, parser, line))
+        {
+            BatchLine::Output(line) => sink.event(Event::Output { host: host.to_owned(), line }),
+            BatchLine::Waiting(what, seen) => sink.event(Event::waiting(format!("{what} on {host}"), seen)),
+            BatchLine::Released(what, millis) => {
+                sink.event(Event::Free { what: format!("{what} on {host}"), millis })
+            }
+            BatchLine::Progress(what) => {
+                sink.event(Event::Progress { host: host.to_owned(), what: self.redact(&what) })
+            }
+            BatchLine::Began(_) | BatchLine::Ended(_) | BatchLine::Nothing => {}
         };
         let lost = || TransportError::Disconnected { node: self.host.to_owned(), sent: false };
-        let link = self.links.get(self.host).ok_or_else(lost)?;
+        let link = self.connections.get(self.host).ok_or_else(lost)?;
         match link.run(script, limit, Some(&mut on_line)).await {
             Err(TransportError::Disconnected { sent: false, .. }) => {
-                let link = self.links.reopen(self.host).await.ok_or_else(lost)?;
+                let link = self.connections.reopen(self.host).await.ok_or_else(lost)?;
                 link.run(script, limit, Some(&mut on_line)).await
             }
             result => result,
@@ -125,13 +133,19 @@ impl Lane<'_> {
 
     /// Reconnects and reads the output of `unit` from the start. Returns `None` if the outcome
     /// remains unknown, because the host stays unreachable or has lost the output in a reboot.
-    async fn again(&self, unit: &str, nonce: &str, steps: usize, limit: Duration) -> Option<Reader> {
+    async fn reconnect_and_reattach(
+        &self,
+        unit: &str,
+        nonce: &str,
+        steps: usize,
+        limit: Duration,
+    ) -> Option<BatchOutputParser> {
         for _ in 0..RECONNECT_TRIES {
             tokio::time::sleep(RECONNECT_PAUSE).await;
-            let Some(connection) = self.links.reopen(self.host).await else { continue };
-            let mut reader = Reader::new(nonce, steps);
-            if let Some(found) = self.follow(&connection, unit, limit, &mut reader).await {
-                return found.then_some(reader);
+            let Some(connection) = self.connections.reopen(self.host).await else { continue };
+            let mut parser = BatchOutputParser::new(nonce, steps);
+            if let Some(found) = self.reattach(&connection, unit, limit, &mut parser).await {
+                return found.then_some(parser);
             }
         }
         None
@@ -139,16 +153,17 @@ impl Lane<'_> {
 
     /// Waits for `unit` and parses its output. Returns whether the output existed, or `None` if the
     /// host did not respond.
-    async fn follow(
+    async fn reattach(
         &self,
         connection: &Connection,
         unit: &str,
         limit: Duration,
-        reader: &mut Reader,
+        parser: &mut BatchOutputParser,
     ) -> Option<bool> {
-        let mut veil = Veil::default();
-        let mut on_line = |line: &str| drop(reader.line(&self.mask_next(&mut veil, reader, line)));
-        let output = connection.run(&batch::follow(unit), limit, Some(&mut on_line)).await.ok()?;
+        let mut redactor = Redactor::default();
+        let mut on_line =
+            |line: &str| drop(parser.parse_line(&self.redact_line(&mut redactor, parser, line)));
+        let output = connection.run(&batch::reattach_script(unit), limit, Some(&mut on_line)).await.ok()?;
         Some(output.success())
     }
 }

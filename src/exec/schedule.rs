@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use petgraph::graph::NodeIndex;
 
 use super::event::Outcome;
-use super::task::{Parallelism, State, Task, Work};
+use super::task::{NodeState, Parallelism, Task, Work};
 use crate::expand::Resource;
 use crate::facts::View;
-use crate::graph::{Edge, Graph, Node};
+use crate::graph::{Edge, Graph, GraphNode};
 use crate::group::GroupId;
 
 /// The scheduling state of a run.
@@ -18,24 +18,24 @@ pub(super) struct Schedule<'a> {
     pub(super) graph: &'a Graph,
     pub(super) resources: &'a [Resource],
     pub(super) tasks: BTreeMap<usize, Task>,
-    pub(super) states: Vec<State>,
-    pub(super) busy: BTreeSet<String>,
+    pub(super) states: Vec<NodeState>,
+    pub(super) busy_hosts: BTreeSet<String>,
     /// Whether a group is being formed or one of its members is being changed.
-    pub(super) rolling: bool,
+    pub(super) is_rolling: bool,
     pub(super) parallelism: Parallelism,
     /// The changes that were not selected.
-    left_out: BTreeSet<usize>,
+    unselected: BTreeSet<usize>,
     /// The groups that were already formed before the run.
-    pub(super) formed: Vec<GroupId>,
+    pub(super) formed_groups: Vec<GroupId>,
     /// The gates that need no polling, because neither a member nor a later resource changes.
-    idle: BTreeSet<NodeIndex>,
+    idle_gates: BTreeSet<NodeIndex>,
     /// The nodes to skip because the corresponding step failed on another host, each with the id of
     /// that step.
-    pub(super) stopped: BTreeMap<NodeIndex, String>,
+    pub(super) cancelled: BTreeMap<NodeIndex, String>,
     /// Whether the first failure halts the whole run.
     pub(super) fail_fast: bool,
     /// The id of the failure that halted the run. No new work starts once it is set.
-    pub(super) halted: Option<String>,
+    pub(super) halted_by: Option<String>,
 }
 
 impl<'a> Schedule<'a> {
@@ -47,42 +47,42 @@ impl<'a> Schedule<'a> {
         tasks: BTreeMap<usize, Task>,
         deferred: &BTreeMap<usize, String>,
     ) -> Self {
-        let mut states = vec![State::Waiting; graph.dag.node_count()];
+        let mut states = vec![NodeState::Waiting; graph.dag.node_count()];
         for (node, weight) in graph.dag.node_indices().zip(graph.dag.node_weights()) {
-            if let Node::Resource(index) = weight
+            if let GraphNode::Resource(index) = weight
                 && let Some(because) = deferred.get(index)
             {
-                states[node.index()] = State::Ended(Outcome::Deferred { because: because.clone() });
+                states[node.index()] = NodeState::Ended(Outcome::Deferred { because: because.clone() });
             }
         }
         Self {
             graph,
             resources,
-            idle: graph.idle_gates(|index| tasks.get(&index).is_some_and(|task| task.changes)),
+            idle_gates: graph.idle_gates(|index| tasks.get(&index).is_some_and(|task| task.has_change)),
             tasks,
             states,
-            busy: BTreeSet::new(),
-            rolling: false,
+            busy_hosts: BTreeSet::new(),
+            is_rolling: false,
             parallelism: Parallelism::default(),
-            left_out: BTreeSet::new(),
-            formed: Vec::new(),
-            stopped: BTreeMap::new(),
+            unselected: BTreeSet::new(),
+            formed_groups: Vec::new(),
+            cancelled: BTreeMap::new(),
             fail_fast: false,
-            halted: None,
+            halted_by: None,
         }
     }
 
     /// Marks which of the deferred resources were merely unselected, and may therefore be in
     /// working order. `initial_view` is the state of the cluster before the run.
-    pub(super) fn leaving_out(mut self, left_out: BTreeSet<usize>, began: &View) -> Self {
-        let changes = |index: usize| self.tasks.get(&index).is_some_and(|task| task.changes);
-        self.idle = self.graph.idle_gates(|index| changes(index) && !left_out.contains(&index));
-        self.left_out = left_out;
-        self.formed = GroupId::ALL.into_iter().filter(|group| group.formed(began)).collect();
+    pub(super) fn with_unselected(mut self, unselected: BTreeSet<usize>, initial_view: &View) -> Self {
+        let changes = |index: usize| self.tasks.get(&index).is_some_and(|task| task.has_change);
+        self.idle_gates = self.graph.idle_gates(|index| changes(index) && !unselected.contains(&index));
+        self.unselected = unselected;
+        self.formed_groups = GroupId::ALL.into_iter().filter(|group| group.is_formed(initial_view)).collect();
         self
     }
 
-    pub(super) fn within(mut self, parallelism: Parallelism) -> Self {
+    pub(super) fn with_parallelism(mut self, parallelism: Parallelism) -> Self {
         self.parallelism = parallelism;
         self
     }
@@ -92,47 +92,47 @@ impl<'a> Schedule<'a> {
         self
     }
 
-    pub(super) fn state(&self, node: NodeIndex) -> &State {
+    pub(super) fn state(&self, node: NodeIndex) -> &NodeState {
         &self.states[node.index()]
     }
 
     /// Returns whether `node` is waiting and all of its dependencies are satisfied.
-    pub(super) fn ready(&self, node: NodeIndex) -> bool {
-        *self.state(node) == State::Waiting
-            && self.graph.predecessors(node).all(|(from, edge)| self.passed(from, edge, node))
+    pub(super) fn is_ready(&self, node: NodeIndex) -> bool {
+        *self.state(node) == NodeState::Waiting
+            && self.graph.predecessors(node).all(|(from, edge)| self.is_satisfied(from, edge, node))
     }
 
     /// Returns whether the state of `from` lets `to` proceed. A hard dependency must have
     /// succeeded, whereas a soft dependency only has to have ended.
-    pub(super) fn passed(&self, from: NodeIndex, edge: Edge, to: NodeIndex) -> bool {
-        let soft = edge.soft || self.only_first(from, to);
-        if soft { self.state(from).ended() } else { self.state(from).succeeded() }
+    pub(super) fn is_satisfied(&self, from: NodeIndex, edge: Edge, to: NodeIndex) -> bool {
+        let soft = edge.is_soft || self.is_order_only(from, to);
+        if soft { self.state(from).has_ended() } else { self.state(from).has_succeeded() }
     }
 
     /// Returns whether `to` may proceed after any outcome of `from`.
     ///
     /// A resource without changes does not block removals on its host. An unselected resource
     /// blocks nothing, because the planner has already excluded the resources that depend on it.
-    fn only_first(&self, from: NodeIndex, to: NodeIndex) -> bool {
-        self.was_left_out(from) || (self.graph.is_order_only(to) && self.needs_no_work(from))
+    fn is_order_only(&self, from: NodeIndex, to: NodeIndex) -> bool {
+        self.is_unselected(from) || (self.graph.is_order_only(to) && self.needs_no_work(from))
     }
 
-    pub(super) fn was_left_out(&self, node: NodeIndex) -> bool {
-        matches!(&self.graph.dag[node], Node::Resource(index) if self.left_out.contains(index))
+    pub(super) fn is_unselected(&self, node: NodeIndex) -> bool {
+        matches!(&self.graph.dag[node], GraphNode::Resource(index) if self.unselected.contains(index))
     }
 
     /// Returns the outcome of a node that can never run, because it was cancelled or a hard
     /// dependency did not succeed.
-    fn doom(&self, node: NodeIndex) -> Option<Outcome> {
-        if let Some(because) = self.stopped.get(&node) {
+    fn blocked_outcome(&self, node: NodeIndex) -> Option<Outcome> {
+        if let Some(because) = self.cancelled.get(&node) {
             return Some(Outcome::Skipped { because: because.clone() });
         }
-        let hard = |(from, edge): &(NodeIndex, Edge)| !edge.soft && !self.only_first(*from, node);
+        let hard = |(from, edge): &(NodeIndex, Edge)| !edge.is_soft && !self.is_order_only(*from, node);
         self.graph.predecessors(node).filter(hard).find_map(|(from, _)| match self.state(from) {
-            State::Ended(Outcome::Failed { .. }) => {
+            NodeState::Ended(Outcome::Failed { .. }) => {
                 Some(Outcome::Skipped { because: self.graph.label(from, self.resources) })
             }
-            State::Ended(outcome @ (Outcome::Skipped { .. } | Outcome::Deferred { .. })) => {
+            NodeState::Ended(outcome @ (Outcome::Skipped { .. } | Outcome::Deferred { .. })) => {
                 Some(outcome.clone())
             }
             _ => None,
@@ -141,21 +141,23 @@ impl<'a> Schedule<'a> {
 
     /// Ends every node that is blocked or needs no work, and returns the resources among them with
     /// their outcomes.
-    pub(super) fn settle(&mut self) -> Vec<(usize, Outcome)> {
+    pub(super) fn resolve_without_work(&mut self) -> Vec<(usize, Outcome)> {
         let mut ended = Vec::new();
         for node in self.graph.order.clone() {
-            if *self.state(node) != State::Waiting {
+            if *self.state(node) != NodeState::Waiting {
                 continue;
             }
-            let outcome = if let Some(doom) = self.doom(node).or_else(|| self.hopeless(node)) {
-                doom
-            } else if self.ready(node) && self.needs_no_work(node) {
+            let outcome = if let Some(blocked) =
+                self.blocked_outcome(node).or_else(|| self.blocked_gate_outcome(node))
+            {
+                blocked
+            } else if self.is_ready(node) && self.needs_no_work(node) {
                 Outcome::Unchanged
             } else {
                 continue;
             };
-            self.states[node.index()] = State::Ended(outcome.clone());
-            if let Node::Resource(index) = self.graph.dag[node] {
+            self.states[node.index()] = NodeState::Ended(outcome.clone());
+            if let GraphNode::Resource(index) = self.graph.dag[node] {
                 ended.push((index, outcome));
             }
         }
@@ -164,61 +166,61 @@ impl<'a> Schedule<'a> {
 
     pub(super) fn needs_no_work(&self, node: NodeIndex) -> bool {
         match &self.graph.dag[node] {
-            Node::Resource(index) => self.tasks.get(index).is_none_or(|task| !task.changes),
-            Node::Phase(..) | Node::Done(..) | Node::Gone(..) => true,
-            Node::Gate(_) => self.idle.contains(&node),
+            GraphNode::Resource(index) => self.tasks.get(index).is_none_or(|task| !task.has_change),
+            GraphNode::Phase(..) | GraphNode::PlaybookDone(..) | GraphNode::RemovalBarrier(..) => true,
+            GraphNode::Gate(_) => self.idle_gates.contains(&node),
         }
     }
 
     pub(super) fn resource_nodes(&self) -> impl Iterator<Item = (NodeIndex, usize)> {
         self.graph.order.iter().filter_map(|node| match self.graph.dag[*node] {
-            Node::Resource(index) => Some((*node, index)),
+            GraphNode::Resource(index) => Some((*node, index)),
             _ => None,
         })
     }
 
     /// Records the outcomes of a finished piece of work and frees its hosts.
-    pub(super) fn end(&mut self, work: &Work, outcomes: &[(usize, Outcome)]) {
-        self.halt(work, outcomes);
+    pub(super) fn complete(&mut self, work: &Work, outcomes: &[(usize, Outcome)]) {
+        self.halt_on_failure(work, outcomes);
         match work {
-            Work::Batch { host, .. } | Work::Late { host, .. } => drop(self.busy.remove(host)),
+            Work::Batch { host, .. } | Work::Late { host, .. } => drop(self.busy_hosts.remove(host)),
             Work::Form { steps, .. } => {
-                self.rolling = false;
+                self.is_rolling = false;
                 for step in steps {
-                    self.busy.remove(&self.tasks[step].host);
+                    self.busy_hosts.remove(&self.tasks[step].host);
                 }
             }
             Work::Roll { step, .. } => {
-                self.rolling = false;
-                self.busy.remove(&self.tasks[step].host);
+                self.is_rolling = false;
+                self.busy_hosts.remove(&self.tasks[step].host);
                 if outcomes.is_empty() {
-                    self.back_in_line(*step);
+                    self.requeue(*step);
                 }
             }
             Work::Gate { node, .. } => {
                 let outcome = outcomes.first().map_or(Outcome::Unchanged, |(_, outcome)| outcome.clone());
-                self.states[*node] = State::Ended(outcome);
+                self.states[*node] = NodeState::Ended(outcome);
                 return;
             }
         }
         if let Work::Roll { group, .. } = work {
-            self.stop_rolling(*group, outcomes);
+            self.cancel_rolling_steps(*group, outcomes);
         }
-        self.stop_serial(outcomes);
+        self.cancel_serial_steps(outcomes);
         let by_index: BTreeMap<usize, Outcome> = outcomes.iter().cloned().collect();
         let nodes: Vec<(NodeIndex, usize)> = self.resource_nodes().collect();
         for (node, index) in nodes {
             if let Some(outcome) = by_index.get(&index) {
-                self.states[node.index()] = State::Ended(outcome.clone());
+                self.states[node.index()] = NodeState::Ended(outcome.clone());
             }
         }
     }
 
     /// Returns `step` to the waiting state, so that it is scheduled again after other steps.
-    fn back_in_line(&mut self, step: usize) {
+    fn requeue(&mut self, step: usize) {
         let node = self.resource_nodes().find(|(_, index)| *index == step).map(|(node, _)| node);
         if let Some(node) = node {
-            self.states[node.index()] = State::Waiting;
+            self.states[node.index()] = NodeState::Waiting;
         }
     }
 }

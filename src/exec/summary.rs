@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use super::deed::Deed;
+use super::step_action::StepAction;
 use crate::expand::Resource;
 
 /// The reason given for work that was not started or not awaited because the run was stopped.
@@ -11,18 +11,18 @@ pub(super) const STOPPED: &str = "the run was interrupted";
 
 /// The result of a run. Each pair of strings is a resource id and a reason.
 #[derive(Debug, Default)]
-pub struct Summary {
+pub struct RunSummary {
     pub run: String,
     pub changed: usize,
     /// The action performed on each changed resource, by id.
-    pub deeds: BTreeMap<String, Deed>,
+    pub actions: BTreeMap<String, StepAction>,
     pub failed: Vec<(String, String)>,
     pub skipped: Vec<(String, String)>,
     /// The number of skipped steps in each playbook.
-    pub skipped_of: BTreeMap<String, usize>,
+    pub skipped_by_playbook: BTreeMap<String, usize>,
     pub deferred: Vec<(String, String)>,
     /// The ids of resources that still differ after they were applied. Each indicates a bug.
-    pub left: Vec<String>,
+    pub unconverged: Vec<String>,
     /// Whether a selected host was unreachable, or a resource could not be probed after the run.
     pub unreachable: bool,
     pub interrupted: bool,
@@ -31,16 +31,16 @@ pub struct Summary {
     pub millis: u64,
 }
 
-impl Summary {
-    pub(super) fn skip(&mut self, step: &Resource, because: &str) {
-        *self.skipped_of.entry(step.playbook.to_string()).or_default() += 1;
+impl RunSummary {
+    pub(super) fn record_skipped(&mut self, step: &Resource, because: &str) {
+        *self.skipped_by_playbook.entry(step.playbook.to_string()).or_default() += 1;
         self.skipped.push((step.id.to_string(), because.to_owned()));
     }
 
     /// Returns the numbers of added, changed and removed resources, counted as in the plan.
     pub fn counts(&self) -> [usize; 3] {
         let mut counts = [0; 3];
-        self.deeds.values().for_each(|deed| counts[deed.slot()] += 1);
+        self.actions.values().for_each(|action| counts[action.count_index()] += 1);
         counts
     }
 }

@@ -7,18 +7,18 @@ use crate::group::GroupId;
 
 /// The progress of one node of the dependency graph during a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum NodeState {
     Waiting,
     Running,
     Ended(Outcome),
 }
 
-impl State {
-    pub(super) fn succeeded(&self) -> bool {
+impl NodeState {
+    pub(super) fn has_succeeded(&self) -> bool {
         matches!(self, Self::Ended(Outcome::Changed | Outcome::Unchanged))
     }
 
-    pub(super) fn ended(&self) -> bool {
+    pub(super) fn has_ended(&self) -> bool {
         matches!(self, Self::Ended(_))
     }
 }
@@ -27,31 +27,16 @@ impl State {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Work {
     /// Ordinary changes on one host, each with the steps of the same batch that it requires.
-    Batch {
-        host: String,
-        steps: Vec<(usize, Vec<usize>)>,
-    },
+    Batch { host: String, steps: Vec<(usize, Vec<usize>)> },
     /// Resources that must be probed and assessed again first, because their facts depend on
     /// earlier steps.
-    Late {
-        host: String,
-        steps: Vec<usize>,
-    },
+    Late { host: String, steps: Vec<usize> },
     /// The joint start of a group's members on all hosts.
-    Form {
-        group: GroupId,
-        steps: Vec<usize>,
-    },
+    Form { group: GroupId, steps: Vec<usize> },
     /// A change to one member of a formed group.
-    Roll {
-        group: GroupId,
-        step: usize,
-    },
+    Roll { group: GroupId, step: usize },
     /// A wait for a group to be healthy. `node` is the gate's index in the graph.
-    Gate {
-        group: GroupId,
-        node: usize,
-    },
+    Gate { group: GroupId, node: usize },
 }
 
 /// The properties of a resource that the scheduler needs.
@@ -60,18 +45,18 @@ pub(super) enum Work {
 pub(super) struct Task {
     pub(super) host: String,
     /// Whether the resource has a change, or may turn out to have one.
-    pub(super) changes: bool,
+    pub(super) has_change: bool,
     /// Whether the change is unknown until the resource is probed again.
-    pub(super) unknown: bool,
+    pub(super) is_unknown: bool,
     /// Whether the step runs on one host at a time. Merely starting a unit is not serial.
-    pub(super) serial: bool,
+    pub(super) is_serial: bool,
     /// Whether the step starts a unit that is stopped.
-    pub(super) starts: bool,
+    pub(super) starts_unit: bool,
     /// Whether the step briefly interrupts a running service.
-    pub(super) disturbs: bool,
+    pub(super) interrupts_service: bool,
     /// Whether the step may take down the services of its host. Once a group is formed, such steps
     /// never run on two hosts at once.
-    pub(super) disrupts: bool,
+    pub(super) disrupts_host: bool,
 }
 
 /// The cluster-wide limits on concurrent work.

@@ -12,10 +12,10 @@ use super::Resource;
 use crate::playbook::{Playbook, Step, StepKind};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
-use crate::resource::paths::fault;
+use crate::resource::paths::path_error;
 use crate::resource::{Kind, OnChange};
 use crate::shared::Shared;
-use crate::span::Place;
+use crate::span::SourceLocation;
 
 /// Most items that a step is done for on one host.
 const ITEMS: usize = 10_000;
@@ -99,7 +99,7 @@ impl<'a> Expansion<'a> {
         each.map_or(Ok(Vec::new()), |(text, span)| self.items(text, &place(playbook, span), context))
     }
 
-    fn items(&self, text: &str, at: &Place, context: &Value) -> Result<Vec<Json>, Problems> {
+    fn items(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Vec<Json>, Problems> {
         let value = self.renderer.expression(text, at, context)?;
         if let Some(count) = value.len().filter(|count| *count > ITEMS) {
             let message = format!("this list has {count} items, and {ITEMS} are the most");
@@ -170,7 +170,7 @@ impl<'a> Expansion<'a> {
             return Ok(());
         }
         if let (Kind::Package(first), Kind::Package(other)) = (&mut first.kind, kind) {
-            first.on = first.on.or(&other.on);
+            first.on = first.on.union(&other.on);
             return Ok(());
         }
         let place = &spot.step.place;
@@ -209,10 +209,13 @@ impl<'a> Expansion<'a> {
 
 /// A path that is written in a way that hides where it leads.
 fn check_paths(step: &Step, kind: &Kind) -> Result<(), Problems> {
-    let Place { source, span } = &*step.place;
+    let SourceLocation { source, span } = &*step.place;
     let written = source.text.get(span.clone()).unwrap_or_default();
-    let bad =
-        kind.manage().paths().into_iter().find_map(|path| Some((path, fault(path, written.contains("{{"))?)));
+    let bad = kind
+        .manage()
+        .paths()
+        .into_iter()
+        .find_map(|path| Some((path, path_error(path, written.contains("{{"))?)));
     let Some((path, why)) = bad else { return Ok(()) };
     let place = written.find(&format!("\"{path}\"")).map(|at| span.start + at);
     let place = place.map_or(span.clone(), |at| at..at + path.len() + 2);
@@ -225,6 +228,6 @@ fn with_item(item: &Json, context: &Value) -> Value {
     context! { it => Value::from(Serde(item)), ..context.clone() }
 }
 
-fn place(playbook: &Playbook, span: &std::ops::Range<usize>) -> Place {
-    Place { source: std::sync::Arc::clone(&playbook.source), span: span.clone() }
+fn place(playbook: &Playbook, span: &std::ops::Range<usize>) -> SourceLocation {
+    SourceLocation { source: std::sync::Arc::clone(&playbook.source), span: span.clone() }
 }

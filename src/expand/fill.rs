@@ -12,7 +12,7 @@ use super::expansion::{Expansion, Spot};
 use crate::playbook::{PackageList, StepKind};
 use crate::problem::{Problem, Problems};
 use crate::resource::{File, Kind, Package, Sysctl};
-use crate::span::Place;
+use crate::span::SourceLocation;
 
 impl Expansion<'_> {
     pub(super) fn kinds(&mut self, spot: &Spot<'_>) -> Result<Vec<Kind>, Problems> {
@@ -36,14 +36,19 @@ impl Expansion<'_> {
         }
         let literal = serde_json::to_value(kind).is_ok_and(|written| written == alike.1);
         let mut kind: Kind = read(&alike.1, &step.place)?;
-        kind.manage_mut().belongs_to(&step.name);
+        kind.manage_mut().set_step_name(&step.name);
         self.known.insert(if literal { everywhere } else { alike }, kind.clone());
         Ok(kind)
     }
 
     /// By system: the union of all lists, each package with the systems it is for,
     /// because ids do not depend on facts.
-    fn packages(&self, list: &PackageList, at: &Place, context: &Value) -> Result<Vec<Kind>, Problems> {
+    fn packages(
+        &self,
+        list: &PackageList,
+        at: &SourceLocation,
+        context: &Value,
+    ) -> Result<Vec<Kind>, Problems> {
         let names = list.names().into_iter().map(str::to_owned).collect::<Vec<_>>();
         let filled: Vec<String> = self.fill(&names, at, context)?;
         let pinned = context.get_attr("packages").and_then(|table| table.get_attr("versions")).ok();
@@ -73,20 +78,20 @@ impl Expansion<'_> {
     pub(super) fn fill<T: Serialize + DeserializeOwned>(
         &self,
         spec: &T,
-        at: &Place,
+        at: &SourceLocation,
         context: &Value,
     ) -> Result<T, Problems> {
         read(&self.filled(spec, at, context)?, at)
     }
 
-    fn filled(&self, spec: &impl Serialize, at: &Place, context: &Value) -> Result<Json, Problems> {
+    fn filled(&self, spec: &impl Serialize, at: &SourceLocation, context: &Value) -> Result<Json, Problems> {
         let mut json = serde_json::to_value(spec).unwrap_or_default();
         fill_json(&mut json, &mut |text| self.renderer.line(text, at, context))?;
         Ok(json)
     }
 }
 
-fn read<T: DeserializeOwned>(filled: &Json, at: &Place) -> Result<T, Problems> {
+fn read<T: DeserializeOwned>(filled: &Json, at: &SourceLocation) -> Result<T, Problems> {
     T::deserialize(filled).map_err(|error| {
         let message = format!("the step does not read: {error}");
         Problem::error(&at.source, "HAC-E082", at.span.clone(), message).into()

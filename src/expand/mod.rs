@@ -15,12 +15,12 @@ use crate::facts::{Facts, Needs, View};
 use crate::group::GroupId;
 use crate::playbook::{Once, Phase, Playbook};
 use crate::problem::Problems;
-use crate::release::programs;
+use crate::release::program_features;
 use crate::render::{RenderError, Renderer};
-use crate::resource::{Gone, Kind, OnChange, ResolveError, Resolver};
+use crate::resource::{Kind, OnChange, Orphan, ResolveError, Resolver};
 use crate::secrets::Secrets;
 use crate::shared::Shared;
-use crate::span::{Place, Source};
+use crate::span::{Source, SourceLocation};
 
 /// One resource, with where it comes from and what it is tied to.
 #[derive(Debug, Clone)]
@@ -47,13 +47,13 @@ pub struct Resource {
     pub limit: Option<ArcStr>,
     /// Units that owe something when this changes.
     pub notifies: Vec<(String, OnChange)>,
-    pub place: Shared<Place>,
+    pub place: Shared<SourceLocation>,
     context: Shared<Value>,
 }
 
 impl Resource {
     /// What a host's ledger holds and no step asks for.
-    pub fn gone(id: &str, host: &str, gone: Gone, playbook: &str) -> Self {
+    pub fn gone(id: &str, host: &str, gone: Orphan, playbook: &str) -> Self {
         Self {
             id: id.into(),
             hosts: vec![host.to_owned()].into(),
@@ -70,14 +70,15 @@ impl Resource {
             guest: false,
             limit: None,
             notifies: Vec::new(),
-            place: Place { source: Source::new(format!("the ledger of {host}"), ""), span: 0..0 }.into(),
+            place: SourceLocation { source: Source::new(format!("the ledger of {host}"), ""), span: 0..0 }
+                .into(),
             context: Value::UNDEFINED.into(),
         }
     }
 
     /// A member of its group is there because of it, so the group's gate comes after.
     pub fn makes_member(&self) -> bool {
-        !self.guest && self.kind.manage().makes_member()
+        !self.guest && self.kind.manage().creates_member()
     }
 
     /// Its host, where it runs on one and always the same.
@@ -119,7 +120,7 @@ impl Resource {
     /// Renders any template as this resource's host would see it.
     pub fn render(&self, renderer: &Renderer, name: &str, facts: &Facts) -> Result<String, RenderError> {
         let host = self.context.get_attr("host").unwrap_or_default();
-        let programs = programs(facts, |table, key| self.setting(table, key));
+        let programs = program_features(facts, |table, key| self.setting(table, key));
         let known = context! { ..Value::from(Serde(&programs)), ..Value::from(Serde(&facts.identity)) };
         let host = context! { facts => known, ..host };
         renderer.template(name, &context! { host => host, ..Value::clone(&self.context) })
@@ -160,7 +161,7 @@ pub fn needs(resources: &[Resource]) -> BTreeMap<String, Needs> {
     let mut all: BTreeMap<String, Needs> = BTreeMap::new();
     for resource in resources {
         for host in &resource.hosts {
-            resource.kind.manage().needs(all.entry(host.clone()).or_default());
+            resource.kind.manage().add_needs(all.entry(host.clone()).or_default());
         }
     }
     let distinct: BTreeSet<_> =

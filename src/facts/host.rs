@@ -2,24 +2,24 @@
 
 use std::fmt::Write as _;
 
-use super::needs::{Needs, Trusted};
-use super::question::SECTION_SECONDS;
-use crate::reading::NOT_THERE;
+use super::commands::SECTION_SECONDS;
+use super::needs::{HashCachePolicy, Needs};
+use crate::reading::NOT_FOUND_STATUS;
 
 /// The directory in which hacluster keeps its state on a host.
-pub const STATE: &str = "/var/lib/hacluster";
+pub const HOST_STATE_DIR: &str = "/var/lib/hacluster";
 /// The name of the ledger file in [`HOST_STATE_DIR`].
-pub const LEDGER: &str = "ledger.json";
+pub const LEDGER_FILE: &str = "ledger.json";
 /// The name of the file that holds the key for the ledger's HMACs.
-pub const LEDGER_KEY: &str = "ledger.key";
+pub const LEDGER_KEY_FILE: &str = "ledger.key";
 
 /// The size limit for displaying a file's content. A larger file is assumed to be data rather than
 /// configuration, and is not read in full.
-pub const LARGEST_SHOWN: usize = 1 << 20;
+pub const MAX_DISPLAY_BYTES: usize = 1 << 20;
 
 /// Returns the text of the program. Parts that `needs` does not require are omitted, because Perl
 /// compiles all the code that it receives.
-pub(super) fn program(needs: &Needs, nonce: &str) -> String {
+pub(super) fn build_program(needs: &Needs, nonce: &str) -> String {
     let lists = [
         ("packages", &needs.packages, include_str!("packages.pl")),
         ("units", &needs.units, include_str!("units.pl")),
@@ -31,21 +31,21 @@ pub(super) fn program(needs: &Needs, nonce: &str) -> String {
         ("entries", &needs.entries, ""),
         ("hashes", &needs.hashes, ""),
     ];
-    let sums = match needs.trusted {
-        Trusted::Nothing => "",
-        Trusted::Downloads => r#""$state/sums""#,
-        Trusted::All => r#""$state/sums", "$run/sums""#,
+    let hash_cache_files = match needs.hash_cache {
+        HashCachePolicy::Nothing => "",
+        HashCachePolicy::Downloads => r#""$state/sums""#,
+        HashCachePolicy::All => r#""$state/sums", "$run/sums""#,
     };
     let mut text = format!(
-        "my ($nonce, $seconds, $missing, $shown) = ({}, {SECTION_SECONDS}, {NOT_THERE}, {});\n\
-         my ($state, $run, %asked) = ('{STATE}', '/run/hacluster');\n\
-         my @sums = ({sums});\n\
+        "my ($nonce, $seconds, $missing, $shown) = ({}, {SECTION_SECONDS}, {NOT_FOUND_STATUS}, {});\n\
+         my ($state, $run, %asked) = ('{HOST_STATE_DIR}', '/run/hacluster');\n\
+         my @sums = ({hash_cache_files});\n\
          @ENV{{qw(LC_ALL QUOTING_STYLE TZ)}} = qw(C literal UTC0);\n",
-        literal(nonce),
-        LARGEST_SHOWN + 1
+        perl_literal(nonce),
+        MAX_DISPLAY_BYTES + 1
     );
     for (name, items, part) in lists.into_iter().filter(|(_, items, _)| !items.is_empty()) {
-        let items: Vec<String> = items.iter().map(|item| literal(item)).collect();
+        let items: Vec<String> = items.iter().map(|item| perl_literal(item)).collect();
         let _ = write!(text, "$asked{{{name}}} = [{}];\n{part}", items.join(","));
     }
     text + include_str!("identity.pl") + include_str!("host.pl")
@@ -53,7 +53,7 @@ pub(super) fn program(needs: &Needs, nonce: &str) -> String {
 
 /// Quotes `text` as a Perl string expression. Newlines are escaped because Perl drops a carriage
 /// return that precedes a literal newline.
-fn literal(text: &str) -> String {
+fn perl_literal(text: &str) -> String {
     let quoted = text.replace('\\', r"\\").replace('\'', r"\'");
     format!("'{}'", quoted.replace('\n', r#"'."\n".'"#))
 }

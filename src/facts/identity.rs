@@ -4,12 +4,12 @@ use std::net::IpAddr;
 
 use serde::Serialize;
 
-use super::holder::{Holder, Running};
+use super::holder::{LockHolder, RunningBatch};
 
 /// The operating system, hardware, network interfaces and lock state of a host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own that templates read by name")]
-pub struct Identity {
+pub struct HostIdentity {
     pub hostname: String,
     /// The distribution, such as `debian` or `ubuntu`.
     pub os: String,
@@ -36,10 +36,10 @@ pub struct Identity {
     pub disks: Vec<Disk>,
     /// The holder of the host's lock, if a run is in progress.
     #[serde(skip)]
-    pub holder: Option<Holder>,
+    pub holder: Option<LockHolder>,
     /// The batch that is running on the host, which may have outlived the lock holder.
     #[serde(skip)]
-    pub running: Option<Running>,
+    pub running: Option<RunningBatch>,
     /// The fencing counter, which is incremented each time the lock is acquired.
     #[serde(skip)]
     pub fence: u64,
@@ -59,20 +59,20 @@ pub struct Disk {
     pub mount: String,
     pub free_mib: u64,
     /// The total size of the file system.
-    pub mib: u64,
+    pub total_mib: u64,
     /// The number of free inodes, or `None` if the file system does not count them (btrfs).
     pub free_inodes: Option<u64>,
     pub read_only: bool,
 }
 
-impl Identity {
+impl HostIdentity {
     /// Returns the operating system as playbooks name it, such as `debian12` or `ubuntu2404`.
-    pub fn system(&self) -> String {
+    pub fn os_id(&self) -> String {
         format!("{}{}", self.os, self.os_version.replace('.', ""))
     }
 
     /// Returns the operating system for display, such as `Debian 12`.
-    pub fn system_name(&self) -> String {
+    pub fn os_display_name(&self) -> String {
         let mut letters = self.os.chars();
         let first: String = letters.next().into_iter().flat_map(char::to_uppercase).collect();
         format!("{first}{} {}", letters.as_str(), self.os_version).trim_end().to_owned()
@@ -84,17 +84,17 @@ impl Identity {
     }
 }
 
-impl Identity {
+impl HostIdentity {
     /// Adds a disk from a `stat -f` row of the form `PATH FREE_BLOCKS BLOCK_SIZE INODES FREE_INODES
     /// BLOCKS`.
     pub(super) fn add_disk(&mut self, row: &str) {
-        let mut words = row.split(' ');
-        let path = words.next().unwrap_or_default().to_owned();
-        let numbers: Vec<u64> = words.filter_map(|word| word.parse().ok()).collect();
+        let mut columns = row.split(' ');
+        let path = columns.next().unwrap_or_default().to_owned();
+        let numbers: Vec<u64> = columns.filter_map(|column| column.parse().ok()).collect();
         let [free, size, inodes, free_inodes, blocks] = numbers[..] else { return };
         let [free_mib, mib] = [free, blocks].map(|blocks| blocks.saturating_mul(size) >> 20);
         let free_inodes = (inodes > 0).then_some(free_inodes);
-        self.disks.push(Disk { path, free_mib, mib, free_inodes, ..Disk::default() });
+        self.disks.push(Disk { path, free_mib, total_mib: mib, free_inodes, ..Disk::default() });
     }
 
     /// Applies a `POINT OPTIONS` row from `/proc/mounts` to the disks under that mount point. A
@@ -102,11 +102,12 @@ impl Identity {
     pub(super) fn add_mount(&mut self, row: &str) {
         let Some((point, options)) = row.split_once(' ') else { return };
         let read_only = options.split(',').any(|option| option == "ro");
-        let below = |path: &str| {
+        let is_under_mount = |path: &str| {
             point == "/"
                 || path.strip_prefix(point).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
         };
-        for disk in self.disks.iter_mut().filter(|disk| below(&disk.path) && disk.mount.len() <= point.len())
+        for disk in
+            self.disks.iter_mut().filter(|disk| is_under_mount(&disk.path) && disk.mount.len() <= point.len())
         {
             point.clone_into(&mut disk.mount);
             disk.read_only = read_only;

@@ -3,11 +3,11 @@
 use super::Fact;
 use crate::shell::{quote, words};
 
-const LOOK: &str = include_str!("lan.pl");
+const SCAN_PROGRAM: &str = include_str!("lan.pl");
 
 /// The duration of a scan. VRRP routers advertise once per second by default (RFC 5798), and each
 /// address is queried three times within this period.
-const LOOK_SECONDS: &str = "2.4";
+const SCAN_SECONDS: &str = "2.4";
 
 /// The parameters of a network scan.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,19 +36,19 @@ pub struct VrrpRouter {
 
 /// Returns the scan command, with a timeout of `seconds`. It uses Perl because that is the only
 /// tool on every Debian system that can send raw packets.
-pub(super) fn ask(needs: &LanNeeds, seconds: u32) -> String {
+pub(super) fn scan_command(needs: &LanNeeds, seconds: u32) -> String {
     let LanNeeds { interface, addresses } = needs;
-    let asked = words(addresses.iter().map(String::as_str));
+    let address_args = words(addresses.iter().map(String::as_str));
     format!(
         "{{ command -v perl >/dev/null || {{ echo 'perl is not installed'; exit 1; }}; \
-         timeout -k 1 {seconds} perl -e {} {} {LOOK_SECONDS} {asked}; }}",
-        quote(LOOK),
+         timeout -k 1 {seconds} perl -e {} {} {SCAN_SECONDS} {address_args}; }}",
+        quote(SCAN_PROGRAM),
         quote(interface)
     )
 }
 
 /// Parses the output of a scan. An unrecognized line is taken as the reason why the scan failed.
-pub(super) fn read(body: &str, status: i32) -> Fact<LanFact> {
+pub(super) fn parse_scan(body: &str, status: i32) -> Fact<LanFact> {
     let mut fact = LanFact::default();
     let mut why = None;
     for line in body.lines().filter(|line| !line.is_empty()) {
@@ -76,9 +76,9 @@ mod tests {
     /// Checks only the command. A real scan needs other machines and is covered by the
     /// `vip-occupied` drill.
     #[test]
-    fn a_host_looks_with_the_card_it_is_told() {
+    fn scan_command_uses_the_given_interface() {
         let needs = LanNeeds { interface: "eth0".to_owned(), addresses: vec!["10.0.0.1".to_owned()] };
-        let text = ask(&needs, 5);
+        let text = scan_command(&needs, 5);
         assert!(text.contains("timeout -k 1 5 perl") && text.ends_with(" eth0 2.4 10.0.0.1; }"), "{text}");
     }
 }

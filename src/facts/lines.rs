@@ -2,46 +2,46 @@
 
 use std::collections::BTreeSet;
 
-use super::holder::{Holder, Running};
-use super::identity::Identity;
+use super::holder::{LockHolder, RunningBatch};
+use super::identity::HostIdentity;
 use super::rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};
 
 /// Resolves duplicate rows for one key. The last row wins unless an earlier row is preferred.
-pub(super) trait Preferred {
-    fn preferred(&self) -> bool {
+pub(super) trait RowPreference {
+    fn is_preferred(&self) -> bool {
         false
     }
 }
 
-impl Preferred for PathFact {}
-impl Preferred for UserFact {}
-impl Preferred for String {}
-impl Preferred for Vec<String> {}
-impl Preferred for (u64, String) {}
-impl Preferred for bool {}
+impl RowPreference for PathFact {}
+impl RowPreference for UserFact {}
+impl RowPreference for String {}
+impl RowPreference for Vec<String> {}
+impl RowPreference for (u64, String) {}
+impl RowPreference for bool {}
 
-impl Preferred for PackageFact {
+impl RowPreference for PackageFact {
     /// A package has one row per architecture, and an installed row wins.
-    fn preferred(&self) -> bool {
-        self.installed()
+    fn is_preferred(&self) -> bool {
+        self.is_installed()
     }
 }
 
 /// Returns whether `line` is an error from `stat` or `sha256sum` other than a missing file.
-pub(super) fn is_trouble(line: &str) -> bool {
+pub(super) fn is_read_error(line: &str) -> bool {
     (line.starts_with("stat: ") || line.starts_with("sha256sum: "))
         && !line.ends_with(": No such file or directory")
         && !line.ends_with(": Not a directory")
 }
 
-pub(super) fn pair(line: &str) -> Option<(String, String)> {
+pub(super) fn parse_key_value(line: &str) -> Option<(String, String)> {
     line.split_once('=').map(|(k, v)| (k.to_owned(), v.to_owned()))
 }
 
-pub(super) fn identity<'a>(rows: impl Iterator<Item = &'a str>) -> Identity {
-    let mut found = Identity::default();
-    let (mut by, mut since) = (None, None);
-    for (key, value) in rows.filter_map(pair) {
+pub(super) fn parse_identity<'a>(rows: impl Iterator<Item = &'a str>) -> HostIdentity {
+    let mut found = HostIdentity::default();
+    let (mut holder_description, mut since) = (None, None);
+    for (key, value) in rows.filter_map(parse_key_value) {
         match key.as_str() {
             "os" => found.os = value,
             "os_version" => found.os_version = value,
@@ -52,9 +52,9 @@ pub(super) fn identity<'a>(rows: impl Iterator<Item = &'a str>) -> Identity {
             "boot_id" => found.boot_id = value,
             "cpus" => found.cpus = value.parse().unwrap_or(0),
             "memory_kib" => found.memory_mib = value.parse::<u64>().unwrap_or(0) / 1024,
-            "holder" => by = Some(value),
+            "holder" => holder_description = Some(value),
             "held_since" => since = value.parse().ok(),
-            "running" => found.running = Running::parse(&value),
+            "running" => found.running = RunningBatch::parse(&value),
             "fence" => found.fence = value.parse().unwrap_or(0),
             "time" => found.time = value.parse().unwrap_or(0),
             "container" => found.container = true,
@@ -70,14 +70,15 @@ pub(super) fn identity<'a>(rows: impl Iterator<Item = &'a str>) -> Identity {
         }
     }
     let seconds = since.map_or(0, |since| found.time.saturating_sub(since));
-    found.holder = by.map(|by| Holder { by, seconds, running: found.running.clone() });
+    found.holder =
+        holder_description.map(|by| LockHolder { description: by, seconds, running: found.running.clone() });
     found
 }
 
 /// Parses a `type|mode|owner|group|name` row, in which a link's name is followed by ` -> target`.
 ///
 /// A name may itself contain ` -> `, so the `requested` paths determine where the name ends.
-pub(super) fn path_row(line: &str, asked: &BTreeSet<String>) -> Option<(String, PathFact)> {
+pub(super) fn parse_path_row(line: &str, requested: &BTreeSet<String>) -> Option<(String, PathFact)> {
     let mut parts = line.splitn(5, '|');
     let (kind, mode, owner, group) = (parts.next()?, parts.next()?, parts.next()?, parts.next()?);
     let name = parts.next()?;
@@ -91,7 +92,7 @@ pub(super) fn path_row(line: &str, asked: &BTreeSet<String>) -> Option<(String, 
         let target = name.strip_prefix(key.as_str())?.strip_prefix(" -> ")?;
         Some((key.clone(), Some(target.to_owned())))
     };
-    let longest = || asked.iter().filter_map(target_of).max_by_key(|(key, _)| key.len());
+    let longest = || requested.iter().filter_map(target_of).max_by_key(|(key, _)| key.len());
     let found = if kind == PathType::Link { longest() } else { None };
     let (name, target) = found.unwrap_or_else(|| (name.to_owned(), None));
     let fact =
@@ -100,7 +101,7 @@ pub(super) fn path_row(line: &str, asked: &BTreeSet<String>) -> Option<(String, 
 }
 
 /// Parses a line of `sha256sum` output. A leading backslash means that the file name is escaped.
-pub(super) fn hash_row(line: &str) -> Option<(String, String)> {
+pub(super) fn parse_hash_row(line: &str) -> Option<(String, String)> {
     let (line, escaped) = line.strip_prefix('\\').map_or((line, false), |line| (line, true));
     let (hash, path) = line.split_once("  ")?;
     let path = if escaped { unescape(path) } else { path.to_owned() };
@@ -119,7 +120,7 @@ fn unescape(text: &str) -> String {
     plain
 }
 
-pub(super) fn package_row(line: &str) -> Option<(String, PackageFact)> {
+pub(super) fn parse_package_row(line: &str) -> Option<(String, PackageFact)> {
     let mut parts = line.split('|');
     let (name, status, version) = (parts.next()?, parts.next()?, parts.next()?);
     // A row without a version (status `un`) is a name that dpkg knows only from references.
@@ -127,11 +128,12 @@ pub(super) fn package_row(line: &str) -> Option<(String, PackageFact)> {
         return None;
     }
     let unpacked = parts.next().and_then(|seconds| seconds.parse().ok());
-    let fact = PackageFact { version: version.to_owned(), status: status.trim().to_owned(), unpacked };
+    let fact =
+        PackageFact { version: version.to_owned(), status: status.trim().to_owned(), unpacked_at: unpacked };
     Some((name.to_owned(), fact))
 }
 
-pub(super) fn user_row(line: &str) -> Option<(String, UserFact)> {
+pub(super) fn parse_user_row(line: &str) -> Option<(String, UserFact)> {
     let parts: Vec<&str> = line.split(':').collect();
     let [name, _, uid, gid, _, home, shell] = parts.as_slice() else { return None };
     let fact = UserFact {
@@ -143,53 +145,56 @@ pub(super) fn user_row(line: &str) -> Option<(String, UserFact)> {
     Some(((*name).to_owned(), fact))
 }
 
-pub(super) fn group_row(line: &str) -> Option<(String, Vec<String>)> {
+pub(super) fn parse_group_row(line: &str) -> Option<(String, Vec<String>)> {
     let parts: Vec<&str> = line.split(':').collect();
     let [name, _, _, members] = parts.as_slice() else { return None };
     Some(((*name).to_owned(), members.split(',').filter(|m| !m.is_empty()).map(str::to_owned).collect()))
 }
 
-pub(super) fn sysctl_row(line: &str) -> Option<(String, String)> {
-    let (key, value) = pair(line)?;
+pub(super) fn parse_sysctl_row(line: &str) -> Option<(String, String)> {
+    let (key, value) = parse_key_value(line)?;
     Some((key, value.split_whitespace().collect::<Vec<_>>().join(" ")))
 }
 
 /// Parses a `NAME=PACKAGES` row. Returns `None` if apt listed no packages.
-pub(super) fn removal_row(line: &str) -> Option<(String, Vec<String>)> {
-    let (name, takes) = pair(line)?;
-    let takes: Vec<String> = takes.split_whitespace().map(str::to_owned).collect();
-    (!takes.is_empty()).then_some((name, takes))
+pub(super) fn parse_removal_row(line: &str) -> Option<(String, Vec<String>)> {
+    let (name, removed) = parse_key_value(line)?;
+    let removed: Vec<String> = removed.split_whitespace().map(str::to_owned).collect();
+    (!removed.is_empty()).then_some((name, removed))
 }
 
 /// Parses a `yes=PATH` or `no=PATH` row.
-pub(super) fn shipped_row(line: &str) -> Option<(String, bool)> {
-    let (answer, path) = pair(line)?;
+pub(super) fn parse_package_default_row(line: &str) -> Option<(String, bool)> {
+    let (answer, path) = parse_key_value(line)?;
     Some((path, answer == "yes"))
 }
 
 /// Parses a `SECONDS.FRACTION PATH` row and keys it by the `requested` path that equals or contains
 /// `PATH`.
-pub(super) fn changed_row(line: &str, asked: &BTreeSet<String>) -> Option<(String, (u64, String))> {
+pub(super) fn parse_change_time_row(
+    line: &str,
+    requested: &BTreeSet<String>,
+) -> Option<(String, (u64, String))> {
     let (time, path) = line.split_once(' ')?;
     let seconds = time.split('.').next()?.parse().ok()?;
-    let of = asked.iter().find(|own| {
-        path.strip_prefix(own.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    let key = requested.iter().find(|candidate| {
+        path.strip_prefix(candidate.as_str()).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
     })?;
-    Some((of.clone(), (seconds, path.to_owned())))
+    Some((key.clone(), (seconds, path.to_owned())))
 }
 
 /// Converts a systemd timestamp such as `Sat 2026-11-21 15:58:43 UTC` to Unix time. The text is
 /// empty if the unit never started.
-fn moment(text: &str) -> Option<u64> {
+fn parse_timestamp(text: &str) -> Option<u64> {
     let time = jiff::civil::DateTime::strptime("%a %Y-%m-%d %H:%M:%S UTC", text).ok()?;
     let stamp = time.to_zoned(jiff::tz::TimeZone::UTC).ok()?.timestamp();
     u64::try_from(stamp.as_second()).ok()
 }
 
 /// Parses one block of `systemctl show` output into all of the unit's names and its state.
-pub(super) fn unit_block(block: &str) -> (Vec<String>, UnitFact) {
+pub(super) fn parse_unit_block(block: &str) -> (Vec<String>, UnitFact) {
     let (mut unit, mut names) = (UnitFact::default(), Vec::new());
-    for (key, value) in block.lines().filter_map(pair) {
+    for (key, value) in block.lines().filter_map(parse_key_value) {
         match key.as_str() {
             "Id" => names.push(value),
             // A name that contains a backslash is quoted in `Names` but not in `Id`.
@@ -199,8 +204,8 @@ pub(super) fn unit_block(block: &str) -> (Vec<String>, UnitFact) {
             "SubState" => unit.sub = value,
             "UnitFileState" => unit.file_state = value,
             "NeedDaemonReload" => unit.need_reload = value == "yes",
-            "ExecMainStartTimestamp" => unit.started = moment(&value),
-            "StateChangeTimestamp" => unit.read = moment(&value),
+            "ExecMainStartTimestamp" => unit.started_at = parse_timestamp(&value),
+            "StateChangeTimestamp" => unit.state_changed_at = parse_timestamp(&value),
             "FragmentPath" | "DropInPaths" => {
                 unit.files.extend(value.split_whitespace().map(|path| unescape(path.trim_matches('"'))));
             }
@@ -216,13 +221,13 @@ mod tests {
 
     /// The input is what systemd prints for a template instance whose name contains a backslash.
     #[test]
-    fn a_unit_is_known_by_each_of_its_names() {
-        let (names, unit) = unit_block("Id=a\\x2db.service\nLoadState=loaded\nNeedDaemonReload=yes\n");
+    fn all_names_of_a_unit_are_parsed() {
+        let (names, unit) = parse_unit_block("Id=a\\x2db.service\nLoadState=loaded\nNeedDaemonReload=yes\n");
         assert_eq!(
             (&names[..], &*unit.load, unit.need_reload),
             (&["a\\x2db.service".to_owned()][..], "loaded", true)
         );
-        let (names, _) = unit_block("Names=a.service \"b\\\\x2dc.service\"\n");
+        let (names, _) = parse_unit_block("Names=a.service \"b\\\\x2dc.service\"\n");
         assert_eq!(names, ["a.service", "b\\x2dc.service"]);
     }
 }

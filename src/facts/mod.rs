@@ -18,7 +18,7 @@ mod needs;
 mod ownership;
 mod parse;
 mod probe;
-mod question;
+mod commands;
 mod rows;
 mod view;
 
@@ -26,18 +26,18 @@ use std::collections::BTreeMap;
 
 use arcstr::ArcStr;
 
-pub use holder::{Holder, Running};
-pub use host::{LARGEST_SHOWN, LEDGER, LEDGER_KEY, STATE};
-pub use identity::{Disk, Identity, Interface};
+pub use holder::{LockHolder, RunningBatch};
+pub use host::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE, MAX_DISPLAY_BYTES};
+pub use identity::{Disk, HostIdentity, Interface};
 pub use lan::{LanFact, LanNeeds, VrrpRouter};
-pub use needs::{Needs, Trusted};
-pub use parse::{ParseError, parse};
+pub use needs::{HashCachePolicy, Needs};
+pub use parse::{FactsParseError, parse_facts};
 pub use probe::{probe_body, probe_program};
 pub use rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};
 pub use view::View;
 
-pub(crate) use crate::reading::missing;
-pub use crate::reading::{Fact, Health, Known, Tally};
+pub(crate) use crate::reading::unanswered_fact;
+pub use crate::reading::{Fact, Health, ObservedHealth, VoteTally};
 
 use crate::component::services::ServiceFacts;
 use crate::compressed::Compressed;
@@ -46,7 +46,7 @@ use crate::shared::Shared;
 /// The facts that a probe collected from one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Facts {
-    pub identity: Identity,
+    pub identity: HostIdentity,
     /// The metadata of each path. Hosts with the same role usually have equal maps and share them.
     pub paths: Shared<BTreeMap<String, Fact<PathFact>>>,
     /// The SHA-256 of each regular file, in lower-case hex.
@@ -62,10 +62,10 @@ pub struct Facts {
     /// of `timeout`.
     pub checks: BTreeMap<String, Fact<i32>>,
     /// The output of each service query, keyed by its command.
-    pub asks: BTreeMap<String, Fact<String>>,
+    pub query_outputs: BTreeMap<String, Fact<String>>,
     /// The latest change under each file or directory: its Unix time by the host's clock, and the
     /// path that changed.
-    pub changed: BTreeMap<String, Fact<(u64, String)>>,
+    pub change_times: BTreeMap<String, Fact<(u64, String)>>,
     /// The SHA-256 of the public key that belongs to each private key file.
     pub public_keys: BTreeMap<String, Fact<String>>,
     /// The entries of each requested directory, one name per line.
@@ -73,9 +73,9 @@ pub struct Facts {
     /// The packages that removing each requested package would remove, including that package.
     pub removals: BTreeMap<String, Fact<Vec<String>>>,
     /// Whether each file still has the content that its package installed.
-    pub shipped: BTreeMap<String, Fact<bool>>,
+    pub package_defaults: BTreeMap<String, Fact<bool>>,
     /// The pending action of each unit that has one: `restart` or `reload`.
-    pub debts: BTreeMap<String, String>,
+    pub pending_restarts: BTreeMap<String, String>,
     /// The unparsed text of the ledger, followed by its key.
     pub ledger: Option<Compressed>,
     /// The state that the host's services reported.
@@ -83,7 +83,7 @@ pub struct Facts {
     /// The other machines that were detected on the host's network.
     pub lan: Option<Fact<LanFact>>,
     /// Whether the probe ran in a read-only mount namespace.
-    pub protected: bool,
+    pub is_protected: bool,
 }
 
 impl Facts {
@@ -91,9 +91,9 @@ impl Facts {
     /// that has equal ones.
     pub fn share<'a>(&mut self, mut others: impl Iterator<Item = &'a Self> + Clone) {
         self.paths.share(others.clone().map(|other| &other.paths));
-        if let Some(alike) = others.find(|other| other.hashes.keys().eq(self.hashes.keys())) {
+        if let Some(matching) = others.find(|other| other.hashes.keys().eq(self.hashes.keys())) {
             let own = std::mem::take(&mut self.hashes).into_values();
-            self.hashes = alike.hashes.keys().cloned().zip(own).collect();
+            self.hashes = matching.hashes.keys().cloned().zip(own).collect();
         }
     }
 
@@ -109,19 +109,19 @@ impl Facts {
         self.groups.extend(newer.groups);
         self.sysctls.extend(newer.sysctls);
         self.checks.extend(newer.checks);
-        self.asks.extend(newer.asks);
-        self.changed.extend(newer.changed);
+        self.query_outputs.extend(newer.query_outputs);
+        self.change_times.extend(newer.change_times);
         self.public_keys.extend(newer.public_keys);
         self.entries.extend(newer.entries);
         self.removals.extend(newer.removals);
-        self.shipped.extend(newer.shipped);
-        self.debts = newer.debts;
+        self.package_defaults.extend(newer.package_defaults);
+        self.pending_restarts = newer.pending_restarts;
         self.ledger = newer.ledger;
         self.services.merge(newer.services);
         if newer.lan.is_some() {
             self.lan = newer.lan;
         }
-        self.protected = newer.protected;
+        self.is_protected = newer.is_protected;
     }
 }
 

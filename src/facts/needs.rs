@@ -10,7 +10,7 @@ use crate::shared::Shared;
 /// Selects the files for which a probe may reuse the hash that `apply` recorded, provided that the
 /// inode, size and times are unchanged.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Trusted {
+pub enum HashCachePolicy {
     /// Every file is hashed again.
     Nothing,
     /// Recorded hashes are reused for downloads, which are large. These records survive a reboot.
@@ -29,7 +29,7 @@ pub struct Needs {
     /// `hashes`.
     pub paths: Shared<BTreeSet<String>>,
     pub hashes: Shared<BTreeSet<String>>,
-    pub trusted: Trusted,
+    pub hash_cache: HashCachePolicy,
     pub contents: BTreeSet<String>,
     pub packages: BTreeSet<String>,
     pub units: BTreeSet<String>,
@@ -42,11 +42,11 @@ pub struct Needs {
     /// false if the guard may have failed because of the sandbox.
     pub confined: BTreeMap<String, bool>,
     /// The commands that query services, for example for their effective settings.
-    pub asks: BTreeSet<String>,
+    pub queries: BTreeSet<String>,
     /// The standard input of each query that has one, keyed by its command.
-    pub fed: BTreeMap<String, Secret>,
+    pub query_inputs: BTreeMap<String, Secret>,
     /// The files and directories whose time of last change is needed.
-    pub changed: BTreeSet<String>,
+    pub change_times: BTreeSet<String>,
     /// The private key files whose public key is needed.
     pub public_keys: BTreeSet<String>,
     /// The directories whose entries are needed.
@@ -54,7 +54,7 @@ pub struct Needs {
     /// The packages for which a removal is to be simulated.
     pub removals: BTreeSet<String>,
     /// The files to compare with the content that their package installed.
-    pub shipped: BTreeSet<String>,
+    pub package_defaults: BTreeSet<String>,
     /// The facts to collect from the host's services.
     pub services: ServiceNeeds,
     /// The network scan to perform, if any. A scan takes a few seconds.
@@ -62,32 +62,32 @@ pub struct Needs {
 }
 
 impl Needs {
-    pub fn path(&mut self, path: &str) {
+    pub fn add_path(&mut self, path: &str) {
         self.paths.insert(path.to_owned());
     }
 
-    pub fn file(&mut self, path: &str) {
-        self.path(path);
+    pub fn add_file(&mut self, path: &str) {
+        self.add_path(path);
         self.hashes.insert(path.to_owned());
     }
 
     /// Adds a query that reads `text` on standard input, so that the text appears in no process's
     /// arguments.
-    pub fn feed(&mut self, question: String, text: Secret) {
-        self.asks.insert(question.clone());
-        self.fed.insert(question, text);
+    pub fn add_query_with_input(&mut self, command: String, text: Secret) {
+        self.queries.insert(command.clone());
+        self.query_inputs.insert(command, text);
     }
 
     /// Returns whether the facts are independent of other hosts: no service is queried, no playbook
     /// command runs and the network is not scanned.
     pub fn is_local(&self) -> bool {
-        let free = self.checks.len() + self.confined.len() + self.asks.len();
-        free == 0 && self.services == ServiceNeeds::default() && self.lan.is_none()
+        let command_count = self.checks.len() + self.confined.len() + self.queries.len();
+        command_count == 0 && self.services == ServiceNeeds::default() && self.lan.is_none()
     }
 
     /// Keeps only the service facts that describe the health of groups and their members.
     #[must_use]
-    pub fn of_groups(self) -> Self {
-        Self { services: self.services.of_groups(), ..Self::default() }
+    pub fn only_group_health(self) -> Self {
+        Self { services: self.services.group_probes_only(), ..Self::default() }
     }
 }

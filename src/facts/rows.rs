@@ -25,11 +25,11 @@ pub struct PackageFact {
     /// The abbreviated dpkg status, such as `ii`, `rc` or `iF`.
     pub status: String,
     /// The Unix time at which the package's files were last unpacked, by the host's clock.
-    pub unpacked: Option<u64>,
+    pub unpacked_at: Option<u64>,
 }
 
 impl PackageFact {
-    pub fn installed(&self) -> bool {
+    pub fn is_installed(&self) -> bool {
         self.status == "ii" || self.status == "hi"
     }
 }
@@ -43,10 +43,10 @@ pub struct UnitFact {
     pub file_state: String,
     pub need_reload: bool,
     /// The Unix time at which the main process last started, by the host's clock.
-    pub started: Option<u64>,
+    pub started_at: Option<u64>,
     /// The Unix time of the unit's last state change, such as a start or reload, by the host's
     /// clock.
-    pub read: Option<u64>,
+    pub state_changed_at: Option<u64>,
     /// The unit file and drop-ins that systemd has loaded.
     pub files: Vec<String>,
 }

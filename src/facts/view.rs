@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Fact, Facts, STATE};
+use super::{Fact, Facts, HOST_STATE_DIR};
 use crate::component::services_view::ServicesView;
 
 /// The current state of the cluster, derived from the facts of all hosts.
@@ -18,26 +18,26 @@ pub struct View {
     pub services: ServicesView,
     /// The distinct hashes that the hosts have for each probed file in the state directory, keyed
     /// by path.
-    pub marks: BTreeMap<String, BTreeSet<String>>,
+    pub state_file_hashes: BTreeMap<String, BTreeSet<String>>,
     /// The hosts that have each IP address.
     pub addresses: BTreeMap<String, Vec<String>>,
 }
 
 impl View {
     /// Builds the view from the facts of the hosts that responded.
-    pub fn fold(facts: &BTreeMap<String, Facts>, unreachable: Vec<String>, now: u64) -> Self {
+    pub fn from_facts(facts: &BTreeMap<String, Facts>, unreachable: Vec<String>, now: u64) -> Self {
         let mut view = Self { now, unreachable, ..Self::default() };
         for (host, facts) in facts {
             for address in facts.identity.interfaces.iter().flat_map(|i| &i.addresses) {
                 view.addresses.entry(address.clone()).or_default().push(host.clone());
             }
-            for (path, hash) in facts.hashes.iter().filter(|(path, _)| path.starts_with(STATE)) {
+            for (path, hash) in facts.hashes.iter().filter(|(path, _)| path.starts_with(HOST_STATE_DIR)) {
                 if let Fact::Present(hash) = hash {
-                    view.marks.entry(path.to_string()).or_default().insert(hash.clone());
+                    view.state_file_hashes.entry(path.to_string()).or_default().insert(hash.clone());
                 }
             }
-            let silent = view.unreachable.contains(host);
-            view.services.add(host, &facts.services, silent);
+            let is_unreachable = view.unreachable.contains(host);
+            view.services.add(host, &facts.services, is_unreachable);
         }
         view
     }

@@ -9,7 +9,7 @@ use crate::playbook::Playbook;
 
 /// A playbook with its hosts, its number of steps and its direct dependencies.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Component {
+pub struct ComponentSummary {
     pub name: String,
     pub title: String,
     pub hosts: Vec<String>,
@@ -18,7 +18,7 @@ pub struct Component {
     pub needs: Vec<String>,
 }
 
-impl Component {
+impl ComponentSummary {
     /// Summarizes each playbook, in the order of `playbooks`. A playbook without resources has no
     /// hosts.
     pub fn all<'a>(playbooks: &[&Playbook], resources: impl IntoIterator<Item = &'a Resource>) -> Vec<Self> {
@@ -34,8 +34,8 @@ impl Component {
         }
         let mut needs: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for playbook in playbooks {
-            let there = playbook.needs.iter().map(String::as_str).filter(|name| found.contains_key(name));
-            needs.insert(&playbook.name, there.collect());
+            let present = playbook.needs.iter().map(String::as_str).filter(|name| found.contains_key(name));
+            needs.insert(&playbook.name, present.collect());
         }
         let component = |playbook: &&Playbook| {
             let (steps, hosts) = found.get(&*playbook.name).cloned().unwrap_or_default();
@@ -44,7 +44,7 @@ impl Component {
                 title: playbook.title.clone(),
                 hosts,
                 steps,
-                needs: nearest(&playbook.name, &needs),
+                needs: direct_dependencies(&playbook.name, &needs),
             }
         };
         playbooks.iter().map(component).collect()
@@ -53,9 +53,9 @@ impl Component {
 
 /// Returns the dependencies of `name` that none of its other dependencies implies (the transitive
 /// reduction).
-fn nearest(name: &str, needs: &BTreeMap<&str, Vec<&str>>) -> Vec<String> {
+fn direct_dependencies(name: &str, needs: &BTreeMap<&str, Vec<&str>>) -> Vec<String> {
     let all = needs.get(name).map(Vec::as_slice).unwrap_or_default();
-    let below = |other: &&str| {
+    let transitive_needs = |other: &&str| {
         let mut below = BTreeSet::new();
         let mut open = needs.get(other).cloned().unwrap_or_default();
         while let Some(next) = open.pop() {
@@ -65,9 +65,11 @@ fn nearest(name: &str, needs: &BTreeMap<&str, Vec<&str>>) -> Vec<String> {
         }
         below
     };
-    let others: Vec<(&str, BTreeSet<&str>)> = all.iter().map(|other| (*other, below(other))).collect();
-    let twice = |name: &&&str| others.iter().any(|(other, below)| other != *name && below.contains(**name));
-    all.iter().filter(|name| !twice(name)).map(|name| (*name).to_owned()).collect()
+    let others: Vec<(&str, BTreeSet<&str>)> =
+        all.iter().map(|other| (*other, transitive_needs(other))).collect();
+    let is_implied =
+        |name: &&&str| others.iter().any(|(other, below)| other != *name && below.contains(**name));
+    all.iter().filter(|name| !is_implied(name)).map(|name| (*name).to_owned()).collect()
 }
 
 #[cfg(test)]
@@ -75,12 +77,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_needed_by_another_need_is_not_said_again() {
+    fn transitive_dependencies_are_omitted() {
         let needs: BTreeMap<&str, Vec<&str>> =
             [("a", vec![]), ("b", vec!["a"]), ("c", vec!["a", "b"]), ("x", vec!["y"]), ("y", vec!["x"])]
                 .into();
-        assert_eq!(nearest("c", &needs), ["b"]);
-        assert_eq!(nearest("b", &needs), ["a"]);
-        assert_eq!(nearest("x", &needs), ["y"], "a circle has an end");
+        assert_eq!(direct_dependencies("c", &needs), ["b"]);
+        assert_eq!(direct_dependencies("b", &needs), ["a"]);
+        assert_eq!(direct_dependencies("x", &needs), ["y"], "a circle has an end");
     }
 }

@@ -25,7 +25,7 @@ use petgraph::algo::{tarjan_scc, toposort};
 use petgraph::graph::{DiGraph, NodeIndex};
 use petgraph::visit::{Dfs, EdgeRef as _, Walker as _};
 
-pub use component::Component;
+pub use component::ComponentSummary;
 
 use crate::expand::Resource;
 use crate::group::GroupId;
@@ -34,18 +34,18 @@ use crate::problem::{Problem, Problems};
 use crate::shared::Shared;
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Node {
+pub enum GraphNode {
     /// The resource at this index.
     Resource(usize),
     /// The point at which a host has completed this phase and all earlier phases.
     Phase(ArcStr, Phase),
     /// The point at which a host (first field) has completed a playbook (second field).
-    Done(ArcStr, ArcStr),
+    PlaybookDone(ArcStr, ArcStr),
     /// The point at which a group is healthy.
     Gate(GroupId),
     /// The point at which a host's orphaned resources up to this rank have been removed. At rank 0,
     /// all desired resources of the host have been applied.
-    Gone(ArcStr, u8),
+    RemovalBarrier(ArcStr, u8),
 }
 
 /// A dependency between two nodes, with its reason.
@@ -54,11 +54,11 @@ pub struct Edge {
     pub why: &'static str,
     /// Whether the successor may run after the predecessor ends with any outcome. A hard edge
     /// requires success.
-    pub soft: bool,
+    pub is_soft: bool,
 }
 
 /// The graph storage. There are only a few distinct edge values, so edges share them.
-type Dag = DiGraph<Node, Shared<Edge>>;
+type Dag = DiGraph<GraphNode, Shared<Edge>>;
 
 #[derive(Debug)]
 pub struct Graph {
@@ -69,11 +69,11 @@ pub struct Graph {
 
 impl Graph {
     pub fn build(resources: &[Resource], playbooks: &[Playbook]) -> Result<Self, Problems> {
-        let mut dag = build::dag(resources, playbooks);
+        let mut dag = build::build_dag(resources, playbooks);
         dag.shrink_to_fit();
         match toposort(&dag, None) {
             Ok(order) => Ok(Self { dag, order }),
-            Err(_) => Err(cycle(&dag, resources).into()),
+            Err(_) => Err(cycle_error(&dag, resources).into()),
         }
     }
 
@@ -81,14 +81,15 @@ impl Graph {
     pub fn resources(&self) -> impl Iterator<Item = usize> {
         self.dag
             .node_weights()
-            .filter_map(|node| if let Node::Resource(index) = node { Some(*index) } else { None })
+            .filter_map(|node| if let GraphNode::Resource(index) = node { Some(*index) } else { None })
     }
 
     /// Returns the gates that need not be checked because none of their members change and no
     /// change depends on them.
     pub fn idle_gates(&self, changes: impl Fn(usize) -> bool) -> BTreeSet<NodeIndex> {
-        let changes = |node: NodeIndex| matches!(self.dag[node], Node::Resource(index) if changes(index));
-        let idle = |gate: &NodeIndex| {
+        let changes =
+            |node: NodeIndex| matches!(self.dag[node], GraphNode::Resource(index) if changes(index));
+        let is_idle = |gate: &NodeIndex| {
             let mut after = Dfs::new(&self.dag, *gate);
             while let Some(node) = after.next(&self.dag) {
                 if changes(node) {
@@ -100,17 +101,19 @@ impl Graph {
         self.order
             .iter()
             .copied()
-            .filter(|node| matches!(self.dag[*node], Node::Gate(_)))
-            .filter(idle)
+            .filter(|node| matches!(self.dag[*node], GraphNode::Gate(_)))
+            .filter(is_idle)
             .collect()
     }
 
     /// Returns the index `resource` and the indices of all resources that depend on it, directly or
     /// indirectly.
-    pub fn after(&self, resource: usize) -> impl Iterator<Item = usize> {
-        let start = self.dag.node_indices().find(|node| self.dag[*node] == Node::Resource(resource));
+    pub fn descendants(&self, resource: usize) -> impl Iterator<Item = usize> {
+        let start = self.dag.node_indices().find(|node| self.dag[*node] == GraphNode::Resource(resource));
         let reached = start.into_iter().flat_map(|start| Dfs::new(&self.dag, start).iter(&self.dag));
-        reached.filter_map(|node| if let Node::Resource(index) = self.dag[node] { Some(index) } else { None })
+        reached.filter_map(
+            |node| if let GraphNode::Resource(index) = self.dag[node] { Some(index) } else { None },
+        )
     }
 
     pub fn predecessors(&self, node: NodeIndex) -> impl Iterator<Item = (NodeIndex, Edge)> {
@@ -120,20 +123,22 @@ impl Graph {
     /// Returns whether `node` only orders its neighbours. Removals run after a host's desired
     /// resources, but selecting or excluding one does not affect the other.
     pub fn is_order_only(&self, node: NodeIndex) -> bool {
-        matches!(self.dag[node], Node::Gone(..))
+        matches!(self.dag[node], GraphNode::RemovalBarrier(..))
     }
 
     /// Returns the subgraph of the selected resources and their transitive dependencies.
     #[must_use]
-    pub fn below(&self, asked: impl Fn(usize) -> bool) -> Self {
+    pub fn dependency_subgraph(&self, is_selected: impl Fn(usize) -> bool) -> Self {
         let mut kept = BTreeSet::new();
         for node in self.order.iter().rev() {
-            if kept.contains(node) || matches!(self.dag[*node], Node::Resource(index) if asked(index)) {
+            if kept.contains(node)
+                || matches!(self.dag[*node], GraphNode::Resource(index) if is_selected(index))
+            {
                 kept.insert(*node);
                 kept.extend(self.predecessors(*node).map(|(from, _)| from));
             }
         }
-        let node = |index: NodeIndex, node: &Node| kept.contains(&index).then(|| node.clone());
+        let node = |index: NodeIndex, node: &GraphNode| kept.contains(&index).then(|| node.clone());
         let dag = self.dag.filter_map(node, |_, edge| Some(edge.clone()));
         // A subgraph of an acyclic graph is acyclic, so the sort cannot fail.
         let order = toposort(&dag, None).unwrap_or_default();
@@ -143,24 +148,24 @@ impl Graph {
     /// Returns the name of `node` for display.
     pub fn label(&self, node: NodeIndex, resources: &[Resource]) -> String {
         match &self.dag[node] {
-            Node::Resource(index) => resources[*index].id.to_string(),
-            Node::Phase(host, phase) => format!("{host}/phase:{phase:?}").to_lowercase(),
-            Node::Done(host, playbook) => format!("{host}/playbook:{playbook}"),
-            Node::Gate(group) => format!("cluster/gate:{}", group.word()),
-            Node::Gone(host, rank) => format!("{host}/removal:{rank}"),
+            GraphNode::Resource(index) => resources[*index].id.to_string(),
+            GraphNode::Phase(host, phase) => format!("{host}/phase:{phase:?}").to_lowercase(),
+            GraphNode::PlaybookDone(host, playbook) => format!("{host}/playbook:{playbook}"),
+            GraphNode::Gate(group) => format!("cluster/gate:{}", group.name()),
+            GraphNode::RemovalBarrier(host, rank) => format!("{host}/removal:{rank}"),
         }
     }
 }
 
 /// Builds the error for a dependency cycle. It lists the steps of the cycle and points at the first
 /// of them.
-fn cycle(dag: &Dag, resources: &[Resource]) -> Problem {
-    let circle = tarjan_scc(dag).into_iter().find(|scc| scc.len() > 1).unwrap_or_default();
-    let steps: Vec<&Resource> = circle
+fn cycle_error(dag: &Dag, resources: &[Resource]) -> Problem {
+    let cycle_nodes = tarjan_scc(dag).into_iter().find(|scc| scc.len() > 1).unwrap_or_default();
+    let steps: Vec<&Resource> = cycle_nodes
         .iter()
-        .filter_map(
-            |node| if let Node::Resource(index) = &dag[*node] { Some(&resources[*index]) } else { None },
-        )
+        .filter_map(|node| {
+            if let GraphNode::Resource(index) = &dag[*node] { Some(&resources[*index]) } else { None }
+        })
         .collect();
     let names = steps.iter().map(|r| format!("{} ({})", r.id, r.step)).collect::<Vec<_>>().join(" <- ");
     let Some(first) = steps.first() else {

@@ -4,7 +4,7 @@
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Handover {
     /// The product's own term for the operation, such as `switchover` or `move-leader`.
-    pub word: &'static str,
+    pub operation: &'static str,
     /// The member name of the current leader.
     pub from: String,
     /// The member name of the new leader.
@@ -12,16 +12,16 @@ pub struct Handover {
     /// The identifier of the new leader in the handover request.
     pub to_id: String,
     /// A description of the effect on clients, or an empty string if there is none.
-    pub cost: &'static str,
+    pub client_impact: &'static str,
 }
 
 /// Optional scripts that reduce the effect of a handover on clients.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Announcement {
+pub struct HandoverHooks {
     /// The script that runs first, on the leader's host, while clients keep working. It may take
     /// minutes.
-    pub leader: &'static str,
+    pub on_leader: &'static str,
     /// The script that runs on every host just before the handover. Its effects must expire on
     /// their own.
-    pub everyone: &'static str,
+    pub on_every_host: &'static str,
 }

@@ -7,9 +7,9 @@ use std::ops::Deref;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::Group;
-use crate::component::etcd::group::PATRONIS;
+use crate::component::etcd::group::PATRONI_ETCD;
 use crate::component::k3s::group::K3S;
-use crate::component::patroni::group::Patroni;
+use crate::component::patroni::group::PatroniGroup;
 use crate::facts::View;
 
 /// Identifies one group of the cluster, and dereferences to its [`Group`] implementation.
@@ -17,16 +17,16 @@ use crate::facts::View;
 pub struct GroupId(&'static dyn Group);
 
 impl GroupId {
-    pub const ETCD: Self = Self(&PATRONIS);
-    pub const PATRONI: Self = Self(&Patroni);
+    pub const ETCD: Self = Self(&PATRONI_ETCD);
+    pub const PATRONI: Self = Self(&PatroniGroup);
     pub const K3S: Self = Self(&K3S);
     /// All groups, each listed after the groups that it depends on.
     pub const ALL: [Self; 3] = [Self::ETCD, Self::PATRONI, Self::K3S];
 
     /// Returns the hosts that lead a client-facing group. Clients notice their loss immediately.
-    pub fn serving(view: &View) -> Vec<String> {
-        let serving = Self::ALL.into_iter().filter(|group| group.serves());
-        serving.filter_map(|group| group.leader_host(view)).collect()
+    pub fn client_facing_leaders(view: &View) -> Vec<String> {
+        let client_facing = Self::ALL.into_iter().filter(|group| group.is_client_facing());
+        client_facing.filter_map(|group| group.leader_host(view)).collect()
     }
 }
 
@@ -40,7 +40,7 @@ impl Deref for GroupId {
 
 impl PartialEq for GroupId {
     fn eq(&self, other: &Self) -> bool {
-        self.word() == other.word()
+        self.name() == other.name()
     }
 }
 
@@ -48,8 +48,8 @@ impl Eq for GroupId {}
 
 impl Ord for GroupId {
     fn cmp(&self, other: &Self) -> Ordering {
-        let place = |group: &Self| Self::ALL.iter().position(|one| one == group);
-        place(self).cmp(&place(other))
+        let index = |group: &Self| Self::ALL.iter().position(|other_group| other_group == group);
+        index(self).cmp(&index(other))
     }
 }
 
@@ -61,23 +61,23 @@ impl PartialOrd for GroupId {
 
 impl fmt::Debug for GroupId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.word())
+        f.write_str(self.name())
     }
 }
 
 impl Serialize for GroupId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.word())
+        serializer.serialize_str(self.name())
     }
 }
 
 impl<'de> Deserialize<'de> for GroupId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let word = String::deserialize(deserializer)?;
-        let known = || Self::ALL.map(|group| group.word()).join("`, `");
-        let found = Self::ALL.into_iter().find(|group| group.word() == word);
+        let name = String::deserialize(deserializer)?;
+        let known = || Self::ALL.map(|group| group.name()).join("`, `");
+        let found = Self::ALL.into_iter().find(|group| group.name() == name);
         found.ok_or_else(|| {
-            de::Error::custom(format!("unknown variant `{word}`, expected one of `{}`", known()))
+            de::Error::custom(format!("unknown variant `{name}`, expected one of `{}`", known()))
         })
     }
 }

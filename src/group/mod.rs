@@ -15,17 +15,17 @@
 mod handover;
 mod id;
 mod refusal;
-pub(crate) mod seen;
+pub(crate) mod member_summary;
 
-pub use crate::component::patroni::restart_sequence::{RestartStep, assume, simulate};
-pub use crate::component::patroni::waiting::{Waiting, waiting};
-pub use handover::{Announcement, Handover};
+pub use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
+pub use crate::component::patroni::restart_sequence::{RestartStep, assume_settings, simulate_restarts};
+pub use handover::{Handover, HandoverHooks};
 pub use id::GroupId;
-pub use refusal::{Reason, Refusal};
+pub use refusal::{Refusal, RefusalReason};
 
 use std::collections::BTreeSet;
 
-use crate::facts::{Tally, View};
+use crate::facts::{View, VoteTally};
 
 /// The order in which members start when none of them has data yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,28 +33,28 @@ pub enum Formation {
     /// All members start together, because a single member cannot become healthy.
     Together,
     /// The preferred member starts first, and then all the others start together.
-    Seeded,
+    SeedFirst,
     /// Members start one at a time, beginning with the preferred member.
-    InTurn,
+    Sequential,
 }
 
 impl Formation {
     /// Splits the members into batches that start together, in start order.
-    pub(crate) fn turns<T>(self, mut members: Vec<T>) -> Vec<Vec<T>> {
+    pub(crate) fn start_batches<T>(self, mut members: Vec<T>) -> Vec<Vec<T>> {
         match self {
-            Self::Seeded if members.len() > 1 => {
+            Self::SeedFirst if members.len() > 1 => {
                 let others = members.split_off(1);
                 vec![members, others]
             }
-            Self::Together | Self::Seeded => vec![members],
-            Self::InTurn => members.into_iter().map(|member| vec![member]).collect(),
+            Self::Together | Self::SeedFirst => vec![members],
+            Self::Sequential => members.into_iter().map(|member| vec![member]).collect(),
         }
     }
 }
 
 /// The members and hosts that are being permanently removed from a group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Left {
+pub struct Departures {
     /// The names or ids of the departing members.
     pub members: BTreeSet<String>,
     /// The hosts on which a member stops.
@@ -64,37 +64,37 @@ pub struct Left {
 /// The health, leadership and disruption rules of a replicated service.
 pub trait Group: Sync {
     /// Returns the name that playbooks and ledgers use for the group.
-    fn word(&self) -> &'static str;
+    fn name(&self) -> &'static str;
 
     /// Returns whether clients immediately notice the loss of the group's leader.
-    fn serves(&self) -> bool {
+    fn is_client_facing(&self) -> bool {
         false
     }
 
     /// Returns the store that holds the resources shared by all members, under the name that their
     /// kinds return from `shared_in`.
-    fn keeps(&self) -> Option<&'static str>;
+    fn shared_store(&self) -> Option<&'static str>;
 
     /// Returns whether any member has data. From then on, members are changed one at a time.
-    fn formed(&self, view: &View) -> bool;
+    fn is_formed(&self, view: &View) -> bool;
 
     fn formation(&self) -> Formation;
 
     /// Returns whether the group as a whole works. This requires a quorum, not every member.
-    fn healthy(&self, view: &View) -> bool;
+    fn is_healthy(&self, view: &View) -> bool;
 
     /// Returns whether the member on `host` is healthy. If the host runs several members, `member`
     /// selects one.
-    fn member_healthy(&self, host: &str, member: Option<&str>, view: &View) -> bool;
+    fn is_member_healthy(&self, host: &str, member: Option<&str>, view: &View) -> bool;
 
     /// Counts the votes for display, including members that only a peer could reach. Returns `None`
     /// if the group does not vote.
-    fn tally(&self, _view: &View) -> Option<Tally> {
+    fn tally(&self, _view: &View) -> Option<VoteTally> {
         None
     }
 
     /// Summarizes the state of the members, starting with those that are not healthy yet.
-    fn seen(&self, view: &View) -> String;
+    fn describe_members(&self, view: &View) -> String;
 
     /// Returns the member name of the leader.
     fn leader(&self, view: &View) -> Option<String>;
@@ -109,55 +109,60 @@ pub trait Group: Sync {
 
     /// Returns the handover that must happen before the member on `host` is disrupted, or `None` if
     /// no handover is needed. Fails if no member can take over.
-    fn hands_over(&self, host: &str, member: Option<&str>, view: &View) -> Result<Option<Handover>, Refusal>;
+    fn plan_handover(
+        &self,
+        host: &str,
+        member: Option<&str>,
+        view: &View,
+    ) -> Result<Option<Handover>, Refusal>;
 
     /// Returns the scripts that prepare hosts for a handover, or `None` if clients do not notice
     /// handovers.
-    fn announcement(&self) -> Option<Announcement> {
+    fn handover_hooks(&self) -> Option<HandoverHooks> {
         None
     }
 
     /// Returns the reason why disrupting the members on `host` is unsafe now, or `None` if it is
     /// safe.
-    fn refuses(&self, host: &str, member: Option<&str>, view: &View) -> Option<Refusal>;
+    fn blocks_disruption(&self, host: &str, member: Option<&str>, view: &View) -> Option<Refusal>;
 
     /// Returns the reason why the group cannot lose all members on `host` at once, or `None` if it
     /// can.
-    fn misses(&self, host: &str, view: &View) -> Option<Refusal> {
-        self.refuses(host, None, view)
+    fn blocks_host_outage(&self, host: &str, view: &View) -> Option<Refusal> {
+        self.blocks_disruption(host, None, view)
     }
 
     /// Returns the host and name of each member that was healthy in `before` and is unhealthy in
     /// `now`. Members that were removed from the group do not count.
-    fn fell(&self, before: &View, now: &View) -> Vec<(String, String)>;
+    fn newly_unhealthy(&self, before: &View, now: &View) -> Vec<(String, String)>;
 
     /// Describes the group that remains after a removal. Returns `None` if no member departs.
-    fn without(&self, left: &Left, view: &View) -> Option<String>;
+    fn describe_removal(&self, departures: &Departures, view: &View) -> Option<String>;
 
     /// Returns the log position, in bytes, of the members that are not healthy yet. While it grows,
     /// they are catching up without help.
-    fn caught_up(&self, _view: &View) -> u64 {
+    fn replay_progress(&self, _view: &View) -> u64 {
         0
     }
 
     /// Returns the number of seconds that a member may take to become healthy after it starts.
-    fn patience(&self) -> u64;
+    fn health_timeout(&self) -> u64;
 
     /// Returns whether `host` is disrupted last because it runs the leader. An unhealthy leader of
     /// a healthy group is repaired like any other member.
-    fn goes_last(&self, host: &str, view: &View) -> bool {
-        let down = || self.healthy(view) && !self.member_healthy(host, None, view);
-        self.leader_host(view).as_deref() == Some(host) && !down()
+    fn is_disrupted_last(&self, host: &str, view: &View) -> bool {
+        let is_down = || self.is_healthy(view) && !self.is_member_healthy(host, None, view);
+        self.leader_host(view).as_deref() == Some(host) && !is_down()
     }
 
     /// Sorts hosts into the order in which they are disrupted.
     ///
     /// Unhealthy members come first, because the change may repair them. The leader comes last,
     /// followed only by the members that must wait for it.
-    fn order(&self, mut hosts: Vec<String>, view: &View) -> Vec<String> {
+    fn rolling_order(&self, mut hosts: Vec<String>, view: &View) -> Vec<String> {
         hosts.sort_by_key(|host| {
-            let well = self.member_healthy(host, None, view);
-            (self.waits_for_leader(host, view), self.goes_last(host, view), well)
+            let is_healthy = self.is_member_healthy(host, None, view);
+            (self.waits_for_leader(host, view), self.is_disrupted_last(host, view), is_healthy)
         });
         hosts
     }
@@ -176,56 +181,59 @@ mod tests {
         for host in ["a", "b", "c"] {
             view.services.etcd.hosts.insert(host.to_owned(), host.to_owned());
             let (id, name) = (host.to_owned(), host.to_owned());
-            view.services.etcd.members.push(EtcdRow { id, name, peer_urls: Vec::new(), learner: false });
+            view.services.etcd.members.push(EtcdRow { id, name, peer_urls: Vec::new(), is_learner: false });
             let state = if streaming.contains(&host) { "streaming" } else { "starting" };
-            let own =
+            let status =
                 json!({ "state": "running", "role": "replica", "timeline": 1, "replication_state": state });
-            view.services.patroni.own.insert(host.to_owned(), own);
+            view.services.patroni.statuses.insert(host.to_owned(), status);
         }
         view.services.etcd.healthy = healthy.iter().map(|name| (*name).to_owned()).collect();
         view
     }
 
     #[test]
-    fn who_fell_did_its_part_before_and_is_still_a_member() {
+    fn newly_unhealthy_members_were_healthy_before_and_are_still_members() {
         let before = view(&["a", "b"], &["a", "c"]);
         let mut now = view(&["a", "c"], &["a"]);
-        let one = |host: &str| vec![(host.to_owned(), host.to_owned())];
-        assert_eq!(GroupId::ETCD.fell(&before, &now), one("b"));
-        assert_eq!(GroupId::PATRONI.fell(&before, &now), one("c"));
+        let only = |host: &str| vec![(host.to_owned(), host.to_owned())];
+        assert_eq!(GroupId::ETCD.newly_unhealthy(&before, &now), only("b"));
+        assert_eq!(GroupId::PATRONI.newly_unhealthy(&before, &now), only("c"));
         now.services.etcd.members.retain(|row| row.name != "b");
-        assert_eq!(GroupId::ETCD.fell(&before, &now), [], "it was taken out");
-        assert_eq!(GroupId::ETCD.fell(&now, &now), []);
+        assert_eq!(GroupId::ETCD.newly_unhealthy(&before, &now), [], "it was taken out");
+        assert_eq!(GroupId::ETCD.newly_unhealthy(&now, &now), []);
     }
 
     #[test]
-    fn members_start_at_once_or_in_turn() {
-        let turns = |formation: Formation, members: &[u8]| formation.turns(members.to_vec());
-        assert_eq!(turns(Formation::Together, &[1, 2, 3]), [[1, 2, 3]]);
-        assert_eq!(turns(Formation::Seeded, &[1, 2, 3]), [vec![1], vec![2, 3]]);
-        assert_eq!(turns(Formation::Seeded, &[1]), [[1]]);
-        assert_eq!(turns(Formation::InTurn, &[1, 2]), [[1], [2]]);
+    fn members_start_together_or_sequentially() {
+        let batches = |formation: Formation, members: &[u8]| formation.start_batches(members.to_vec());
+        assert_eq!(batches(Formation::Together, &[1, 2, 3]), [[1, 2, 3]]);
+        assert_eq!(batches(Formation::SeedFirst, &[1, 2, 3]), [vec![1], vec![2, 3]]);
+        assert_eq!(batches(Formation::SeedFirst, &[1]), [[1]]);
+        assert_eq!(batches(Formation::Sequential, &[1, 2]), [[1], [2]]);
     }
 
     /// Covers the default methods of the trait.
     #[test]
-    fn a_group_has_nothing_special() {
+    fn groups_fall_back_to_the_default_methods() {
         let (etcd, mut view) = (GroupId::ETCD, view(&["a", "b"], &["a"]));
-        assert_eq!((etcd.keeps(), etcd.serves(), etcd.caught_up(&view)), (None, false, 0));
+        assert_eq!(
+            (etcd.shared_store(), etcd.is_client_facing(), etcd.replay_progress(&view)),
+            (None, false, 0)
+        );
         assert!(!etcd.waits_for_leader("a", &view));
         view.services.patroni.config = Some(json!({ "pause": true }));
-        let missed = GroupId::PATRONI.misses("a", &view).unwrap();
-        assert_eq!(Some(missed), GroupId::PATRONI.refuses("a", None, &view));
+        let refusal = GroupId::PATRONI.blocks_host_outage("a", &view).unwrap();
+        assert_eq!(Some(refusal), GroupId::PATRONI.blocks_disruption("a", None, &view));
     }
 
     #[test]
-    fn a_group_stands_after_those_it_leans_on_and_one_that_serves_is_missed() {
+    fn groups_sort_after_their_dependencies_and_report_client_facing_leaders() {
         let mut groups = [GroupId::K3S, GroupId::PATRONI, GroupId::ETCD];
         groups.sort();
         assert_eq!(groups, GroupId::ALL);
         assert!(GroupId::ETCD < GroupId::PATRONI);
         let mut view = view(&["a", "b"], &["a"]);
-        assert_eq!(GroupId::serving(&view), [""; 0]);
+        assert_eq!(GroupId::client_facing_leaders(&view), [""; 0]);
         let row = PatroniRow {
             name: "b".into(),
             role: "leader".into(),
@@ -233,20 +241,20 @@ mod tests {
             ..PatroniRow::default()
         };
         view.services.patroni.members.push(row);
-        assert_eq!(GroupId::serving(&view), ["b"]);
+        assert_eq!(GroupId::client_facing_leaders(&view), ["b"]);
     }
 
     /// Patroni's etcd and the etcd embedded in K3s are separate clusters.
     #[test]
-    fn two_etcds_fall_each_for_itself() {
-        let own = |healthy: &[&str]| {
+    fn the_two_etcd_clusters_become_unhealthy_independently() {
+        let k3s_view = |healthy: &[&str]| {
             let mut view = view(&["a", "b", "c"], &[]);
             view.services.k3s = view.services.etcd.clone();
             view.services.k3s.healthy = healthy.iter().map(|name| (*name).to_owned()).collect();
             view
         };
-        let (before, now) = (own(&["a", "b"]), own(&["a"]));
-        assert_eq!(GroupId::K3S.fell(&before, &now), [("b".to_owned(), "b".to_owned())]);
-        assert_eq!(GroupId::ETCD.fell(&before, &now), []);
+        let (before, now) = (k3s_view(&["a", "b"]), k3s_view(&["a"]));
+        assert_eq!(GroupId::K3S.newly_unhealthy(&before, &now), [("b".to_owned(), "b".to_owned())]);
+        assert_eq!(GroupId::ETCD.newly_unhealthy(&before, &now), []);
     }
 }

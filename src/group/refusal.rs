@@ -7,7 +7,7 @@ use serde::Serialize;
 /// The machine-readable category of a refusal. All groups use the same categories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Reason {
+pub enum RefusalReason {
     /// Several disjoint clusters respond (split brain).
     Split,
     /// No member returned the member list, so the votes cannot be counted.
@@ -29,18 +29,18 @@ pub enum Reason {
 /// A refusal to disrupt a member, with a category for programs and a message for the user.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Refusal {
-    pub reason: Reason,
-    pub says: String,
+    pub reason: RefusalReason,
+    pub message: String,
 }
 
 impl Refusal {
-    pub fn new(reason: Reason, says: impl Into<String>) -> Self {
-        Self { reason, says: says.into() }
+    pub fn new(reason: RefusalReason, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into() }
     }
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.says)
+        f.write_str(&self.message)
     }
 }

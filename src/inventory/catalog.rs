@@ -12,8 +12,8 @@ use super::port_map::{PORT_MAP, Row};
 use super::role;
 use super::schema::Schema;
 use super::table::Table as _;
+use crate::builtin::{self, SourceFiles};
 use crate::problem::Problem;
-use crate::shipped::{self, Files};
 
 #[derive(Debug)]
 pub struct Catalog {
@@ -24,13 +24,13 @@ pub struct Catalog {
 impl Catalog {
     /// With the playbooks that come with the program.
     pub fn built_in() -> &'static Self {
-        static BUILT_IN: LazyLock<&'static Catalog> = LazyLock::new(|| Catalog::of(&shipped::playbooks()).0);
+        static BUILT_IN: LazyLock<&'static Catalog> = LazyLock::new(|| Catalog::of(&builtin::playbooks()).0);
         *BUILT_IN
     }
 
     /// With the components of these playbooks, and what is wrong with them. A run reads
     /// its playbooks once, and needs the catalog to its end.
-    pub fn of(playbooks: &Files) -> (&'static Self, Vec<Problem>) {
+    pub fn of(playbooks: &SourceFiles) -> (&'static Self, Vec<Problem>) {
         let names = Names { tables: TABLES, roles: role::names().collect() };
         let (mut components, mut problems) = (Vec::new(), Vec::new());
         for source in playbooks.values() {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
-use crate::plain_file::LIMIT;
+use crate::plain_file::MAX_FILE_BYTES;
 use crate::problem::{MOST, Problem};
 use crate::span::Source;
 
@@ -63,7 +63,7 @@ pub(super) fn read(name: &str, bytes: &[u8], catalog: &'static Catalog) -> (Opti
 }
 
 fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
-    if bytes.len() as u64 > LIMIT {
+    if bytes.len() as u64 > MAX_FILE_BYTES {
         let source = Source::new(name, "");
         return Err(Problem::error(&source, "HAC-E005", 0..0, "the file has more than 1 MiB, the limit")
             .help("is it an inventory? The one of 1000 nodes has 100 KiB"));

@@ -5,7 +5,7 @@ use std::ops::{Deref, Range};
 use std::sync::Arc;
 
 use crate::problem::Problem;
-use crate::span::{Place, Source};
+use crate::span::{Source, SourceLocation};
 
 use super::context;
 use super::host::{Host, hosts};
@@ -62,24 +62,24 @@ impl Inventory {
     /// Where a value comes from, by its path: `vip.database`, `node[0].address`.
     /// A value that is not written comes from the key its default is taken
     /// from, else from its table; nothing, if the file has neither.
-    pub fn place_of(&self, path: &str) -> Option<Place> {
+    pub fn place_of(&self, path: &str) -> Option<SourceLocation> {
         let span = self.find(path)?;
-        Some(Place { source: Arc::clone(&self.source), span })
+        Some(SourceLocation { source: Arc::clone(&self.source), span })
     }
 
     /// Where the name of a value stands that a free table holds, such as a parameter's.
-    pub fn name_of(&self, path: &str, name: &str) -> Option<Place> {
+    pub fn name_of(&self, path: &str, name: &str) -> Option<SourceLocation> {
         let value = self.places.get(path)?.clone();
         let before = self.source.text.get(..value.start)?.trim_end();
         let before = before.strip_suffix('=').unwrap_or(before).trim_end().trim_end_matches(['"', '\'']);
         let span = if before.ends_with(name) { before.len() - name.len()..before.len() } else { value };
-        Some(Place { source: Arc::clone(&self.source), span })
+        Some(SourceLocation { source: Arc::clone(&self.source), span })
     }
 
     /// Where a value is written that is; no table stands in for it.
-    pub fn written(&self, path: &str) -> Option<Place> {
+    pub fn written(&self, path: &str) -> Option<SourceLocation> {
         let span = self.places.get(path)?.clone();
-        Some(Place { source: Arc::clone(&self.source), span })
+        Some(SourceLocation { source: Arc::clone(&self.source), span })
     }
 
     fn find(&self, path: &str) -> Option<Range<usize>> {

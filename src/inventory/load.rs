@@ -6,14 +6,14 @@ use std::path::Path;
 use super::catalog::Catalog;
 use super::document;
 use super::file::Inventory;
-use crate::plain_file::{self, LIMIT};
+use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::problem::{Problem, Problems, Severity};
 use crate::span::Source;
 
 /// The model as far as it can be read, with its warnings; and every error.
 pub fn examine(path: &Path, catalog: &'static Catalog) -> (Option<Inventory>, Vec<Problem>) {
     let name = path.display().to_string();
-    match plain_file::start(path, LIMIT) {
+    match plain_file::read_prefix(path, MAX_FILE_BYTES) {
         Ok(bytes) => checked(&name, &bytes, catalog),
         Err(error) => {
             let source = Source::new(name.as_str(), "");

@@ -4,7 +4,7 @@
 use serde::Serialize;
 
 use super::host::Host;
-use crate::quorum::{gains, majority, margin};
+use crate::quorum::{majority, margin, would_removal_increase_margin};
 
 /// The votes of one host; raft has no weights, so these are members.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -133,7 +133,7 @@ impl Votes {
             let (mut alive, mut all) = (self.total() as usize, self.total() as usize);
             let mut survived = nas.map(|nas| nas.votes as usize).into_iter().chain(nodes).map_while(|lost| {
                 alive -= lost;
-                all = if gains(alive, all) { alive } else { all };
+                all = if would_removal_increase_margin(alive, all) { alive } else { all };
                 (margin(alive, all) >= 0 && alive > 0).then_some(())
             });
             let first = nas.map(|nas| survived.next().map(|()| nas.host.clone()));

@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::catalog::Catalog;
 use super::literal::{texts, value_span};
 use super::schema::Schema;
-use crate::veil::{self, Veil, sounds_secret};
+use crate::redact::{self, Redactor, is_secret_name};
 
 /// A literal secret: the key it stands at, and the range that was starred out.
 #[derive(Debug, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
     let mut found = Vec::new();
     let mut hidden = Vec::new();
     private_keys(text, &mut found);
-    let (mut start, mut table, mut veil) = (0, "?", Veil::default());
+    let (mut start, mut table, mut veil) = (0, "?", Redactor::default());
     let mut listed = Listed(0, true);
     for line in text.split_inclusive('\n') {
         let place = start..start + line.len();
@@ -48,7 +48,8 @@ pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
         if line.trim_start().starts_with('[') {
             table = line.trim().trim_matches(['[', ']']);
         }
-        hidden.extend(not_read(&mut veil, line).map(|span| place.start + span.start..place.start + span.end));
+        hidden
+            .extend(not_read(&mut redact, line).map(|span| place.start + span.start..place.start + span.end));
         if !line.trim_start().starts_with('#') {
             assignments(text, place.clone(), table, &mut listed, &mut found);
             inside_strings(text, place, &mut found);
@@ -69,7 +70,7 @@ pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
 
 /// What is no value of the file and yet shown with it: in a comment, or written with
 /// `:` in the place of `=`, then also on the lines below.
-fn not_read(veil: &mut Veil, line: &str) -> impl Iterator<Item = Range<usize>> + use<> {
+fn not_read(veil: &mut Redactor, line: &str) -> impl Iterator<Item = Range<usize>> + use<> {
     let mut quote = None;
     let mark = line.char_indices().find(|(_, c)| match (quote, c) {
         (None, '#') => true,
@@ -84,8 +85,9 @@ fn not_read(veil: &mut Veil, line: &str) -> impl Iterator<Item = Range<usize>> +
         _ => false,
     });
     let (code, comment) = line.trim_end().split_at(mark.map_or(line.trim_end().len(), |(at, _)| at));
-    let behind = veil::span(comment).map(|span| code.len() + span.start..code.len() + span.end);
-    let code = (veil.is_open() || !code.contains('=')).then(|| veil.span(code)).flatten();
+    let behind = redact::find_secret_span(comment).map(|span| code.len() + span.start..code.len() + span.end);
+    let code =
+        (redact.is_inside_secret() || !code.contains('=')).then(|| redact.next_secret_span(code)).flatten();
     code.into_iter().chain(behind)
 }
 
@@ -109,7 +111,7 @@ fn assignments(text: &str, line: Range<usize>, table: &str, listed: &mut Listed,
         let other = |(_, c): &(usize, char)| !c.is_alphanumeric() && *c != '_' && *c != '-';
         let key_start = before.char_indices().rev().find(other).map_or(0, |(at, c)| at + c.len_utf8());
         let key = &before[key_start..];
-        if !sounds_secret(key) {
+        if !is_secret_name(key) {
             continue;
         }
         let rest = &text[equals + 1..];

@@ -10,7 +10,7 @@ const PAGES: f64 = 128.0;
 /// Mebibytes, for Kubernetes. PostgreSQL has its buffers on top of what the system needs.
 pub(super) fn reserved_memory(tables: &Tables, host: &Host) -> u64 {
     let buffers = tables.postgres.parameters.get("shared_buffers").filter(|_| host.has("postgres"));
-    let buffers = buffers.and_then(|value| rows("shared_buffers").last()?.amount(&value.to_string()));
+    let buffers = buffers.and_then(|value| rows("shared_buffers").last()?.parse_amount(&value.to_string()));
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a number of pages")]
     let buffers = (buffers.unwrap_or_default() / PAGES) as u64;
     mebibytes(&tables.k3s.reserved_memory) + buffers

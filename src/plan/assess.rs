@@ -3,19 +3,22 @@
 use arcstr::ArcStr;
 use data_encoding::HEXLOWER;
 
-use super::lint::lint;
-use super::observed::Observed;
+use super::lint::lint_content;
+use super::observed::ObservedState;
 use crate::expand::Resource;
 use crate::facts::Facts;
 use crate::graph::Graph;
 use crate::problem::Problems;
 use crate::render::Renderer;
-use crate::resource::{Change, Field, Fields, Have, Kind, ResolveError, Unit, owed, owed_for};
+use crate::resource::{
+    ActualState, Change, FieldChange, Fields, Kind, ResolveError, Unit, parse_pending_action,
+    parse_pending_reason,
+};
 use crate::secrets::Secrets;
 
 /// The prefix of the target value of a pending restart or reload. The change that causes the
 /// restart or reload follows it.
-pub const AFTER: &str = "current, after ";
+pub const CURRENT_AFTER_PREFIX: &str = "current, after ";
 
 /// The inputs for assessing resources, apart from the observed state.
 #[derive(Debug, Clone, Copy)]
@@ -28,14 +31,14 @@ pub struct Planner<'a> {
 
 /// Whether a change would overwrite an object that hacluster does not manage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Foreign {
+pub enum ForeignStatus {
     /// Nothing is overwritten, or the object is managed by hacluster or was installed by a package.
     #[default]
-    No,
+    NotForeign,
     /// The object is foreign, but the step or the user allows hacluster to take it over.
-    TakenOver,
+    Adopted,
     /// The object is foreign and must not be overwritten.
-    InTheWay,
+    Conflict,
 }
 
 /// The result of comparing one resource with the facts of one host.
@@ -53,11 +56,11 @@ pub struct Assessment {
     /// Whether the content could not be resolved because the secrets are unavailable.
     pub lacks_secrets: bool,
     /// Whether the change would overwrite a foreign object.
-    pub foreign: Foreign,
+    pub foreign: ForeignStatus,
     /// The reason why the resource is kept although it is orphaned.
-    pub stays: Option<ArcStr>,
+    pub retention_reason: Option<ArcStr>,
     /// The content hash of an unchanged file, which [`Self::compact`] keeps instead of the text.
-    pub(super) settled: Option<[u8; 32]>,
+    pub(super) content_hash: Option<[u8; 32]>,
 }
 
 impl Planner<'_> {
@@ -66,22 +69,22 @@ impl Planner<'_> {
     ///
     /// A resource that runs on the leader is deferred while the leader is unreachable, because any
     /// other host could only wait for the leader as well.
-    pub fn host_of(&self, resource: &Resource, observed: &Observed) -> Option<String> {
-        let answers = |host: &str| observed.facts.contains_key(host);
+    pub fn host_of(&self, resource: &Resource, observed: &ObservedState) -> Option<String> {
+        let is_reachable = |host: &str| observed.facts.contains_key(host);
         let leader = resource.leader(&observed.view);
         if leader.is_some_and(|host| observed.unreachable.contains_key(host)) {
             return None;
         }
-        let leader = leader.filter(|host| answers(host));
-        let first = || resource.hosts.iter().map(String::as_str).find(|host| answers(host));
+        let leader = leader.filter(|host| is_reachable(host));
+        let first = || resource.hosts.iter().map(String::as_str).find(|host| is_reachable(host));
         leader.or_else(first).map(str::to_owned)
     }
 
     /// Assesses the resource at `index` on `host`.
-    pub fn assess(&self, index: usize, host: &str, observed: &Observed) -> Result<Assessment, Problems> {
+    pub fn assess(&self, index: usize, host: &str, observed: &ObservedState) -> Result<Assessment, Problems> {
         let resource = &self.resources[index];
-        let nothing = Facts::default();
-        let facts = observed.facts.get(host).unwrap_or(&nothing);
+        let no_facts = Facts::default();
+        let facts = observed.facts.get(host).unwrap_or(&no_facts);
         let (id, kind) = (resource.id.clone(), resource.kind.clone());
         let mut assessment = Assessment::new(index, id, host, kind, Change::None);
         match resource.resolve(self.renderer, self.secrets, facts, observed.view.now) {
@@ -94,24 +97,24 @@ impl Planner<'_> {
             }
         }
         let manage = assessment.kind.manage();
-        let have = manage.have(facts, &observed.view);
+        let have = manage.actual_state(facts, &observed.view);
         let change = manage.diff(facts, &observed.view);
         if matches!(change, Change::Create(_) | Change::Update(_)) {
-            lint(resource, &assessment.kind, self.renderer, self.secrets)?;
+            lint_content(resource, &assessment.kind, self.renderer, self.secrets)?;
         }
-        if let Have::Fields(fields) = have {
-            assessment.stays = stays(&assessment.kind, facts).map(ArcStr::from);
+        if let ActualState::Fields(fields) = have {
+            assessment.retention_reason = orphan_retention_reason(&assessment.kind, facts).map(ArcStr::from);
             assessment.have = Some(fields);
         }
         assessment.change = change;
-        assessment.settle(&resource.kind);
+        assessment.compact(&resource.kind);
         Ok(assessment)
     }
 }
 
-fn stays(kind: &Kind, facts: &Facts) -> Option<String> {
-    let Kind::Gone(gone) = kind else { return None };
-    gone.stays(facts)
+fn orphan_retention_reason(kind: &Kind, facts: &Facts) -> Option<String> {
+    let Kind::Gone(orphan) = kind else { return None };
+    orphan.kept_reason(facts)
 }
 
 impl Assessment {
@@ -124,41 +127,41 @@ impl Assessment {
             change,
             have: None,
             lacks_secrets: false,
-            foreign: Foreign::No,
-            stays: None,
-            settled: None,
+            foreign: ForeignStatus::NotForeign,
+            retention_reason: None,
+            content_hash: None,
         }
     }
 
     /// Drops the resolved content and the observed fields of a simple resource that is unchanged,
     /// and keeps only the content hash. This limits memory use with hundreds of hosts that have
     /// hundreds of files each.
-    pub(super) fn settle(&mut self, unfilled: &Kind) {
+    pub(super) fn compact(&mut self, unresolved: &Kind) {
         use Kind::{Directory, File, Group, Package, User};
-        let plain = matches!(self.kind, File(_) | Directory(_) | Package(_) | User(_) | Group(_));
-        if plain && self.change.is_none() && !self.lacks_secrets {
+        let is_simple = matches!(self.kind, File(_) | Directory(_) | Package(_) | User(_) | Group(_));
+        if is_simple && self.change.is_none() && !self.lacks_secrets {
             let hash = self.have.take().and_then(|mut have| have.remove("content"));
-            self.settled = hash.and_then(|hash| HEXLOWER.decode(hash.as_bytes()).ok()?.try_into().ok());
-            self.kind = unfilled.clone();
+            self.content_hash = hash.and_then(|hash| HEXLOWER.decode(hash.as_bytes()).ok()?.try_into().ok());
+            self.kind = unresolved.clone();
         }
     }
 
     /// Returns the fields of the desired state.
-    pub fn want(&self) -> Fields {
-        let mut want = self.kind.manage().want().unwrap_or_default();
-        want.extend(self.settled.as_ref().map(|hash| ("content".to_owned(), HEXLOWER.encode(hash))));
+    pub fn desired_fields(&self) -> Fields {
+        let mut want = self.kind.manage().desired_state().unwrap_or_default();
+        want.extend(self.content_hash.as_ref().map(|hash| ("content".to_owned(), HEXLOWER.encode(hash))));
         want
     }
 
     /// Returns the field that describes a restart or reload that is already pending, or that
     /// earlier changes in the plan will require.
-    pub fn debt(&self) -> Option<&Field> {
+    pub fn pending_action(&self) -> Option<&FieldChange> {
         self.change.fields().iter().find(|field| field.name == Unit::CONFIGURATION)
     }
 
     /// Returns whether the pending action is a restart.
-    pub(crate) fn restarts(&self) -> bool {
-        self.debt().is_some_and(|field| owed(&field.from) == Some("restart"))
+    pub(crate) fn has_pending_restart(&self) -> bool {
+        self.pending_action().is_some_and(|field| parse_pending_action(&field.from) == Some("restart"))
     }
 
     /// Adds the restart or reload (`action`) that the change `source` will require.
@@ -166,19 +169,20 @@ impl Assessment {
     /// Nothing is added if the unit is about to be started, is removed, or has a change that is on
     /// hold. A pending restart also covers a reload, and a pending restart with a known reason
     /// keeps that reason.
-    pub(crate) fn owe(&mut self, word: &str, from: &str) {
-        let starts = self.change.to("state").is_some() || self.change.to("masked").is_some();
-        let more = |field: &Field| word == "reload" || owed_for(&field.from).is_some();
-        let paid = self.restarts() && self.debt().is_some_and(more);
-        if starts || paid || self.change == Change::Remove || self.change.held().is_some() {
+    pub(crate) fn add_pending_action(&mut self, action: &str, source: &str) {
+        let starts = self.change.new_value("state").is_some() || self.change.new_value("masked").is_some();
+        let takes_precedence =
+            |field: &FieldChange| action == "reload" || parse_pending_reason(&field.from).is_some();
+        let is_covered = self.has_pending_restart() && self.pending_action().is_some_and(takes_precedence);
+        if starts || is_covered || self.change == Change::Remove || self.change.blocked_reason().is_some() {
             return;
         }
-        let row = Field {
+        let row = FieldChange {
             name: Unit::CONFIGURATION.to_owned(),
-            from: format!("owes a {word}"),
-            to: format!("{AFTER}{from}"),
+            from: format!("owes a {action}"),
+            to: format!("{CURRENT_AFTER_PREFIX}{source}"),
         };
-        let mut rows: Vec<Field> =
+        let mut rows: Vec<FieldChange> =
             self.change.fields().iter().filter(|f| f.name != Unit::CONFIGURATION).cloned().collect();
         rows.push(row);
         self.change = Change::Update(rows);

@@ -3,13 +3,13 @@
 
 use super::Assessment;
 use crate::ledger::Ledger;
-use crate::resource::{Change, Field, Fields, Kind, LIVE, Unit, sealed};
+use crate::resource::{Change, FieldChange, Fields, Kind, LIVE_FIELDS, Unit, is_sensitive_field};
 
 /// The reason given for a resource that has never been applied to its host.
-pub const FIRST: &str = "not applied here yet";
+pub const FIRST_APPLY_REASON: &str = "not applied here yet";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Cause {
+pub enum ChangeCause {
     /// The host no longer matches what was last applied.
     Drift,
     /// The configuration changed and has not been applied.
@@ -20,43 +20,43 @@ pub enum Cause {
 }
 
 /// Returns the cause of a change by comparing it with what was last applied to the host.
-pub fn cause(assessment: &Assessment, ledger: Option<&Ledger>) -> Cause {
+pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeCause {
     match &assessment.change {
-        Change::None | Change::Late(_) | Change::Unreadable(_) => return Cause::Unknown,
+        Change::None | Change::Late(_) | Change::Unreadable(_) => return ChangeCause::Unknown,
         _ => {}
     }
     // A resource becomes orphaned only through a configuration change.
     if matches!(assessment.kind, Kind::Gone(_)) {
-        return Cause::Pending;
+        return ChangeCause::Pending;
     }
     // This kind detects objects that no configuration can declare.
-    if assessment.kind.manage().is_unasked() {
-        return Cause::Drift;
+    if assessment.kind.manage().is_always_drift() {
+        return ChangeCause::Drift;
     }
-    let Some(ledger) = ledger else { return Cause::Pending };
-    let Some(last) = ledger.resources.get(&*assessment.id) else { return Cause::Pending };
-    let want = ledger.protect(&assessment.want());
-    let have = ledger.protect(&assessment.have.clone().unwrap_or_default());
-    let moved = differs(last, &have);
+    let Some(ledger) = ledger else { return ChangeCause::Pending };
+    let Some(last) = ledger.resources.get(&*assessment.id) else { return ChangeCause::Pending };
+    let want = ledger.protect_hashes(&assessment.desired_fields());
+    let have = ledger.protect_hashes(&assessment.have.clone().unwrap_or_default());
+    let has_drifted = differs_from_applied(last, &have);
     // Ledgers from older versions lack the fields for a unit's runtime state.
-    let unknown = |name: &String| !last.contains_key(name) && !LIVE.contains(&name.as_str());
-    let edited = differs(last, &want) || want.keys().any(unknown);
-    match (moved, edited) {
-        (true, true) => Cause::Both,
-        (false, true) => Cause::Pending,
+    let is_new_field = |name: &String| !last.contains_key(name) && !LIVE_FIELDS.contains(&name.as_str());
+    let is_edited = differs_from_applied(last, &want) || want.keys().any(is_new_field);
+    match (has_drifted, is_edited) {
+        (true, true) => ChangeCause::Both,
+        (false, true) => ChangeCause::Pending,
         // Either the host changed, or the last apply did not reach the desired state.
-        _ => Cause::Drift,
+        _ => ChangeCause::Drift,
     }
 }
 
 /// Returns whether `other` differs from the last applied fields, or has a sealed field that they
 /// lack. A pending restart or reload is not a difference.
-fn differs(last: &Fields, other: &Fields) -> bool {
-    let debt = |name: &String| {
+fn differs_from_applied(last: &Fields, other: &Fields) -> bool {
+    let is_pending_action = |name: &String| {
         name == Unit::CONFIGURATION && other.get(name).is_some_and(|value| value.starts_with("owes a "))
     };
-    last.iter().any(|(name, value)| other.get(name) != Some(value) && !debt(name))
-        || other.keys().any(|name| sealed(name) && !last.contains_key(name))
+    last.iter().any(|(name, value)| other.get(name) != Some(value) && !is_pending_action(name))
+        || other.keys().any(|name| is_sensitive_field(name) && !last.contains_key(name))
 }
 
 /// Returns the fields in which the host differs from its ledger, with the applied value in `from`
@@ -64,33 +64,35 @@ fn differs(last: &Fields, other: &Fields) -> bool {
 ///
 /// This works for resources whose desired content is unknown without the secrets. Contents are
 /// reported as "as applied" and "edited", never as hashes.
-pub fn moved(assessment: &Assessment, ledger: &Ledger) -> Vec<Field> {
+pub fn drifted_fields(assessment: &Assessment, ledger: &Ledger) -> Vec<FieldChange> {
     let Some(last) = ledger.resources.get(&*assessment.id) else { return Vec::new() };
-    let have = ledger.protect(&assessment.have.clone().unwrap_or_default());
+    let have = ledger.protect_hashes(&assessment.have.clone().unwrap_or_default());
     let field = |(name, from): (&String, &String)| {
         let to = have.get(name).cloned().unwrap_or_default();
-        let hidden = sealed(name) && !to.is_empty();
+        let hidden = is_sensitive_field(name) && !to.is_empty();
         let (from, to) =
             if hidden { ("as applied".to_owned(), "edited".to_owned()) } else { (from.clone(), to) };
-        Field { name: name.clone(), from, to }
+        FieldChange { name: name.clone(), from, to }
     };
     last.iter().filter(|(name, value)| have.get(*name) != Some(value)).map(field).collect()
 }
 
 /// Returns a clause that explains to the user why a resource changes. `changed` lists the
 /// configuration changes since the given ledger was written.
-pub fn reason(
+pub fn change_reason(
     assessment: &Assessment,
     ledger: Option<&Ledger>,
     changed: &dyn Fn(&Ledger) -> Vec<String>,
 ) -> String {
-    if let Kind::Gone(gone) = &assessment.kind {
-        return gone.reason.clone();
+    if let Kind::Gone(orphan) = &assessment.kind {
+        return orphan.reason.clone();
     }
-    match (cause(assessment, ledger), ledger) {
-        (Cause::Drift, _) | (Cause::Both, None) => "drift: changed outside hacluster".to_owned(),
-        (Cause::Unknown, _) | (Cause::Pending, None) => FIRST.to_owned(),
-        (Cause::Pending, Some(ledger)) if !ledger.resources.contains_key(&*assessment.id) => FIRST.to_owned(),
+    match (change_cause(assessment, ledger), ledger) {
+        (ChangeCause::Drift, _) | (ChangeCause::Both, None) => "drift: changed outside hacluster".to_owned(),
+        (ChangeCause::Unknown, _) | (ChangeCause::Pending, None) => FIRST_APPLY_REASON.to_owned(),
+        (ChangeCause::Pending, Some(ledger)) if !ledger.resources.contains_key(&*assessment.id) => {
+            FIRST_APPLY_REASON.to_owned()
+        }
         (cause, Some(ledger)) => {
             let changed = changed(ledger);
             let why = if changed.is_empty() {
@@ -98,7 +100,11 @@ pub fn reason(
             } else {
                 format!("because {}", changed.join(", "))
             };
-            if cause == Cause::Both { format!("{why}; also changed outside hacluster") } else { why }
+            if change_cause == ChangeCause::Both {
+                format!("{why}; also changed outside hacluster")
+            } else {
+                why
+            }
         }
     }
 }
@@ -108,32 +114,31 @@ mod tests {
     use super::*;
     use crate::facts::View;
     use crate::facts::{Fact, Facts, PathFact, PathType};
-    use crate::pki::{Authority, LeafSpec, describe};
-    use crate::plan::{Verdict, verdict};
-    use crate::resource::{Certificate, Have};
+    use crate::pki::{CertificateAuthority, LeafSpec, parse_certificate};
+    use crate::plan::{DriftVerdict, verdict};
+    use crate::resource::{ActualState, Certificate};
     use crate::secrets::Secrets;
 
     const NOW: u64 = 1_790_000_000;
     const ID: &str = "n1/certificate:/c.crt";
 
     /// Returns the desired certificate, resolved with `secrets` unless `lacks_secrets` is set.
-    fn asked(secrets: &Secrets, blind: bool) -> Kind {
+    fn desired_certificate(secrets: &Secrets, lacks_secrets: bool) -> Kind {
         let spec =
             serde_json::json!({ "cert": "/c.crt", "key": "/c.key", "names": ["n1"], "usages": ["client"] });
-        let mut asked: Certificate = serde_json::from_value(spec).unwrap();
-        asked.now = NOW;
-        if !blind {
-            asked.authority = Some(secrets.authority.clone());
-            asked.other = secrets.other_authority().cloned();
+        let mut certificate: Certificate = serde_json::from_value(spec).unwrap();
+        certificate.now = NOW;
+        if !lacks_secrets {
+            certificate.authority = Some(secrets.authority.clone());
+            certificate.other = secrets.other_ca().cloned();
         }
-        Kind::Certificate(asked.into())
+        Kind::Certificate(certificate.into())
     }
 
     /// Returns the facts of a host that has a certificate issued by `ca`.
-    fn host(authority: &Authority) -> Facts {
+    fn host(ca: &CertificateAuthority) -> Facts {
         let (names, usages) = (vec!["n1".into()], vec!["client".into()]);
-        let (pem, _) =
-            authority.issue(&LeafSpec { common_name: None, names, usages, days: 825 }, NOW).unwrap();
+        let (pem, _) = ca.issue(&LeafSpec { common_name: None, names, usages, days: 825 }, NOW).unwrap();
         let file = |path: &str, mode: &str| {
             let owner = "root".to_owned();
             let fact = PathFact {
@@ -145,7 +150,7 @@ mod tests {
             };
             (path.to_owned(), Fact::Present(fact))
         };
-        let key = describe(&pem).unwrap().public_key;
+        let key = parse_certificate(&pem).unwrap().public_key;
         Facts {
             paths: std::collections::BTreeMap::from([file("/c.crt", "0644"), file("/c.key", "0640")]).into(),
             public_keys: [("/c.key".to_owned(), Fact::Present(key))].into(),
@@ -156,49 +161,61 @@ mod tests {
 
     /// Returns the verdict for a host that last received `applied` when the local secrets are
     /// `secrets`.
-    fn judged(applied: &Secrets, secrets: &Secrets, found: &Facts, blind: bool) -> Verdict {
+    fn verdict_for(
+        applied: &Secrets,
+        secrets: &Secrets,
+        found: &Facts,
+        without_secrets: bool,
+    ) -> DriftVerdict {
         let mut ledger = Ledger::new("cold", "salt".into());
-        let last = asked(applied, false).manage().want().unwrap();
-        ledger.resources.insert(ID.to_owned(), ledger.protect(&last));
+        let last = desired_certificate(applied, false).manage().desired_state().unwrap();
+        ledger.resources.insert(ID.to_owned(), ledger.protect_hashes(&last));
         let view = View { now: NOW, ..View::default() };
-        let kind = asked(secrets, blind);
-        let Have::Fields(have) = kind.manage().have(found, &view) else { panic!("no certificate") };
+        let kind = desired_certificate(secrets, without_secrets);
+        let ActualState::Fields(have) = kind.manage().actual_state(found, &view) else {
+            panic!("no certificate")
+        };
         let change = kind.manage().diff(found, &view);
         let assessment = Assessment::new(0, ID.into(), "n1", kind, change);
-        let assessment = Assessment { have: Some(have), lacks_secrets: blind, ..assessment };
-        verdict(&assessment, Some(&ledger))
+        let assessment = Assessment { have: Some(have), lacks_secrets: without_secrets, ..assessment };
+        drift_verdict(&assessment, Some(&ledger))
     }
 
     #[test]
-    fn what_a_unit_owes_is_no_difference() {
+    fn pending_restart_is_not_a_difference() {
         let one = |name: &str, value: &str| Fields::from([(name.to_owned(), value.to_owned())]);
         let current = one(Unit::CONFIGURATION, "current");
-        assert!(!differs(&current, &one(Unit::CONFIGURATION, "owes a restart")));
-        assert!(differs(&current, &one(Unit::CONFIGURATION, "gone")));
-        assert!(differs(&one("state", "active"), &one("state", "owes a restart")));
-        assert!(!differs(&current, &current) && differs(&current, &Fields::new()));
+        assert!(!differs_from_applied(&current, &one(Unit::CONFIGURATION, "owes a restart")));
+        assert!(differs_from_applied(&current, &one(Unit::CONFIGURATION, "gone")));
+        assert!(differs_from_applied(&one("state", "active"), &one("state", "owes a restart")));
+        assert!(!differs_from_applied(&current, &current) && differs_from_applied(&current, &Fields::new()));
     }
 
     /// A host that waits for the operator to apply the next stage of a CA rotation has not drifted.
     #[test]
-    fn between_two_stages_of_a_succession_certificates_are_pending() {
+    fn certificates_are_pending_between_ca_rotation_stages() {
         let first = Secrets::generate("cold", NOW).unwrap();
-        let begun = first.succeeded_by(Authority::generate("cold", NOW).unwrap());
-        let issues = begun.settled().unwrap();
-        let drops = issues.settled().unwrap();
-        let over = drops.settled().unwrap();
-        let course = [(&first, &begun), (&begun, &issues), (&issues, &drops), (&drops, &over)];
-        let stranger = host(&Authority::generate("cold", NOW).unwrap());
-        for (applied, next) in course {
+        let begun = first.with_next_ca(CertificateAuthority::generate("cold", NOW).unwrap());
+        let issues = begun.after_rollout().unwrap();
+        let drops = issues.after_rollout().unwrap();
+        let over = drops.after_rollout().unwrap();
+        let transitions = [(&first, &begun), (&begun, &issues), (&issues, &drops), (&drops, &over)];
+        let foreign_host = host(&CertificateAuthority::generate("cold", NOW).unwrap());
+        for (applied, next) in transitions {
             let found = host(&applied.authority);
-            let waits = next.stage() == Some(crate::secrets::Stage::Issue);
-            let expected = if waits { Verdict::Pending } else { Verdict::Same };
-            assert_eq!(judged(applied, next, &found, false), expected, "{:?}", next.stage());
+            let needs_reissue = next.ca_rotation_stage() == Some(crate::secrets::CaRotationStage::Issue);
+            let expected = if needs_reissue { DriftVerdict::Pending } else { DriftVerdict::InSync };
+            assert_eq!(verdict_for(applied, next, &found, false), expected, "{:?}", next.ca_rotation_stage());
             // A certificate from an unrelated CA is drift at every stage, even without the secrets.
-            let expected = if waits { Verdict::Both } else { Verdict::Drift };
-            assert_eq!(judged(applied, next, &stranger, false), expected, "{:?}", next.stage());
-            assert_eq!(judged(applied, next, &found, true), Verdict::Same);
-            assert_eq!(judged(applied, next, &stranger, true), Verdict::Drift);
+            let expected = if needs_reissue { DriftVerdict::Both } else { DriftVerdict::Drift };
+            assert_eq!(
+                verdict_for(applied, next, &foreign_host, false),
+                expected,
+                "{:?}",
+                next.ca_rotation_stage()
+            );
+            assert_eq!(verdict_for(applied, next, &found, true), DriftVerdict::InSync);
+            assert_eq!(verdict_for(applied, next, &foreign_host, true), DriftVerdict::Drift);
         }
     }
 }

@@ -2,76 +2,89 @@
 
 use std::collections::BTreeMap;
 
-use super::{Assessment, Plan, leaving, updates};
+use super::{Assessment, Plan, member_removal, package_updates};
 use crate::component::foresight;
 use crate::expand::Resource;
 use crate::facts::View;
 use crate::group::{Formation, GroupId};
-use crate::resource::{Change, Kind, owed};
+use crate::resource::{Change, Kind, parse_pending_action};
 
 /// Returns sentences that describe the plan's effects, such as groups that are formed, restarted or
 /// lose members, package updates, and reloads.
-pub fn effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
+pub fn describe_effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
     let mut by_group: BTreeMap<GroupId, Vec<&Assessment>> = BTreeMap::new();
     let mut reloads = 0;
     for assessment in plan.changes() {
         let resource = &resources[assessment.index];
-        let reload = || assessment.debt().is_some_and(|field| owed(&field.from) == Some("reload"));
-        if matches!(assessment.kind, Kind::Unit(_)) && reload() {
+        let has_pending_reload = || {
+            assessment
+                .pending_action()
+                .is_some_and(|field| parse_pending_action(&field.from) == Some("reload"))
+        };
+        if matches!(assessment.kind, Kind::Unit(_)) && has_pending_reload() {
             reloads += 1;
         }
         let starts =
-            assessment.change.to("state").is_some() || matches!(assessment.change, Change::Create(_));
-        let member = resource.rolling && resource.makes_member();
-        if let Some(group) = resource.group.filter(|_| member && (starts || assessment.restarts())) {
+            assessment.change.new_value("state").is_some() || matches!(assessment.change, Change::Create(_));
+        let is_member = resource.rolling && resource.makes_member();
+        if let Some(group) =
+            resource.group.filter(|_| is_member && (starts || assessment.has_pending_restart()))
+        {
             by_group.entry(group).or_default().push(assessment);
         }
     }
-    let mut said: Vec<String> = Vec::new();
+    let mut messages: Vec<String> = Vec::new();
     for (group, steps) in by_group {
-        let (restart, start): (Vec<_>, Vec<_>) =
-            steps.into_iter().partition(|a| group.serves() && a.restarts() && group.formed(view));
-        said.extend((!start.is_empty()).then(|| sentence(group, &start, resources, view)));
-        said.extend(foresight::members(&restart, resources, view));
+        let (restart, start): (Vec<_>, Vec<_>) = steps
+            .into_iter()
+            .partition(|a| group.is_client_facing() && a.has_pending_restart() && group.is_formed(view));
+        messages.extend((!start.is_empty()).then(|| describe_group_steps(group, &start, resources, view)));
+        messages.extend(foresight::describe_patroni_restarts(&restart, resources, view));
     }
-    said.extend(foresight::sentences(plan, resources, view));
-    said.extend(leaving::sentences(plan, resources, view));
-    said.extend(updates::sentences(plan, resources, view));
+    messages.extend(foresight::describe_postgres_restarts(plan, resources, view));
+    messages.extend(member_removal::describe_removals(plan, resources, view));
+    messages.extend(package_updates::describe_updates(plan, resources, view));
     if reloads > 0 {
-        said.push(format!("units that reload their configuration without a restart: {reloads}"));
+        messages.push(format!("units that reload their configuration without a restart: {reloads}"));
     }
-    said
+    messages
 }
 
 /// Describes how the members of `group` are started or restarted. `assessed` has one entry per
 /// step, so a host may appear more than once.
-fn sentence(group: GroupId, assessed: &[&Assessment], resources: &[Resource], view: &View) -> String {
-    let name = group.word();
+fn describe_group_steps(
+    group: GroupId,
+    assessed: &[&Assessment],
+    resources: &[Resource],
+    view: &View,
+) -> String {
+    let name = group.name();
     let count = assessed.len();
     let steps = if count == 1 { "step" } else { "steps" };
     // Restarting a member that is already down does not lose another vote.
-    let costs = isize::from(assessed.iter().any(|a| group.member_healthy(&a.host, None, view)));
-    if !group.formed(view) {
+    let lost_votes = isize::from(assessed.iter().any(|a| group.is_member_healthy(&a.host, None, view)));
+    if !group.is_formed(view) {
         let how = match group.formation() {
             Formation::Together => "together, followed by one health check",
-            Formation::Seeded => "with the preferred member, followed by the others",
-            Formation::InTurn => "one at a time",
+            Formation::SeedFirst => "with the preferred member, followed by the others",
+            Formation::Sequential => "one at a time",
         };
         return format!("{name} is bootstrapped: its members start {how}");
     }
-    if !group.healthy(view) && assessed.iter().all(|a| a.change.to("state") == Some("active")) {
+    if !group.is_healthy(view) && assessed.iter().all(|a| a.change.new_value("state") == Some("active")) {
         return format!("{name}: its members are stopped and will be started together");
     }
-    let restarts = || assessed.iter().copied().filter(|a| a.restarts());
+    let restarts = || assessed.iter().copied().filter(|a| a.has_pending_restart());
     let member = |a: &Assessment| resources[a.index].item.clone();
-    let last = restarts().find_map(|a| group.hands_over(&a.host, Some(&member(a)?), view).ok()?);
-    let why = updates::cause(restarts());
-    let last = last.map(|h| format!(", {} last, after a {} to {}", h.from, h.word, h.to)).unwrap_or_default();
+    let last = restarts().find_map(|a| group.plan_handover(&a.host, Some(&member(a)?), view).ok()?);
+    let why = package_updates::restart_cause_suffix(restarts());
+    let last =
+        last.map(|h| format!(", {} last, after a {} to {}", h.from, h.operation, h.to)).unwrap_or_default();
     match group.tally(view) {
         Some(votes) => format!(
             "{name}: {count} {steps}{why}, one at a time with a health check after each{last}; member failures tolerated: {} before, {} during",
-            votes.spare(0),
-            votes.spare(costs)
+            votes.describe_margin(0),
+            votes.describe_margin(lost_votes)
         ),
         None => format!("{name}: {count} {steps}, one at a time with a health check after each, leader last"),
     }

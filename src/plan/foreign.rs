@@ -3,41 +3,41 @@
 
 use crate::facts::{Fact, Facts};
 use crate::ledger::Ledger;
-use crate::resource::{Change, Field, Kind};
+use crate::resource::{Change, FieldChange, Kind};
 
-use super::{Assessment, Foreign};
+use super::{Assessment, ForeignStatus};
 
 /// Determines whether an update of a file, download, link or directory affects an object that
 /// hacluster does not manage.
-pub(super) fn foreign<'a>(
+pub(super) fn foreign_status<'a>(
     assessment: &Assessment,
     ledger: impl Fn() -> Option<&'a Ledger>,
     facts: &Facts,
-) -> Foreign {
-    let Change::Update(fields) = &assessment.change else { return Foreign::No };
-    let changes = |names: &[&str]| fields.iter().any(|f: &Field| names.contains(&&*f.name));
-    let ours = || ledger().is_some_and(|ledger| ledger.knows(&assessment.kind.label()));
-    if let Kind::Directory(folder) = &assessment.kind {
-        let theirs = folder.data && changes(&["owner"]) && !ours() && folder.may_hold_data(facts);
-        return match folder.adopted {
-            _ if !theirs => Foreign::No,
-            true => Foreign::TakenOver,
-            false => Foreign::InTheWay,
+) -> ForeignStatus {
+    let Change::Update(fields) = &assessment.change else { return ForeignStatus::NotForeign };
+    let changes_any = |names: &[&str]| fields.iter().any(|f: &FieldChange| names.contains(&&*f.name));
+    let is_managed = || ledger().is_some_and(|ledger| ledger.has_label(&assessment.kind.label()));
+    if let Kind::Directory(dir) = &assessment.kind {
+        let is_foreign = dir.data && changes_any(&["owner"]) && !is_managed() && dir.may_hold_data(facts);
+        return match dir.adopted {
+            _ if !is_foreign => ForeignStatus::NotForeign,
+            true => ForeignStatus::Adopted,
+            false => ForeignStatus::Conflict,
         };
     }
-    let Some((path, replaces)) = target(&assessment.kind) else { return Foreign::No };
-    if !changes(&["content", "type", "target"]) || ours() {
-        return Foreign::No;
+    let Some((path, replaces)) = written_path(&assessment.kind) else { return ForeignStatus::NotForeign };
+    if !changes_any(&["content", "type", "target"]) || is_managed() {
+        return ForeignStatus::NotForeign;
     }
-    match facts.shipped.get(path) {
-        Some(Fact::Present(true)) => Foreign::No,
-        _ if replaces => Foreign::TakenOver,
-        _ => Foreign::InTheWay,
+    match facts.package_defaults.get(path) {
+        Some(Fact::Present(true)) => ForeignStatus::NotForeign,
+        _ if replaces => ForeignStatus::Adopted,
+        _ => ForeignStatus::Conflict,
     }
 }
 
 /// Returns the path that `kind` writes and whether it may replace an unmanaged file at that path.
-pub(super) fn target(kind: &Kind) -> Option<(&str, bool)> {
+pub(super) fn written_path(kind: &Kind) -> Option<(&str, bool)> {
     match kind {
         Kind::File(file) if !file.absent => Some((&file.path, file.replaces)),
         Kind::Download(download) => Some((&download.path, download.replaces)),
@@ -53,10 +53,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_links_and_downloads_have_a_path_that_may_be_taken() {
+    fn files_links_and_downloads_have_a_written_path() {
         let target = |kind: Value| {
             let kind: Kind = serde_json::from_value(kind).unwrap();
-            target(&kind).map(|(path, replaces)| (path.to_owned(), replaces))
+            written_path(&kind).map(|(path, replaces)| (path.to_owned(), replaces))
         };
         let at = |replaces| Some(("/a".to_owned(), replaces));
         assert_eq!(target(json!({ "file": { "path": "/a", "content": "" } })), at(false));

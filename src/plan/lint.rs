@@ -7,10 +7,10 @@ use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::resource::Kind;
 use crate::secrets::Secrets;
-use crate::span::Place;
+use crate::span::SourceLocation;
 
 /// Fails if the content of a file or manifest violates a rule of its format.
-pub(super) fn lint(
+pub(super) fn lint_content(
     resource: &Resource,
     kind: &Kind,
     renderer: &Renderer,
@@ -34,13 +34,13 @@ pub(super) fn lint(
         found.extend(lint.compare(text, &file.holds));
     }
     let source = (text, template.as_deref());
-    let problem = |finding: &Finding| problem(resource, source, finding, renderer, secrets);
+    let problem = |finding: &Finding| finding_to_problem(resource, source, finding, renderer, secrets);
     Problems::check(found.iter().map(problem).collect()).map(drop)
 }
 
 /// Converts a finding to a problem that points at the template line that produced the offending
 /// line, or at the step if no template line matches.
-fn problem(
+fn finding_to_problem(
     resource: &Resource,
     (text, template): (&str, Option<&str>),
     finding: &Finding,
@@ -48,10 +48,10 @@ fn problem(
     secrets: Option<&Secrets>,
 ) -> Problem {
     let line = finding.line.checked_sub(1).and_then(|at| text.lines().nth(at));
-    let place = template.and_then(|name| renderer.place(name, line?));
-    let place = place.unwrap_or_else(|| Place::clone(&resource.place));
+    let template_location = template.and_then(|name| renderer.place(name, line?));
+    let location = template_location.unwrap_or_else(|| SourceLocation::clone(&resource.place));
     let at = if finding.line > 0 { format!(" at line {}", finding.line) } else { String::new() };
-    let said = format!("{} would be invalid{at}: {}", resource.id, finding.what);
-    let said = secrets.map_or_else(|| said.clone(), |secrets| secrets.mask().hide(&said));
-    Problem::error(&place.source, "HAC-E096", place.span, said).help(finding.fix.clone())
+    let message = format!("{} would be invalid{at}: {}", resource.id, finding.what);
+    let masked_message = secrets.map_or_else(|| message.clone(), |secrets| secrets.mask().redact(&message));
+    Problem::error(&location.source, "HAC-E096", location.span, masked_message).help(finding.fix.clone())
 }

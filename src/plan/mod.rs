@@ -22,29 +22,29 @@ mod cause;
 mod effects;
 mod foreign;
 mod lint;
-mod leaving;
+mod member_removal;
 mod observed;
-mod outdated;
+mod outdated_secrets;
 mod saved;
 mod selection;
-mod split;
-pub(crate) mod updates;
+mod exclusion;
+pub(crate) mod package_updates;
 mod verdict;
 mod walk;
 
 use std::collections::BTreeMap;
 
-pub use crate::component::Systems;
-pub use assess::{AFTER, Assessment, Foreign, Planner};
-pub use cause::{Cause, FIRST, cause, moved, reason};
-pub use effects::effects;
-pub use observed::Observed;
-pub use outdated::Outdated;
-pub use saved::{Allowed, Basis, Parts, Saved, SavedChange, Stale};
-pub use selection::{Selection, Unknown, Wish};
-pub use split::LeftOut;
+pub use crate::component::SystemCompatibility;
+pub use assess::{Assessment, CURRENT_AFTER_PREFIX, ForeignStatus, Planner};
+pub use cause::{ChangeCause, FIRST_APPLY_REASON, change_cause, change_reason, drifted_fields};
+pub use effects::describe_effects;
+pub use exclusion::ExcludedChanges;
+pub use observed::ObservedState;
+pub use outdated_secrets::OutdatedSecrets;
+pub use saved::{ConfigParts, PlanInputs, PlanPermissions, SavedChange, SavedPlan, SavedPlanError};
+pub use selection::{Selection, Selector, UnmatchedPattern};
 pub use unreachable::{Unreachable, UnreachableKind};
-pub use verdict::{Verdict, verdict};
+pub use verdict::{DriftVerdict, drift_verdict};
 
 use crate::facts::Needs;
 use crate::resource::Change;
@@ -69,27 +69,27 @@ impl Plan {
 
     /// Returns the assessments that are blocked because they would overwrite an object that
     /// hacluster does not manage.
-    pub fn in_the_way(&self) -> impl Iterator<Item = &Assessment> {
-        self.assessments.iter().filter(|a| a.foreign == Foreign::InTheWay)
+    pub fn foreign_conflicts(&self) -> impl Iterator<Item = &Assessment> {
+        self.assessments.iter().filter(|a| a.foreign == ForeignStatus::Conflict)
     }
 
     /// Returns, by host, the probes that determine whether the foreign files in this plan were
     /// installed by a package, in which case they may be overwritten.
-    pub fn whose(&self) -> BTreeMap<String, Needs> {
+    pub fn package_ownership_needs(&self) -> BTreeMap<String, Needs> {
         let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
-        for assessment in self.assessments.iter().filter(|a| a.foreign != Foreign::No) {
-            let path = foreign::target(&assessment.kind).map(|(path, _)| path.to_owned());
-            needs.entry(assessment.host.to_string()).or_default().shipped.extend(path);
+        for assessment in self.assessments.iter().filter(|a| a.foreign != ForeignStatus::NotForeign) {
+            let path = foreign::written_path(&assessment.kind).map(|(path, _)| path.to_owned());
+            needs.entry(assessment.host.to_string()).or_default().package_defaults.extend(path);
         }
         needs
     }
 
     /// Returns the location, label and retention reason of each orphaned resource that is kept. The
     /// location is the host or, for a shared resource, the service that stores it.
-    pub fn stays(&self) -> impl Iterator<Item = (&str, String, &str)> {
+    pub fn retained_orphans(&self) -> impl Iterator<Item = (&str, String, &str)> {
         self.assessments.iter().filter_map(|a| {
-            let place = a.kind.manage().shared_in().unwrap_or(&a.host);
-            Some((place, a.kind.label(), a.stays.as_deref()?))
+            let location = a.kind.manage().shared_store().unwrap_or(&a.host);
+            Some((location, a.kind.label(), a.retention_reason.as_deref()?))
         })
     }
 
@@ -98,19 +98,22 @@ impl Plan {
     }
 
     /// Returns the changes that are not in `excluded`.
-    pub fn chosen<'a>(&'a self, left_out: &'a LeftOut) -> impl Iterator<Item = &'a Assessment> {
-        self.changes().filter(|a| !left_out.contains_key(&a.index))
+    pub fn selected_changes<'a>(
+        &'a self,
+        excluded: &'a ExcludedChanges,
+    ) -> impl Iterator<Item = &'a Assessment> {
+        self.changes().filter(|a| !excluded.contains_key(&a.index))
     }
 
     /// Returns the id of a resource whose change differs between this plan and `newer`. Resources
     /// that `newer` defers because their host has become unreachable are ignored.
-    pub fn moved(&self, newer: &Self) -> Option<String> {
+    pub fn first_differing_change(&self, newer: &Self) -> Option<String> {
         let by_id = |plan: &Self| -> BTreeMap<String, Change> {
             plan.changes().map(|a| (a.id.to_string(), a.change.clone())).collect()
         };
         let (old, new) = (by_id(self), by_id(newer));
-        let known = |id: &&String| !newer.deferred.contains_key(*id);
-        old.keys().chain(new.keys()).filter(known).find(|id| old.get(*id) != new.get(*id)).cloned()
+        let is_reachable = |id: &&String| !newer.deferred.contains_key(*id);
+        old.keys().chain(new.keys()).filter(is_reachable).find(|id| old.get(*id) != new.get(*id)).cloned()
     }
 
     /// Returns the number of resources to add, to change and to remove, followed by the number

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 use super::{Assessment, Plan};
-use crate::resource::{Change, Field, Fields, Unit};
+use crate::resource::{Change, FieldChange, Fields, Unit};
 use crate::secrets::Secrets;
 
 /// The version of the file format. Files with any other version are rejected.
@@ -19,12 +19,12 @@ const VERSION: u32 = 3;
 
 /// The content of each configuration input of a plan (inventory values, playbooks and templates),
 /// by name.
-pub type Parts = BTreeMap<String, String>;
+pub type ConfigParts = BTreeMap<String, String>;
 
 /// The actions that a plan may perform only with the user's explicit permission.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Allowed {
+pub struct PlanPermissions {
     /// Whether orphaned resources that hold data may be removed.
     pub destroy: bool,
     /// The foreign paths that may be taken over, or `all` for every path.
@@ -34,14 +34,14 @@ pub struct Allowed {
 /// A plan that has been reviewed and can be applied later.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Saved {
+pub struct SavedPlan {
     /// The format version, which also identifies the file as a hacluster plan.
     pub hacluster_plan: u32,
     pub program: String,
     pub cluster: String,
     /// The creation time in UTC, in RFC 3339 format.
     pub made: String,
-    pub allowed: Allowed,
+    pub allowed: PlanPermissions,
     salt: String,
     secrets: String,
     config: BTreeMap<String, String>,
@@ -61,7 +61,7 @@ pub struct SavedChange {
 
 /// The reason why a saved plan cannot be applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Stale {
+pub enum SavedPlanError {
     #[error("it was created for cluster {0}")]
     Cluster(String),
     #[error("it was created by hacluster {0}, but this is version {this}", this = env!("CARGO_PKG_VERSION"))]
@@ -77,50 +77,50 @@ pub enum Stale {
 
 /// The inputs to which a saved plan is bound, apart from the state of the hosts.
 #[derive(Debug, Clone, Copy)]
-pub struct Basis<'a> {
+pub struct PlanInputs<'a> {
     pub cluster: &'a str,
     pub secrets: &'a Secrets,
-    pub parts: &'a Parts,
+    pub parts: &'a ConfigParts,
 }
 
-impl Saved {
+impl SavedPlan {
     /// Creates a sealed plan. `salt` must be random, and `created_at` is the current time.
     pub fn new<'a>(
         changes: impl Iterator<Item = &'a Assessment>,
-        allowed: Allowed,
-        basis: Basis<'_>,
+        allowed: PlanPermissions,
+        inputs: PlanInputs<'_>,
         salt: String,
-        made: String,
+        created_at: String,
     ) -> Self {
-        let key = Key::new(&salt, basis.secrets);
-        let parts = basis.parts.iter().map(|(name, text)| (name.clone(), key.digest(name, text)));
+        let key = DigestKey::new(&salt, inputs.secrets);
+        let parts = inputs.parts.iter().map(|(name, text)| (name.clone(), key.digest(name, text)));
         let change = |a: &Assessment| SavedChange {
             id: a.id.to_string(),
-            action: word(&a.change).to_owned(),
-            digest: key.digest(&a.id, &told(a)),
+            action: action_name(&a.change).to_owned(),
+            digest: key.digest(&a.id, &digest_input(a)),
         };
         let mut saved = Self {
             hacluster_plan: VERSION,
             program: env!("CARGO_PKG_VERSION").to_owned(),
-            cluster: basis.cluster.to_owned(),
-            made,
+            cluster: inputs.cluster.to_owned(),
+            made: created_at,
             allowed,
-            secrets: key.digest("secrets", &every(basis.secrets)),
+            secrets: key.digest("secrets", &serialize_secrets(inputs.secrets)),
             config: parts.collect(),
             changes: changes.map(change).collect(),
             salt,
             seal: String::new(),
         };
-        saved.seal = saved.sealed(&key);
+        saved.seal = saved.compute_seal(&key);
         saved
     }
 
     /// Computes the expected value of `seal`.
-    fn sealed(&self, key: &Key) -> String {
-        key.digest("seal", &Self { seal: String::new(), ..self.clone() }.text())
+    fn compute_seal(&self, key: &DigestKey) -> String {
+        key.digest("seal", &Self { seal: String::new(), ..self.clone() }.to_json())
     }
 
-    pub fn read(text: &str) -> Result<Self, String> {
+    pub fn parse(text: &str) -> Result<Self, String> {
         let value: serde_json::Value =
             serde_json::from_str(text).map_err(|_| "not a saved plan".to_owned())?;
         match value["hacluster_plan"].as_u64() {
@@ -128,13 +128,11 @@ impl Saved {
             Some(version) if version != u64::from(VERSION) => {
                 Err(format!("unsupported saved plan format version {version} (expected {VERSION})"))
             }
-            Some(_) => {
-                serde_json::from_value(value).map_err(|error| format!("corrupt saved plan: {error}"))
-            }
+            Some(_) => serde_json::from_value(value).map_err(|error| format!("corrupt saved plan: {error}")),
         }
     }
 
-    pub fn text(&self) -> String {
+    pub fn to_json(&self) -> String {
         // Serializing these types cannot fail.
         serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
     }
@@ -145,59 +143,59 @@ impl Saved {
 
     /// Checks that the file is intact and was made for the same cluster, hacluster version, secrets
     /// and configuration.
-    pub fn check(&self, basis: Basis<'_>) -> Result<(), Stale> {
-        if self.cluster != basis.cluster {
-            return Err(Stale::Cluster(self.cluster.clone()));
+    pub fn check(&self, inputs: PlanInputs<'_>) -> Result<(), SavedPlanError> {
+        if self.cluster != inputs.cluster {
+            return Err(SavedPlanError::Cluster(self.cluster.clone()));
         }
         if self.program != env!("CARGO_PKG_VERSION") {
-            return Err(Stale::Program(self.program.clone()));
+            return Err(SavedPlanError::Program(self.program.clone()));
         }
-        let key = Key::new(&self.salt, basis.secrets);
-        if self.secrets != key.digest("secrets", &every(basis.secrets)) {
-            return Err(Stale::Secrets);
+        let key = DigestKey::new(&self.salt, inputs.secrets);
+        if self.secrets != key.digest("secrets", &serialize_secrets(inputs.secrets)) {
+            return Err(SavedPlanError::Secrets);
         }
-        if self.seal != self.sealed(&key) {
-            return Err(Stale::Tampered);
+        if self.seal != self.compute_seal(&key) {
+            return Err(SavedPlanError::Tampered);
         }
-        let now = |name: &String| basis.parts.get(name).map(|text| key.digest(name, text));
-        let mut names: Vec<String> = self.config.keys().chain(basis.parts.keys()).cloned().collect();
+        let current_digest = |name: &String| inputs.parts.get(name).map(|text| key.digest(name, text));
+        let mut names: Vec<String> = self.config.keys().chain(inputs.parts.keys()).cloned().collect();
         names.sort();
         names.dedup();
-        names.retain(|name| self.config.get(name) != now(name).as_ref());
-        if names.is_empty() { Ok(()) } else { Err(Stale::Configuration(names)) }
+        names.retain(|name| self.config.get(name) != current_digest(name).as_ref());
+        if names.is_empty() { Ok(()) } else { Err(SavedPlanError::Configuration(names)) }
     }
 
     /// Returns the ids of the saved changes that no longer match `plan`.
     ///
     /// A resource that needs no change any more has already been applied, and a resource on an
     /// unreachable host is deferred. Neither counts as stale.
-    pub fn moved(&self, plan: &Plan, secrets: &Secrets) -> Vec<String> {
-        let key = Key::new(&self.salt, secrets);
+    pub fn stale_changes(&self, plan: &Plan, secrets: &Secrets) -> Vec<String> {
+        let key = DigestKey::new(&self.salt, secrets);
         let now: BTreeMap<&str, &Assessment> = plan.assessments.iter().map(|a| (&*a.id, a)).collect();
-        let moved = |change: &&SavedChange| match now.get(&*change.id) {
+        let is_stale = |change: &&SavedChange| match now.get(&*change.id) {
             None => !plan.deferred.contains_key(&change.id),
             Some(a) if a.change.is_none() => false,
             // The change was still unknown when the plan was reviewed.
             Some(_) if change.action == "later" => false,
-            Some(a) => change.digest != key.digest(&a.id, &told(a)),
+            Some(a) => change.digest != key.digest(&a.id, &digest_input(a)),
         };
-        self.changes.iter().filter(moved).map(|change| change.id.clone()).collect()
+        self.changes.iter().filter(is_stale).map(|change| change.id.clone()).collect()
     }
 }
 
 /// Serializes the change and the observed state for hashing. Pending restarts and reloads are
 /// omitted because steps of the same plan create them.
-fn told(assessment: &Assessment) -> String {
-    let fields: Vec<&Field> =
+fn digest_input(assessment: &Assessment) -> String {
+    let fields: Vec<&FieldChange> =
         assessment.change.fields().iter().filter(|f| f.name != Unit::CONFIGURATION).collect();
     let have: Option<Fields> = assessment.have.clone().map(|mut have| {
         have.remove(Unit::CONFIGURATION);
         have
     });
-    serde_json::to_string(&(word(&assessment.change), fields, have)).unwrap_or_default()
+    serde_json::to_string(&(action_name(&assessment.change), fields, have)).unwrap_or_default()
 }
 
-fn word(change: &Change) -> &'static str {
+fn action_name(change: &Change) -> &'static str {
     match change {
         Change::None => "none",
         Change::Create(_) => "create",
@@ -210,14 +208,14 @@ fn word(change: &Change) -> &'static str {
     }
 }
 
-fn every(secrets: &Secrets) -> String {
+fn serialize_secrets(secrets: &Secrets) -> String {
     let values = secrets.iter().map(|(name, value)| format!("{name}={}\n", value.expose()));
-    values.chain([secrets.authority.cert_pem.clone(), secrets.trusted()]).collect()
+    values.chain([secrets.authority.cert_pem.clone(), secrets.trust_bundle()]).collect()
 }
 
-struct Key(Vec<u8>);
+struct DigestKey(Vec<u8>);
 
-impl Key {
+impl DigestKey {
     fn new(salt: &str, secrets: &Secrets) -> Self {
         Self([salt.as_bytes(), secrets.authority.key_pem.expose().as_bytes()].concat())
     }

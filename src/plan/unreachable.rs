@@ -35,7 +35,7 @@ impl UnreachableKind {
     ];
 
     /// Returns the phrase that follows a host name in a message.
-    pub fn words(self) -> &'static str {
+    pub fn singular_phrase(self) -> &'static str {
         match self {
             Self::Silent => "is unreachable",
             Self::NoRoute => "cannot be reached from this machine",
@@ -48,7 +48,7 @@ impl UnreachableKind {
     }
 
     /// Returns the phrase that follows a number of hosts in a message.
-    pub fn of_many(self) -> &'static str {
+    pub fn plural_phrase(self) -> &'static str {
         match self {
             Self::Silent => "are unreachable",
             Self::NoRoute => "cannot be reached from this machine",

@@ -6,17 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use arcstr::ArcStr;
 use petgraph::graph::NodeIndex;
 
-use super::{Assessment, Observed, Plan, Planner, effects, foreign, updates};
+use super::{Assessment, ObservedState, Plan, Planner, effects, foreign, package_updates};
 use crate::component::foresight;
 use crate::expand::Resource;
 use crate::facts::{Facts, View};
-use crate::graph::Node;
+use crate::graph::GraphNode;
 use crate::problem::{Problem, Problems};
 use crate::resource::{Change, Kind};
 
-struct Walk<'a> {
+struct PlanWalk<'a> {
     planner: &'a Planner<'a>,
-    observed: &'a Observed,
+    observed: &'a ObservedState,
     plan: Plan,
     problems: Vec<Problem>,
     /// The resources that have changes, and the synchronization nodes that wait for them.
@@ -27,8 +27,8 @@ struct Walk<'a> {
 
 impl Planner<'_> {
     /// Assesses every resource in topological order and returns the plan.
-    pub fn plan(&self, observed: &Observed) -> Result<Plan, Problems> {
-        let mut walk = Walk {
+    pub fn plan(&self, observed: &ObservedState) -> Result<Plan, Problems> {
+        let mut walk = PlanWalk {
             planner: self,
             observed,
             plan: Plan { assessments: Vec::with_capacity(self.resources.len()), ..Plan::default() },
@@ -37,40 +37,41 @@ impl Planner<'_> {
             changed: BTreeMap::new(),
         };
         for node in &self.graph.order {
-            walk.node(*node);
+            walk.visit_node(*node);
         }
         Problems::check(walk.problems)?;
         let mut plan = walk.plan;
-        plan.effects = effects(&plan, self.resources, &observed.view);
+        plan.effects = describe_effects(&plan, self.resources, &observed.view);
         Ok(plan)
     }
 }
 
-impl Walk<'_> {
-    fn node(&mut self, node: NodeIndex) {
+impl PlanWalk<'_> {
+    fn visit_node(&mut self, node: NodeIndex) {
         let graph = self.planner.graph;
         let before = graph.predecessors(node).map(|(from, _)| from);
-        let waits: Vec<NodeIndex> = before.filter(|from| self.pending.contains(from)).collect();
+        let pending_predecessors: Vec<NodeIndex> =
+            before.filter(|from| self.pending.contains(from)).collect();
         match graph.dag[node] {
-            Node::Resource(index) => self.resource(node, index, &waits),
-            _ if !waits.is_empty() => drop(self.pending.insert(node)),
+            GraphNode::Resource(index) => self.visit_resource(node, index, &pending_predecessors),
+            _ if !pending_predecessors.is_empty() => drop(self.pending.insert(node)),
             _ => {}
         }
     }
 
-    fn resource(&mut self, node: NodeIndex, index: usize, waits: &[NodeIndex]) {
+    fn visit_resource(&mut self, node: NodeIndex, index: usize, pending_predecessors: &[NodeIndex]) {
         let resource = &self.planner.resources[index];
         let Some(host) = self.planner.host_of(resource, self.observed) else {
             return self.defer(resource);
         };
-        let concerned = |facts| resource.kind.manage().concerns(facts);
-        if !self.observed.facts.get(&host).is_some_and(concerned) {
+        let is_applicable = |facts| resource.kind.manage().applies_to_host(facts);
+        if !self.observed.facts.get(&host).is_some_and(is_applicable) {
             return;
         }
         match self.planner.assess(index, &host, self.observed) {
             Ok(mut assessment) => {
-                self.wait(&mut assessment, resource, waits);
-                self.add(node, assessment, resource);
+                self.mark_late_if_dependent(&mut assessment, resource, pending_predecessors);
+                self.add_assessment(node, assessment, resource);
             }
             Err(Problems(more)) => self.problems.extend(more),
         }
@@ -83,47 +84,53 @@ impl Walk<'_> {
 
     fn defer(&mut self, resource: &Resource) {
         let why = resource.hosts.iter().find_map(|host| self.observed.unreachable.get(host));
-        let why = why.map(|away| away.why.clone()).unwrap_or_default();
+        let why = why.map(|unreachable| unreachable.why.clone()).unwrap_or_default();
         self.plan.deferred.insert(resource.id.to_string(), why);
     }
 
     /// Marks the assessment as `Change::Late` if its facts depend on a planned change, because the
     /// difference is known only after that change is applied.
-    fn wait(&self, assessment: &mut Assessment, resource: &Resource, waits: &[NodeIndex]) {
+    fn mark_late_if_dependent(
+        &self,
+        assessment: &mut Assessment,
+        resource: &Resource,
+        pending_predecessors: &[NodeIndex],
+    ) {
         let graph = self.planner.graph;
         // Changes in another playbook run earlier but do not produce this resource's facts.
-        let makes_facts = |from: &&NodeIndex| !matches!(graph.dag[**from], Node::Done(..));
-        let early = |facts: &Facts| assessment.kind.manage().is_early(facts);
-        let late =
-            resource.kind.manage().is_late() || self.observed.facts.get(&*assessment.host).is_some_and(early);
-        let first = waits.iter().find(makes_facts).filter(|_| late);
+        let makes_facts = |from: &&NodeIndex| !matches!(graph.dag[**from], GraphNode::PlaybookDone(..));
+        let early = |facts: &Facts| assessment.kind.manage().is_waiting_for_server(facts);
+        let late = resource.kind.manage().is_diff_deferred()
+            || self.observed.facts.get(&*assessment.host).is_some_and(early);
+        let first = pending_predecessors.iter().find(makes_facts).filter(|_| late);
         if let Some(first) = first {
             let first = graph.label(*first, self.planner.resources);
             assessment.change = Change::Late(format!("known after {first}"));
         }
-        if assessment.change.is_none() && assessment.kind.manage().follows_packages() {
-            let brings = |a: &&Assessment| matches!(a.kind, Kind::Package(_));
-            if let Some(package) = self.changes_on(&assessment.host).find(brings) {
+        if assessment.change.is_none() && assessment.kind.manage().depends_on_packages() {
+            let is_package = |a: &&Assessment| matches!(a.kind, Kind::Package(_));
+            if let Some(package) = self.changes_on(&assessment.host).find(is_package) {
                 assessment.change = Change::Late(format!("known after {}", package.id));
             }
         }
     }
 
-    fn add(&mut self, node: NodeIndex, mut assessment: Assessment, resource: &Resource) {
-        let holds = |host: &String| self.observed.ledger(host).is_some_and(|l| l.holds(&assessment.id));
-        if matches!(assessment.kind, Kind::Gone(_)) && !resource.hosts.iter().any(holds) {
+    fn add_assessment(&mut self, node: NodeIndex, mut assessment: Assessment, resource: &Resource) {
+        let is_in_ledger =
+            |host: &String| self.observed.ledger(host).is_some_and(|l| l.has_resource(&assessment.id));
+        if matches!(assessment.kind, Kind::Gone(_)) && !resource.hosts.iter().any(is_in_ledger) {
             // Another run has removed the ledger entry since the orphans were collected.
             assessment.change = Change::None;
         }
         let view = &self.observed.view;
-        self.owe(&mut assessment, view);
-        if !foresight::needless(&mut assessment, &self.plan, self.planner.resources, view) {
+        self.add_implied_restart(&mut assessment, view);
+        if !foresight::skip_redundant_restart(&mut assessment, &self.plan, self.planner.resources, view) {
             let before = self.changes_on(&assessment.host);
-            updates::owe(&mut assessment, before);
+            package_updates::add_restart_for_update(&mut assessment, before);
         }
         if let Some(facts) = self.observed.facts.get(&*assessment.host) {
             assessment.foreign =
-                foreign::foreign(&assessment, || self.observed.ledger(&assessment.host), facts);
+                foreign::foreign_status(&assessment, || self.observed.ledger(&assessment.host), facts);
         }
         if !assessment.change.is_none() {
             self.pending.insert(node);
@@ -139,8 +146,8 @@ impl Walk<'_> {
 
     /// Adds a pending restart or reload to a unit that is notified by a planned change, and a
     /// pending restart to a server whose settings change.
-    fn owe(&self, assessment: &mut Assessment, view: &View) {
-        foresight::foresee(assessment, &self.plan, view);
+    fn add_implied_restart(&self, assessment: &mut Assessment, view: &View) {
+        foresight::predict_config_effects(assessment, &self.plan, view);
         let Kind::Unit(unit) = &assessment.kind else { return };
         let name = unit.full_name();
         let notifiers = self.changes_on(&assessment.host).filter_map(|a| {
@@ -149,12 +156,12 @@ impl Walk<'_> {
         });
         // A restart also covers a reload, so it takes precedence.
         let Some((action, from)) = notifiers.min_by_key(|(action, _)| *action as u8) else { return };
-        let Some(word) = action.word() else { return };
+        let Some(action_name) = action.action_name() else { return };
         // Which of several configuration files takes effect is known only after the managed file is
         // written, so the refusal is premature.
         if matches!(assessment.change, Change::Refused(_)) {
             assessment.change = Change::None;
         }
-        assessment.owe(word, &from);
+        assessment.add_pending_action(action_name, &from);
     }
 }

@@ -9,16 +9,16 @@ pub use model::{Cause, Once, PackageList, Phase, Playbook, Step, StepKind};
 
 use std::path::Path;
 
+use crate::builtin::{self, SourceFiles};
 use crate::inventory::decode;
-use crate::plain_file::{self, LIMIT};
+use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::problem::{Problem, Problems};
-use crate::shipped::{self, Files};
 use crate::span::Source;
 
 /// The text of every playbook, and what cannot be read. A file below `overrides` replaces
 /// the built-in one of its name, and adds one where there is none.
-pub fn files(overrides: Option<&Path>) -> (Files, Vec<Problem>) {
-    let (mut files, mut problems) = (shipped::playbooks(), Vec::new());
+pub fn files(overrides: Option<&Path>) -> (SourceFiles, Vec<Problem>) {
+    let (mut files, mut problems) = (builtin::playbooks(), Vec::new());
     let own = overrides.and_then(|dir| dir.read_dir().ok()).into_iter().flatten().flatten();
     for path in own.map(|entry| entry.path()) {
         let name = path.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
@@ -26,7 +26,8 @@ pub fn files(overrides: Option<&Path>) -> (Files, Vec<Problem>) {
         if path.extension().is_none_or(|ending| ending != "toml") {
             continue;
         }
-        let text = plain_file::whole(&path, LIMIT).map_err(|why| Problem::unread(shown.clone(), &why));
+        let text = plain_file::read_limited(&path, MAX_FILE_BYTES)
+            .map_err(|why| Problem::unread(shown.clone(), &why));
         match text.and_then(|bytes| decode(&shown, &bytes).map(str::to_owned)) {
             Ok(text) => drop(files.insert(name, Source::new(shown, text))),
             // Editors keep locks and half-written files there.
@@ -38,11 +39,11 @@ pub fn files(overrides: Option<&Path>) -> (Files, Vec<Problem>) {
 }
 
 /// The steps of all playbooks.
-pub fn read(files: &Files) -> Result<Vec<Playbook>, Problems> {
+pub fn read(files: &SourceFiles) -> Result<Vec<Playbook>, Problems> {
     let mut playbooks = Vec::new();
     let mut problems = Vec::new();
     for source in files.values() {
-        let lazy = source.built_in.then(|| read::lazily(source)).flatten();
+        let lazy = source.is_built_in.then(|| read::lazily(source)).flatten();
         match lazy.map_or_else(|| read::playbook(source), Ok) {
             Ok(playbook) => playbooks.push(playbook),
             Err(Problems(mut more)) => problems.append(&mut more),
@@ -56,7 +57,7 @@ pub fn read(files: &Files) -> Result<Vec<Playbook>, Problems> {
 
 /// Those that come with the program.
 pub fn built_in() -> Result<Vec<Playbook>, Problems> {
-    read(&shipped::playbooks())
+    read(&builtin::playbooks())
 }
 
 /// Reads one playbook from text, for tests and `validate`.
@@ -72,7 +73,7 @@ mod tests {
 
     #[test]
     fn a_built_in_playbook_is_the_same_whenever_its_steps_are_read() {
-        for (name, source) in shipped::playbooks() {
+        for (name, source) in builtin::playbooks() {
             let whole = read::playbook(&source).unwrap_or_else(|problems| panic!("{problems}"));
             let lazy = read::lazily(&source).unwrap_or_else(|| panic!("{name}: its header is not found"));
             assert_eq!(lazy.steps().len(), whole.steps().len(), "{name}");

@@ -8,10 +8,10 @@ use arcstr::ArcStr;
 use serde::Deserialize;
 
 use crate::group::GroupId;
-use crate::release::{RELEASES, Systems};
+use crate::release::{RELEASES, SystemSet};
 use crate::resource::Kind;
 use crate::shared::Shared;
-use crate::span::{Place, Source};
+use crate::span::{Source, SourceLocation};
 
 /// The steps of one component.
 #[derive(Debug, Clone)]
@@ -87,7 +87,7 @@ pub struct Step {
     /// It has a list and speaks of `it`, and so runs once per item.
     pub uses_item: bool,
     pub kind: StepKind,
-    pub place: Shared<Place>,
+    pub place: Shared<SourceLocation>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]
@@ -139,13 +139,13 @@ impl PackageList {
     }
 
     /// The systems on which `name` is wanted.
-    pub fn systems(&self, name: &str) -> Systems {
-        let Self::ByOs(lists) = self else { return Systems::default() };
+    pub fn systems(&self, name: &str) -> SystemSet {
+        let Self::ByOs(lists) = self else { return SystemSet::default() };
         let has = |names: &Vec<String>| names.iter().any(|other| other == name);
         let usual = lists.get(DEFAULT).is_some_and(has);
         let others = lists.iter().filter(|(system, names)| *system != DEFAULT && has(names) != usual);
         let others = others.map(|(system, _)| system.clone()).collect();
-        if usual { Systems::Except(others) } else { Systems::Only(others) }
+        if usual { SystemSet::Except(others) } else { SystemSet::Only(others) }
     }
 
     /// Systems it speaks of that are not known.

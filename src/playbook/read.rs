@@ -20,7 +20,7 @@ use crate::resource::each_kind;
 #[allow(clippy::wildcard_imports, reason = "the list of kinds has a type each")]
 use crate::resource::*;
 use crate::shared::Shared;
-use crate::span::{Place, Source};
+use crate::span::{Source, SourceLocation};
 
 type Text = Spanned<String>;
 
@@ -198,7 +198,7 @@ fn step(raw: Spanned<RawStep>, listed: bool, source: &Arc<Source>) -> Result<Ste
         uses_item: (listed || raw.each.is_some()) && kind.uses_item(),
         each: raw.each.map(spanned),
         kind,
-        place: Place { source: Arc::clone(source), span }.into(),
+        place: SourceLocation { source: Arc::clone(source), span }.into(),
     })
 }
 
@@ -230,10 +230,10 @@ fn fault(kind: &StepKind, name: &str) -> Option<(&'static str, String, String)> 
         }
         StepKind::One(Kind::Download(download)) => {
             let help = "write what `sha256sum` prints of the file you looked at, and where it lies";
-            download.fault().map(|fault| ("HAC-E099", fault, help.to_owned()))
+            download.validation_error().map(|fault| ("HAC-E099", fault, help.to_owned()))
         }
         StepKind::One(Kind::Manifest(manifest)) => {
-            manifest.fault().map(|(fault, help)| ("HAC-E100", fault, help.to_owned()))
+            manifest.validation_error().map(|(fault, help)| ("HAC-E100", fault, help.to_owned()))
         }
         StepKind::Packages(list) => list.unknown().next().map(|system| {
             let known = RELEASES.iter().map(|release| release.system).collect::<Vec<_>>().join(", ");

@@ -11,15 +11,15 @@
 mod quantity;
 mod setting;
 
-pub use setting::{Kind, Misfit, Setting};
+pub use setting::{InvalidSettingValue, PostgresSetting, SettingType};
 
 use std::sync::LazyLock;
 
-static ALL: LazyLock<Vec<Setting>> =
-    LazyLock::new(|| include_str!("settings.tsv").lines().filter_map(Setting::parse).collect());
+static ALL: LazyLock<Vec<PostgresSetting>> =
+    LazyLock::new(|| include_str!("settings.tsv").lines().filter_map(PostgresSetting::parse).collect());
 
 /// Returns the rows of a setting, one for each distinct definition across major versions.
-pub fn rows(name: &str) -> impl Iterator<Item = &'static Setting> {
+pub fn rows(name: &str) -> impl Iterator<Item = &'static PostgresSetting> {
     ALL.iter().filter(move |setting| setting.name.eq_ignore_ascii_case(name))
 }
 
@@ -27,10 +27,10 @@ pub fn rows(name: &str) -> impl Iterator<Item = &'static Setting> {
 ///
 /// If only an older and a newer major version list the setting, the version in between is assumed
 /// to have it too, because a later minor release added it there.
-pub fn find(name: &str, major: u32) -> Option<&'static Setting> {
-    let older = rows(name).any(|setting| setting.majors.iter().any(|other| *other < major));
+pub fn find(name: &str, major: u32) -> Option<&'static PostgresSetting> {
+    let exists_in_older = rows(name).any(|setting| setting.majors.iter().any(|other| *other < major));
     let newer = || rows(name).filter(|setting| setting.majors.iter().any(|other| *other > major)).last();
-    rows(name).find(|setting| setting.majors.contains(&major)).or_else(|| newer().filter(|_| older))
+    rows(name).find(|setting| setting.majors.contains(&major)).or_else(|| newer().filter(|_| exists_in_older))
 }
 
 /// Returns the names of all settings in the given major version.
@@ -50,36 +50,43 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_row_is_read_and_takes_its_own_default() {
-        let written = include_str!("settings.tsv").lines().filter(|line| !line.starts_with('#')).count();
-        assert_eq!((ALL.len(), written), (435, 435));
+    fn every_row_parses_and_accepts_its_own_default() {
+        let row_count = include_str!("settings.tsv").lines().filter(|line| !line.starts_with('#')).count();
+        assert_eq!((ALL.len(), row_count), (435, 435));
         for major in 14..=18 {
             assert!(names(major).count() > 340, "{major}");
         }
-        for setting in ALL.iter().filter(|setting| setting.settable()) {
-            assert_eq!(setting.misfit(setting.default), None, "{}", setting.name);
+        for setting in ALL.iter().filter(|setting| setting.is_settable()) {
+            assert_eq!(setting.validation_error(setting.default), None, "{}", setting.name);
         }
     }
 
     #[test]
-    fn rights_of_a_file_are_octal() {
-        let rights = find("log_file_mode", 17).unwrap();
-        assert_eq!([rights.amount("0640"), rights.amount("416")], [Some(416.0), Some(416.0)]);
-        assert_eq!((rights.misfit("0640"), rights.example().as_str()), (None, "0600"));
-        let needs = rights.misfit("01777").map(|misfit| misfit.needs);
+    fn file_modes_are_octal() {
+        let file_mode = find("log_file_mode", 17).unwrap();
+        assert_eq!(
+            [file_mode.parse_amount("0640"), file_mode.parse_amount("416")],
+            [Some(416.0), Some(416.0)]
+        );
+        assert_eq!((file_mode.validation_error("0640"), file_mode.example().as_str()), (None, "0600"));
+        let needs = file_mode.validation_error("01777").map(|misfit| misfit.expected);
         assert_eq!(needs.as_deref(), Some("a file mode, from 0000 to 0777"));
-        assert_eq!(find("max_connections", 17).unwrap().amount("0100"), None);
+        assert_eq!(find("max_connections", 17).unwrap().parse_amount("0100"), None);
     }
 
     #[test]
-    fn a_setting_is_that_of_its_version() {
+    fn definition_depends_on_the_major_version() {
         let kind = |name, major| find(name, major).map(|setting| setting.kind);
-        assert_eq!(kind("wal_compression", 14), Some(Kind::Bool));
-        assert_eq!(kind("wal_compression", 16), Some(Kind::Enum));
-        assert_eq!(find("wal_compression", 16).unwrap().misfit("zstd"), None, "a build may have it");
+        assert_eq!(kind("wal_compression", 14), Some(SettingType::Bool));
+        assert_eq!(kind("wal_compression", 16), Some(SettingType::Enum));
+        assert_eq!(
+            find("wal_compression", 16).unwrap().validation_error("zstd"),
+            None,
+            "a build may have it"
+        );
         assert_eq!((kind("io_method", 17), majors("io_method")), (None, vec![18]));
-        assert_eq!(kind("output_plugin_libraries", 16), Some(Kind::String), "an update of 16 has it");
-        assert_eq!(kind("TIMEZONE", 17), Some(Kind::String));
+        assert_eq!(kind("output_plugin_libraries", 16), Some(SettingType::String), "an update of 16 has it");
+        assert_eq!(kind("TIMEZONE", 17), Some(SettingType::String));
         assert_eq!(kind("shared_bufers", 17), None);
     }
 }

@@ -12,7 +12,7 @@
 //! This module is pure and uses no facts. `graph` orders the removals, and `plan` assesses them
 //! like any other resource.
 
-mod fate;
+mod action;
 mod object;
 mod reason;
 mod shared;
@@ -21,13 +21,13 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use crate::expand::Resource;
 use crate::group::GroupId;
-use crate::ledger::{Ledger, Owned};
+use crate::ledger::{Ledger, OwnedResource};
 use crate::playbook::{Once, Playbook};
-use crate::resource::{Fate, Gone, Kind};
+use crate::resource::{Kind, Orphan, OrphanAction};
 
 /// The state that the inventory and the playbooks declare.
 #[derive(Debug, Clone, Copy)]
-pub struct Wanted<'a> {
+pub struct DesiredState<'a> {
     pub cluster: &'a str,
     pub resources: &'a [Resource],
     pub playbooks: &'a [Playbook],
@@ -35,127 +35,139 @@ pub struct Wanted<'a> {
     pub inventory: &'a BTreeMap<String, String>,
     /// Whether the whole cluster is being destroyed. Its services are then removed even if its data
     /// is kept.
-    pub whole: bool,
+    pub is_destroying_cluster: bool,
 }
 
-impl Wanted<'_> {
-    fn on<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a Resource> {
+impl DesiredState<'_> {
+    fn resources_on<'a>(&'a self, host: &'a str) -> impl Iterator<Item = &'a Resource> {
         self.resources.iter().filter(move |resource| resource.hosts.iter().any(|h| h == host))
     }
 
     /// Returns whether any host is declared to have a member of `group`.
-    fn has(&self, group: GroupId) -> bool {
+    fn has_members(&self, group: GroupId) -> bool {
         self.resources.iter().any(|resource| resource.rolling && resource.group == Some(group))
     }
 }
 
 /// The id prefix of resources that all members of a group share.
-const SHARED: &str = "cluster/";
+const SHARED_ID_PREFIX: &str = "cluster/";
 
 /// A ledger entry that no desired resource accounts for.
-struct Entry<'a> {
+struct OrphanEntry<'a> {
     id: &'a str,
     /// The ownership record. It is `None` if an older hacluster wrote the entry without one, or a
     /// newer hacluster wrote it in a format that this version cannot parse.
-    owned: Option<&'a Owned>,
+    owned: Option<&'a OwnedResource>,
     kind: Kind,
 }
 
-impl Entry<'_> {
+impl OrphanEntry<'_> {
     fn playbook(&self) -> &str {
         self.owned.map_or("", |owned| &owned.playbook)
     }
 
     /// Returns whether the entry is shared by all members of a group and so has no host of its own.
     fn is_shared(&self) -> bool {
-        self.id.starts_with(SHARED)
+        self.id.starts_with(SHARED_ID_PREFIX)
     }
 }
 
 /// Returns an orphaned resource for each ledger entry that no step declares. If `destroy` is set,
 /// data may be removed too. Ledgers of other clusters are ignored.
-pub fn removals<'a>(
-    wanted: &Wanted<'_>,
+pub fn orphaned_resources<'a>(
+    desired: &DesiredState<'_>,
     ledgers: impl Iterator<Item = (&'a str, Ledger)>,
     destroy: bool,
 ) -> Vec<Resource> {
     let (mut all, mut shared) = (Vec::new(), BTreeMap::new());
-    for (host, mut ledger) in ledgers.filter(|(_, ledger)| ledger.cluster == wanted.cluster) {
-        let entries = unwanted(wanted, host, &ledger);
-        let fates = fate::fates(wanted, host, &entries, destroy);
-        for (entry, fate) in entries.into_iter().zip(fates) {
-            let reason = reason::reason(wanted, host, entry.playbook(), &ledger);
-            all.push(removal(wanted, host, entry, fate, reason));
+    for (host, mut ledger) in ledgers.filter(|(_, ledger)| ledger.cluster == desired.cluster) {
+        let entries = orphan_entries(desired, host, &ledger);
+        let actions = action::orphan_actions(desired, host, &entries, destroy);
+        for (entry, action) in entries.into_iter().zip(actions) {
+            let reason = reason::orphan_reason(desired, host, entry.playbook(), &ledger);
+            all.push(orphan_resource(desired, host, entry, action, reason));
         }
-        ledger.owned.retain(|id, _| id.starts_with(SHARED));
+        ledger.owned.retain(|id, _| id.starts_with(SHARED_ID_PREFIX));
         shared.insert(host.to_owned(), ledger.owned);
     }
-    all.extend(GroupId::ALL.into_iter().flat_map(|group| shared_removals(wanted, group, &shared, destroy)));
+    all.extend(
+        GroupId::ALL
+            .into_iter()
+            .flat_map(|group| shared_orphaned_resources(desired, group, &shared, destroy)),
+    );
     all
 }
 
 /// Returns the orphaned resources that the members of `group` share. They are removed on the
 /// group's leader.
-fn shared_removals(
-    wanted: &Wanted<'_>,
+fn shared_orphaned_resources(
+    desired: &DesiredState<'_>,
     group: GroupId,
-    owned: &BTreeMap<String, shared::Things>,
+    owned: &BTreeMap<String, shared::SharedEntries>,
     destroy: bool,
 ) -> Vec<Resource> {
-    let hosts = shared::hosts(wanted, group);
+    let hosts = shared::member_hosts(desired, group);
     let Some(first) = hosts.first() else { return Vec::new() };
-    let entries = shared::unwanted(wanted, group, &hosts, owned);
-    let fates = fate::fates(wanted, first, &entries, destroy);
-    let removal = |(entry, fate)| {
+    let entries = shared::shared_orphan_entries(desired, group, &hosts, owned);
+    let actions = action::orphan_actions(desired, first, &entries, destroy);
+    let removal = |(entry, action)| {
         let reason = "no longer declared".to_owned();
-        let mut resource = removal(wanted, first, entry, fate, reason);
+        let mut resource = orphan_resource(desired, first, entry, action, reason);
         resource.hosts = hosts.clone().into();
         (resource.once, resource.group) = (Some(Once::Leader), Some(group));
         resource
     };
-    entries.into_iter().zip(fates).map(removal).collect()
+    entries.into_iter().zip(actions).map(removal).collect()
 }
 
-fn unwanted<'a>(wanted: &Wanted<'_>, host: &str, ledger: &'a Ledger) -> Vec<Entry<'a>> {
-    let asked: HashSet<&str> = wanted.on(host).map(|resource| resource.id.as_str()).collect();
+fn orphan_entries<'a>(desired: &DesiredState<'_>, host: &str, ledger: &'a Ledger) -> Vec<OrphanEntry<'a>> {
+    let desired_ids: HashSet<&str> =
+        desired.resources_on(host).map(|resource| resource.id.as_str()).collect();
     let ids = ledger.owned.keys().chain(ledger.resources.keys());
-    let ids: BTreeSet<&String> = ids.filter(|id| !asked.contains(id.as_str())).collect();
+    let ids: BTreeSet<&String> = ids.filter(|id| !desired_ids.contains(id.as_str())).collect();
     if ids.is_empty() {
         return Vec::new();
     }
     let mut taken: BTreeSet<String> =
-        wanted.on(host).flat_map(|resource| object::objects(&resource.kind)).collect();
+        desired.resources_on(host).flat_map(|resource| object::object_keys(&resource.kind)).collect();
     let mut entries = Vec::new();
     for id in ids {
         let Some((host, label)) = id.split_once('/') else { continue };
-        let Some((owned, kind)) = object::read(label, ledger.owned.get(id)) else { continue };
+        let Some((owned, kind)) = object::parse_entry(label, ledger.owned.get(id)) else { continue };
         // Compare objects instead of ids, so that renaming a host or a step removes nothing.
-        let objects = object::objects(&kind);
+        let objects = object::object_keys(&kind);
         if host == "cluster" || objects.iter().any(|object| taken.contains(object)) {
             continue;
         }
         taken.extend(objects);
-        entries.push(Entry { id, owned, kind });
+        entries.push(OrphanEntry { id, owned, kind });
     }
     entries
 }
 
-fn removal(wanted: &Wanted<'_>, host: &str, entry: Entry<'_>, fate: Fate, reason: String) -> Resource {
+fn orphan_resource(
+    desired: &DesiredState<'_>,
+    host: &str,
+    entry: OrphanEntry<'_>,
+    action: OrphanAction,
+    reason: String,
+) -> Resource {
     let owned = entry.owned.cloned().unwrap_or_default();
     // The group disappears with its last member, so there is no group health to wait for.
-    let last = owned.group.is_some_and(|group| !wanted.has(group));
+    let is_group_removed = owned.group.is_some_and(|group| !desired.has_members(group));
     let mut kind = entry.kind;
     if let Kind::Sysctl(sysctl) = &mut kind {
         sysctl.value = owned.was.clone().unwrap_or_default();
     }
-    kind.manage_mut().leave(last);
-    let gone = Gone { kind, reason, fate };
-    let mut resource = Resource::gone(entry.id, host, gone, &owned.playbook);
-    resource.rolling = owned.group.is_some() && !last;
+    kind.manage_mut().prepare_removal(is_group_removed);
+    let orphan = Orphan { kind, reason, action };
+    let mut resource = Resource::gone(entry.id, host, orphan, &owned.playbook);
+    resource.rolling = owned.group.is_some() && !is_group_removed;
     resource.group = owned.group;
     resource.item = owned.item;
-    let here: BTreeSet<String> = wanted.on(host).flat_map(|r| object::objects(&r.kind)).collect();
+    let desired_objects: BTreeSet<String> =
+        desired.resources_on(host).flat_map(|r| object::object_keys(&r.kind)).collect();
     resource.notifies = owned.notifies;
-    resource.notifies.retain(|(unit, _)| here.contains(&object::unit(unit)));
+    resource.notifies.retain(|(unit, _)| desired_objects.contains(&object::unit_key(unit)));
     resource
 }

@@ -3,16 +3,16 @@
 
 use serde_json::json;
 
-use crate::ledger::Owned;
+use crate::ledger::OwnedResource;
 use crate::resource::Kind;
 
 /// Returns the object key of the unit with this full systemd name.
-pub(super) fn unit(full_name: &str) -> String {
+pub(super) fn unit_key(full_name: &str) -> String {
     format!("unit:{full_name}")
 }
 
 /// Returns the keys of the objects that `kind` manages on its host.
-pub(super) fn objects(kind: &Kind) -> Vec<String> {
+pub(super) fn object_keys(kind: &Kind) -> Vec<String> {
     // Older ledgers store data directories as the user wrote them, including any trailing slash.
     let path = |path: &String| format!("path:{}", path.trim_end_matches('/'));
     match kind {
@@ -23,8 +23,8 @@ pub(super) fn objects(kind: &Kind) -> Vec<String> {
         Kind::Images(images) => vec![path(&images.path())],
         Kind::Link(link) => vec![path(&link.path)],
         Kind::Certificate(certificate) => vec![path(&certificate.cert), path(&certificate.key)],
-        Kind::Unit(u) => vec![unit(&u.full_name())],
-        Kind::Gone(gone) => objects(&gone.kind),
+        Kind::Unit(u) => vec![unit_key(&u.full_name())],
+        Kind::Gone(orphan) => object_keys(&orphan.kind),
         other => vec![other.label()],
     }
 }
@@ -33,7 +33,10 @@ pub(super) fn objects(kind: &Kind) -> Vec<String> {
 /// parsed. Without a usable record, the kind is derived from `label`.
 ///
 /// Returns `None` for entries that cannot be undone, such as commands and waits.
-pub(super) fn read<'a>(label: &str, owned: Option<&'a Owned>) -> Option<(Option<&'a Owned>, Kind)> {
+pub(super) fn parse_entry<'a>(
+    label: &str,
+    owned: Option<&'a OwnedResource>,
+) -> Option<(Option<&'a OwnedResource>, Kind)> {
     let written = owned.and_then(|owned| Some((owned, serde_json::from_value(owned.kind.clone()).ok()?)));
     if let Some((owned, kind)) = written {
         return Some((Some(owned), kind));

@@ -20,6 +20,6 @@ impl<T> Fact<T> {
 }
 
 /// Returns the fact for a requested value that is missing from the probe's output.
-pub(crate) fn missing<T>() -> Fact<T> {
+pub(crate) fn unanswered_fact<T>() -> Fact<T> {
     Fact::Unreadable("the probe ended before reporting this value".to_owned())
 }

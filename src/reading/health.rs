@@ -29,18 +29,18 @@ impl Health {
 
 /// The health of a member and the source of that information.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Known<'a> {
+pub struct ObservedHealth<'a> {
     pub health: Health,
     /// The peer that reported the health, if the member was not queried directly.
-    pub by: Option<&'a str>,
+    pub reported_by: Option<&'a str>,
 }
 
-impl<'a> Known<'a> {
-    pub(crate) fn new(own: Option<bool>, other: Option<(&'a String, bool)>) -> Self {
-        let health = |well| if well { Health::Well } else { Health::Broken };
-        match (own, other) {
-            (Some(well), _) => Self { health: health(well), by: None },
-            (None, Some((by, well))) => Self { health: health(well), by: Some(by) },
+impl<'a> ObservedHealth<'a> {
+    pub(crate) fn new(own: Option<bool>, peer_report: Option<(&'a String, bool)>) -> Self {
+        let health = |is_healthy| if is_healthy { Health::Well } else { Health::Broken };
+        match (own, peer_report) {
+            (Some(is_healthy), _) => Self { health: health(is_healthy), reported_by: None },
+            (None, Some((peer, is_healthy))) => Self { health: health(is_healthy), reported_by: Some(peer) },
             (None, None) => Self::default(),
         }
     }
@@ -48,28 +48,28 @@ impl<'a> Known<'a> {
 
 /// The numbers of voting members: in total, healthy, and of unknown health.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct VoteTally {
     pub total: usize,
-    pub well: usize,
+    pub healthy: usize,
     pub unknown: usize,
 }
 
-impl Tally {
+impl VoteTally {
     /// Returns how many more votes can be lost before writes stop, counting unknown members as
     /// lost. The result is negative if the healthy members are not a quorum.
     pub fn margin(self) -> isize {
-        margin(self.well, self.total)
+        margin(self.healthy, self.total)
     }
 
     /// Returns the margin on the assumption that all unknown members are healthy.
-    pub fn at_best(self) -> isize {
+    pub fn best_case_margin(self) -> isize {
         self.margin() + self.unknown.cast_signed()
     }
 
     /// Formats the margin that remains after `lost` more votes are lost: `2`, or `at least 1` if
     /// some members are unknown.
-    pub fn spare(self, lost: isize) -> String {
-        let (least, unknown) = (self.margin() - lost, self.unknown > 0);
-        if unknown { format!("at least {least}") } else { least.to_string() }
+    pub fn describe_margin(self, lost: isize) -> String {
+        let (remaining, unknown) = (self.margin() - lost, self.unknown > 0);
+        if unknown { format!("at least {remaining}") } else { remaining.to_string() }
     }
 }

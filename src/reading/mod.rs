@@ -7,13 +7,13 @@
 //! Missing information is never treated as a negative result: a value that could not be read is not
 //! absent, and a member that was not observed is not unhealthy.
 
-mod divided;
-mod exit;
+mod split_brain;
+mod exit_status;
 mod fact;
 mod health;
 
-pub(crate) use divided::{Sides, several};
-pub(crate) use exit::{GETENT, NOT_THERE, SOME, TIMED_OUT};
+pub(crate) use exit_status::{GETENT_STATUSES, LOOKUP_STATUSES, NOT_FOUND_STATUS, TIMED_OUT};
 pub use fact::Fact;
-pub(crate) use fact::missing;
-pub use health::{Health, Known, Tally};
+pub(crate) use fact::unanswered_fact;
+pub use health::{Health, ObservedHealth, VoteTally};
+pub(crate) use split_brain::{HostsByClusterId, describe_split_brain};

@@ -6,9 +6,9 @@ use std::io::{Error, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::plain_file::{self, LIMIT};
+use crate::builtin;
+use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::problem::Problem;
-use crate::shipped;
 use crate::span::Source;
 
 /// Most files and folders among the user's own, and bytes of all.
@@ -24,7 +24,7 @@ pub(super) struct Templates {
 
 impl Templates {
     pub(super) fn all(overrides: Option<&Path>) -> Self {
-        let mut all = Self { sources: shipped::templates(), unread: Vec::new() };
+        let mut all = Self { sources: builtin::templates(), unread: Vec::new() };
         if let Some(folder) = overrides
             && let Err(why) = all.own(folder)
         {
@@ -59,7 +59,7 @@ impl Templates {
                         folders.push(path);
                         continue;
                     }
-                    _ => plain_file::text(&path, LIMIT),
+                    _ => plain_file::read_text(&path, MAX_FILE_BYTES),
                 };
                 match read {
                     Ok(text) => {

@@ -7,41 +7,41 @@ use std::time::{Duration, Instant};
 use similar::algorithms::{Capture, Compact, Replace, myers};
 use similar::udiff::UnifiedHunkHeader;
 
-use super::clean::clean;
-use super::key_diff::by_key;
-use super::page::count;
-use crate::facts::LARGEST_SHOWN;
+use super::key_diff::diff_by_key;
+use super::sanitize::sanitize_text;
+use super::text::pluralize;
+use crate::facts::MAX_DISPLAY_BYTES;
 
 /// The maximum number of lines that are displayed for one diff or new file.
-const SHOWN: usize = 120;
+const MAX_DIFF_LINES: usize = 120;
 /// The number of context lines around a change.
-const CONTEXT: usize = 3;
+const CONTEXT_LINES: usize = 3;
 /// The time limit for finding a minimal diff, which can be very slow for long texts. After the
 /// limit, an approximate diff is used.
-const PATIENCE: Duration = Duration::from_millis(300);
+const DIFF_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Describes how a file changes: by setting name if that shows the whole change, and otherwise as a
 /// unified diff. The caller must already have masked the secrets in both texts.
-pub fn changes(path: &str, old: &str, new: &str) -> String {
+pub fn describe_changes(path: &str, old: &str, new: &str) -> String {
     if old == new {
         return "only redacted values differ".to_owned();
     }
-    let small = old.len().max(new.len()) <= LARGEST_SHOWN;
-    let named = small.then(|| by_key(path, &clean(old), &clean(new))).flatten();
+    let small = old.len().max(new.len()) <= MAX_DISPLAY_BYTES;
+    let named = small.then(|| diff_by_key(path, &sanitize_text(old), &sanitize_text(new))).flatten();
     named.map_or_else(|| unified(old, new), |lines| shorten(&lines))
 }
 
 /// Returns a unified diff without the file header.
 pub fn unified(old: &str, new: &str) -> String {
-    if old.len() > LARGEST_SHOWN || new.len() > LARGEST_SHOWN {
+    if old.len() > MAX_DISPLAY_BYTES || new.len() > MAX_DISPLAY_BYTES {
         // Larger files are read only up to the limit, so their exact size is unknown.
         let size = |text: &str| match text.len() {
-            length if length > LARGEST_SHOWN => format!("more than {LARGEST_SHOWN}"),
+            length if length > MAX_DISPLAY_BYTES => format!("more than {MAX_DISPLAY_BYTES}"),
             length => length.to_string(),
         };
         return format!("too large to diff: {} bytes before, {} bytes after", size(old), size(new));
     }
-    let (old, new) = (clean(old), clean(new));
+    let (old, new) = (sanitize_text(old), sanitize_text(new));
     let text = hunks(&old, &new);
     if text.is_empty() {
         return "only control characters differ".to_owned();
@@ -54,10 +54,10 @@ pub fn unified(old: &str, new: &str) -> String {
 fn hunks(old: &str, new: &str) -> String {
     let [old, new] = [old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
     let mut found = Compact::new(Replace::new(Capture::new()), &old, &new);
-    let until = Instant::now() + PATIENCE;
-    let Ok(()) = myers::diff_deadline(&mut found, &old, 0..old.len(), &new, 0..new.len(), Some(until));
+    let deadline = Instant::now() + DIFF_TIMEOUT;
+    let Ok(()) = myers::diff_deadline(&mut found, &old, 0..old.len(), &new, 0..new.len(), Some(deadline));
     let mut text = String::new();
-    for ops in found.into_inner().into_inner().into_grouped_ops(CONTEXT) {
+    for ops in found.into_inner().into_inner().into_grouped_ops(CONTEXT_LINES) {
         let _ = writeln!(text, "{}", UnifiedHunkHeader::new(&ops));
         for change in ops.iter().flat_map(|op| op.iter_changes(&old, &new)) {
             let _ = write!(text, "{}{}", change.tag(), change.value());
@@ -71,34 +71,34 @@ fn hunks(old: &str, new: &str) -> String {
 
 /// Formats a new file with every line marked as added.
 pub fn added(new: &str) -> String {
-    let lines: Vec<String> = clean(new).lines().map(|line| format!("+{line}")).collect();
+    let lines: Vec<String> = sanitize_text(new).lines().map(|line| format!("+{line}")).collect();
     shorten(&lines.join("\n"))
 }
 
 /// Truncates `text` to `MAX_DIFF_LINES` lines and appends the number of omitted lines.
 pub fn shorten(text: &str) -> String {
     let lines: Vec<&str> = text.lines().collect();
-    let mut shown = lines[..lines.len().min(SHOWN)].join("\n");
-    if lines.len() > SHOWN {
-        let _ = write!(shown, "\n... {}", count(lines.len() - SHOWN, "more line"));
+    let mut shown = lines[..lines.len().min(MAX_DIFF_LINES)].join("\n");
+    if lines.len() > MAX_DIFF_LINES {
+        let _ = write!(shown, "\n... {}", pluralize(lines.len() - MAX_DIFF_LINES, "more line"));
     }
     shown
 }
 
 /// The placeholder for the rest of a line that may contain a previous secret.
-const EARLIER: &str = "(earlier value)";
+const OLD_SECRET_PLACEHOLDER: &str = "(earlier value)";
 
 /// Redacts the parts of `old` that may be previous values of a secret. Current secrets must already
 /// be masked in `old`, and `masked` is `new` with its secrets masked.
 ///
 /// If `new` contains any secret, each old line that does not occur in `masked` is cut down to the
 /// longest safe prefix that it shares with a new line.
-pub fn hide_alike(old: &str, new: &str, masked: &str) -> String {
+pub fn redact_old_secrets(old: &str, new: &str, masked: &str) -> String {
     if new == masked {
         return old.to_owned();
     }
     let kept: BTreeSet<&str> = masked.lines().collect();
-    let starts = starts(new, masked);
+    let starts = safe_prefixes(new, masked);
     let hide = |line: &str| {
         if kept.contains(line) || line.trim().is_empty() {
             return line.to_owned();
@@ -108,7 +108,7 @@ pub fn hide_alike(old: &str, new: &str, masked: &str) -> String {
         // Close a quote that the prefix opens, so that the file can still be parsed and compared by
         // key.
         let quote = ['"', '\''].into_iter().find(|quote| start.matches(*quote).count() % 2 == 1);
-        format!("{start}{EARLIER}{}", quote.map(String::from).unwrap_or_default())
+        format!("{start}{OLD_SECRET_PLACEHOLDER}{}", quote.map(String::from).unwrap_or_default())
     };
     let mut hidden: String = old.lines().map(|line| hide(line) + "\n").collect();
     if !old.ends_with('\n') {
@@ -119,7 +119,7 @@ pub fn hide_alike(old: &str, new: &str, masked: &str) -> String {
 
 /// Returns a prefix of each new line that is safe to show: the text before its secret or, if it has
 /// no secret, its name and separator.
-fn starts<'a>(new: &'a str, masked: &str) -> BTreeSet<&'a str> {
+fn safe_prefixes<'a>(new: &'a str, masked: &str) -> BTreeSet<&'a str> {
     let start = |(new, masked): (&'a str, &str)| {
         let same = new.char_indices().zip(masked.chars()).take_while(|((_, a), b)| a == b);
         let common = same.last().map_or(0, |((at, c), _)| at + c.len_utf8());
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn unified_and_harmless() {
+    fn unified_diff_is_sanitized_and_truncated() {
         insta::assert_snapshot!(unified("a\nb\nc\n", "a\nB\u{1b}[1m\nc\n"), @"
         @@ -1,3 +1,3 @@
          a
@@ -150,15 +150,18 @@ mod tests {
 
     /// The diff that replaces a rotated password must not reveal the old password.
     #[test]
-    fn earlier_secrets_are_hidden_too() {
+    fn previous_secrets_are_redacted() {
         let new = "user: a\npassword: NEW\nport: 1\n";
         let masked = "user: a\npassword: (db)\nport: 1\n";
-        let old = hide_alike("user: a\npassword: OLD\nport: 2\n", new, masked);
+        let old = redact_old_secrets("user: a\npassword: OLD\nport: 2\n", new, masked);
         assert_eq!(old, "user: a\npassword: (earlier value)\nport: (earlier value)\n");
-        assert_eq!(hide_alike("OLD", "NEW", "(db)"), "(earlier value)");
-        assert_eq!(hide_alike("a\n", "a\n", "a\n"), "a\n");
-        assert_eq!(hide_alike(masked, new, masked), masked);
-        assert_eq!(hide_alike("pw: \"OLD\"", "pw: \"NEW\"", "pw: \"(db)\""), "pw: \"(earlier value)\"");
+        assert_eq!(redact_old_secrets("OLD", "NEW", "(db)"), "(earlier value)");
+        assert_eq!(redact_old_secrets("a\n", "a\n", "a\n"), "a\n");
+        assert_eq!(redact_old_secrets(masked, new, masked), masked);
+        assert_eq!(
+            redact_old_secrets("pw: \"OLD\"", "pw: \"NEW\"", "pw: \"(db)\""),
+            "pw: \"(earlier value)\""
+        );
         // The old line may be quoted or indented differently, commented out, or use another name.
         for line in [
             "  password: 'OLD'",
@@ -168,7 +171,7 @@ mod tests {
             "\"password\":\"OLD\"",
             "password:OLD",
         ] {
-            let hidden = hide_alike(&format!("user: a\n{line}\n"), new, masked);
+            let hidden = redact_old_secrets(&format!("user: a\n{line}\n"), new, masked);
             assert!(hidden.starts_with("user: a\n") && !hidden.contains("OLD"), "{hidden}");
         }
     }

@@ -4,16 +4,16 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::clean::clean_line;
-use super::page::{count, indented, put};
-use super::plan::tagged;
-use super::plan_entry::diff_line;
-use super::ui::Paint;
+use super::plan::tagged_json;
+use super::plan_entry::color_diff_line;
+use super::sanitize::sanitize_line;
+use super::text::{indented, pluralize, push_line};
+use super::ui::OutputStyle;
 use crate::plan::Unreachable;
 
 /// A resource that differs from what was applied or from what is configured.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Finding {
+pub struct DriftFinding {
     pub id: String,
     pub host: String,
     /// The differences, one clause each, such as `mode is 0600, was applied as 0640`.
@@ -28,14 +28,14 @@ pub struct Finding {
 pub struct DriftReport {
     pub cluster: String,
     /// The resources that no longer match what was last applied.
-    pub drift: Vec<Finding>,
+    pub drift: Vec<DriftFinding>,
     /// The drift that is accepted until a given date and is not counted.
-    pub known: Vec<Finding>,
+    pub known: Vec<DriftFinding>,
     /// The configuration changes that have not been applied, and the pending restarts.
-    pub pending: Vec<Finding>,
-    pub unreadable: Vec<Finding>,
+    pub pending: Vec<DriftFinding>,
+    pub unreadable: Vec<DriftFinding>,
     /// The health problems of the running cluster, one sentence each.
-    pub unwell: Vec<String>,
+    pub unhealthy: Vec<String>,
     /// The unreachable hosts, each with the reason.
     pub unreachable: Vec<(String, Unreachable)>,
     /// Notes that are needed to interpret the result, one sentence each.
@@ -53,13 +53,14 @@ impl DriftReport {
             ("pending", &self.pending),
             ("unreadable", &self.unreadable),
         ];
-        let findings = lists.iter().flat_map(|(kind, list)| list.iter().map(|finding| tagged(kind, finding)));
+        let findings =
+            lists.iter().flat_map(|(kind, list)| list.iter().map(|finding| tagged_json(kind, finding)));
         let mut lines: Vec<Value> = findings.collect();
         let unreachable = self.unreachable.iter().map(
-            |(host, away)| json!({ "type": "unreachable", "host": host, "kind": away.kind, "why": away.why }),
+            |(host, failure)| json!({ "type": "unreachable", "host": host, "kind": failure.kind, "why": failure.why }),
         );
         lines.extend(unreachable);
-        lines.extend(self.unwell.iter().map(|text| json!({ "type": "unhealthy", "text": text })));
+        lines.extend(self.unhealthy.iter().map(|text| json!({ "type": "unhealthy", "text": text })));
         lines.extend(self.remarks.iter().map(|text| json!({ "type": "remark", "text": text })));
         lines.push(json!({
             "type": "drift_summary",
@@ -68,7 +69,7 @@ impl DriftReport {
             "known": self.known.len(),
             "pending": self.pending.len(),
             "unreadable": self.unreadable.len(),
-            "unhealthy": self.unwell.len(),
+            "unhealthy": self.unhealthy.len(),
             "unreachable": self.unreachable.len(),
             "hosts": self.hosts,
             "resources": self.resources,
@@ -77,7 +78,7 @@ impl DriftReport {
         lines
     }
 
-    pub fn text(&self, paint: Paint) -> String {
+    pub fn text(&self, paint: OutputStyle) -> String {
         let mut text = String::new();
         let lists = [
             (paint.red("Drift: changed outside hacluster since the last apply"), &self.drift),
@@ -86,32 +87,34 @@ impl DriftReport {
         ];
         let known = (paint.dim("Known drift: ignored until its expiry date"), &self.known);
         for (title, findings) in lists.iter().chain([&known]).filter(|(_, findings)| !findings.is_empty()) {
-            put(&mut text, title);
-            text.push_str(&grouped(findings, paint));
+            push_line(&mut text, title);
+            text.push_str(&grouped_text(findings, paint));
             text.push('\n');
         }
-        if !self.unwell.is_empty() {
-            put(&mut text, &paint.red("Unhealthy: run `hacluster status` for details"));
-            self.unwell.iter().for_each(|trouble| put(&mut text, &format!("  {}", clean_line(trouble))));
+        if !self.unhealthy.is_empty() {
+            push_line(&mut text, &paint.red("Unhealthy: run `hacluster status` for details"));
+            self.unhealthy
+                .iter()
+                .for_each(|problem| push_line(&mut text, &format!("  {}", sanitize_line(problem))));
             text.push('\n');
         }
-        for (host, away) in &self.unreachable {
-            let words = away.kind.words();
-            put(&mut text, &format!("{} {} {words}", paint.yellow("!"), clean_line(host)));
-            put(&mut text, &indented(&away.why));
+        for (host, failure) in &self.unreachable {
+            let phrase = failure.kind.singular_phrase();
+            push_line(&mut text, &format!("{} {} {phrase}", paint.yellow("!"), sanitize_line(host)));
+            push_line(&mut text, &indented(&failure.why));
         }
         for remark in &self.remarks {
-            put(&mut text, &format!("{}.", clean_line(remark)));
+            push_line(&mut text, &format!("{}.", sanitize_line(remark)));
         }
         text + &self.summary(paint)
     }
 
-    fn summary(&self, paint: Paint) -> String {
+    fn summary(&self, paint: OutputStyle) -> String {
         let counted = [
             (self.drift.len(), "drifted"),
             (self.pending.len(), "pending"),
             (self.unreadable.len(), "unreadable"),
-            (self.unwell.len(), "unhealthy"),
+            (self.unhealthy.len(), "unhealthy"),
         ];
         let counted: Vec<String> =
             counted.iter().filter(|(n, _)| *n > 0).map(|(n, what)| format!("{n} {what}")).collect();
@@ -120,8 +123,8 @@ impl DriftReport {
         let took = paint.dim(&format!(
             "({:.1} s, {}, {})",
             self.seconds,
-            count(self.hosts, "node"),
-            count(self.resources, "resource")
+            pluralize(self.hosts, "node"),
+            pluralize(self.resources, "resource")
         ));
         if counted.is_empty() {
             let partial = if self.unreachable.is_empty() { "" } else { " on the reachable nodes" };
@@ -132,10 +135,10 @@ impl DriftReport {
 }
 
 /// Renders the findings, merging those that are identical on several hosts.
-fn grouped(findings: &[Finding], paint: Paint) -> String {
-    let mut groups: Vec<(&Finding, Vec<&str>)> = Vec::new();
+fn grouped_text(findings: &[DriftFinding], paint: OutputStyle) -> String {
+    let mut groups: Vec<(&DriftFinding, Vec<&str>)> = Vec::new();
     for finding in findings {
-        let same = |(first, _): &&mut (&Finding, Vec<&str>)| {
+        let same = |(first, _): &&mut (&DriftFinding, Vec<&str>)| {
             first.label() == finding.label()
                 && first.what == finding.what
                 && first.why == finding.why
@@ -148,28 +151,28 @@ fn grouped(findings: &[Finding], paint: Paint) -> String {
     }
     let mut text = String::new();
     for (finding, hosts) in groups {
-        put(&mut text, &finding.text(&hosts, paint));
+        push_line(&mut text, &finding.text(&hosts, paint));
     }
     text
 }
 
-impl Finding {
+impl DriftFinding {
     /// Returns the resource's kind and name, which is its id without the host.
     pub fn label(&self) -> &str {
         self.id.split_once('/').map_or(&self.id, |(_, label)| label)
     }
 
-    fn text(&self, hosts: &[&str], paint: Paint) -> String {
+    fn text(&self, hosts: &[&str], paint: OutputStyle) -> String {
         let mut hosts = hosts.to_vec();
         hosts.sort_unstable();
-        let what: Vec<String> = self.what.iter().map(|clause| clean_line(clause)).collect();
+        let what: Vec<String> = self.what.iter().map(|clause| sanitize_line(clause)).collect();
         let what = if what.is_empty() { String::new() } else { format!(": {}", what.join("; ")) };
-        let why = clean_line(&self.why);
+        let why = sanitize_line(&self.why);
         let why = if why.is_empty() { why } else { paint.dim(&format!(" ({why})")) };
         let mut text =
-            format!("  {} on {}{what}{why}", clean_line(self.label()), clean_line(&hosts.join(", ")));
+            format!("  {} on {}{what}{why}", sanitize_line(self.label()), sanitize_line(&hosts.join(", ")));
         for line in self.diff.iter().flat_map(|diff| diff.lines()) {
-            text.push_str(&format!("\n      {}", diff_line(&clean_line(line), paint)));
+            text.push_str(&format!("\n      {}", color_diff_line(&sanitize_line(line), paint)));
         }
         text
     }
@@ -179,9 +182,9 @@ impl Finding {
 mod tests {
     use super::*;
 
-    fn finding(host: &str, label: &str, what: &str, why: &str) -> Finding {
+    fn finding(host: &str, label: &str, what: &str, why: &str) -> DriftFinding {
         let what = if what.is_empty() { Vec::new() } else { vec![what.to_owned()] };
-        Finding {
+        DriftFinding {
             id: format!("{host}/{label}"),
             host: host.to_owned(),
             what,
@@ -191,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn two_lists_and_what_nobody_knows() {
+    fn lists_drift_pending_and_unreadable_separately() {
         let report = DriftReport {
             cluster: "cold".into(),
             drift: vec![
@@ -206,7 +209,7 @@ mod tests {
             seconds: 0.42,
             ..DriftReport::default()
         };
-        insta::assert_snapshot!(report.text(Paint::default()), @"
+        insta::assert_snapshot!(report.text(OutputStyle::default()), @"
         Drift: changed outside hacluster since the last apply
           file:/etc/a on n1, n2: its content was edited
 
@@ -229,13 +232,13 @@ mod tests {
         );
         let known = vec![finding("n1", "file:/etc/a", "its content was edited", "until 2026-12-31: a trial")];
         let quiet = DriftReport { cluster: "cold".into(), known, hosts: 4, ..DriftReport::default() };
-        insta::assert_snapshot!(quiet.text(Paint::default()), @"
+        insta::assert_snapshot!(quiet.text(OutputStyle::default()), @"
         Known drift: ignored until its expiry date
           file:/etc/a on n1: its content was edited (until 2026-12-31: a trial)
 
         cold: no drift, 1 known. (0.0 s, 4 nodes, 0 resources)
         ");
         let clean = DriftReport { cluster: "cold".into(), hosts: 4, ..DriftReport::default() };
-        assert_eq!(clean.text(Paint::default()), "cold: no drift. (0.0 s, 4 nodes, 0 resources)\n");
+        assert_eq!(clean.text(OutputStyle::default()), "cold: no drift. (0.0 s, 4 nodes, 0 resources)\n");
     }
 }

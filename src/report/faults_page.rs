@@ -3,75 +3,77 @@
 use minijinja::Error;
 use serde::Serialize;
 
-use super::faults::{Faults, Losses};
-use super::markup::{filled, hash};
+use super::faults::{FaultsReport, QuorumLosses};
+use super::markup::{csp_hash, render_markup};
 
 const TEMPLATE: &str = include_str!("markup/faults.html");
 const STYLE: &str = include_str!("markup/page.css");
 
 #[derive(Serialize)]
-struct Page<'a> {
+struct FaultsPage<'a> {
     cluster: &'a str,
     made: &'a str,
-    components: Vec<Component<'a>>,
+    components: Vec<QuorumTable<'a>>,
     services: Vec<[String; 3]>,
     style: &'static str,
     style_hash: String,
 }
 
 #[derive(Serialize)]
-struct Component<'a> {
+struct QuorumTable<'a> {
     title: &'a str,
     layout: String,
     quorum: u32,
     total: u32,
     margin: u32,
-    rows: Vec<Row>,
+    rows: Vec<LossRow>,
     times: &'a str,
 }
 
 #[derive(Serialize)]
-struct Row {
+struct LossRow {
     lost: String,
     left: u32,
     survived: bool,
     then: &'static str,
 }
 
-impl Faults {
+impl FaultsReport {
     /// Renders the HTML page. `created_at` is the timestamp shown on it.
-    pub fn page(&self, made: &str) -> Result<String, Error> {
-        let page = Page {
+    pub fn html(&self, created_at: &str) -> Result<String, Error> {
+        let page = FaultsPage {
             cluster: &self.cluster,
-            made,
-            components: self.components.iter().map(component).collect(),
+            made: created_at,
+            components: self.components.iter().map(quorum_table).collect(),
             services: self
                 .services
                 .iter()
-                .map(|at| [at.component.clone(), at.on(), at.then.clone()])
+                .map(|placement| {
+                    [placement.component.clone(), placement.location_text(), placement.outcome.clone()]
+                })
                 .collect(),
             style: STYLE,
-            style_hash: hash(STYLE),
+            style_hash: csp_hash(STYLE),
         };
-        filled(TEMPLATE, &page)
+        render_markup(TEMPLATE, &page)
     }
 }
 
-fn component(losses: &Losses) -> Component<'_> {
+fn quorum_table(losses: &QuorumLosses) -> QuorumTable<'_> {
     let votes = &losses.votes;
-    let row = |(loss, then): &(_, &'static str)| Row {
+    let row = |(loss, then): &(_, &'static str)| LossRow {
         lost: votes.words(*loss),
         left: votes.left(*loss),
         survived: votes.left(*loss) >= votes.quorum(),
         then,
     };
-    Component {
+    QuorumTable {
         title: losses.title,
         layout: votes.layout(),
         quorum: votes.quorum(),
         total: votes.total(),
         margin: votes.margin(),
         rows: losses.rows.iter().map(row).collect(),
-        times: &losses.times,
+        times: &losses.timing_text,
     }
 }

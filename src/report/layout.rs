@@ -2,20 +2,20 @@
 //! rows are ordered to reduce edge crossings.
 
 /// The maximum number of boxes in a row. Three fit on a phone screen.
-const ACROSS: usize = 3;
+const MAX_BOXES_PER_ROW: usize = 3;
 /// The number of passes that reorder each row according to its neighbouring rows.
 const SWEEPS: usize = 12;
 
-pub(super) const BOX: (f64, f64) = (136.0, 44.0);
+pub(super) const BOX_SIZE: (f64, f64) = (136.0, 44.0);
 const GAP: (f64, f64) = (14.0, 36.0);
 /// The width reserved for an edge that passes through a row.
-const LINE: f64 = 10.0;
+const EDGE_WIDTH: f64 = 10.0;
 pub(super) const MARGIN: f64 = 4.0;
 
 pub(super) type Point = (f64, f64);
 
 #[derive(Debug)]
-pub(super) struct Layout {
+pub(super) struct DiagramLayout {
     /// The midpoint of each box's top edge.
     pub(super) boxes: Vec<Point>,
     /// The points of each edge from a box to a dependent box, with one point per row.
@@ -24,26 +24,26 @@ pub(super) struct Layout {
 }
 
 /// A box, or a placeholder for an edge that passes through a row.
-struct Item {
+struct LayoutItem {
     x: f64,
     width: f64,
     row: usize,
     /// The connected items in the row above and in the row below.
-    beside: [Vec<usize>; 2],
+    neighbors: [Vec<usize>; 2],
 }
 
 #[derive(Default)]
-struct Rows {
-    items: Vec<Item>,
+struct LayoutRows {
+    items: Vec<LayoutItem>,
     rows: Vec<Vec<usize>>,
 }
 
 /// Lays out a diagram. `needs` lists the dependencies of each box by index.
-pub(super) fn layout(needs: &[Vec<usize>]) -> Layout {
-    let mut all = Rows::default();
-    for (number, row) in rows(needs).into_iter().enumerate() {
+pub(super) fn compute_layout(needs: &[Vec<usize>]) -> DiagramLayout {
+    let mut all = LayoutRows::default();
+    for (number, row) in assign_rows(needs).into_iter().enumerate() {
         for at in &row {
-            all.items.resize_with(all.items.len().max(at + 1), || Item::new(BOX.0, 0));
+            all.items.resize_with(all.items.len().max(at + 1), || LayoutItem::new(BOX_SIZE.0, 0));
             all.items[*at].row = number;
         }
         all.rows.push(row);
@@ -53,12 +53,12 @@ pub(super) fn layout(needs: &[Vec<usize>]) -> Layout {
     for sweep in 0..SWEEPS {
         all.arrange(sweep % 2);
     }
-    all.drawn(needs.len(), &lines)
+    all.to_layout(needs.len(), &lines)
 }
 
 /// Assigns the boxes to rows, each below all its dependencies. Boxes with the longest chain of
 /// dependents come first. A cycle is broken where it is encountered.
-fn rows(needs: &[Vec<usize>]) -> Vec<Vec<usize>> {
+fn assign_rows(needs: &[Vec<usize>]) -> Vec<Vec<usize>> {
     let mut height = vec![0; needs.len()];
     for _ in needs {
         for (at, below) in needs.iter().enumerate() {
@@ -72,7 +72,7 @@ fn rows(needs: &[Vec<usize>]) -> Vec<Vec<usize>> {
     open.sort_by_key(|at| std::cmp::Reverse(height[*at]));
     while let Some(first) = open.first().copied() {
         let ready = |at: &usize| needs[*at].iter().all(|need| !open.contains(need));
-        let mut row: Vec<usize> = open.iter().copied().filter(ready).take(ACROSS).collect();
+        let mut row: Vec<usize> = open.iter().copied().filter(ready).take(MAX_BOXES_PER_ROW).collect();
         if row.is_empty() {
             row.push(first);
         }
@@ -82,13 +82,13 @@ fn rows(needs: &[Vec<usize>]) -> Vec<Vec<usize>> {
     rows
 }
 
-impl Item {
+impl LayoutItem {
     fn new(width: f64, row: usize) -> Self {
-        Self { x: 0.0, width, row, beside: [Vec::new(), Vec::new()] }
+        Self { x: 0.0, width, row, neighbors: [Vec::new(), Vec::new()] }
     }
 }
 
-impl Rows {
+impl LayoutRows {
     /// Adds an edge between two boxes, with a placeholder in each row that it passes through, and
     /// returns the items along it.
     fn connect(&mut self, from: usize, to: usize) -> Vec<usize> {
@@ -96,12 +96,12 @@ impl Rows {
         for row in self.items[from].row + 1..self.items[to].row {
             self.rows[row].push(self.items.len());
             line.push(self.items.len());
-            self.items.push(Item::new(LINE, row));
+            self.items.push(LayoutItem::new(EDGE_WIDTH, row));
         }
         line.push(to);
         for pair in line.windows(2) {
-            self.items[pair[0]].beside[1].push(pair[1]);
-            self.items[pair[1]].beside[0].push(pair[0]);
+            self.items[pair[0]].neighbors[1].push(pair[1]);
+            self.items[pair[1]].neighbors[0].push(pair[0]);
         }
         line
     }
@@ -112,38 +112,43 @@ impl Rows {
         let count = self.rows.len();
         for step in 0..count {
             let at = if side == 0 { step } else { count - 1 - step };
-            let wish = |item: &usize| {
-                let beside = self.items[*item].beside[side].iter().map(|other| self.items[*other].x);
-                let (sum, count) = beside.fold((0.0, 0.0), |(sum, count), x| (sum + x, count + 1.0));
+            let ideal_x = |item: &usize| {
+                let neighbor_xs = self.items[*item].neighbors[side].iter().map(|other| self.items[*other].x);
+                let (sum, count) = neighbor_xs.fold((0.0, 0.0), |(sum, count), x| (sum + x, count + 1.0));
                 if count > 0.0 { sum / count } else { self.items[*item].x }
             };
-            let mut row: Vec<(f64, usize)> = self.rows[at].iter().map(|item| (wish(item), *item)).collect();
+            let mut row: Vec<(f64, usize)> =
+                self.rows[at].iter().map(|item| (ideal_x(item), *item)).collect();
             let (mut row, free): (Vec<_>, Vec<_>) =
-                row.drain(..).partition(|(_, item)| !self.is_alone(*item));
+                row.drain(..).partition(|(_, item)| !self.is_unconnected(*item));
             // Unconnected items go directly to the right of the others.
-            let end = row.iter().map(|(wish, _)| *wish).fold(f64::NEG_INFINITY, f64::max);
+            let end = row.iter().map(|(preferred, _)| *preferred).fold(f64::NEG_INFINITY, f64::max);
             row.sort_by(|one, two| one.0.total_cmp(&two.0));
-            row.extend(free.into_iter().map(|(wish, item)| (if end.is_finite() { end } else { wish }, item)));
-            self.place(&row);
+            row.extend(
+                free.into_iter()
+                    .map(|(preferred, item)| (if end.is_finite() { end } else { preferred }, item)),
+            );
+            self.position_row(&row);
             self.rows[at] = row.into_iter().map(|(_, item)| item).collect();
         }
     }
 
-    fn is_alone(&self, item: usize) -> bool {
-        self.items[item].beside.iter().all(Vec::is_empty)
+    fn is_unconnected(&self, item: usize) -> bool {
+        self.items[item].neighbors.iter().all(Vec::is_empty)
     }
 
     /// Places the items of a row at their preferred positions and pushes overlapping items apart.
     /// Adjacent items share the displacement (isotonic regression).
-    fn place(&mut self, row: &[(f64, usize)]) {
+    fn position_row(&mut self, row: &[(f64, usize)]) {
         let mut end = 0.0;
-        let mut groups: Vec<Group> = Vec::new();
-        for (wish, item) in row {
+        let mut groups: Vec<AdjacentItems> = Vec::new();
+        for (preferred, item) in row {
             let middle = end + self.items[*item].width / 2.0;
             end += self.items[*item].width + GAP.0;
-            let mut group = Group { sum: wish - middle, count: 1.0, items: vec![(*item, middle)] };
+            let mut group =
+                AdjacentItems { sum: preferred - middle, count: 1.0, items: vec![(*item, middle)] };
             while let Some(before) = groups.pop_if(|before| before.start() >= group.start()) {
-                group = before.with(group);
+                group = before.merge(group);
             }
             groups.push(group);
         }
@@ -154,20 +159,20 @@ impl Rows {
         }
     }
 
-    fn drawn(&self, boxes: usize, lines: &[Vec<usize>]) -> Layout {
-        let edge = |item: &Item| item.x - item.width / 2.0;
+    fn to_layout(&self, boxes: usize, lines: &[Vec<usize>]) -> DiagramLayout {
+        let edge = |item: &LayoutItem| item.x - item.width / 2.0;
         let left = self.items.iter().map(edge).fold(f64::INFINITY, f64::min).min(f64::MAX);
         let right = self.items.iter().map(|item| item.x + item.width / 2.0).fold(left, f64::max);
         let mut tops = vec![MARGIN];
         for _ in &self.rows {
-            tops.push(tops[tops.len() - 1] + BOX.1 + GAP.1);
+            tops.push(tops[tops.len() - 1] + BOX_SIZE.1 + GAP.1);
         }
         let point = |item: &usize| {
             let item = &self.items[*item];
             ((item.x - left + MARGIN).round(), tops[item.row])
         };
         let height = tops[self.rows.len()] - GAP.1 + MARGIN;
-        Layout {
+        DiagramLayout {
             boxes: (0..boxes).map(|at| point(&at)).collect(),
             lines: lines.iter().map(|line| line.iter().map(point).collect()).collect(),
             size: ((right - left + 2.0 * MARGIN).ceil(), height.max(MARGIN)),
@@ -176,7 +181,7 @@ impl Rows {
 }
 
 /// A run of adjacent items, each with its centre relative to a row that starts at 0.
-struct Group {
+struct AdjacentItems {
     /// The sum, over all items, of the row offset that would put the item at its preferred
     /// position.
     sum: f64,
@@ -184,12 +189,12 @@ struct Group {
     items: Vec<(usize, f64)>,
 }
 
-impl Group {
+impl AdjacentItems {
     fn start(&self) -> f64 {
         self.sum / self.count
     }
 
-    fn with(mut self, mut next: Self) -> Self {
+    fn merge(mut self, mut next: Self) -> Self {
         self.items.append(&mut next.items);
         Self { sum: self.sum + next.sum, count: self.count + next.count, items: self.items }
     }
@@ -200,18 +205,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn boxes_stand_below_what_they_need_and_apart() {
+    fn boxes_are_below_their_dependencies_and_do_not_overlap() {
         let needs = [vec![], vec![], vec![], vec![], vec![0, 1], vec![1], vec![4, 5], vec![6, 0], vec![8]];
-        let Layout { boxes, lines, size } = layout(&needs);
+        let DiagramLayout { boxes, lines, size } = compute_layout(&needs);
         for (at, needs) in needs.iter().enumerate().filter(|(at, _)| *at != 8) {
             assert!(needs.iter().all(|need| boxes[*need].1 < boxes[at].1), "{at}: {boxes:?}");
         }
         for (at, one) in boxes.iter().enumerate() {
-            let beside = |two: &Point| (one.1 - two.1).abs() >= BOX.1 || (one.0 - two.0).abs() >= BOX.0;
-            assert!(boxes[..at].iter().all(beside), "{at}: {boxes:?}");
-            assert!(one.0 >= BOX.0 / 2.0 && one.0 + BOX.0 / 2.0 <= size.0 && one.1 + BOX.1 <= size.1);
+            let is_apart =
+                |two: &Point| (one.1 - two.1).abs() >= BOX_SIZE.1 || (one.0 - two.0).abs() >= BOX_SIZE.0;
+            assert!(boxes[..at].iter().all(is_apart), "{at}: {boxes:?}");
+            assert!(
+                one.0 >= BOX_SIZE.0 / 2.0
+                    && one.0 + BOX_SIZE.0 / 2.0 <= size.0
+                    && one.1 + BOX_SIZE.1 <= size.1
+            );
         }
         assert_eq!(lines.len(), 8);
-        assert!(layout(&[]).boxes.is_empty());
+        assert!(compute_layout(&[]).boxes.is_empty());
     }
 }

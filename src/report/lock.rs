@@ -2,33 +2,36 @@
 
 use serde_json::{Value, json};
 
-use super::clean::clean_line;
-use crate::facts::Identity;
+use super::sanitize::sanitize_line;
+use crate::facts::HostIdentity;
 use crate::plan::UnreachableKind;
 
 /// Returns the line for one host. If `identity` is `None`, the host is unreachable for the reason
 /// `failure`.
-pub fn text(host: &str, identity: Option<&Identity>, away: UnreachableKind) -> String {
-    let said = match identity {
-        None => format!("lock state unknown: the node {}", away.words()),
-        Some(Identity { holder: Some(holder), .. }) => format!("held by {holder}"),
-        Some(Identity { running: Some(left), .. }) => {
-            format!("free, but interrupted run {} left {left} running; the next run will wait for it", left.run)
+pub fn text(host: &str, identity: Option<&HostIdentity>, failure: UnreachableKind) -> String {
+    let state = match identity {
+        None => format!("lock state unknown: the node {}", failure.singular_phrase()),
+        Some(HostIdentity { holder: Some(holder), .. }) => format!("held by {holder}"),
+        Some(HostIdentity { running: Some(left), .. }) => {
+            format!(
+                "free, but interrupted run {} left {left} running; the next run will wait for it",
+                left.run
+            )
         }
         Some(_) => "free".to_owned(),
     };
-    format!("{}\n", clean_line(&format!("{host}: {said}")))
+    format!("{}\n", sanitize_line(&format!("{host}: {state}")))
 }
 
-pub fn json(host: &str, identity: Option<&Identity>, away: UnreachableKind) -> Value {
+pub fn json(host: &str, identity: Option<&HostIdentity>, failure: UnreachableKind) -> Value {
     let holder = identity.and_then(|identity| identity.holder.as_ref());
     let running = identity.and_then(|identity| identity.running.as_ref());
     json!({
         "type": "lock",
         "host": host,
         "answers": identity.is_some(),
-        "away": identity.is_none().then_some(away),
-        "held_by": holder.map(|holder| &holder.by),
+        "away": identity.is_none().then_some(failure),
+        "held_by": holder.map(|holder| &holder.description),
         "held_seconds": holder.map(|holder| holder.seconds),
         "running": running.map(|running| json!({ "run": running.run, "unit": running.unit, "steps": running.steps })),
     })
@@ -37,22 +40,22 @@ pub fn json(host: &str, identity: Option<&Identity>, away: UnreachableKind) -> V
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::facts::{Holder, Running};
+    use crate::facts::{LockHolder, RunningBatch};
 
     #[test]
-    fn a_lock_is_told_in_one_line() {
+    fn lock_state_is_printed_on_one_line() {
         let steps = vec![vec!["n1/package:a".to_owned()]];
-        let running = Some(Running { run: "r1".into(), steps, ..Running::default() });
-        let holder = Some(Holder {
-            by: "eve on laptop, hacluster apply".into(),
+        let running = Some(RunningBatch { run: "r1".into(), steps, ..RunningBatch::default() });
+        let holder = Some(LockHolder {
+            description: "eve on laptop, hacluster apply".into(),
             seconds: 4,
             running: running.clone(),
         });
-        let held = Identity { holder, running: running.clone(), ..Identity::default() };
-        let left = Identity { running, ..Identity::default() };
-        let said = [None, Some(&held), Some(&left), Some(&Identity::default())]
+        let held = HostIdentity { holder, running: running.clone(), ..HostIdentity::default() };
+        let left = HostIdentity { running, ..HostIdentity::default() };
+        let lines = [None, Some(&held), Some(&left), Some(&HostIdentity::default())]
             .map(|who| text("n1", who, UnreachableKind::Untrusted));
-        insta::assert_snapshot!(said.concat(), @r"
+        insta::assert_snapshot!(lines.concat(), @r"
         n1: lock state unknown: the node presents an untrusted host key
         n1: held by eve on laptop, hacluster apply, for 4 s, now at n1/package:a
         n1: free, but interrupted run r1 left n1/package:a running; the next run will wait for it

@@ -7,26 +7,26 @@ use minijinja::{AutoEscape, Environment, Error, UndefinedBehavior, escape_format
 use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 
-use super::clean::clean;
+use super::sanitize::sanitize_text;
 
 /// The first lines of every generated page, which identify a file as written by hacluster.
-pub const START: &str = "<!doctype html>\n<!-- A page of hacluster. -->\n";
+pub const PAGE_PREFIX: &str = "<!doctype html>\n<!-- A page of hacluster. -->\n";
 
 /// Returns the Content Security Policy hash of an inline style or script. The policy stops the
 /// browser from running anything else, even if text escapes the protection of [`render_markup`].
-pub(super) fn hash(text: &str) -> String {
+pub(super) fn csp_hash(text: &str) -> String {
     format!("sha256-{}", BASE64.encode(&Sha256::digest(text.as_bytes())))
 }
 
 /// Renders `template` with `values`. The values are HTML-escaped and stripped of control and
 /// bidirectional formatting characters.
-pub(super) fn filled(template: &str, values: &impl Serialize) -> Result<String, Error> {
+pub(super) fn render_markup(template: &str, values: &impl Serialize) -> Result<String, Error> {
     let mut environment = Environment::new();
     environment.set_undefined_behavior(UndefinedBehavior::Strict);
     environment.set_auto_escape_callback(|_| AutoEscape::Html);
     environment.set_syntax(SyntaxConfig::builder().trim_blocks(true).keep_trailing_newline(true).build()?);
     environment.set_formatter(|out, state, value| match value.as_str().filter(|_| !value.is_safe()) {
-        Some(text) => escape_formatter(out, state, &Value::from(clean(text))),
+        Some(text) => escape_formatter(out, state, &Value::from(sanitize_text(text))),
         None => escape_formatter(out, state, value),
     });
     environment.render_str(template, Value::from(Serde(values)))
@@ -37,9 +37,9 @@ mod tests {
     use std::collections::BTreeMap;
 
     #[test]
-    fn nothing_in_a_value_is_a_tag() {
+    fn values_are_escaped() {
         let hostile = "</pre><img src=x onerror='a()'>\u{1b}[1m &lt; \"\u{202e}{{ x }}";
-        let text = super::filled("<p title=\"{{ x }}\">", &BTreeMap::from([("x", hostile)])).unwrap();
+        let text = super::render_markup("<p title=\"{{ x }}\">", &BTreeMap::from([("x", hostile)])).unwrap();
         let safe = "&lt;&#x2f;pre&gt;&lt;img src=x onerror=&#x27;a()&#x27;&gt; &amp;lt; &quot;{{ x }}";
         assert_eq!(text, format!("<p title=\"{safe}\">"));
     }

@@ -11,29 +11,29 @@
 //! Text from hosts and user files is untrusted. It must pass through [`sanitize`] before it reaches
 //! a terminal, and HTML and SVG are rendered through [`markup`], which escapes every value.
 
-pub mod clean;
+pub mod sanitize;
 pub mod diff;
 pub mod drill;
 pub mod drift;
 pub mod faults;
-pub mod lost;
+pub mod host_loss;
 mod faults_page;
 mod boxes;
-mod busy;
-mod cut;
+mod activity;
+mod excerpt;
 mod key_diff;
 mod layout;
-mod lines;
+mod event_text;
 pub mod markup;
 pub mod lock;
-pub(crate) mod page;
-pub mod picture;
+pub(crate) mod text;
+pub mod diagram;
 mod plain;
 pub mod plan;
 mod plan_entry;
-mod plan_first;
+mod plan_new_resources;
 pub mod plan_page;
-mod plan_share;
+mod plan_overview;
 mod plan_text;
 pub mod problems;
 pub mod run;
@@ -47,19 +47,19 @@ pub mod ui;
 
 use std::sync::Arc;
 
-use crate::exec::{Event, Sink};
-use lines::Detail;
-use plain::Plain;
-use tty::Tty;
+use crate::exec::{Event, EventSink};
+use event_text::Verbosity;
+use plain::PlainReporter;
+use tty::TtyReporter;
 use ui::Ui;
 
 /// The destination of a run's events.
 #[derive(Debug)]
 pub enum Reporter {
     /// Progress lines that are redrawn in place on standard error.
-    Tty(Tty),
+    Tty(TtyReporter),
     /// Log lines on standard error.
-    Plain(Arc<Plain>),
+    Plain(Arc<PlainReporter>),
     /// One JSON line per event on standard output.
     Json(Ui),
     Silent,
@@ -68,28 +68,28 @@ pub enum Reporter {
 impl Reporter {
     /// Creates the reporter for a read-only command, which reports progress only on a terminal or
     /// in verbose mode.
-    pub fn reading(ui: &Ui) -> Self {
-        if ui.draws_progress() || ui.is_verbose() { Self::new(ui) } else { Self::Silent }
+    pub fn for_read_only(ui: &Ui) -> Self {
+        if ui.can_draw_progress() || ui.is_verbose() { Self::new(ui) } else { Self::Silent }
     }
 
     /// Creates the reporter for a command that makes changes, such as `apply`.
     pub fn new(ui: &Ui) -> Self {
-        let detail = Detail { verbose: ui.is_verbose() };
+        let detail = Verbosity { verbose: ui.is_verbose() };
         if ui.is_json() {
             Self::Json(ui.clone())
         } else if ui.is_quiet() {
             Self::Silent
-        } else if ui.draws_progress() {
-            Self::Tty(Tty::new(detail, ui.error_paint()))
+        } else if ui.can_draw_progress() {
+            Self::Tty(TtyReporter::new(detail, ui.error_paint()))
         } else {
-            Self::Plain(Plain::new(detail, ui.error_paint()))
+            Self::Plain(PlainReporter::new(detail, ui.error_paint()))
         }
     }
 
     /// Starts the periodic heartbeat of the plain reporter. Requires a tokio runtime.
-    pub fn live(&self) {
+    pub fn start_heartbeat(&self) {
         if let Self::Plain(plain) = self {
-            Plain::beat(plain);
+            PlainReporter::spawn_heartbeat(plain);
         }
     }
 
@@ -101,7 +101,7 @@ impl Reporter {
     }
 }
 
-impl Sink for Reporter {
+impl EventSink for Reporter {
     fn event(&self, event: Event) {
         match self {
             Self::Tty(tty) => tty.event(&event),

@@ -4,107 +4,112 @@ use std::io::Write as _;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
-use super::busy::Busy;
-use super::lines::{self, Detail};
-use super::ui::Paint;
+use super::activity::ActivityTracker;
+use super::event_text::{self, Verbosity};
+use super::ui::OutputStyle;
 use crate::exec::Event;
 
 /// The interval between heartbeats, as in Terraform's `Still creating... [10s elapsed]`.
-const BEAT: Duration = Duration::from_secs(10);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
-pub struct Plain {
-    detail: Detail,
-    paint: Paint,
-    state: Mutex<State>,
+pub struct PlainReporter {
+    detail: Verbosity,
+    paint: OutputStyle,
+    state: Mutex<HeartbeatState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct HeartbeatState {
     start: Instant,
-    busy: Busy,
-    waits: Option<String>,
+    activity: ActivityTracker,
+    current_wait: Option<String>,
     /// The most recently completed action, which the heartbeat shows while no host is busy.
-    last: String,
-    running: bool,
+    last_completed: String,
+    is_running: bool,
 }
 
-impl Plain {
-    pub(super) fn new(detail: Detail, paint: Paint) -> Arc<Self> {
-        let state = State {
+impl PlainReporter {
+    pub(super) fn new(detail: Verbosity, paint: OutputStyle) -> Arc<Self> {
+        let state = HeartbeatState {
             start: Instant::now(),
-            busy: Busy::default(),
-            waits: None,
-            last: "the lock was acquired".to_owned(),
-            running: false,
+            activity: ActivityTracker::default(),
+            current_wait: None,
+            last_completed: "the lock was acquired".to_owned(),
+            is_running: false,
         };
         Arc::new(Self { detail, paint, state: Mutex::new(state) })
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, HeartbeatState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn event(&self, event: &Event) {
-        self.state().take(event);
-        if let Some(line) = lines::lasting(event, self.detail, self.paint) {
-            write(&line);
+        self.state().record(event);
+        if let Some(line) = event_text::format_event(event, self.detail, self.paint) {
+            write_stderr(&line);
         }
     }
 
     /// Prints a heartbeat every 10 seconds until the reporter is dropped. Requires a tokio runtime.
-    pub(super) fn beat(plain: &Arc<Self>) {
+    pub(super) fn spawn_heartbeat(plain: &Arc<Self>) {
         let weak: Weak<Self> = Arc::downgrade(plain);
         tokio::spawn(async move {
             loop {
-                tokio::time::sleep(BEAT).await;
+                tokio::time::sleep(HEARTBEAT_INTERVAL).await;
                 let Some(plain) = weak.upgrade() else { return };
-                let said = plain.state().still();
-                if let Some(line) = said {
-                    write(&line);
+                let heartbeat = plain.state().heartbeat_line();
+                if let Some(line) = heartbeat {
+                    write_stderr(&line);
                 }
             }
         });
     }
 }
 
-impl State {
-    fn take(&mut self, event: &Event) {
-        self.busy.take(event);
+impl HeartbeatState {
+    fn record(&mut self, event: &Event) {
+        self.activity.record(event);
         match event {
             Event::RunStarted { .. } => {
                 self.start = Instant::now();
-                self.running = true;
+                self.is_running = true;
                 // Any wait from the planning phase has ended.
-                self.waits = None;
+                self.current_wait = None;
             }
             // A wait that is still in progress will be reported again.
-            Event::StepEnded { id, .. } => (self.last, self.waits) = (format!("{id} finished"), None),
-            Event::RunEnded { .. } => self.running = false,
-            Event::Waiting { what, seen, .. } => self.waits = Some(format!("waiting for {what} ({seen})")),
-            Event::Healthy { .. } | Event::Free { .. } => self.waits = None,
+            Event::StepEnded { id, .. } => {
+                (self.last_completed, self.current_wait) = (format!("{id} finished"), None)
+            }
+            Event::RunEnded { .. } => self.is_running = false,
+            Event::Waiting { what, seen, .. } => {
+                self.current_wait = Some(format!("waiting for {what} ({seen})"))
+            }
+            Event::Healthy { .. } | Event::Free { .. } => self.current_wait = None,
             _ => {}
         }
     }
 
     /// Returns a line such as `Still applying... [10s elapsed] node1: packages`, or `None` outside
     /// a run.
-    fn still(&self) -> Option<String> {
-        if !self.running {
+    fn heartbeat_line(&self) -> Option<String> {
+        if !self.is_running {
             return None;
         }
-        let mut what: Vec<String> = self.busy.all().chain(self.waits.clone()).collect();
-        if what.is_empty() {
-            what.push(format!("refreshing facts after {}", self.last));
+        let mut activities: Vec<String> =
+            self.activity.describe_all().chain(self.current_wait.clone()).collect();
+        if activities.is_empty() {
+            activities.push(format!("refreshing facts after {}", self.last_completed));
         }
-        let what = super::clean::clean_line(&what.join("; "));
-        Some(format!("Still applying... [{}s elapsed] {what}", self.start.elapsed().as_secs()))
+        let description = super::sanitize::sanitize_line(&activities.join("; "));
+        Some(format!("Still applying... [{}s elapsed] {description}", self.start.elapsed().as_secs()))
     }
 }
 
 /// Writes a line to standard error. Errors are ignored, because a closed stream must not fail the
 /// run.
-fn write(line: &str) {
+fn write_stderr(line: &str) {
     let _ = writeln!(std::io::stderr().lock(), "{line}");
 }
 
@@ -113,13 +118,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_says_what_is_still_done() {
-        let plain = Plain::new(Detail { verbose: false }, Paint::default());
-        assert_eq!(plain.state().still(), None);
-        plain.state().take(&Event::waiting("the network", "who has 10.0.0.9?"));
-        plain.state().take(&Event::RunStarted { run: "r1".into(), total: 2 });
+    fn heartbeat_lists_the_work_in_progress() {
+        let plain = PlainReporter::new(Verbosity { verbose: false }, OutputStyle::default());
+        assert_eq!(plain.state().heartbeat_line(), None);
+        plain.state().record(&Event::waiting("the network", "who has 10.0.0.9?"));
+        plain.state().record(&Event::RunStarted { run: "r1".into(), total: 2 });
         let line = "Still applying... [0s elapsed] refreshing facts after the lock was acquired";
-        assert_eq!(plain.state().still().as_deref(), Some(line));
+        assert_eq!(plain.state().heartbeat_line().as_deref(), Some(line));
         let batch =
             |host: &str| Event::BatchStarted { host: host.into(), steps: vec![format!("{host}/package:a")] };
         for event in [
@@ -129,10 +134,10 @@ mod tests {
             Event::Progress { host: "n1".into(), what: "patroni, 12 of 125".into() },
             Event::waiting("etcd", "1 of 3"),
         ] {
-            plain.state().take(&event);
+            plain.state().record(&event);
         }
-        let still = plain.state().still();
+        let heartbeat = plain.state().heartbeat_line();
         let line = "Still applying... [0s elapsed] n1: patroni, 12 of 125 (package:a); n2: package:a; waiting for etcd (1 of 3)";
-        assert_eq!(still.as_deref(), Some(line));
+        assert_eq!(heartbeat.as_deref(), Some(line));
     }
 }

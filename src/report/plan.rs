@@ -3,14 +3,14 @@
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::graph::Component;
-use crate::plan::{FIRST, UnreachableKind};
-use crate::resource::Field;
+use crate::graph::ComponentSummary;
+use crate::plan::{FIRST_APPLY_REASON, UnreachableKind};
+use crate::resource::FieldChange;
 
 /// The kind of action that a plan performs on one resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Sign {
+pub enum ActionKind {
     Add,
     Change,
     Replace,
@@ -30,39 +30,39 @@ pub enum Sign {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Action {
+pub struct PlannedAction {
     pub id: String,
     pub host: String,
     /// The resource's kind and name, which is its id without the host.
     pub label: String,
     pub playbook: String,
     #[serde(rename = "action")]
-    pub sign: Sign,
+    pub sign: ActionKind,
     pub reason: String,
     /// The fields that change. They never contain a secret or a file's content.
-    pub fields: Vec<Field>,
+    pub fields: Vec<FieldChange>,
     /// The number of lines of a new file.
     pub lines: Option<usize>,
     /// The diff of a file's content, with secrets masked.
     pub diff: Option<String>,
 }
 
-impl Action {
+impl PlannedAction {
     /// Returns whether the only reason for the action is that it has never been applied to its
     /// host.
-    pub(super) fn is_first(&self) -> bool {
-        self.reason == FIRST
+    pub(super) fn is_first_apply(&self) -> bool {
+        self.reason == FIRST_APPLY_REASON
     }
 
     /// Returns whether the action runs once for the whole cluster, on one of its hosts.
-    pub(super) fn is_once(&self) -> bool {
+    pub(super) fn is_run_once(&self) -> bool {
         self.id.starts_with("cluster/")
     }
 }
 
 /// An unreachable host and the steps that are deferred because of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Deferred {
+pub struct DeferredHost {
     pub host: String,
     pub kind: UnreachableKind,
     pub why: String,
@@ -71,31 +71,31 @@ pub struct Deferred {
 
 /// A change that was not selected, with the reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Waiting {
+pub struct UnselectedChange {
     pub id: String,
     pub why: String,
 }
 
 /// The scope of a run that covers only part of the plan.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Selected {
+pub struct SelectionSummary {
     /// The selection as it was given on the command line.
-    pub words: String,
-    pub waiting: Vec<Waiting>,
+    pub description: String,
+    pub unselected: Vec<UnselectedChange>,
 }
 
 #[derive(Debug, Clone, Default)]
 pub struct PlanReport {
     pub cluster: String,
     /// The actions in execution order.
-    pub actions: Vec<Action>,
+    pub actions: Vec<PlannedAction>,
     /// All playbooks in dependency order.
-    pub components: Vec<Component>,
+    pub components: Vec<ComponentSummary>,
     pub effects: Vec<String>,
     /// Important notes for the reader, one sentence each.
     pub remarks: Vec<String>,
-    pub selection: Option<Selected>,
-    pub deferred: Vec<Deferred>,
+    pub selection: Option<SelectionSummary>,
+    pub deferred: Vec<DeferredHost>,
     /// The names of the reachable hosts.
     pub hosts: Vec<String>,
     /// The reasons why `apply` would currently refuse the whole plan, one sentence each.
@@ -106,13 +106,14 @@ pub struct PlanReport {
 impl PlanReport {
     /// Returns one JSON line for each item of the report, followed by the summary.
     pub fn json(&self) -> Vec<Value> {
-        let actions = self.actions.iter().map(|a| tagged("planned_change", a));
-        let deferred = self.deferred.iter().map(|d| tagged("deferred", d));
-        let waiting = self.selection.iter().flat_map(|s| &s.waiting).map(|w| tagged("not_selected", w));
+        let actions = self.actions.iter().map(|a| tagged_json("planned_change", a));
+        let deferred = self.deferred.iter().map(|d| tagged_json("deferred", d));
+        let unselected =
+            self.selection.iter().flat_map(|s| &s.unselected).map(|w| tagged_json("not_selected", w));
         let effects = self.effects.iter().map(|text| json!({ "type": "effect", "text": text }));
         let remarks = self.remarks.iter().map(|text| json!({ "type": "remark", "text": text }));
-        let [add, change, remove, later, forget] = counts(&self.actions);
-        let left_out = self.selection.as_ref().map_or(0, |selection| selection.waiting.len());
+        let [add, change, remove, later, forget] = count_actions(&self.actions);
+        let left_out = self.selection.as_ref().map_or(0, |selection| selection.unselected.len());
         let summary = json!({
             "type": "plan_summary",
             "selected": self.actions.len(), "left_out": left_out,
@@ -123,26 +124,26 @@ impl PlanReport {
             "refused": self.refusals,
             "seconds": self.seconds,
         });
-        remarks.chain(actions).chain(deferred).chain(waiting).chain(effects).chain([summary]).collect()
+        remarks.chain(actions).chain(deferred).chain(unselected).chain(effects).chain([summary]).collect()
     }
 }
 
 /// Returns the number of actions that add, change, remove, are known only later, and forget, in
 /// that order.
-pub(super) fn counts<'a>(actions: impl IntoIterator<Item = &'a Action>) -> [usize; 5] {
+pub(super) fn count_actions<'a>(actions: impl IntoIterator<Item = &'a PlannedAction>) -> [usize; 5] {
     let mut counts = [0; 5];
     for action in actions {
         let slot = match action.sign {
-            Sign::Add | Sign::Replace => 0,
-            Sign::Change
-            | Sign::Restart
-            | Sign::Reload
-            | Sign::Unreadable
-            | Sign::Refused
-            | Sign::InTheWay => 1,
-            Sign::Remove => 2,
-            Sign::Later => 3,
-            Sign::Forget => 4,
+            ActionKind::Add | ActionKind::Replace => 0,
+            ActionKind::Change
+            | ActionKind::Restart
+            | ActionKind::Reload
+            | ActionKind::Unreadable
+            | ActionKind::Refused
+            | ActionKind::InTheWay => 1,
+            ActionKind::Remove => 2,
+            ActionKind::Later => 3,
+            ActionKind::Forget => 4,
         };
         counts[slot] += 1;
     }
@@ -151,7 +152,7 @@ pub(super) fn counts<'a>(actions: impl IntoIterator<Item = &'a Action>) -> [usiz
 
 /// Serializes `value` and adds a `type` field with the value `kind`. Serializing the report types
 /// cannot fail.
-pub(crate) fn tagged<T: Serialize>(kind: &str, value: &T) -> Value {
+pub(crate) fn tagged_json<T: Serialize>(kind: &str, value: &T) -> Value {
     let mut value = serde_json::to_value(value).unwrap_or_default();
     if let Some(map) = value.as_object_mut() {
         map.insert("type".to_owned(), kind.into());

@@ -1,17 +1,17 @@
 //! One entry in a rendered plan, which combines identical actions on several hosts.
 
-use super::clean::{clean, clean_line};
-use super::page::{count, put};
-use super::plan::{Action, Sign};
-use super::ui::Paint;
-use crate::resource::{Field, IN_FORCE, differences};
+use super::plan::{ActionKind, PlannedAction};
+use super::sanitize::{sanitize_line, sanitize_text};
+use super::text::{pluralize, push_line};
+use super::ui::OutputStyle;
+use crate::resource::{EFFECTIVE_SETTINGS_FIELD, FieldChange, describe_differences};
 
 /// The placeholder for the host name in an entry that covers several hosts.
-pub(super) const HOST: &str = "<node>";
+pub(super) const HOST_PLACEHOLDER: &str = "<node>";
 
 /// An action together with all hosts on which it is identical.
-pub(super) struct Entry<'a> {
-    pub(super) action: &'a Action,
+pub(super) struct PlanEntry<'a> {
+    pub(super) action: &'a PlannedAction,
     pub(super) hosts: Vec<&'a str>,
     /// The label, with the host name replaced by [`HOST_PLACEHOLDER`].
     label: String,
@@ -22,25 +22,28 @@ pub(super) struct Entry<'a> {
     lines: Option<usize>,
 }
 
-impl<'a> Entry<'a> {
-    fn new(action: &'a Action, verbose: bool) -> Self {
-        let fields = action.fields.iter().filter(|field| verbose || notable(action.sign, field));
+impl<'a> PlanEntry<'a> {
+    fn new(action: &'a PlannedAction, verbose: bool) -> Self {
+        let fields = action.fields.iter().filter(|field| verbose || is_shown_by_default(action.sign, field));
         Self {
             action,
             hosts: vec![&action.host],
-            label: general(&action.label, &action.host),
-            reason: general(&action.reason, &action.host),
+            label: replace_host_name(&action.label, &action.host),
+            reason: replace_host_name(&action.reason, &action.host),
             fields: fields.map(|field| field_text(action.sign, field)).collect(),
             lines: action.lines.filter(|_| verbose),
         }
     }
 
     /// Merges actions that look the same on several hosts into one entry each.
-    pub(super) fn all(actions: impl Iterator<Item = &'a Action>, verbose: bool) -> Vec<Self> {
+    pub(super) fn merge_actions(
+        actions: impl Iterator<Item = &'a PlannedAction>,
+        verbose: bool,
+    ) -> Vec<Self> {
         let mut entries: Vec<Self> = Vec::new();
         for action in actions {
             let entry = Self::new(action, verbose);
-            match entries.iter_mut().find(|other| other.is_like(&entry)) {
+            match entries.iter_mut().find(|other| other.is_equivalent(&entry)) {
                 Some(other) => other.hosts.push(&action.host),
                 None => entries.push(entry),
             }
@@ -48,7 +51,7 @@ impl<'a> Entry<'a> {
         entries
     }
 
-    fn is_like(&self, other: &Self) -> bool {
+    fn is_equivalent(&self, other: &Self) -> bool {
         let (one, two) = (self.action, other.action);
         // Compare the labels first, because they distinguish most entries.
         self.label == other.label
@@ -60,107 +63,107 @@ impl<'a> Entry<'a> {
 
     /// Returns the label to display. It contains the real host name if the entry has only one host.
     pub(super) fn label(&self) -> String {
-        clean_line(if self.hosts.len() > 1 { &self.label } else { &self.action.label })
+        sanitize_line(if self.hosts.len() > 1 { &self.label } else { &self.action.label })
     }
 
     /// Returns the reason to display, or an empty string if the resource is simply new.
     pub(super) fn reason(&self) -> String {
         match self.action {
-            action if action.is_first() => String::new(),
-            action => clean_line(if self.hosts.len() > 1 { &self.reason } else { &action.reason }),
+            action if action.is_first_apply() => String::new(),
+            action => sanitize_line(if self.hosts.len() > 1 { &self.reason } else { &action.reason }),
         }
     }
 
     /// Renders the entry. `hosts` is the formatted list of its hosts.
-    pub(super) fn text(&self, on: &str, paint: Paint) -> String {
+    pub(super) fn text(&self, hosts: &str, paint: OutputStyle) -> String {
         let action = self.action;
-        let once = if action.is_once() { "once, " } else { "" };
-        let lines = self.lines.map(|lines| format!(", {}", count(lines, "line"))).unwrap_or_default();
+        let once = if action.is_run_once() { "once, " } else { "" };
+        let lines = self.lines.map(|lines| format!(", {}", pluralize(lines, "line"))).unwrap_or_default();
         let reason = match self.reason() {
             none if none.is_empty() => none,
             reason => format!(" ({reason})"),
         };
         let mut text = format!(
-            "  {} {}{}{lines}, {once}on {on}{}\n",
-            sign(action.sign, paint),
+            "  {} {}{}{lines}, {once}on {hosts}{}\n",
+            action_symbol(action.sign, paint),
             self.label(),
-            verb(action.sign),
+            action_phrase(action.sign),
             paint.dim(&reason)
         );
         for field in &self.fields {
-            put(&mut text, &format!("      {field}"));
+            push_line(&mut text, &format!("      {field}"));
         }
         for line in action.diff.as_deref().unwrap_or_default().lines() {
-            put(&mut text, &format!("      {}", diff_line(&clean(line), paint)));
+            push_line(&mut text, &format!("      {}", color_diff_line(&sanitize_text(line), paint)));
         }
         text
     }
 }
 
 /// Replaces each whole-word occurrence of `host` in `text` with [`HOST_PLACEHOLDER`].
-pub(super) fn general(text: &str, host: &str) -> String {
-    let mut general = String::new();
+pub(super) fn replace_host_name(text: &str, host: &str) -> String {
+    let mut replaced = String::new();
     let mut rest = text;
     while let Some(at) = rest.find(host).filter(|_| !host.is_empty()) {
         let (before, after) = (&rest[..at], &rest[at + host.len()..]);
         let is_word = !before.ends_with(char::is_alphanumeric) && !after.starts_with(char::is_alphanumeric);
-        general.push_str(before);
-        general.push_str(if is_word { HOST } else { host });
+        replaced.push_str(before);
+        replaced.push_str(if is_word { HOST_PLACEHOLDER } else { host });
         rest = after;
     }
-    general + rest
+    replaced + rest
 }
 
-pub(super) fn sign(sign: Sign, paint: Paint) -> String {
+pub(super) fn action_symbol(sign: ActionKind, paint: OutputStyle) -> String {
     match sign {
-        Sign::Add => paint.green("+"),
-        Sign::Change | Sign::Restart | Sign::Reload => paint.yellow("~"),
-        Sign::Replace => format!("{}/{}", paint.red("-"), paint.green("+")),
-        Sign::Remove => paint.red("-"),
-        Sign::Forget => paint.cyan("."),
-        Sign::Later => paint.cyan("?"),
-        Sign::Unreadable | Sign::Refused | Sign::InTheWay => paint.red("!"),
+        ActionKind::Add => paint.green("+"),
+        ActionKind::Change | ActionKind::Restart | ActionKind::Reload => paint.yellow("~"),
+        ActionKind::Replace => format!("{}/{}", paint.red("-"), paint.green("+")),
+        ActionKind::Remove => paint.red("-"),
+        ActionKind::Forget => paint.cyan("."),
+        ActionKind::Later => paint.cyan("?"),
+        ActionKind::Unreadable | ActionKind::Refused | ActionKind::InTheWay => paint.red("!"),
     }
 }
 
-pub(super) fn verb(sign: Sign) -> &'static str {
+pub(super) fn action_phrase(sign: ActionKind) -> &'static str {
     match sign {
-        Sign::Restart => " will restart",
-        Sign::Reload => " will reload",
-        Sign::Replace => " must be replaced",
-        Sign::Unreadable => " could not be read",
-        Sign::Refused => " is blocked",
-        Sign::InTheWay => " already exists and is unmanaged",
-        Sign::Forget => " will be left in place and no longer managed",
+        ActionKind::Restart => " will restart",
+        ActionKind::Reload => " will reload",
+        ActionKind::Replace => " must be replaced",
+        ActionKind::Unreadable => " could not be read",
+        ActionKind::Refused => " is blocked",
+        ActionKind::InTheWay => " already exists and is unmanaged",
+        ActionKind::Forget => " will be left in place and no longer managed",
         _ => "",
     }
 }
 
 /// Returns whether a field is displayed without verbose mode. Changed values are, as are the
 /// `start` and `replaces` fields of a new resource.
-fn notable(sign: Sign, field: &Field) -> bool {
+fn is_shown_by_default(sign: ActionKind, field: &FieldChange) -> bool {
     match sign {
-        Sign::Change | Sign::Replace | Sign::Remove | Sign::InTheWay => true,
-        Sign::Add => matches!(field.name.as_str(), "start" | "replaces"),
+        ActionKind::Change | ActionKind::Replace | ActionKind::Remove | ActionKind::InTheWay => true,
+        ActionKind::Add => matches!(field.name.as_str(), "start" | "replaces"),
         _ => false,
     }
 }
 
-fn field_text(sign: Sign, field: &Field) -> String {
-    let shown = |value: &str| if value.is_empty() { "(none)".to_owned() } else { clean_line(value) };
-    if field.name == IN_FORCE {
+fn field_text(sign: ActionKind, field: &FieldChange) -> String {
+    let shown = |value: &str| if value.is_empty() { "(none)".to_owned() } else { sanitize_line(value) };
+    if field.name == EFFECTIVE_SETTINGS_FIELD {
         let clauses: Vec<String> =
-            differences(&field.from, &field.to).iter().map(|clause| clean_line(clause)).collect();
+            describe_differences(&field.from, &field.to).iter().map(|clause| sanitize_line(clause)).collect();
         return format!("effective settings: {}", clauses.join("\n                          "));
     }
-    if sign == Sign::Add || field.from.is_empty() {
+    if sign == ActionKind::Add || field.from.is_empty() {
         return format!("{} = {}", field.name, shown(&field.to));
     }
     let pending = field.from.strip_prefix("owes a ").map(|action| format!("pending {action}"));
     format!("{}: {} -> {}", field.name, shown(pending.as_ref().unwrap_or(&field.from)), shown(&field.to))
 }
 
-pub(super) fn diff_line(line: &str, paint: Paint) -> String {
+pub(super) fn color_diff_line(line: &str, paint: OutputStyle) -> String {
     match line.chars().next() {
         Some('+') => paint.green(line),
         Some('-') => paint.red(line),
@@ -172,8 +175,8 @@ pub(super) fn diff_line(line: &str, paint: Paint) -> String {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_host_is_named_only_by_whole_words() {
-        let general = |text| super::general(text, "node1");
-        assert_eq!(general("etcd-node1.env, node11/x:node1"), "etcd-<node>.env, node11/x:<node>");
+    fn host_name_is_replaced_only_as_a_whole_word() {
+        let replace = |text| super::replace_host_name(text, "node1");
+        assert_eq!(replace("etcd-node1.env, node11/x:node1"), "etcd-<node>.env, node11/x:<node>");
     }
 }

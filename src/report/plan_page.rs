@@ -3,13 +3,13 @@
 use minijinja::Error;
 use serde::Serialize;
 
-use super::markup::{filled, hash};
-use super::page::count;
-use super::picture::{Picture, Shape, hint};
-use super::plan::{Action, PlanReport, Sign};
-use super::plan_entry::{Entry, HOST, sign, verb};
-use super::ui::Paint;
-use crate::graph::Component;
+use super::diagram::{ComponentDiagram, DiagramBox, component_tooltip};
+use super::markup::{csp_hash, render_markup};
+use super::plan::{ActionKind, PlanReport, PlannedAction};
+use super::plan_entry::{HOST_PLACEHOLDER, PlanEntry, action_phrase, action_symbol};
+use super::text::pluralize;
+use super::ui::OutputStyle;
+use crate::graph::ComponentSummary;
 
 const PAGE: &str = include_str!("markup/plan.html");
 const STYLE: &str = concat!(
@@ -20,12 +20,12 @@ const STYLE: &str = concat!(
 const SCRIPT: &str = include_str!("markup/plan.js");
 
 #[derive(Serialize)]
-struct Page<'a> {
+struct PlanPage<'a> {
     cluster: &'a str,
     made: &'a str,
     summary: String,
     refusals: &'a [String],
-    deferred: Vec<Away<'a>>,
+    deferred: Vec<DeferredNotice<'a>>,
     effects: &'a [String],
     remarks: &'a [String],
     shares: Vec<Vec<String>>,
@@ -33,7 +33,7 @@ struct Page<'a> {
     hosts: &'a [String],
     /// Whether any entry contains [`HOST_PLACEHOLDER`].
     general: bool,
-    parts: Vec<Part<'a>>,
+    parts: Vec<ComponentSection<'a>>,
     style: &'static str,
     script: &'static str,
     style_hash: String,
@@ -41,25 +41,25 @@ struct Page<'a> {
 }
 
 #[derive(Serialize)]
-struct Away<'a> {
+struct DeferredNotice<'a> {
     head: String,
     why: &'a str,
 }
 
 /// The section of the page that lists one component's changes.
 #[derive(Serialize)]
-struct Part<'a> {
+struct ComponentSection<'a> {
     id: String,
     name: &'a str,
     title: &'a str,
-    entries: Vec<Row<'a>>,
+    entries: Vec<ChangeRow<'a>>,
 }
 
 /// One change, with all hosts on which it is identical.
 #[derive(Serialize)]
-struct Row<'a> {
+struct ChangeRow<'a> {
     sign: String,
-    look: Sign,
+    look: ActionKind,
     label: String,
     verb: &'static str,
     hosts: Vec<&'a str>,
@@ -71,43 +71,54 @@ struct Row<'a> {
 
 impl PlanReport {
     /// Renders the HTML page. `created_at` is the timestamp shown on it.
-    pub fn page(&self, made: &str, verbose: bool) -> Result<String, Error> {
+    pub fn html(&self, created_at: &str, verbose: bool) -> Result<String, Error> {
         let playbooks = self.by_playbook().into_iter();
-        let parts: Vec<Part<'_>> =
-            playbooks.map(|(name, actions)| self.part(name, &actions, verbose)).collect();
-        let general = |row: &Row<'_>| row.label.contains(HOST) || row.reason.contains(HOST);
-        let page = Page {
+        let parts: Vec<ComponentSection<'_>> =
+            playbooks.map(|(name, actions)| self.component_section(name, &actions, verbose)).collect();
+        let has_placeholder = |row: &ChangeRow<'_>| {
+            row.label.contains(HOST_PLACEHOLDER) || row.reason.contains(HOST_PLACEHOLDER)
+        };
+        let page = PlanPage {
             cluster: &self.cluster,
-            made,
-            summary: self.counted(Paint::default()),
+            made: created_at,
+            summary: self.totals_text(OutputStyle::default()),
             refusals: &self.refusals,
-            deferred: self.deferred.iter().map(|away| Away { head: away.head(), why: &away.why }).collect(),
+            deferred: self
+                .deferred
+                .iter()
+                .map(|host| DeferredNotice { head: host.heading(), why: &host.why })
+                .collect(),
             effects: &self.effects,
             remarks: &self.remarks,
-            shares: self.shares(),
-            picture: self.picture().drawn("")?,
+            shares: self.overview_rows(),
+            picture: self.diagram().svg_element("")?,
             hosts: &self.hosts,
-            general: parts.iter().flat_map(|part| &part.entries).any(general),
+            general: parts.iter().flat_map(|part| &part.entries).any(has_placeholder),
             parts,
             style: STYLE,
             script: SCRIPT,
-            style_hash: hash(STYLE),
-            script_hash: hash(SCRIPT),
+            style_hash: csp_hash(STYLE),
+            script_hash: csp_hash(SCRIPT),
         };
-        filled(PAGE, &page)
+        render_markup(PAGE, &page)
     }
 
-    fn part<'a>(&'a self, name: &'a str, actions: &[&'a Action], verbose: bool) -> Part<'a> {
-        let entries = Entry::all(actions.iter().copied(), verbose);
-        Part {
-            id: self.id(name),
+    fn component_section<'a>(
+        &'a self,
+        name: &'a str,
+        actions: &[&'a PlannedAction],
+        verbose: bool,
+    ) -> ComponentSection<'a> {
+        let entries = PlanEntry::merge_actions(actions.iter().copied(), verbose);
+        ComponentSection {
+            id: self.anchor_id(name),
             name,
             title: self.title(name),
-            entries: entries.into_iter().map(|entry| self.row(entry)).collect(),
+            entries: entries.into_iter().map(|entry| self.change_row(entry)).collect(),
         }
     }
 
-    fn row<'a>(&self, entry: Entry<'a>) -> Row<'a> {
+    fn change_row<'a>(&self, entry: PlanEntry<'a>) -> ChangeRow<'a> {
         let action = entry.action;
         let line = |line: &'a str| match line.as_bytes().first() {
             Some(b'+') => ("add", line),
@@ -115,12 +126,16 @@ impl PlanReport {
             Some(b'@') => ("place", line),
             _ => ("", line),
         };
-        Row {
-            sign: sign(action.sign, Paint::default()),
+        ChangeRow {
+            sign: action_symbol(action.sign, OutputStyle::default()),
             look: action.sign,
             label: entry.label(),
-            verb: verb(action.sign),
-            on: format!("{}on {}", if action.is_once() { "once, " } else { "" }, self.on(&entry.hosts)),
+            verb: action_phrase(action.sign),
+            on: format!(
+                "{}on {}",
+                if action.is_run_once() { "once, " } else { "" },
+                self.format_hosts(&entry.hosts)
+            ),
             reason: entry.reason(),
             diff: action.diff.iter().flat_map(|diff| diff.lines()).map(line).collect(),
             hosts: entry.hosts,
@@ -130,27 +145,27 @@ impl PlanReport {
 
     /// Returns the HTML anchor of a component. The anchor uses the component's index, because a
     /// name may contain any character.
-    fn id(&self, name: &str) -> String {
-        let place = self.components.iter().position(|component| component.name == name);
-        place.map_or_else(String::new, |place| format!("component-{place}"))
+    fn anchor_id(&self, name: &str) -> String {
+        let index = self.components.iter().position(|component| component.name == name);
+        index.map_or_else(String::new, |place| format!("component-{place}"))
     }
 
     /// Returns the diagram of all components, with the changing ones highlighted.
-    fn picture(&self) -> Picture {
-        Picture::of(&self.components, |component: &Component| {
-            let of = |action: &&Action| action.playbook == component.name;
-            let actions: Vec<&Action> = self.actions.iter().filter(of).collect();
-            let halts = actions.iter().any(|action| action.halts());
+    fn diagram(&self) -> ComponentDiagram {
+        ComponentDiagram::with_boxes(&self.components, |component: &ComponentSummary| {
+            let is_in_component = |action: &&PlannedAction| action.playbook == component.name;
+            let actions: Vec<&PlannedAction> = self.actions.iter().filter(is_in_component).collect();
+            let has_downtime = actions.iter().any(|action| action.causes_downtime());
             let (note, look) = match actions.len() {
                 0 => ("no change".to_owned(), "idle"),
-                some => (count(some, "change"), if halts { "halts" } else { "some" }),
+                some => (pluralize(some, "change"), if has_downtime { "halts" } else { "some" }),
             };
-            Shape {
+            DiagramBox {
                 name: component.name.clone(),
                 note,
-                hint: hint(component),
+                hint: component_tooltip(component),
                 look,
-                link: (!actions.is_empty()).then(|| self.id(&component.name)),
+                link: (!actions.is_empty()).then(|| self.anchor_id(&component.name)),
             }
         })
     }

@@ -5,33 +5,33 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::boxes::draw;
-use super::clean::clean;
-use super::ui::Paint;
+use super::boxes::draw_problem;
+use super::sanitize::sanitize_text;
+use super::ui::OutputStyle;
 use crate::inventory::redacted;
 use crate::problem::{self, Problem};
-use crate::span::{Place, Source};
+use crate::span::{Source, SourceLocation};
 
 /// The maximum number of problems that are displayed at once.
-const SHOWN: usize = 20;
+const MAX_SHOWN_PROBLEMS: usize = 20;
 
 /// Renders errors and warnings in the given order, followed by the number that were omitted.
-pub fn text(problems: &[Problem], paint: Paint) -> String {
+pub fn text(problems: &[Problem], paint: OutputStyle) -> String {
     let mut text = String::new();
     // Problems in the same file are adjacent, so the last redacted source can be reused.
     let mut previous: Option<(Arc<Source>, Arc<Source>)> = None;
-    for problem in problems.iter().take(SHOWN) {
+    for problem in problems.iter().take(MAX_SHOWN_PROBLEMS) {
         let known = previous.take().filter(|(source, _)| Arc::ptr_eq(source, &problem.source));
         let (source, shown) = known.unwrap_or_else(|| {
             let text = redacted(&problem.source.text);
             (Arc::clone(&problem.source), Source::new(&*problem.source.name, text))
         });
-        text.push_str(&draw(&Problem { source: Arc::clone(&shown), ..problem.clone() }, paint));
+        text.push_str(&draw_problem(&Problem { source: Arc::clone(&shown), ..problem.clone() }, paint));
         previous = Some((source, shown));
     }
-    if problems.len() > SHOWN {
+    if problems.len() > MAX_SHOWN_PROBLEMS {
         let least = if problems.len() >= problem::MOST { "at least " } else { "" };
-        let _ = writeln!(text, "and {least}{} more\n", problems.len() - SHOWN);
+        let _ = writeln!(text, "and {least}{} more\n", problems.len() - MAX_SHOWN_PROBLEMS);
     }
     text
 }
@@ -57,25 +57,25 @@ pub fn json(problem: &Problem) -> Value {
 }
 
 /// Formats a location as `cluster.toml:23`.
-pub fn line_of(place: &Place) -> String {
-    format!("{}:{}", place.source.name, place.source.line_column(place.span.start).0)
+pub fn format_location(location: &SourceLocation) -> String {
+    format!("{}:{}", location.source.name, location.source.line_column(location.span.start).0)
 }
 
 /// The maximum number of characters that are quoted from a source line.
-const QUOTED: usize = 80;
+const MAX_QUOTED_CHARS: usize = 80;
 
 /// Formats a location with its redacted source line, as in `cluster.toml:23: address =
 /// "192.168.15.101"`.
-pub fn quote_of(place: &Place) -> String {
-    let text = &place.source.text;
-    let start = text[..place.span.start.min(text.len())].rfind('\n').map_or(0, |at| at + 1);
-    let line = clean(redacted(text[start..].lines().next().unwrap_or_default()).trim());
-    let line = if line.chars().count() > QUOTED {
-        format!("{}...", line.chars().take(QUOTED).collect::<String>())
+pub fn quote_location(location: &SourceLocation) -> String {
+    let text = &location.source.text;
+    let start = text[..location.span.start.min(text.len())].rfind('\n').map_or(0, |at| at + 1);
+    let line = sanitize_text(redacted(text[start..].lines().next().unwrap_or_default()).trim());
+    let line = if line.chars().count() > MAX_QUOTED_CHARS {
+        format!("{}...", line.chars().take(MAX_QUOTED_CHARS).collect::<String>())
     } else {
         line
     };
-    format!("{}: {line}", line_of(place))
+    format!("{}: {line}", format_location(location))
 }
 
 #[cfg(test)]
@@ -83,33 +83,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_is_quoted_and_cut() {
+    fn quoted_line_is_truncated() {
         let source =
             Source::new("cluster.toml", format!("[ssh]\nuser = \"ops\"\njump = [{}]\n", "x".repeat(90)));
-        let quote = |at: usize| quote_of(&Place { source: source.clone(), span: at..at + 1 });
+        let quote = |at: usize| quote_location(&SourceLocation { source: source.clone(), span: at..at + 1 });
         assert_eq!(quote(13), "cluster.toml:2: user = \"ops\"");
         assert_eq!(quote(19), format!("cluster.toml:3: jump = [{}...", "x".repeat(72)));
     }
 
     /// Unlike the inventory, playbooks and templates are not redacted when they are loaded.
     #[test]
-    fn a_box_shows_no_secret_of_its_file() {
+    fn snippet_redacts_secrets_in_the_source() {
         let text = "[step.file]\ncontent = \"password=hunter2\"\nmood = \"0640\"\ntoken = \"hunter2\"\n";
         let source = Source::new("playbooks/own.toml", text);
         let problem = |at| Problem::error(&source, "HAC-E010", at..at + 4, "no such key");
-        let text = super::text(&[problem(46), problem(46)], Paint::default());
+        let text = super::text(&[problem(46), problem(46)], OutputStyle::default());
         assert!(text.contains("mood") && !text.contains("hunter2"), "{text}");
-        assert!(!quote_of(&Place { source: source.clone(), span: 63..64 }).contains("hunter2"));
+        assert!(
+            !quote_location(&SourceLocation { source: source.clone(), span: 63..64 }).contains("hunter2")
+        );
     }
 
     #[test]
-    fn two_places_one_box() {
+    fn two_labels_share_one_snippet() {
         let source = Source::new("cluster.toml", "a = 1\nb = \"\u{1b}[31m\"\n");
         let problem = Problem::error(&source, "HAC-E010", 0..5, "a and b differ")
             .says("one")
             .also(6..15, "the other")
             .help("make them equal");
-        insta::assert_snapshot!(text(std::slice::from_ref(&problem), Paint::default()), @r#"
+        insta::assert_snapshot!(text(std::slice::from_ref(&problem), OutputStyle::default()), @r#"
         HAC-E010
 
           × a and b differ
@@ -122,7 +124,7 @@ mod tests {
           help: make them equal
         "#);
         assert_eq!(json(&problem)["places"][1]["line"], 2);
-        let many = |count| text(&vec![problem.clone(); count], Paint::default());
+        let many = |count| text(&vec![problem.clone(); count], OutputStyle::default());
         assert!(many(23).ends_with("and 3 more\n\n"));
         assert!(many(50).ends_with("and at least 30 more\n\n"));
     }

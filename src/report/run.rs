@@ -6,16 +6,16 @@ use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
-use super::clean::clean_line;
-use super::lines::seconds;
-use super::page::{indented, put};
-use super::ui::Paint;
-use crate::exec::Summary;
+use super::event_text::format_duration;
+use super::sanitize::sanitize_line;
+use super::text::{indented, push_line};
+use super::ui::OutputStyle;
+use crate::exec::RunSummary;
 
 /// The maximum number of ids that are listed under one reason. The rest are counted.
-const NAMED: usize = 8;
+const MAX_NAMED_IDS: usize = 8;
 
-pub fn json(summary: &Summary) -> Value {
+pub fn json(summary: &RunSummary) -> Value {
     let pairs = |list: &[(String, String)]| -> Vec<Value> {
         list.iter().map(|(id, why)| json!({ "id": id, "why": why })).collect()
     };
@@ -27,71 +27,77 @@ pub fn json(summary: &Summary) -> Value {
         "failed": pairs(&summary.failed),
         "skipped": pairs(&summary.skipped),
         "deferred": pairs(&summary.deferred),
-        "left": summary.left,
+        "left": summary.unconverged,
         "interrupted": summary.interrupted,
         "millis": summary.millis,
     })
 }
 
-pub fn text(summary: &Summary, paint: Paint) -> String {
+pub fn text(summary: &RunSummary, paint: OutputStyle) -> String {
     let mut text = String::new();
-    for (ids, why) in together(&summary.failed) {
-        put(&mut text, &format!("\n{} {} failed:", paint.red("error:"), named(&ids)));
+    for (ids, why) in group_failures(&summary.failed) {
+        push_line(&mut text, &format!("\n{} {} failed:", paint.red("error:"), format_ids(&ids)));
         text.push_str(&indented(why));
     }
-    let many = summary.skipped.len() > NAMED;
+    let many = summary.skipped.len() > MAX_NAMED_IDS;
     if many {
-        let counted = summary.skipped_of.iter().map(|(playbook, number)| format!("{number} in {playbook}"));
-        let counted = clean_line(&counted.collect::<Vec<_>>().join(", "));
-        put(&mut text, &format!("\n{} because a dependency failed: {counted}", paint.yellow("Skipped")));
+        let counted =
+            summary.skipped_by_playbook.iter().map(|(playbook, number)| format!("{number} in {playbook}"));
+        let counted = sanitize_line(&counted.collect::<Vec<_>>().join(", "));
+        push_line(
+            &mut text,
+            &format!("\n{} because a dependency failed: {counted}", paint.yellow("Skipped")),
+        );
     }
     let skipped = if many { &[][..] } else { &summary.skipped };
     for (title, list) in [("Skipped", skipped), ("Deferred", &summary.deferred)] {
-        for (why, ids) in by_reason(list) {
+        for (why, ids) in group_by_reason(list) {
             let why = why.lines().next().unwrap_or_default();
-            put(&mut text, &format!("\n{} (cause: {}):", paint.yellow(title), clean_line(why)));
-            put(&mut text, &format!("    {}", named(&ids)));
+            push_line(&mut text, &format!("\n{} (cause: {}):", paint.yellow(title), sanitize_line(why)));
+            push_line(&mut text, &format!("    {}", format_ids(&ids)));
         }
     }
-    if !summary.left.is_empty() {
-        let ids: Vec<&str> = summary.left.iter().map(String::as_str).collect();
-        put(
+    if !summary.unconverged.is_empty() {
+        let ids: Vec<&str> = summary.unconverged.iter().map(String::as_str).collect();
+        push_line(
             &mut text,
             &format!(
                 "\n{} these resources still differ after the run, so their steps are not idempotent; please report this:\n    {}",
                 paint.red("bug:"),
-                named(&ids)
+                format_ids(&ids)
             ),
         );
     }
-    format!("{text}\n{}", last(summary, paint))
+    format!("{text}\n{}", totals_line(summary, paint))
 }
 
-fn last(summary: &Summary, paint: Paint) -> String {
+fn totals_line(summary: &RunSummary, paint: OutputStyle) -> String {
     let counts = [
         (summary.failed.len(), "failed"),
         (summary.skipped.len(), "skipped"),
         (summary.deferred.len(), "deferred"),
-        (summary.left.len(), "not idempotent"),
+        (summary.unconverged.len(), "not idempotent"),
     ];
     let [added, changed, removed] = summary.counts();
     let mut counted = format!("{added} added, {changed} changed, {removed} removed");
     for (number, what) in counts.into_iter().filter(|(number, _)| *number > 0) {
         let _ = write!(counted, ", {number} {what}");
     }
-    let whole = summary.failed.is_empty() && summary.skipped.is_empty() && summary.left.is_empty();
-    let word = match (summary.interrupted, whole) {
+    let is_complete =
+        summary.failed.is_empty() && summary.skipped.is_empty() && summary.unconverged.is_empty();
+    let headline = match (summary.interrupted, is_complete) {
         (true, _) => paint.yellow("Apply interrupted: the next run resumes from here."),
         (false, true) => paint.green("Apply complete!"),
         (false, false) => paint.red("Apply incomplete."),
     };
-    let took = paint.dim(&format!("({}, run {})", seconds(summary.millis), clean_line(&summary.run)));
-    format!("{} {counted}. {took}\n", paint.bold(&word))
+    let took =
+        paint.dim(&format!("({}, run {})", format_duration(summary.millis), sanitize_line(&summary.run)));
+    format!("{} {counted}. {took}\n", paint.bold(&headline))
 }
 
 /// Groups failures with the same error, such as all packages of one transaction, in the order of
 /// the run.
-fn together(failed: &[(String, String)]) -> Vec<(Vec<&str>, &str)> {
+fn group_failures(failed: &[(String, String)]) -> Vec<(Vec<&str>, &str)> {
     let mut groups: Vec<(Vec<&str>, &str)> = Vec::new();
     for (id, why) in failed {
         match groups.iter_mut().find(|(_, other)| other == why) {
@@ -102,7 +108,7 @@ fn together(failed: &[(String, String)]) -> Vec<(Vec<&str>, &str)> {
     groups
 }
 
-fn by_reason(list: &[(String, String)]) -> BTreeMap<&str, Vec<&str>> {
+fn group_by_reason(list: &[(String, String)]) -> BTreeMap<&str, Vec<&str>> {
     let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for (id, why) in list {
         reasons.entry(why).or_default().push(id);
@@ -110,30 +116,30 @@ fn by_reason(list: &[(String, String)]) -> BTreeMap<&str, Vec<&str>> {
     reasons
 }
 
-fn named(ids: &[&str]) -> String {
-    let more = ids.len().saturating_sub(NAMED);
-    let named = clean_line(&ids[..ids.len().min(NAMED)].join(", "));
+fn format_ids(ids: &[&str]) -> String {
+    let more = ids.len().saturating_sub(MAX_NAMED_IDS);
+    let named = sanitize_line(&ids[..ids.len().min(MAX_NAMED_IDS)].join(", "));
     if more > 0 { format!("{named} and {more} more") } else { named }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::exec::Deed;
+    use crate::exec::StepAction;
 
     #[test]
-    fn one_transaction_that_failed_is_one_message() {
+    fn failed_transaction_is_reported_once() {
         let pairs = |kind: &str, number: usize, why: &str| -> Vec<(String, String)> {
             (0..number).map(|at| (format!("n1/{kind}:{at}"), why.to_owned())).collect()
         };
-        let summary = Summary {
+        let summary = RunSummary {
             run: "r1".into(),
             failed: pairs("package", 10, "odd: no port is free"),
             skipped: pairs("unit", 9, "n1/package:0"),
-            skipped_of: [("etcd".to_owned(), 3), ("patroni".to_owned(), 6)].into(),
-            ..Summary::default()
+            skipped_by_playbook: [("etcd".to_owned(), 3), ("patroni".to_owned(), 6)].into(),
+            ..RunSummary::default()
         };
-        insta::assert_snapshot!(text(&summary, Paint::default()), @"
+        insta::assert_snapshot!(text(&summary, OutputStyle::default()), @"
 
         error: n1/package:0, n1/package:1, n1/package:2, n1/package:3, n1/package:4, n1/package:5, n1/package:6, n1/package:7 and 2 more failed:
             odd: no port is free
@@ -145,22 +151,22 @@ mod tests {
     }
 
     #[test]
-    fn failures_come_with_what_they_took_along() {
-        let deeds = || {
-            let all = [("a", Deed::Replaced), ("b", Deed::Rotated), ("c", Deed::Removed)];
-            all.map(|(id, deed)| (id.to_owned(), deed)).into()
+    fn failures_are_listed_with_the_steps_they_skipped() {
+        let actions = || {
+            let all = [("a", StepAction::Replaced), ("b", StepAction::Rotated), ("c", StepAction::Removed)];
+            all.map(|(id, action)| (id.to_owned(), action)).into()
         };
         let pair = |id: &str, why: &str| (id.to_owned(), why.to_owned());
-        let summary = Summary {
+        let summary = RunSummary {
             run: "r1".into(),
             changed: 3,
-            deeds: deeds(),
+            actions: actions(),
             failed: vec![pair("n1/unit:a", "Job failed\n\u{1b}[31mexit 1")],
             skipped: vec![pair("n1/unit:b", "n1/unit:a"), pair("n1/unit:c", "n1/unit:a")],
             millis: 12_345,
-            ..Summary::default()
+            ..RunSummary::default()
         };
-        insta::assert_snapshot!(text(&summary, Paint::default()), @"
+        insta::assert_snapshot!(text(&summary, OutputStyle::default()), @"
 
         error: n1/unit:a failed:
             Job failed
@@ -171,10 +177,15 @@ mod tests {
 
         Apply incomplete. 1 added, 1 changed, 1 removed, 1 failed, 2 skipped. (12 s, run r1)
         ");
-        let clean =
-            Summary { run: "r2".into(), changed: 3, deeds: deeds(), millis: 900, ..Summary::default() };
+        let clean = RunSummary {
+            run: "r2".into(),
+            changed: 3,
+            actions: actions(),
+            millis: 900,
+            ..RunSummary::default()
+        };
         assert_eq!(
-            text(&clean, Paint::default()),
+            text(&clean, OutputStyle::default()),
             "\nApply complete! 1 added, 1 changed, 1 removed. (0.9 s, run r2)\n"
         );
     }

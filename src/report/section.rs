@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::ui::Paint;
-use crate::facts::{Facts, Health, Known, View};
+use super::ui::OutputStyle;
+use crate::facts::{Facts, Health, ObservedHealth, View};
 use crate::inventory::{Host, Inventory, VirtualRouter};
 
 /// The cluster state from which a component builds its section.
 #[derive(Debug, Clone, Copy)]
-pub struct Cluster<'a> {
+pub struct StatusContext<'a> {
     pub inventory: &'a Inventory,
     pub hosts: &'a [Host],
     /// The virtual routers, whose VIPs the hosts may hold.
@@ -21,62 +21,62 @@ pub struct Cluster<'a> {
     pub facts: &'a BTreeMap<String, Facts>,
 }
 
-impl<'a> Cluster<'a> {
+impl<'a> StatusContext<'a> {
     /// Returns the hosts that have `role`.
-    pub fn with(&self, role: &'static str) -> impl Iterator<Item = &'a Host> + Clone {
+    pub fn hosts_with_role(&self, role: &'static str) -> impl Iterator<Item = &'a Host> + Clone {
         self.hosts.iter().filter(move |host| host.has(role))
     }
 
     /// Returns whether any host with `role` is unreachable.
-    pub fn misses(&self, role: &'static str) -> bool {
-        self.with(role).any(|host| self.view.unreachable.contains(&host.name))
+    pub fn has_unreachable_host(&self, role: &'static str) -> bool {
+        self.hosts_with_role(role).any(|host| self.view.unreachable.contains(&host.name))
     }
 }
 
 /// The findings of a health check, one sentence each. An unknown state does not count as a problem.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Condition {
-    pub wrong: Vec<String>,
+pub struct HealthFindings {
+    pub problems: Vec<String>,
     pub unknown: Vec<String>,
 }
 
-impl Condition {
+impl HealthFindings {
     pub fn add(&mut self, health: Health, sentence: String) {
         match health {
             Health::Well => {}
-            Health::Broken => self.wrong.push(sentence),
+            Health::Broken => self.problems.push(sentence),
             Health::Unknown => self.unknown.push(sentence),
         }
     }
 
     pub fn extend(&mut self, other: Self) {
-        self.wrong.extend(other.wrong);
+        self.problems.extend(other.problems);
         self.unknown.extend(other.unknown);
     }
 }
 
 /// The severity of a summary line below the status table.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum Tone {
+pub enum LineSeverity {
     #[default]
-    Calm,
+    Normal,
     Warning,
-    Alarm,
+    Critical,
 }
 
-impl Tone {
-    pub(super) fn paint(self, paint: Paint, text: &str) -> String {
+impl LineSeverity {
+    pub(super) fn paint(self, paint: OutputStyle, text: &str) -> String {
         match self {
-            Self::Calm => text.to_owned(),
+            Self::Normal => text.to_owned(),
             Self::Warning => paint.yellow(text),
-            Self::Alarm => paint.red(text),
+            Self::Critical => paint.red(text),
         }
     }
 }
 
 /// One component's part of the `status` output.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub struct Section {
+pub struct StatusSection {
     /// The heading and the JSON key of each column.
     pub columns: &'static [(&'static str, &'static str)],
     /// The cells of each host, one per column. A cell is a string, or a Boolean for whether the
@@ -85,22 +85,22 @@ pub struct Section {
     /// The health of each member, with its host.
     pub health: Vec<(String, Health)>,
     /// For each host that could not be queried directly, the host that reported its health.
-    pub by: BTreeMap<String, String>,
+    pub reported_by: BTreeMap<String, String>,
     /// The title, text and severity of each summary line below the table.
-    pub lines: Vec<(&'static str, String, Tone)>,
+    pub lines: Vec<(&'static str, String, LineSeverity)>,
     /// The actions that are still pending, one sentence each.
-    pub owes: Vec<String>,
+    pub pending_actions: Vec<String>,
     /// Additional fields for the JSON output.
     pub values: BTreeMap<&'static str, Value>,
-    pub condition: Condition,
+    pub findings: HealthFindings,
 }
 
-impl Section {
+impl StatusSection {
     /// Records the health of a member on `host`, and which host reported it.
-    pub fn member(&mut self, host: &str, known: &Known<'_>) {
+    pub fn add_member(&mut self, host: &str, known: &ObservedHealth<'_>) {
         self.health.push((host.to_owned(), known.health));
-        if let Some(by) = known.by {
-            self.by.entry(host.to_owned()).or_insert_with(|| by.to_owned());
+        if let Some(by) = known.reported_by {
+            self.reported_by.entry(host.to_owned()).or_insert_with(|| by.to_owned());
         }
     }
 }

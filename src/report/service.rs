@@ -6,11 +6,11 @@ use serde::Serialize;
 use crate::facts::Health;
 
 /// The maximum line width, which is that of a standard terminal.
-const WIDTH: usize = 80;
+const MAX_LINE_WIDTH: usize = 80;
 
 /// The status on one host of a service that needs no quorum.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct Service {
+pub struct ServiceStatus {
     pub component: String,
     pub host: String,
     /// The name of the systemd unit.
@@ -20,25 +20,26 @@ pub struct Service {
     pub state: String,
 }
 
-impl Service {
+impl ServiceStatus {
     /// Returns one line per component, which names the hosts on which its service is not healthy.
-    pub(super) fn lines(all: &[Self]) -> Vec<String> {
+    pub(super) fn summary_lines(all: &[Self]) -> Vec<String> {
         let longest = all.iter().map(|service| service.component.len()).max().unwrap_or(0);
         // Align with the titles of the summary lines above.
         let width = longest.max(15);
         let mut lines = Vec::new();
         for same in all.chunk_by(|one, next| one.component == next.component) {
-            let other: Vec<String> = same
+            let unhealthy: Vec<String> = same
                 .iter()
                 .filter(|service| service.health != Health::Well)
                 .map(|service| format!("{} {}", service.host, service.state))
                 .collect();
-            let more = if other.is_empty() { String::new() } else { format!(": {}", other.join(", ")) };
-            let well = same.len() - other.len();
-            let line = format!("{:<width$} {well} of {} healthy", same[0].component, same.len());
+            let more =
+                if unhealthy.is_empty() { String::new() } else { format!(": {}", unhealthy.join(", ")) };
+            let healthy = same.len() - unhealthy.len();
+            let line = format!("{:<width$} {healthy} of {} healthy", same[0].component, same.len());
             // The details can be dropped if they do not fit, because the problem list below repeats
             // them.
-            let fits = line.chars().count() + more.chars().count() <= WIDTH;
+            let fits = line.chars().count() + more.chars().count() <= MAX_LINE_WIDTH;
             lines.push(if fits { line + &more } else { line });
         }
         lines

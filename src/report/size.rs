@@ -1,7 +1,7 @@
 //! Formats byte counts for display.
 
 /// Formats a byte count with a binary unit, such as `0 B` or `16.0 MiB`.
-pub(crate) fn bytes(count: u64) -> String {
+pub(crate) fn format_bytes(count: u64) -> String {
     const UNITS: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
     let mut tenths = u128::from(count) * 10;
     let mut unit = 0;
@@ -15,7 +15,10 @@ pub(crate) fn bytes(count: u64) -> String {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn one_digit_behind_the_point() {
-        assert_eq!([0, 1023, 1536, 16 << 20].map(super::bytes), ["0 B", "1023 B", "1.5 KiB", "16.0 MiB"]);
+    fn sizes_have_one_decimal_place() {
+        assert_eq!(
+            [0, 1023, 1536, 16 << 20].map(super::format_bytes),
+            ["0 B", "1023 B", "1.5 KiB", "16.0 MiB"]
+        );
     }
 }

@@ -6,19 +6,19 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::clean::clean_line;
-use super::page::{indented, put};
-use super::plan::tagged;
-use super::section::{Section, Tone};
-pub use super::service::Service;
-use super::table::aligned;
-use super::ui::Paint;
+use super::plan::tagged_json;
+use super::sanitize::sanitize_line;
+use super::section::{LineSeverity, StatusSection};
+pub use super::service::ServiceStatus;
+use super::table::format_table;
+use super::text::{indented, push_line};
+use super::ui::OutputStyle;
 use crate::facts::Health;
 use crate::plan::UnreachableKind;
 
 /// The status of one host.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Member {
+pub struct HostStatus {
     pub host: String,
     pub answers: bool,
     /// The worst health of anything that runs on the host.
@@ -32,9 +32,9 @@ pub struct Member {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize)]
-pub struct Status {
+pub struct ClusterStatus {
     pub cluster: String,
-    pub members: Vec<Member>,
+    pub members: Vec<HostStatus>,
     /// The heading and the cell key of each table column.
     #[serde(skip)]
     pub columns: Vec<(&'static str, &'static str)>,
@@ -43,9 +43,9 @@ pub struct Status {
     pub values: BTreeMap<&'static str, Value>,
     /// The summary lines that the components print below the table.
     #[serde(skip)]
-    pub lines: Vec<(&'static str, String, Tone)>,
+    pub lines: Vec<(&'static str, String, LineSeverity)>,
     /// The services of the components that have no quorum of their own.
-    pub services: Vec<Service>,
+    pub services: Vec<ServiceStatus>,
     /// The pending restarts and reloads, each as host, unit and action.
     pub debts: Vec<(String, String, String)>,
     /// Other pending actions, one sentence each.
@@ -60,45 +60,45 @@ pub struct Status {
     pub absence: BTreeMap<String, UnreachableKind>,
 }
 
-impl Status {
+impl ClusterStatus {
     /// Appends a component's section after the sections already added.
-    pub fn add(&mut self, section: Section) {
+    pub fn add(&mut self, section: StatusSection) {
         self.columns.extend(section.columns);
         for member in &mut self.members {
             let cells = section.cells.get(&member.host).cloned().unwrap_or_default();
             member.cells.extend(section.columns.iter().map(|(_, key)| *key).zip(cells));
-            let own = section.health.iter().filter(|(host, _)| *host == member.host);
-            member.health = own.fold(member.health, |worst, (_, health)| worst.worse(*health));
-            member.by = member.by.take().or_else(|| section.by.get(&member.host).cloned());
+            let member_health = section.health.iter().filter(|(host, _)| *host == member.host);
+            member.health = member_health.fold(member.health, |worst, (_, health)| worst.worse(*health));
+            member.by = member.by.take().or_else(|| section.reported_by.get(&member.host).cloned());
         }
         self.lines.extend(section.lines);
-        self.owes.extend(section.owes);
+        self.owes.extend(section.pending_actions);
         self.values.extend(section.values);
-        self.troubles.extend(section.condition.wrong);
-        self.unknown.extend(section.condition.unknown);
+        self.troubles.extend(section.findings.problems);
+        self.unknown.extend(section.findings.unknown);
     }
 
     pub fn json(&self) -> Value {
-        tagged("status", self)
+        tagged_json("status", self)
     }
 
-    pub fn text(&self, paint: Paint) -> String {
+    pub fn text(&self, paint: OutputStyle) -> String {
         let mut text = self.table();
         text.push('\n');
-        for (title, words, tone) in &self.lines {
-            put(&mut text, &format!("{title:<15} {}", tone.paint(paint, &clean_line(words))));
+        for (title, content, severity) in &self.lines {
+            push_line(&mut text, &format!("{title:<15} {}", severity.paint(paint, &sanitize_line(content))));
         }
-        for line in Service::lines(&self.services) {
-            put(&mut text, &clean_line(&line));
+        for line in ServiceStatus::summary_lines(&self.services) {
+            push_line(&mut text, &sanitize_line(&line));
         }
-        for (host, unit, word) in &self.debts {
-            let line = format!("action needed   {host}: {unit} has a pending {word}");
-            put(&mut text, &paint.yellow(&clean_line(&line)));
+        for (host, unit, action) in &self.debts {
+            let line = format!("action needed   {host}: {unit} has a pending {action}");
+            push_line(&mut text, &paint.yellow(&sanitize_line(&line)));
         }
         for sentence in &self.owes {
-            put(&mut text, &format!("action needed   {}", clean_line(sentence)));
+            push_line(&mut text, &format!("action needed   {}", sanitize_line(sentence)));
         }
-        text + &self.verdict(paint)
+        text + &self.health_summary(paint)
     }
 
     fn table(&self) -> String {
@@ -107,7 +107,7 @@ impl Status {
             Some(Value::Bool(true)) => "yes".to_owned(),
             _ => "-".to_owned(),
         };
-        let row = |member: &Member| {
+        let row = |member: &HostStatus| {
             let host = match &member.by {
                 Some(by) => format!("{} (reported by {by})", member.host),
                 None if !member.answers => format!("{} (unreachable)", member.host),
@@ -116,27 +116,30 @@ impl Status {
             let cells = self.columns.iter().map(|(_, key)| cell(member.cells.get(key)));
             std::iter::once(host).chain(cells).collect()
         };
-        let heads: Vec<&str> =
+        let headings: Vec<&str> =
             std::iter::once("NODE").chain(self.columns.iter().map(|(head, _)| *head)).collect();
-        aligned(&heads, &self.members.iter().map(row).collect::<Vec<_>>())
+        format_table(&headings, &self.members.iter().map(row).collect::<Vec<_>>())
     }
 
-    fn verdict(&self, paint: Paint) -> String {
+    fn health_summary(&self, paint: OutputStyle) -> String {
         let mut text = String::new();
         for (host, why) in &self.unreachable {
             let kind = self.absence.get(host).copied().unwrap_or(UnreachableKind::Silent);
-            put(&mut text, &format!("\n{} {} {}", paint.yellow("!"), clean_line(host), kind.words()));
+            push_line(
+                &mut text,
+                &format!("\n{} {} {}", paint.yellow("!"), sanitize_line(host), kind.singular_phrase()),
+            );
             text.push_str(&indented(why));
         }
-        let (word, more) = match (self.troubles.is_empty(), self.unknown.is_empty()) {
+        let (health, suffix) = match (self.troubles.is_empty(), self.unknown.is_empty()) {
             (false, _) => (paint.red("unhealthy"), ""),
             (true, false) => (paint.yellow("health unknown"), ""),
             (true, true) if self.unreachable.is_empty() => (paint.green("healthy"), "."),
             (true, true) => (paint.green("healthy"), ", but some nodes could not be checked."),
         };
-        put(&mut text, &format!("\n{}: {word}{more}", self.cluster));
-        for trouble in self.troubles.iter().chain(&self.unknown) {
-            put(&mut text, &format!("  {}", clean_line(trouble)));
+        push_line(&mut text, &format!("\n{}: {health}{suffix}", self.cluster));
+        for problem in self.troubles.iter().chain(&self.unknown) {
+            push_line(&mut text, &format!("  {}", sanitize_line(problem)));
         }
         text
     }
@@ -147,22 +150,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_table_and_a_verdict() {
-        let member = |host: &str| Member { host: host.into(), answers: true, ..Member::default() };
-        let mut status = Status {
+    fn prints_the_host_table_and_overall_health() {
+        let member = |host: &str| HostStatus { host: host.into(), answers: true, ..HostStatus::default() };
+        let mut status = ClusterStatus {
             cluster: "cold".into(),
             members: vec![member("node1"), member("node2")],
             debts: vec![("node2".into(), "patroni.service".into(), "restart".into())],
-            ..Status::default()
+            ..ClusterStatus::default()
         };
         let cells = |role: &str, vip: bool| vec![Value::from(role), Value::from(vip)];
-        status.add(Section {
+        status.add(StatusSection {
             columns: &[("PART", "part"), ("VIP", "holds_vip")],
             cells: [("node1".into(), cells("leader", true)), ("node2".into(), cells("", false))].into(),
-            lines: vec![("leader", "node1".into(), Tone::Calm)],
-            ..Section::default()
+            lines: vec![("leader", "node1".into(), LineSeverity::Normal)],
+            ..StatusSection::default()
         });
-        insta::assert_snapshot!(status.text(Paint::default()), @"
+        insta::assert_snapshot!(status.text(OutputStyle::default()), @"
         NODE   PART    VIP
         node1  leader  yes
         node2  -       -
@@ -174,6 +177,6 @@ mod tests {
         ");
         assert_eq!(status.json()["members"][0]["holds_vip"], true);
         status.troubles.push("node2 is on timeline 2".into());
-        assert!(status.text(Paint::default()).ends_with("cold: unhealthy\n  node2 is on timeline 2\n"));
+        assert!(status.text(OutputStyle::default()).ends_with("cold: unhealthy\n  node2 is on timeline 2\n"));
     }
 }

@@ -7,84 +7,84 @@ use std::time::Duration;
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 
-use super::busy::Busy;
-use super::clean::clean_line;
-use super::lines::{self, Detail};
-use super::ui::Paint;
+use super::activity::ActivityTracker;
+use super::event_text::{self, Verbosity};
+use super::sanitize::sanitize_line;
+use super::ui::OutputStyle;
 use crate::exec::Event;
 
 const TICK: Duration = Duration::from_millis(120);
 
-pub struct Tty {
-    detail: Detail,
-    paint: Paint,
+pub struct TtyReporter {
+    detail: Verbosity,
+    paint: OutputStyle,
     multi: MultiProgress,
-    state: Mutex<State>,
+    state: Mutex<SpinnerState>,
 }
 
 #[derive(Default)]
-struct State {
+struct SpinnerState {
     hosts: BTreeMap<String, ProgressBar>,
-    waits: Option<ProgressBar>,
-    busy: Busy,
+    wait_spinner: Option<ProgressBar>,
+    activity: ActivityTracker,
 }
 
-impl std::fmt::Debug for Tty {
+impl std::fmt::Debug for TtyReporter {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Tty").field("detail", &self.detail).finish_non_exhaustive()
     }
 }
 
-impl Tty {
-    pub(super) fn new(detail: Detail, paint: Paint) -> Self {
+impl TtyReporter {
+    pub(super) fn new(detail: Verbosity, paint: OutputStyle) -> Self {
         Self { detail, paint, multi: MultiProgress::new(), state: Mutex::default() }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, SpinnerState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(super) fn event(&self, event: &Event) {
         match event {
-            Event::Connecting { host } => self.busy(host, "connecting"),
-            Event::Connected { host, .. } => self.busy(host, "gathering facts"),
-            Event::Probed { host, .. } => self.idle(host),
+            Event::Connecting { host } => self.start_host_spinner(host, "connecting"),
+            Event::Connected { host, .. } => self.start_host_spinner(host, "gathering facts"),
+            Event::Probed { host, .. } => self.clear_host_spinner(host),
             Event::BatchStarted { .. }
             | Event::Progress { .. }
             | Event::StepEnded { .. }
             | Event::Unreachable { .. } => {
-                self.turn(event);
+                self.update_host_spinner(event);
             }
-            Event::Waiting { what, seen, .. } => self.waits(what, seen),
-            Event::Healthy { .. } | Event::Free { .. } => self.done_waiting(),
-            Event::Output { host, line } if !self.detail.verbose => self.busy_still(host, line),
+            Event::Waiting { what, seen, .. } => self.show_wait(what, seen),
+            Event::Healthy { .. } | Event::Free { .. } => self.clear_wait(),
+            Event::Output { host, line } if !self.detail.verbose => self.show_output_line(host, line),
             _ => {}
         }
-        if let Some(line) = lines::lasting(event, self.detail, self.paint) {
+        if let Some(line) = event_text::format_event(event, self.detail, self.paint) {
             let _ = self.multi.println(line);
         }
     }
 
     pub(super) fn finish(&self) {
         let mut state = self.state();
-        for bar in state.hosts.values().chain(&state.waits) {
+        for bar in state.hosts.values().chain(&state.wait_spinner) {
             bar.finish_and_clear();
         }
-        *state = State::default();
+        *state = SpinnerState::default();
         let _ = self.multi.clear();
     }
 
     /// Updates a host's spinner when a batch starts, a step progresses or ends, or the host becomes
     /// unreachable.
-    fn turn(&self, event: &Event) {
+    fn update_host_spinner(&self, event: &Event) {
         let (host, what) = {
             let mut state = self.state();
-            let Some(host) = state.busy.take(event) else { return };
-            (host, state.busy.of(host))
+            let Some(host) = state.activity.record(event) else { return };
+            (host, state.activity.describe_host(host))
         };
         match (what, event) {
-            (None, _) => self.idle(host),
-            (Some(what), Event::BatchStarted { .. }) => self.busy(host, &what),
+            (None, _) => self.clear_host_spinner(host),
+            (Some(what), Event::BatchStarted { .. }) => self.start_host_spinner(host, &what),
             (Some(what), _) => {
                 if let Some(bar) = self.state().hosts.get(host) {
                     bar.set_message(what);
@@ -93,56 +93,56 @@ impl Tty {
         }
     }
 
-    fn busy(&self, host: &str, what: &str) {
+    fn start_host_spinner(&self, host: &str, what: &str) {
         let mut state = self.state();
         if let Some(old) = state.hosts.remove(host) {
             old.finish_and_clear();
         }
-        let bar = self.bar(host, what);
+        let bar = self.add_spinner(host, what);
         state.hosts.insert(host.to_owned(), bar);
     }
 
     /// Shows the latest output line of a step next to the host's activity.
-    fn busy_still(&self, host: &str, line: &str) {
+    fn show_output_line(&self, host: &str, line: &str) {
         if let Some(bar) = self.state().hosts.get(host) {
             let message = bar.message();
             let what = message.split(" | ").next().unwrap_or_default();
-            bar.set_message(format!("{what} | {}", clean_line(line)));
+            bar.set_message(format!("{what} | {}", sanitize_line(line)));
         }
     }
 
-    fn idle(&self, host: &str) {
+    fn clear_host_spinner(&self, host: &str) {
         if let Some(bar) = self.state().hosts.remove(host) {
             bar.finish_and_clear();
         }
     }
 
     /// Shows the current wait. Its subject goes in the spinner's prefix, which is never truncated.
-    fn waits(&self, what: &str, seen: &str) {
+    fn show_wait(&self, what: &str, seen: &str) {
         let mut state = self.state();
         let prefix = format!("waiting for {what}:");
-        match &state.waits {
+        match &state.wait_spinner {
             Some(bar) => {
-                bar.set_prefix(clean_line(&prefix));
-                bar.set_message(clean_line(seen));
+                bar.set_prefix(sanitize_line(&prefix));
+                bar.set_message(sanitize_line(seen));
             }
-            None => state.waits = Some(self.bar(&prefix, seen)),
+            None => state.wait_spinner = Some(self.add_spinner(&prefix, seen)),
         }
     }
 
-    fn done_waiting(&self) {
-        if let Some(bar) = self.state().waits.take() {
+    fn clear_wait(&self) {
+        if let Some(bar) = self.state().wait_spinner.take() {
             bar.finish_and_clear();
         }
     }
 
-    fn bar(&self, prefix: &str, message: &str) -> ProgressBar {
+    fn add_spinner(&self, prefix: &str, message: &str) -> ProgressBar {
         let bar = self.multi.add(ProgressBar::new_spinner());
         if let Ok(style) = ProgressStyle::with_template("{spinner} {prefix} {wide_msg} [{elapsed}]") {
             bar.set_style(style);
         }
-        bar.set_prefix(clean_line(prefix));
-        bar.set_message(clean_line(message));
+        bar.set_prefix(sanitize_line(prefix));
+        bar.set_message(sanitize_line(message));
         bar.enable_steady_tick(TICK);
         bar
     }
@@ -162,15 +162,15 @@ mod tests {
 
     /// A fake terminal with 80 columns that records everything written to it.
     #[derive(Debug, Clone, Default)]
-    struct Screen(Arc<Mutex<String>>);
+    struct FakeTerminal(Arc<Mutex<String>>);
 
-    impl Screen {
+    impl FakeTerminal {
         fn add(&self, text: &str) {
             self.0.lock().unwrap().push_str(text);
         }
     }
 
-    impl TermLike for Screen {
+    impl TermLike for FakeTerminal {
         fn width(&self) -> u16 {
             80
         }
@@ -204,21 +204,22 @@ mod tests {
     }
 
     #[test]
-    fn both_hosts_that_are_waited_for_are_seen_at_80_columns() {
+    fn awaited_hosts_are_visible_at_80_columns() {
         let mut view = View::default();
         for (host, state) in [("node1", "streaming"), ("node2", "in archive recovery"), ("node3", "starting")]
         {
             let (name, state) = (host.to_owned(), state.to_owned());
-            view.services.patroni.asked.insert(name.clone());
-            let own =
+            view.services.patroni.probed_hosts.insert(name.clone());
+            let status =
                 json!({ "state": "running", "role": "replica", "timeline": 1, "replication_state": state });
-            view.services.patroni.own.insert(name.clone(), own);
+            view.services.patroni.statuses.insert(name.clone(), status);
             view.services.patroni.members.push(PatroniRow { name, state, ..PatroniRow::default() });
         }
-        let seen = crate::group::GroupId::PATRONI.seen(&view);
-        let screen = Screen::default();
+        let seen = crate::group::GroupId::PATRONI.describe_members(&view);
+        let screen = FakeTerminal::default();
         let multi = MultiProgress::with_draw_target(ProgressDrawTarget::term_like(Box::new(screen.clone())));
-        let tty = Tty { multi, ..Tty::new(Detail { verbose: false }, Paint::default()) };
+        let tty =
+            TtyReporter { multi, ..TtyReporter::new(Verbosity { verbose: false }, OutputStyle::default()) };
         tty.event(&Event::waiting("patroni without nas", seen));
         std::thread::sleep(3 * TICK);
         let drawn = screen.0.lock().unwrap().clone();

@@ -8,14 +8,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use console::Term;
 use serde_json::{Value, json};
 
-use super::clean::{coloured, escaped};
+use super::sanitize::{escape_json_controls, sanitize_keeping_colors};
 
 /// The version of the JSON output. Within one version, fields are only ever added.
 pub const JSON_VERSION: u32 = 1;
 
 /// The output options that the user selected.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Wishes {
+pub struct UiOptions {
     /// Whether to use colour. With `None`, a stream is coloured if it is a terminal.
     pub color: Option<bool>,
     pub json: bool,
@@ -27,68 +27,74 @@ pub struct Wishes {
 /// only once.
 #[derive(Debug, Clone)]
 pub struct Ui {
-    out: Paint,
-    err: Paint,
-    wishes: Wishes,
+    out: OutputStyle,
+    err: OutputStyle,
+    options: UiOptions,
     progress: bool,
-    greeted: Arc<AtomicBool>,
+    has_written_version: Arc<AtomicBool>,
 }
 
 impl Ui {
-    pub fn new(wishes: Wishes) -> Self {
+    pub fn new(options: UiOptions) -> Self {
         let (out, err) = (io::stdout().is_terminal(), io::stderr().is_terminal());
         Self {
-            out: Paint { on: wishes.color.unwrap_or(out) && !wishes.json, columns: columns(&Term::stdout()) },
-            err: Paint { on: wishes.color.unwrap_or(err), columns: columns(&Term::stderr()) },
-            wishes,
-            progress: err && !wishes.json && !wishes.quiet,
-            greeted: Arc::default(),
+            out: OutputStyle {
+                has_color: options.color.unwrap_or(out) && !options.json,
+                columns: terminal_width(&Term::stdout()),
+            },
+            err: OutputStyle {
+                has_color: options.color.unwrap_or(err),
+                columns: terminal_width(&Term::stderr()),
+            },
+            options,
+            progress: err && !options.json && !options.quiet,
+            has_written_version: Arc::default(),
         }
     }
 
     /// Returns the colour and width settings of standard output.
-    pub fn paint(&self) -> Paint {
+    pub fn paint(&self) -> OutputStyle {
         self.out
     }
 
-    pub fn error_paint(&self) -> Paint {
+    pub fn error_paint(&self) -> OutputStyle {
         self.err
     }
 
     pub fn is_json(&self) -> bool {
-        self.wishes.json
+        self.options.json
     }
 
     pub fn is_verbose(&self) -> bool {
-        self.wishes.verbose
+        self.options.verbose
     }
 
     pub fn is_quiet(&self) -> bool {
-        self.wishes.quiet
+        self.options.quiet
     }
 
     /// Returns whether progress lines may be redrawn in place on standard error.
-    pub fn draws_progress(&self) -> bool {
+    pub fn can_draw_progress(&self) -> bool {
         self.progress
     }
 
     /// Writes `text` to standard output, except in JSON mode.
-    pub fn say(&self, text: &str) -> io::Result<()> {
-        if self.wishes.json {
+    pub fn print(&self, text: &str) -> io::Result<()> {
+        if self.options.json {
             return Ok(());
         }
         self.write(text)
     }
 
     /// Prints a confirmation of completed work, except in quiet or JSON mode.
-    pub fn done(&self, text: &str) -> io::Result<()> {
-        if self.wishes.quiet { Ok(()) } else { self.say(text) }
+    pub fn print_success(&self, text: &str) -> io::Result<()> {
+        if self.options.quiet { Ok(()) } else { self.print(text) }
     }
 
     /// Writes `text`, such as a script or a graph, to standard output in every mode. Control
     /// characters and all escape sequences except colours are removed.
     pub fn write(&self, text: &str) -> io::Result<()> {
-        let text = coloured(text);
+        let text = sanitize_keeping_colors(text);
         let mut out = io::stdout().lock();
         out.write_all(text.as_bytes())?;
         if !text.ends_with('\n') && !text.is_empty() {
@@ -99,43 +105,43 @@ impl Ui {
 
     /// Writes one line of JSON, in JSON mode only. The first call writes a version line before it.
     pub fn json(&self, value: &Value) -> io::Result<()> {
-        if !self.wishes.json {
+        if !self.options.json {
             return Ok(());
         }
         let mut text = String::new();
-        if !self.greeted.swap(true, Ordering::Relaxed) {
+        if !self.has_written_version.swap(true, Ordering::Relaxed) {
             let program = env!("CARGO_PKG_VERSION");
             let first = json!({ "type": "version", "version": JSON_VERSION, "hacluster": program });
             text = format!("{first}\n");
         }
-        self.write(&escaped(&format!("{text}{value}\n")))
+        self.write(&escape_json_controls(&format!("{text}{value}\n")))
     }
 
     /// Prints a note to standard error, except in quiet or JSON mode. Write errors are ignored.
     pub fn note(&self, text: &str) {
-        if !self.wishes.quiet && !self.wishes.json {
-            self.complain(text);
+        if !self.options.quiet && !self.options.json {
+            self.print_error(text);
         }
     }
 
     /// Writes `text` to standard error in every mode.
-    pub fn complain(&self, text: &str) {
-        let _ = writeln!(io::stderr().lock(), "{}", coloured(text.trim_end()));
+    pub fn print_error(&self, text: &str) {
+        let _ = writeln!(io::stderr().lock(), "{}", sanitize_keeping_colors(text.trim_end()));
     }
 
     /// Returns whether a user can both see a prompt and answer it.
     pub fn is_interactive(&self) -> bool {
-        io::stdin().is_terminal() && io::stdout().is_terminal() && !self.wishes.json
+        io::stdin().is_terminal() && io::stdout().is_terminal() && !self.options.json
     }
 
     /// Prints `question` to standard output and reads one line. Returns `None` in JSON mode or if
     /// standard input is not a terminal.
-    pub fn ask(&self, question: &str) -> io::Result<Option<String>> {
-        if !io::stdin().is_terminal() || self.wishes.json {
+    pub fn prompt(&self, question: &str) -> io::Result<Option<String>> {
+        if !io::stdin().is_terminal() || self.options.json {
             return Ok(None);
         }
         let mut out = io::stdout().lock();
-        write!(out, "{}", coloured(question))?;
+        write!(out, "{}", sanitize_keeping_colors(question))?;
         out.flush()?;
         let mut answer = String::new();
         io::stdin().lock().read_line(&mut answer)?;
@@ -143,44 +149,48 @@ impl Ui {
     }
 }
 
-fn columns(terminal: &Term) -> Option<usize> {
+fn terminal_width(terminal: &Term) -> Option<usize> {
     terminal.size_checked().map(|(_, columns)| columns.into())
 }
 
 /// The colour setting and the line width of an output stream.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Paint {
-    pub on: bool,
+pub struct OutputStyle {
+    pub has_color: bool,
     /// The width of the terminal, or `None` if the stream is not a terminal.
     pub columns: Option<usize>,
 }
 
-impl Paint {
-    fn code(self, code: &str, text: &str) -> String {
-        if self.on && !text.is_empty() { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
+impl OutputStyle {
+    fn with_sgr_code(self, code: &str, text: &str) -> String {
+        if self.has_color && !text.is_empty() {
+            format!("\u{1b}[{code}m{text}\u{1b}[0m")
+        } else {
+            text.to_owned()
+        }
     }
 
     pub fn bold(self, text: &str) -> String {
-        self.code("1", text)
+        self.with_sgr_code("1", text)
     }
 
     pub fn dim(self, text: &str) -> String {
-        self.code("2", text)
+        self.with_sgr_code("2", text)
     }
 
     pub fn red(self, text: &str) -> String {
-        self.code("31", text)
+        self.with_sgr_code("31", text)
     }
 
     pub fn green(self, text: &str) -> String {
-        self.code("32", text)
+        self.with_sgr_code("32", text)
     }
 
     pub fn yellow(self, text: &str) -> String {
-        self.code("33", text)
+        self.with_sgr_code("33", text)
     }
 
     pub fn cyan(self, text: &str) -> String {
-        self.code("36", text)
+        self.with_sgr_code("36", text)
     }
 }

@@ -3,9 +3,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::command::passed;
-use super::{Manage, Removal, Retire, Script};
+use super::change::{ActualState, Change, Fields, fields};
+use super::command::check_result;
+use super::{Removable, RemovalPolicy, ResourceKind, Script};
 use crate::facts::{Facts, Needs, View};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -25,12 +25,12 @@ pub struct Assert {
     pub confined: Option<bool>,
 }
 
-impl Manage for Assert {
+impl ResourceKind for Assert {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -38,30 +38,30 @@ impl Manage for Assert {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.checks.insert(self.check.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([("holds", "yes")]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
-        match passed(&self.check, host) {
-            Ok(holds) => Have::Fields(fields([("holds", if holds { "yes" } else { "no" })])),
-            Err(why) => Have::Unreadable(why),
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        match check_result(&self.check, host) {
+            Ok(holds) => ActualState::Fields(fields([("holds", if holds { "yes" } else { "no" })])),
+            Err(why) => ActualState::Unreadable(why),
         }
     }
 
     fn diff(&self, host: &Facts, _cluster: &View) -> Change {
-        match passed(&self.check, host) {
+        match check_result(&self.check, host) {
             Ok(true) => Change::None,
             Ok(false) => Change::Refused(self.says.clone()),
             Err(why) => Change::Unreadable(why),
         }
     }
 
-    fn apply(&self, _change: &Change) -> Script {
+    fn apply_script(&self, _change: &Change) -> Script {
         Script::new("false")
     }
 
@@ -70,8 +70,8 @@ impl Manage for Assert {
     }
 }
 
-impl Retire for Assert {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for Assert {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }

@@ -2,9 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::paths::parents;
-use super::{Manage, Prerequisite, Removal, ResolveError, Resolver, Retire, Script, Turn, sha256};
+use super::change::{ActualState, Change, Fields, fields};
+use super::paths::parent_prerequisites;
+use super::{
+    Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script,
+    sha256,
+};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::secret::Secret;
 use crate::shell::quote;
@@ -28,19 +31,19 @@ pub struct Block {
 
 impl Block {
     /// Returns the lines between the markers in `text`, or `None` if there is no start marker.
-    pub fn lines(text: &str) -> Option<String> {
-        let own = text.lines().skip_while(|line| *line != BEGIN).skip(1).take_while(|line| *line != END);
-        text.lines().any(|line| line == BEGIN).then(|| own.map(|line| format!("{line}\n")).collect())
+    pub fn managed_lines(text: &str) -> Option<String> {
+        let managed = text.lines().skip_while(|line| *line != BEGIN).skip(1).take_while(|line| *line != END);
+        text.lines().any(|line| line == BEGIN).then(|| managed.map(|line| format!("{line}\n")).collect())
     }
 
     /// Returns whether a marker lacks its counterpart, so that the extent of the block is unknown.
-    fn is_torn(text: &str) -> bool {
-        let count = |mark: &str| text.lines().filter(|line| *line == mark).count();
+    fn has_unbalanced_markers(text: &str) -> bool {
+        let count = |marker: &str| text.lines().filter(|line| *line == marker).count();
         count(BEGIN) != count(END)
     }
 }
 
-impl Manage for Block {
+impl ResourceKind for Block {
     fn name(&self) -> String {
         self.path.clone()
     }
@@ -49,32 +52,32 @@ impl Manage for Block {
         vec![&self.path]
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.contents.insert(self.path.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         let digest = self.text.as_ref().map(|text| sha256(text.expose()));
         Some(digest.map(|digest| fields([("content", &digest)])).unwrap_or_default())
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         let path = &self.path;
         match host.contents.get(path) {
-            None => Have::Unreadable(format!("{path} was not probed")),
-            Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            Some(Fact::Absent) => Have::Absent,
-            Some(Fact::Present(text)) if Self::is_torn(text) => Have::Unreadable(format!(
-                "{path} has an unmatched `{BEGIN}` or `{END}` marker: fix the file on the host"
-            )),
-            Some(Fact::Present(text)) => match Self::lines(text) {
-                Some(lines) => Have::Fields(fields([("content", &sha256(&lines))])),
-                None => Have::Absent,
+            None => ActualState::Unreadable(format!("{path} was not probed")),
+            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+            Some(Fact::Absent) => ActualState::Absent,
+            Some(Fact::Present(text)) if Self::has_unbalanced_markers(text) => ActualState::Unreadable(
+                format!("{path} has an unmatched `{BEGIN}` or `{END}` marker: fix the file on the host"),
+            ),
+            Some(Fact::Present(text)) => match Self::managed_lines(text) {
+                Some(lines) => ActualState::Fields(fields([("content", &sha256(&lines))])),
+                None => ActualState::Absent,
             },
         }
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let path = quote(&self.path);
         if matches!(change, Change::Remove) {
             return Script::new(format!("hac_block {path} </dev/null"));
@@ -83,9 +86,9 @@ impl Manage for Block {
         Script::new(format!("printf %s {} | hac_block {path}", quote(text)))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
         let mut text = match (&self.template, &self.content) {
-            (Some(name), _) => with.template(name)?,
+            (Some(name), _) => resolver.template(name)?,
             (None, content) => content.clone().unwrap_or_default(),
         };
         // The end marker must start on its own line.
@@ -100,13 +103,13 @@ impl Manage for Block {
         self.template.as_deref().into_iter().collect()
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
-        parents(&self.path)
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
+        parent_prerequisites(&self.path)
     }
 }
 
-impl Retire for Block {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for Block {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 }

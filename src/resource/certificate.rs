@@ -7,12 +7,14 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Field, Fields, Have, fields};
-use super::paths::{owners, parents};
-use super::{Manage, Prerequisite, Removal, ResolveError, Resolver, Retire, Script, Turn, file};
+use super::change::{ActualState, Change, FieldChange, Fields, fields};
+use super::paths::{owner_prerequisites, parent_prerequisites};
+use super::{
+    Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script, file,
+};
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::pki::{self, Authority, Described, LeafSpec};
-use crate::secrets::Stage;
+use crate::pki::{self, CertificateAuthority, CertificateInfo, LeafSpec};
+use crate::secrets::CaRotationStage;
 use crate::shell::{quote, words};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -39,10 +41,10 @@ pub struct Certificate {
     #[serde(default = "renew")]
     pub renew: u64,
     #[serde(skip)]
-    pub authority: Option<Authority>,
+    pub authority: Option<CertificateAuthority>,
     /// The other trusted CA during a CA rotation.
     #[serde(skip)]
-    pub other: Option<Authority>,
+    pub other: Option<CertificateAuthority>,
     /// Whether a certificate issued by `other` is kept, because some hosts do not trust `authority`
     /// yet.
     #[serde(skip)]
@@ -65,12 +67,13 @@ fn renew() -> u64 {
 }
 
 impl Certificate {
-    fn leaf(&self) -> LeafSpec {
+    fn leaf_spec(&self) -> LeafSpec {
         // Normalize addresses to the form in which they are read back: `fd00:0::1` becomes
         // `fd00::1`.
-        let plain = |name: &str| name.parse::<IpAddr>().map_or_else(|_| name.to_owned(), |ip| ip.to_string());
+        let normalize =
+            |name: &str| name.parse::<IpAddr>().map_or_else(|_| name.to_owned(), |ip| ip.to_string());
         let mut names: Vec<String> =
-            self.names.iter().flat_map(|names| names.split_whitespace()).map(plain).collect();
+            self.names.iter().flat_map(|names| names.split_whitespace()).map(normalize).collect();
         names.sort();
         names.dedup();
         let mut usages = self.usages.clone();
@@ -79,36 +82,37 @@ impl Certificate {
     }
 
     /// Returns whether the certificate file or the key file still exists.
-    fn remains(&self, host: &Facts) -> Have {
+    fn leftover_state(&self, host: &Facts) -> ActualState {
         for path in [&self.cert, &self.key] {
             match host.paths.get(path) {
-                Some(Fact::Present(_)) => return Have::Fields(fields([("path", path)])),
-                Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
+                Some(Fact::Present(_)) => return ActualState::Fields(fields([("path", path)])),
+                Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
                 _ => {}
             }
         }
-        Have::Absent
+        ActualState::Absent
     }
 
-    fn describe(&self, found: &Described, host: &Facts, now: u64) -> Fields {
-        let left = found.not_after.saturating_sub(now) / 86_400;
-        let fits = host.public_keys.get(&self.key).and_then(Fact::present) == Some(&found.public_key);
+    fn certificate_fields(&self, found: &CertificateInfo, host: &Facts, now: u64) -> Fields {
+        let days_left = found.not_after.saturating_sub(now) / 86_400;
+        let key_matches = host.public_keys.get(&self.key).and_then(Fact::present) == Some(&found.public_key);
         let mut known = self.authority.iter().chain(&self.other);
-        let ours = self.authority.is_none() || known.any(|authority| authority.signed(found));
-        let valid = if left > self.renew { "yes".to_owned() } else { format!("{left} days left") };
+        let is_from_cluster_ca =
+            self.authority.is_none() || known.any(|authority| authority.has_signed(found));
+        let valid = if days_left > self.renew { "yes".to_owned() } else { format!("{days_left} days left") };
         fields([
-            ("issuer", if ours { "this cluster" } else { "another authority" }),
-            ("authority", found.authority.as_deref().unwrap_or("none")),
+            ("issuer", if is_from_cluster_ca { "this cluster" } else { "another authority" }),
+            ("authority", found.ca_id.as_deref().unwrap_or("none")),
             ("common_name", found.common_name.as_deref().unwrap_or("none")),
             ("names", &found.names.join(", ")),
             ("usages", &found.usages.join(", ")),
             ("valid", &valid),
-            ("key", if fits { "fits" } else { "does not fit" }),
+            ("key", if key_matches { "fits" } else { "does not fit" }),
         ])
     }
 }
 
-impl Manage for Certificate {
+impl ResourceKind for Certificate {
     fn name(&self) -> String {
         self.cert.clone()
     }
@@ -117,15 +121,15 @@ impl Manage for Certificate {
         vec![&self.cert, &self.key]
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.contents.insert(self.cert.clone());
         needs.public_keys.insert(self.key.clone());
-        needs.path(&self.cert);
-        needs.path(&self.key);
+        needs.add_path(&self.cert);
+        needs.add_path(&self.key);
     }
 
-    fn want(&self) -> Option<Fields> {
-        let leaf = self.leaf();
+    fn desired_state(&self) -> Option<Fields> {
+        let leaf = self.leaf_spec();
         let mut want = fields([
             ("issuer", "this cluster"),
             ("common_name", leaf.common_name.as_deref().unwrap_or("none")),
@@ -134,51 +138,51 @@ impl Manage for Certificate {
             ("valid", "yes"),
             ("key", "fits"),
             ("cert_file", &format!("0644 {}:{}", self.owner, self.group)),
-            ("key_file", &format!("{} {}:{}", file::octal(&self.mode), self.owner, self.group)),
+            ("key_file", &format!("{} {}:{}", file::normalize_mode(&self.mode), self.owner, self.group)),
         ]);
         // The expected CA is known only if the secrets are available.
-        let id = self.authority.as_ref().filter(|_| !self.accepts_other).and_then(Authority::id);
+        let id = self.authority.as_ref().filter(|_| !self.accepts_other).and_then(CertificateAuthority::id);
         want.extend(id.map(|id| ("authority".to_owned(), id)));
         Some(want)
     }
 
-    fn have(&self, host: &Facts, cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, cluster: &View) -> ActualState {
         let text = match host.contents.get(&self.cert) {
-            None => return Have::Unreadable(format!("{} was not probed", self.cert)),
-            Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
-            Some(Fact::Absent) => return Have::Absent,
+            None => return ActualState::Unreadable(format!("{} was not probed", self.cert)),
+            Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
+            Some(Fact::Absent) => return ActualState::Absent,
             Some(Fact::Present(text)) => text,
         };
         if let Some(Fact::Unreadable(why)) = host.public_keys.get(&self.key) {
-            return Have::Unreadable(why.clone());
+            return ActualState::Unreadable(why.clone());
         }
-        let Some(found) = pki::describe(text) else {
-            return Have::Fields(fields([("issuer", "no certificate")]));
+        let Some(found) = pki::parse_certificate(text) else {
+            return ActualState::Fields(fields([("issuer", "no certificate")]));
         };
-        let mut have = self.describe(&found, host, cluster.now);
+        let mut have = self.certificate_fields(&found, host, cluster.now);
         for (field, path) in [("cert_file", &self.cert), ("key_file", &self.key)] {
             match host.paths.get(path) {
                 Some(Fact::Present(file)) => {
                     have.insert(field.to_owned(), format!("{} {}:{}", file.mode, file.owner, file.group));
                 }
-                Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
+                Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
                 _ => {}
             }
         }
-        Have::Fields(have)
+        ActualState::Fields(have)
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         if matches!(change, Change::Remove) {
             return Script::new(format!("hac_drop {}\nhac_drop {}", quote(&self.key), quote(&self.cert)));
         }
         let key_file = words([&*self.key, &self.mode, &self.owner, &self.group]);
         let cert_file = words([&*self.cert, "0644", &self.owner, &self.group]);
-        let there = |f: &Field| f.name.ends_with("_file") && !f.from.is_empty();
-        if matches!(change, Change::Update(fields) if fields.iter().all(there)) {
+        let is_attribute_change = |f: &FieldChange| f.name.ends_with("_file") && !f.from.is_empty();
+        if matches!(change, Change::Update(fields) if fields.iter().all(is_attribute_change)) {
             return Script::new(format!("hac_own {cert_file}\nhac_own {key_file}"));
         }
-        let issued = self.authority.as_ref().map(|authority| authority.issue(&self.leaf(), self.now));
+        let issued = self.authority.as_ref().map(|authority| authority.issue(&self.leaf_spec(), self.now));
         let Some(Ok((cert, key))) = issued else {
             return Script::new("echo 'cannot issue the certificate: the CA is not available' >&2; exit 1");
         };
@@ -189,26 +193,29 @@ impl Manage for Certificate {
         ))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        let secrets = resolver.secrets().ok_or(ResolveError::NoSecrets)?;
         self.authority = Some(secrets.authority.clone());
-        self.other = secrets.other_authority().cloned();
-        self.accepts_other = secrets.stage() == Some(Stage::Recover);
-        self.now = with.now();
+        self.other = secrets.other_ca().cloned();
+        self.accepts_other = secrets.ca_rotation_stage() == Some(CaRotationStage::Recover);
+        self.now = resolver.now();
         Ok(())
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
-        parents(&self.key).into_iter().chain(owners(&self.owner, &self.group)).collect()
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
+        parent_prerequisites(&self.key)
+            .into_iter()
+            .chain(owner_prerequisites(&self.owner, &self.group))
+            .collect()
     }
 }
 
-impl Retire for Certificate {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for Certificate {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 
-    fn left(&self, host: &Facts, _cluster: &View) -> Option<Have> {
-        Some(self.remains(host))
+    fn state_to_remove(&self, host: &Facts, _cluster: &View) -> Option<ActualState> {
+        Some(self.leftover_state(host))
     }
 }

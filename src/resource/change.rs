@@ -9,23 +9,23 @@ pub type Fields = BTreeMap<String, String>;
 
 /// Returns whether a field holds the hash of confidential data. Output shows only that such a field
 /// differs, and the ledger stores a keyed hash of it.
-pub fn sealed(name: &str) -> bool {
+pub fn is_sensitive_field(name: &str) -> bool {
     matches!(name, "content" | "password")
 }
 
 /// Formats the field value for a pending restart or reload, with the reason if it is known.
-pub(crate) fn owes(word: &str, why: Option<&str>) -> String {
-    why.map_or_else(|| format!("owes a {word}"), |why| format!("owes a {word}: {why}"))
+pub(crate) fn format_pending_action(action: &str, why: Option<&str>) -> String {
+    why.map_or_else(|| format!("owes a {action}"), |why| format!("owes a {action}: {why}"))
 }
 
 /// Returns the action, `restart` or `reload`, from a value that `format_pending_action` produced.
-pub fn owed(value: &str) -> Option<&str> {
-    let owed = value.strip_prefix("owes a ")?;
-    Some(owed.split_once(':').map_or(owed, |(word, _)| word))
+pub fn parse_pending_action(value: &str) -> Option<&str> {
+    let pending = value.strip_prefix("owes a ")?;
+    Some(parse_pending_action.split_once(':').map_or(parse_pending_action, |(action, _)| action))
 }
 
 /// Returns the reason from a value that `format_pending_action` produced, if it has one.
-pub fn owed_for(value: &str) -> Option<&str> {
+pub fn parse_pending_reason(value: &str) -> Option<&str> {
     value.strip_prefix("owes a ")?.split_once(": ").map(|(_, why)| why)
 }
 
@@ -36,23 +36,23 @@ pub(crate) fn fields<const N: usize>(pairs: [(&str, &str); N]) -> Fields {
 
 /// The observed state of a resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Have {
+pub enum ActualState {
     Absent,
     Fields(Fields),
     Unreadable(String),
     /// The state cannot be known until another step has run.
-    Late(String),
+    Deferred(String),
 }
 
 /// A field whose value changes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Field {
+pub struct FieldChange {
     pub name: String,
     pub from: String,
     pub to: String,
 }
 
-impl Field {
+impl FieldChange {
     /// Creates a change for a field that has no previous value.
     pub(crate) fn new(name: impl Into<String>, to: impl Into<String>) -> Self {
         Self { name: name.into(), from: String::new(), to: to.into() }
@@ -61,9 +61,9 @@ impl Field {
 
 /// One object within a resource as a diff shows it: a title line and the fields that differ.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Part {
+pub struct DiffPart {
     pub title: String,
-    pub fields: Vec<Field>,
+    pub fields: Vec<FieldChange>,
 }
 
 /// The action that one resource requires.
@@ -71,8 +71,8 @@ pub struct Part {
 #[serde(rename_all = "snake_case")]
 pub enum Change {
     None,
-    Create(Vec<Field>),
-    Update(Vec<Field>),
+    Create(Vec<FieldChange>),
+    Update(Vec<FieldChange>),
     Remove,
     /// The resource stays on the host, but hacluster stops managing it.
     Forget(String),
@@ -89,12 +89,12 @@ impl Change {
     }
 
     /// Returns whether the host needs, or may need, to be changed.
-    pub fn is_work(&self) -> bool {
+    pub fn needs_work(&self) -> bool {
         !matches!(self, Self::None | Self::Forget(_))
     }
 
     /// Returns the reason why the change cannot be made now, if there is one.
-    pub fn held(&self) -> Option<&str> {
+    pub fn blocked_reason(&self) -> Option<&str> {
         match self {
             Self::Late(why) | Self::Unreadable(why) | Self::Refused(why) => Some(why),
             _ => None,
@@ -102,12 +102,12 @@ impl Change {
     }
 
     /// Returns the new value of the field `name`, if that field changes.
-    pub fn to(&self, name: &str) -> Option<&str> {
+    pub fn new_value(&self, name: &str) -> Option<&str> {
         let (Self::Create(fields) | Self::Update(fields)) = self else { return None };
         fields.iter().find(|f| f.name == name).map(|f| f.to.as_str())
     }
 
-    pub fn fields(&self) -> &[Field] {
+    pub fn fields(&self) -> &[FieldChange] {
         match self {
             Self::Create(fields) | Self::Update(fields) => fields,
             _ => &[],
@@ -117,8 +117,8 @@ impl Change {
 
 /// Compares fields like `compare`, but also reports fields that exist and are not desired, as
 /// changes to an empty value.
-pub(crate) fn compare_all(mut want: Fields, have: Have) -> Change {
-    if let Have::Fields(have) = &have {
+pub(crate) fn compare_exact(mut want: Fields, have: ActualState) -> Change {
+    if let ActualState::Fields(have) = &have {
         for name in have.keys() {
             want.entry(name.clone()).or_default();
         }
@@ -128,23 +128,23 @@ pub(crate) fn compare_all(mut want: Fields, have: Have) -> Change {
 
 /// Compares each desired field with its actual value, which counts as empty if it is missing.
 /// Fields that are not in `want` are ignored.
-pub(crate) fn compare(want: Option<Fields>, have: Have) -> Change {
+pub(crate) fn compare(want: Option<Fields>, have: ActualState) -> Change {
     let have = match have {
-        Have::Unreadable(why) => return Change::Unreadable(why),
-        Have::Late(why) => return Change::Late(why),
-        Have::Absent => None,
-        Have::Fields(fields) => Some(fields),
+        ActualState::Unreadable(why) => return Change::Unreadable(why),
+        ActualState::Deferred(why) => return Change::Late(why),
+        ActualState::Absent => None,
+        ActualState::Fields(fields) => Some(fields),
     };
     match (want, have) {
         (None, None) => Change::None,
         (None, Some(_)) => Change::Remove,
         (Some(want), None) => {
-            Change::Create(want.into_iter().map(|(name, to)| Field::new(name, to)).collect())
+            Change::Create(want.into_iter().map(|(name, to)| FieldChange::new(name, to)).collect())
         }
         (Some(want), Some(mut have)) => {
-            let changed: Vec<Field> = want
+            let changed: Vec<FieldChange> = want
                 .into_iter()
-                .map(|(name, to)| Field { from: have.remove(&name).unwrap_or_default(), name, to })
+                .map(|(name, to)| FieldChange { from: have.remove(&name).unwrap_or_default(), name, to })
                 .filter(|f| f.from != f.to)
                 .collect();
             if changed.is_empty() { Change::None } else { Change::Update(changed) }

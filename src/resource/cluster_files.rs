@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{self, Change, Fields, Have};
-use super::{File, Manage, Prerequisite, Removal, ResolveError, Resolver, Retire, Script};
+use super::change::{self, ActualState, Change, Fields};
+use super::{File, Prerequisite, Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::facts::{Facts, Needs, View};
-use crate::scram::keyed;
+use crate::scram::hmac_hex;
 use crate::secret::Secret;
 use crate::secrets::Secrets;
 use crate::shell::quote;
 
 /// The name of the secrets in the archive, regardless of how the operator stores them.
-const SECRETS: &str = "secrets.toml";
+const SECRETS_FILE: &str = "secrets.toml";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -37,16 +37,16 @@ pub struct ClusterFiles {
 
 impl ClusterFiles {
     /// Returns the marker file that holds the digest of the newest archive.
-    fn mark(&self) -> File {
+    fn marker_file(&self) -> File {
         let path = format!("{}/.cluster", self.path);
         File { text: self.digest.clone(), mode: "0600".to_owned(), ..File::literal(&path, "") }
     }
 
     /// Builds the base64-encoded tar archive. Its files get the Unix time `now` as their mtime.
-    fn pack(&self, secrets: &Secret, now: u64) -> std::io::Result<Secret> {
+    fn build_archive(&self, secrets: &Secret, now: u64) -> std::io::Result<Secret> {
         let mut archive = tar::Builder::new(Vec::new());
         let files = self.files.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-        for (name, text) in files.chain([(SECRETS, secrets.expose())]) {
+        for (name, text) in files.chain([(SECRETS_FILE, secrets.expose())]) {
             let mut header = tar::Header::new_gnu();
             header.set_size(text.len() as u64);
             header.set_mode(0o600);
@@ -58,16 +58,16 @@ impl ClusterFiles {
 
     /// Computes the digest of the files, secrets and recipients. Previous secrets are left out
     /// because `apply` discards them when it finishes, which must not count as a change.
-    fn digest(&self, secrets: &Secrets) -> std::io::Result<Secret> {
-        let settled = secrets.settled();
-        let text = settled.as_ref().unwrap_or(secrets).file()?;
+    fn compute_digest(&self, secrets: &Secrets) -> std::io::Result<Secret> {
+        let settled = secrets.after_rollout();
+        let text = settled.as_ref().unwrap_or(secrets).to_file_text()?;
         let files = self.files.iter().map(|(name, text)| format!("{name}\n{text}\n"));
         let all = files.chain([text.expose().to_owned(), self.recipients.clone()]).collect::<String>();
-        Ok(Secret::new(format!("{}\n", keyed(&secrets.authority.key_pem, &all))))
+        Ok(Secret::new(format!("{}\n", hmac_hex(&secrets.authority.key_pem, &all))))
     }
 }
 
-impl Manage for ClusterFiles {
+impl ResourceKind for ClusterFiles {
     fn name(&self) -> String {
         self.path.clone()
     }
@@ -76,50 +76,51 @@ impl Manage for ClusterFiles {
         vec![&self.path]
     }
 
-    fn needs(&self, needs: &mut Needs) {
-        self.mark().needs(needs);
+    fn add_needs(&self, needs: &mut Needs) {
+        self.marker_file().add_needs(needs);
     }
 
-    fn want(&self) -> Option<Fields> {
-        self.mark().want()
+    fn desired_state(&self) -> Option<Fields> {
+        self.marker_file().desired_state()
     }
 
-    fn have(&self, host: &Facts, cluster: &View) -> Have {
-        self.mark().have(host, cluster)
+    fn actual_state(&self, host: &Facts, cluster: &View) -> ActualState {
+        self.marker_file().actual_state(host, cluster)
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
-        change::compare(self.want(), self.have(host, cluster))
+        change::compare(self.desired_state(), self.actual_state(host, cluster))
     }
 
-    fn apply(&self, change: &Change) -> Script {
-        let to: String = self.recipients.lines().map(|key| format!(" -r {}", quote(key))).collect();
+    fn apply_script(&self, change: &Change) -> Script {
+        let recipient_args: String =
+            self.recipients.lines().map(|key| format!(" -r {}", quote(key))).collect();
         let packed = self.packed.as_ref().map_or("", Secret::expose);
         Script::new(format!(
-            "umask 077\ncd {}\nprintf %s {} | base64 -d | age{to} -o cluster.part\nsync cluster.part\n\
+            "umask 077\ncd {}\nprintf %s {} | base64 -d | age{recipient_args} -o cluster.part\nsync cluster.part\n\
              mv cluster.part \"cluster.$(date -u +%Y-%m-%dT%H%M%S).age\"\n{}",
             quote(&self.path),
             quote(packed),
-            self.mark().apply(change).expose()
+            self.marker_file().apply_script(change).expose()
         ))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
-        self.digest = Some(self.digest(secrets)?);
-        self.packed = Some(self.pack(&secrets.file()?, with.now())?);
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        let secrets = resolver.secrets().ok_or(ResolveError::NoSecrets)?;
+        self.digest = Some(self.compute_digest(secrets)?);
+        self.packed = Some(self.build_archive(&secrets.to_file_text()?, resolver.now())?);
         Ok(())
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
-        self.mark().after()
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
+        self.marker_file().implicit_prerequisites()
     }
 }
 
-impl Retire for ClusterFiles {
+impl Removable for ClusterFiles {
     /// The archives are never removed because they are data, like the other files in their
     /// directory.
-    fn removal(&self) -> Removal {
-        Removal::Never
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }

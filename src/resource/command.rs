@@ -4,8 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::{Manage, Removal, Retire, Script};
+use super::change::{ActualState, Change, Fields, fields};
+use super::{Removable, RemovalPolicy, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::reading::TIMED_OUT;
 
@@ -29,7 +29,7 @@ pub struct Command {
 
 /// Returns whether a read-only check succeeded on the host, or the reason why its result is
 /// unknown.
-pub(super) fn passed(check: &str, host: &Facts) -> Result<bool, String> {
+pub(super) fn check_result(check: &str, host: &Facts) -> Result<bool, String> {
     match host.checks.get(check) {
         Some(Fact::Present(status)) if TIMED_OUT.contains(status) => Err("the guard timed out".to_owned()),
         Some(Fact::Present(status)) => Ok(*status == 0),
@@ -38,12 +38,12 @@ pub(super) fn passed(check: &str, host: &Facts) -> Result<bool, String> {
     }
 }
 
-impl Manage for Command {
+impl ResourceKind for Command {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -51,34 +51,34 @@ impl Manage for Command {
         self.creates.iter().map(String::as_str).collect()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         if let Some(path) = &self.creates {
-            needs.path(path);
+            needs.add_path(path);
         }
         needs.checks.extend(self.unless.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([("done", "yes")]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         let done = if let Some(path) = &self.creates {
             match host.paths.get(path) {
                 Some(Fact::Present(_)) => true,
                 Some(Fact::Absent) => false,
-                _ => return Have::Unreadable(format!("{path} could not be read")),
+                _ => return ActualState::Unreadable(format!("{path} could not be read")),
             }
         } else {
-            match passed(self.unless.as_deref().unwrap_or_default(), host) {
+            match check_result(self.unless.as_deref().unwrap_or_default(), host) {
                 Ok(done) => done,
-                Err(why) => return Have::Unreadable(why),
+                Err(why) => return ActualState::Unreadable(why),
             }
         };
-        if done { Have::Fields(fields([("done", "yes")])) } else { Have::Absent }
+        if done { ActualState::Fields(fields([("done", "yes")])) } else { ActualState::Absent }
     }
 
-    fn apply(&self, _change: &Change) -> Script {
+    fn apply_script(&self, _change: &Change) -> Script {
         Script::new(self.run.clone())
     }
 
@@ -86,13 +86,13 @@ impl Manage for Command {
         Some((self.unless.as_deref()?, self.confined))
     }
 
-    fn is_late(&self) -> bool {
+    fn is_diff_deferred(&self) -> bool {
         true
     }
 }
 
-impl Retire for Command {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for Command {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }

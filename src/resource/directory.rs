@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::paths::{owners, parents};
-use super::retire::{other_type, some};
-use super::{Joint, Manage, Prerequisite, Removal, Retire, Script, Turn, file};
+use super::change::{ActualState, Change, Fields, fields};
+use super::paths::{owner_prerequisites, parent_prerequisites};
+use super::removable::{absent_if_other_type, summarize_names};
+use super::{BulkOp, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script, file};
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::shell::{quote, words};
 
@@ -46,7 +46,7 @@ fn mode() -> String {
     "0755".to_owned()
 }
 
-impl Manage for Directory {
+impl ResourceKind for Directory {
     fn name(&self) -> String {
         self.path.clone()
     }
@@ -55,30 +55,30 @@ impl Manage for Directory {
         vec![&self.path]
     }
 
-    fn needs(&self, needs: &mut Needs) {
-        needs.path(&self.path);
+    fn add_needs(&self, needs: &mut Needs) {
+        needs.add_path(&self.path);
         if self.data {
             needs.entries.insert(self.path.clone());
         }
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([
             ("group", &self.group),
-            ("mode", &file::octal(&self.mode)),
+            ("mode", &file::normalize_mode(&self.mode)),
             ("owner", &self.owner),
             ("type", "directory"),
         ]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         match host.paths.get(&self.path) {
-            None => Have::Unreadable(format!("{} was not probed", self.path)),
-            Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            Some(Fact::Absent) => Have::Absent,
+            None => ActualState::Unreadable(format!("{} was not probed", self.path)),
+            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+            Some(Fact::Absent) => ActualState::Absent,
             Some(Fact::Present(path)) => {
                 let kind = if path.kind == PathType::Directory { "directory" } else { "something else" };
-                Have::Fields(fields([
+                ActualState::Fields(fields([
                     ("group", &path.group),
                     ("mode", &path.mode),
                     ("owner", &path.owner),
@@ -88,13 +88,13 @@ impl Manage for Directory {
         }
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let path = quote(&self.path);
         if matches!(change, Change::Remove) {
             let remove = if self.data { "hac_erase" } else { "hac_rmdir" };
             return Script::new(format!("{remove} {path}"));
         }
-        if change.to("type").is_some() && matches!(change, Change::Update(_)) {
+        if change.new_value("type").is_some() && matches!(change, Change::Update(_)) {
             return Script::new(format!(
                 "echo {path} exists and is not a directory: move or remove it first >&2\nexit 1"
             ));
@@ -105,41 +105,48 @@ impl Manage for Directory {
         Script::new(format!("hac_folder {arguments}"))
     }
 
-    fn joint(&self, change: &Change) -> Option<Joint<'_>> {
-        let place = [&*self.path, &self.mode, &self.owner, &self.group];
-        matches!(change, Change::Create(_)).then_some(Joint::Create(place, None))
+    fn bulk_op(&self, change: &Change) -> Option<BulkOp<'_>> {
+        let attributes = [&*self.path, &self.mode, &self.owner, &self.group];
+        matches!(change, Change::Create(_)).then_some(BulkOp::Create(attributes, None))
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
-        parents(&self.path).into_iter().chain(owners(&self.owner, &self.group)).collect()
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
+        parent_prerequisites(&self.path)
+            .into_iter()
+            .chain(owner_prerequisites(&self.owner, &self.group))
+            .collect()
     }
 }
 
-impl Retire for Directory {
-    fn removal(&self) -> Removal {
+impl Removable for Directory {
+    fn removal_policy(&self) -> RemovalPolicy {
         if !self.data {
-            return Removal::In(Turn::Directories);
+            return RemovalPolicy::InStage(RemovalStage::Directories);
         }
         let lost = self.path.clone();
-        Removal::WithData { turn: Turn::Directories, why: "it holds data", lost }
+        RemovalPolicy::WithData { stage: RemovalStage::Directories, why: "it holds data", lost }
     }
 
-    fn left(&self, host: &Facts, _cluster: &View) -> Option<Have> {
-        other_type(host, &self.path, PathType::Directory)
+    fn state_to_remove(&self, host: &Facts, _cluster: &View) -> Option<ActualState> {
+        absent_if_other_type(host, &self.path, PathType::Directory)
     }
 
-    fn takes_along(&self) -> Option<&str> {
+    fn cascades_to(&self) -> Option<&str> {
         Some(&self.path)
     }
 
-    fn ask(&self, needs: &mut Needs) {
+    fn add_removal_needs(&self, needs: &mut Needs) {
         if !self.data {
             needs.entries.insert(self.path.clone());
         }
     }
 
     /// Blocks the removal if the directory has entries that are not removed with it.
-    fn kept_by(&self, with: &BTreeSet<String>, host: &Facts) -> Result<Option<String>, String> {
+    fn removal_blocker(
+        &self,
+        also_removed: &BTreeSet<String>,
+        host: &Facts,
+    ) -> Result<Option<String>, String> {
         if self.data {
             return Ok(None);
         }
@@ -149,8 +156,8 @@ impl Retire for Directory {
             Some(Fact::Unreadable(why)) => return Err(why.clone()),
             None => return Err(format!("the contents of {} were not probed", self.path)),
         };
-        let left: Vec<&str> =
-            names.lines().filter(|name| !name.is_empty() && !with.contains(*name)).collect();
-        Ok((!left.is_empty()).then(|| format!("it is not empty: {}", some(&left))))
+        let remaining: Vec<&str> =
+            names.lines().filter(|name| !name.is_empty() && !also_removed.contains(*name)).collect();
+        Ok((!remaining.is_empty()).then(|| format!("it is not empty: {}", summarize_names(&remaining))))
     }
 }

@@ -5,11 +5,14 @@ use std::iter;
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{self, Change, Fields, Have};
-use super::file::{attributes, own, root};
-use super::paths::{owners, parents};
-use super::retire::other_type;
-use super::{Manage, Packed, Prerequisite, Removal, ResolveError, Resolver, Retire, Script, Turn};
+use super::change::{self, ActualState, Change, Fields};
+use super::file::{attribute_fields, root, set_attributes_script};
+use super::paths::{owner_prerequisites, parent_prerequisites};
+use super::removable::absent_if_other_type;
+use super::{
+    BundleFile, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind,
+    Script,
+};
 use crate::facts::{Facts, Needs, PathType, View};
 use crate::shell::words;
 
@@ -30,16 +33,16 @@ pub struct Download {
     #[serde(default)]
     pub version: String,
     /// The pinned files, one for each version and architecture.
-    pub files: Vec<Pinned>,
+    pub files: Vec<PinnedFile>,
     /// The pinned file that was selected for this host.
     #[serde(skip)]
-    pub chosen: Option<Pinned>,
+    pub chosen: Option<PinnedFile>,
 }
 
 /// A downloadable file, pinned by its checksum and size.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Pinned {
+pub struct PinnedFile {
     #[serde(default)]
     pub version: String,
     /// The architecture as `uname -m` prints it, such as `x86_64` or `aarch64`. An empty string
@@ -53,13 +56,13 @@ pub struct Pinned {
     pub size: u64,
     /// The single file to extract, if the download is an archive.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unpack: Option<Member>,
+    pub unpack: Option<ArchiveMember>,
 }
 
 /// A file inside an archive that `tar` can read.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Member {
+pub struct ArchiveMember {
     pub path: String,
     /// The SHA-256 of the extracted file, in lower-case hex.
     pub sha256: String,
@@ -70,57 +73,57 @@ fn mode() -> String {
 }
 
 /// Returns whether `change` requires a download. A change of only the mode or owner does not.
-fn fetches(change: &Change) -> bool {
-    !matches!(change, Change::Update(_)) || change.to("content").or(change.to("type")).is_some()
+fn needs_download(change: &Change) -> bool {
+    !matches!(change, Change::Update(_)) || change.new_value("content").or(change.new_value("type")).is_some()
 }
 
-impl Pinned {
+impl PinnedFile {
     /// Returns the SHA-256 of the file that ends up on the host.
-    fn digest(&self) -> &String {
+    fn installed_sha256(&self) -> &String {
         self.unpack.as_ref().map_or(&self.sha256, |member| &member.sha256)
     }
 
     /// Returns an error message if a checksum or the URL is malformed.
-    fn fault(&self) -> Option<String> {
-        let hex = |c: char| c.is_ascii_digit() || ('a'..='f').contains(&c);
-        let wrong = |sha256: &&String| sha256.len() != 64 || !sha256.chars().all(hex);
+    fn validation_error(&self) -> Option<String> {
+        let is_hex = |c: char| c.is_ascii_digit() || ('a'..='f').contains(&c);
+        let is_invalid = |sha256: &&String| sha256.len() != 64 || !sha256.chars().all(is_hex);
         let mut all = iter::once(&self.sha256).chain(self.unpack.as_ref().map(|member| &member.sha256));
-        if let Some(sha256) = all.find(wrong) {
+        if let Some(sha256) = all.find(is_invalid) {
             return Some(format!("{sha256:?} is not a valid SHA-256 checksum for {}", self.url));
         }
-        let known = ["https://", "http://"].iter().any(|scheme| self.url.starts_with(scheme));
-        (!known).then(|| format!("{:?} is not an http:// or https:// URL", self.url))
+        let is_http = ["https://", "http://"].iter().any(|scheme| self.url.starts_with(scheme));
+        (!is_http).then(|| format!("{:?} is not an http:// or https:// URL", self.url))
     }
 }
 
 impl Download {
     /// Returns an error message if a pinned file is malformed or no file is pinned for the version.
     /// This check needs no facts.
-    pub fn fault(&self) -> Option<String> {
-        self.files.iter().find_map(Pinned::fault).or_else(|| {
+    pub fn validation_error(&self) -> Option<String> {
+        self.files.iter().find_map(PinnedFile::validation_error).or_else(|| {
             let templated = self.version.contains("{{");
-            let there = templated || self.files.iter().any(|file| file.version == self.version);
-            (!there).then(|| format!("no file is pinned for version {:?}", self.version))
+            let is_pinned = templated || self.files.iter().any(|file| file.version == self.version);
+            (!is_pinned).then(|| format!("no file is pinned for version {:?}", self.version))
         })
     }
 
     /// Returns the pinned files of the selected version, for all architectures.
-    pub fn needed(&self) -> impl Iterator<Item = &Pinned> {
+    pub fn files_for_version(&self) -> impl Iterator<Item = &PinnedFile> {
         self.files.iter().filter(|file| file.version == self.version)
     }
 
-    fn lacks(&self, host: &Facts) -> String {
-        let has = |file: &Pinned| format!("{} {}", file.version, file.arch).trim().to_owned();
+    fn no_matching_file_message(&self, host: &Facts) -> String {
+        let describe = |file: &PinnedFile| format!("{} {}", file.version, file.arch).trim().to_owned();
         format!(
             "no file is pinned for {} {}: the playbook has {}",
             self.version,
             host.identity.arch,
-            self.files.iter().map(has).collect::<Vec<_>>().join(", ")
+            self.files.iter().map(describe).collect::<Vec<_>>().join(", ")
         )
     }
 }
 
-impl Manage for Download {
+impl ResourceKind for Download {
     fn name(&self) -> String {
         self.path.clone()
     }
@@ -129,40 +132,40 @@ impl Manage for Download {
         vec![&self.path]
     }
 
-    fn needs(&self, needs: &mut Needs) {
-        needs.file(&self.path);
+    fn add_needs(&self, needs: &mut Needs) {
+        needs.add_file(&self.path);
     }
 
-    fn want(&self) -> Option<Fields> {
-        let mut want = attributes(&self.group, &self.mode, &self.owner);
-        want.extend(self.chosen.as_ref().map(|file| ("content".to_owned(), file.digest().clone())));
+    fn desired_state(&self) -> Option<Fields> {
+        let mut want = attribute_fields(&self.group, &self.mode, &self.owner);
+        want.extend(self.chosen.as_ref().map(|file| ("content".to_owned(), file.installed_sha256().clone())));
         Some(want)
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
-        super::file::found(&self.path, host)
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        super::file::actual_file_state(&self.path, host)
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         if self.chosen.is_none() {
-            return Change::Refused(self.lacks(host));
+            return Change::Refused(self.no_matching_file_message(host));
         }
-        change::compare(self.want(), self.have(host, cluster))
+        change::compare(self.desired_state(), self.actual_state(host, cluster))
     }
 
-    fn packed(&self, change: &Change) -> Vec<Packed> {
-        let chosen = self.chosen.iter().filter(|_| fetches(change));
-        chosen.map(|file| Packed { file: file.sha256.clone(), from: file.url.clone() }).collect()
+    fn required_bundle_files(&self, change: &Change) -> Vec<BundleFile> {
+        let chosen = self.chosen.iter().filter(|_| needs_download(change));
+        chosen.map(|file| BundleFile { file: file.sha256.clone(), source: file.url.clone() }).collect()
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         if matches!(change, Change::Remove) {
             return Script::new(format!("hac_drop {}", words([&*self.path])));
         }
-        if !fetches(change) {
-            return own(&self.path, &self.mode, &self.owner, &self.group);
+        if !needs_download(change) {
+            return set_attributes_script(&self.path, &self.mode, &self.owner, &self.group);
         }
-        let Some(Pinned { url, sha256, size, unpack, .. }) = &self.chosen else {
+        let Some(PinnedFile { url, sha256, size, unpack, .. }) = &self.chosen else {
             return Script::new("false");
         };
         let size = size.to_string();
@@ -171,25 +174,28 @@ impl Manage for Download {
         Script::new(format!("hac_download {}", words(all.into_iter().chain(member))))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        let arch = &with.facts().identity.arch;
-        let fits =
-            |file: &&Pinned| file.version == self.version && (file.arch.is_empty() || file.arch == *arch);
-        self.chosen = self.files.iter().find(fits).cloned();
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        let arch = &resolver.facts().identity.arch;
+        let matches_host =
+            |file: &&PinnedFile| file.version == self.version && (file.arch.is_empty() || file.arch == *arch);
+        self.chosen = self.files.iter().find(matches_host).cloned();
         Ok(())
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
-        parents(&self.path).into_iter().chain(owners(&self.owner, &self.group)).collect()
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
+        parent_prerequisites(&self.path)
+            .into_iter()
+            .chain(owner_prerequisites(&self.owner, &self.group))
+            .collect()
     }
 }
 
-impl Retire for Download {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for Download {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 
-    fn left(&self, host: &Facts, _cluster: &View) -> Option<Have> {
-        other_type(host, &self.path, PathType::File)
+    fn state_to_remove(&self, host: &Facts, _cluster: &View) -> Option<ActualState> {
+        absent_if_other_type(host, &self.path, PathType::File)
     }
 }

@@ -5,20 +5,23 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::change::{Change, Fields, Have, fields};
-use super::paths::{owners, parents};
-use super::retire::other_type;
-use super::{Joint, Manage, Prerequisite, Removal, ResolveError, Resolver, Retire, Script, Turn};
+use super::change::{ActualState, Change, Fields, fields};
+use super::paths::{owner_prerequisites, parent_prerequisites};
+use super::removable::absent_if_other_type;
+use super::{
+    BulkOp, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind,
+    Script,
+};
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::lint::Lint;
 use crate::secret::Secret;
 use crate::shell::{quote, words};
 
 /// The directory from which systemd reads units that do not belong to a package.
-const UNITS: &str = "/etc/systemd/system/";
+const SYSTEMD_UNIT_DIR: &str = "/etc/systemd/system/";
 /// The maximum size of a file in a bulk operation. Its content appears in the batch twice, and the
 /// host keeps the batch in memory.
-const SMALL: usize = 16 << 10;
+const MAX_BULK_BYTES: usize = 16 << 10;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -89,7 +92,7 @@ impl File {
 }
 
 /// Pads a mode to four digits, as the probe reports it: `644` becomes `0644`.
-pub(super) fn octal(mode: &str) -> String {
+pub(super) fn normalize_mode(mode: &str) -> String {
     format!("{mode:0>4}")
 }
 
@@ -99,40 +102,40 @@ pub(crate) fn sha256(text: &str) -> String {
 }
 
 /// Returns the actual state of `path`, with the fields of a file.
-pub(super) fn found(path: &str, host: &Facts) -> Have {
+pub(super) fn actual_file_state(path: &str, host: &Facts) -> ActualState {
     match host.paths.get(path) {
-        None => Have::Unreadable(format!("{path} was not probed")),
-        Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-        Some(Fact::Absent) => Have::Absent,
-        Some(Fact::Present(there)) => {
-            let kind = if there.kind == PathType::File { "file" } else { "something else" };
+        None => ActualState::Unreadable(format!("{path} was not probed")),
+        Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+        Some(Fact::Absent) => ActualState::Absent,
+        Some(Fact::Present(metadata)) => {
+            let kind = if metadata.kind == PathType::File { "file" } else { "something else" };
             let mut have = fields([
-                ("group", &there.group),
-                ("mode", &there.mode),
-                ("owner", &there.owner),
+                ("group", &metadata.group),
+                ("mode", &metadata.mode),
+                ("owner", &metadata.owner),
                 ("type", kind),
             ]);
             match host.hashes.get(path) {
                 Some(Fact::Present(hash)) => have.insert("content".to_owned(), hash.clone()),
-                Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
+                Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
                 _ => None,
             };
-            Have::Fields(have)
+            ActualState::Fields(have)
         }
     }
 }
 
 /// Returns the desired fields of a file, except for its content.
-pub(super) fn attributes(group: &str, mode: &str, owner: &str) -> Fields {
-    fields([("group", group), ("mode", &octal(mode)), ("owner", owner), ("type", "file")])
+pub(super) fn attribute_fields(group: &str, mode: &str, owner: &str) -> Fields {
+    fields([("group", group), ("mode", &normalize_mode(mode)), ("owner", owner), ("type", "file")])
 }
 
 /// Returns a script that sets a file's owner and mode without changing its content.
-pub(super) fn own(path: &str, mode: &str, owner: &str, group: &str) -> Script {
+pub(super) fn set_attributes_script(path: &str, mode: &str, owner: &str, group: &str) -> Script {
     Script::new(format!("hac_own {}", words([path, mode, owner, group])))
 }
 
-impl Manage for File {
+impl ResourceKind for File {
     fn name(&self) -> String {
         self.path.clone()
     }
@@ -141,15 +144,15 @@ impl Manage for File {
         vec![&self.path]
     }
 
-    fn needs(&self, needs: &mut Needs) {
-        needs.file(&self.path);
+    fn add_needs(&self, needs: &mut Needs) {
+        needs.add_file(&self.path);
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         if self.absent {
             return None;
         }
-        let mut want = attributes(&self.group, &self.mode, &self.owner);
+        let mut want = attribute_fields(&self.group, &self.mode, &self.owner);
         if self.seeded {
             return Some(want);
         }
@@ -157,24 +160,25 @@ impl Manage for File {
         Some(want)
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
-        match found(&self.path, host) {
-            Have::Fields(mut fields) if self.seeded => {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        match actual_file_state(&self.path, host) {
+            ActualState::Fields(mut fields) if self.seeded => {
                 fields.remove("content");
-                Have::Fields(fields)
+                ActualState::Fields(fields)
             }
             have => have,
         }
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let path = quote(&self.path);
         if matches!(change, Change::Remove) {
-            let reload = if self.path.starts_with(UNITS) { "\nsystemctl daemon-reload" } else { "" };
+            let reload =
+                if self.path.starts_with(SYSTEMD_UNIT_DIR) { "\nsystemctl daemon-reload" } else { "" };
             return Script::new(format!("hac_drop {path}{reload}"));
         }
         if self.seeded && matches!(change, Change::Update(_)) {
-            return own(&self.path, &self.mode, &self.owner, &self.group);
+            return set_attributes_script(&self.path, &self.mode, &self.owner, &self.group);
         }
         let text = self.text.as_ref().map_or("", Secret::expose);
         let arguments = words([&*self.path, &self.mode, &self.owner, &self.group]);
@@ -182,16 +186,16 @@ impl Manage for File {
         Script::new(format!("printf %s {} | hac_put {arguments} {validate}", quote(text)))
     }
 
-    fn joint(&self, change: &Change) -> Option<Joint<'_>> {
-        let plain = self.validate.is_none() && !self.path.starts_with(UNITS);
-        let content = self.text.as_ref().filter(|text| plain && text.expose().len() <= SMALL)?;
-        let place = [&*self.path, &self.mode, &self.owner, &self.group];
-        matches!(change, Change::Create(_)).then_some(Joint::Create(place, Some(content)))
+    fn bulk_op(&self, change: &Change) -> Option<BulkOp<'_>> {
+        let is_simple = self.validate.is_none() && !self.path.starts_with(SYSTEMD_UNIT_DIR);
+        let content = self.text.as_ref().filter(|text| is_simple && text.expose().len() <= MAX_BULK_BYTES)?;
+        let attributes = [&*self.path, &self.mode, &self.owner, &self.group];
+        matches!(change, Change::Create(_)).then_some(BulkOp::Create(attributes, Some(content)))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
         let text = match (&self.template, &self.content) {
-            (Some(name), _) => with.template(name)?,
+            (Some(name), _) => resolver.template(name)?,
             (None, Some(content)) => content.clone(),
             (None, None) => String::new(),
         };
@@ -203,17 +207,20 @@ impl Manage for File {
         self.template.as_deref().into_iter().collect()
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
-        parents(&self.path).into_iter().chain(owners(&self.owner, &self.group)).collect()
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
+        parent_prerequisites(&self.path)
+            .into_iter()
+            .chain(owner_prerequisites(&self.owner, &self.group))
+            .collect()
     }
 }
 
-impl Retire for File {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for File {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 
-    fn left(&self, host: &Facts, _cluster: &View) -> Option<Have> {
-        other_type(host, &self.path, PathType::File)
+    fn state_to_remove(&self, host: &Facts, _cluster: &View) -> Option<ActualState> {
+        absent_if_other_type(host, &self.path, PathType::File)
     }
 }

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::{Manage, Removal, Retire, Script, Turn};
+use super::change::{ActualState, Change, Fields, fields};
+use super::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::shell::quote;
 
@@ -13,7 +13,7 @@ pub struct Group {
     pub name: String,
 }
 
-impl Manage for Group {
+impl ResourceKind for Group {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -22,24 +22,24 @@ impl Manage for Group {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.groups.insert(self.name.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([("exists", "yes")]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         match host.groups.get(&self.name) {
-            None => Have::Unreadable(format!("{} was not probed", self.name)),
-            Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            Some(Fact::Absent) => Have::Absent,
-            Some(Fact::Present(_)) => Have::Fields(fields([("exists", "yes")])),
+            None => ActualState::Unreadable(format!("{} was not probed", self.name)),
+            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+            Some(Fact::Absent) => ActualState::Absent,
+            Some(Fact::Present(_)) => ActualState::Fields(fields([("exists", "yes")])),
         }
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         if matches!(change, Change::Remove) {
             // `userdel` may already have removed the group together with the user of the same name.
             let name = quote(&self.name);
@@ -49,8 +49,8 @@ impl Manage for Group {
     }
 }
 
-impl Retire for Group {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Groups)
+impl Removable for Group {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Groups)
     }
 }

@@ -2,10 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::paths::parents;
-use super::retire::other_type;
-use super::{Manage, Prerequisite, Removal, Retire, Script, Turn};
+use super::change::{ActualState, Change, Fields, fields};
+use super::paths::parent_prerequisites;
+use super::removable::absent_if_other_type;
+use super::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::shell::quote;
 
@@ -19,7 +19,7 @@ pub struct Link {
     pub replaces: bool,
 }
 
-impl Manage for Link {
+impl ResourceKind for Link {
     fn name(&self) -> String {
         self.path.clone()
     }
@@ -28,26 +28,26 @@ impl Manage for Link {
         vec![&self.path]
     }
 
-    fn needs(&self, needs: &mut Needs) {
-        needs.path(&self.path);
+    fn add_needs(&self, needs: &mut Needs) {
+        needs.add_path(&self.path);
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([("target", &self.target)]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         match host.paths.get(&self.path) {
-            None => Have::Unreadable(format!("{} was not probed", self.path)),
-            Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            Some(Fact::Absent) => Have::Absent,
+            None => ActualState::Unreadable(format!("{} was not probed", self.path)),
+            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+            Some(Fact::Absent) => ActualState::Absent,
             Some(Fact::Present(path)) => {
-                Have::Fields(fields([("target", path.target.as_deref().unwrap_or("no link"))]))
+                ActualState::Fields(fields([("target", path.target.as_deref().unwrap_or("no link"))]))
             }
         }
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let (path, target) = (quote(&self.path), quote(&self.target));
         if matches!(change, Change::Remove) {
             return Script::new(format!("hac_drop {path}"));
@@ -55,17 +55,17 @@ impl Manage for Link {
         Script::new(format!("hac_link {path} {target}"))
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
-        parents(&self.path)
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
+        parent_prerequisites(&self.path)
     }
 }
 
-impl Retire for Link {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for Link {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 
-    fn left(&self, host: &Facts, _cluster: &View) -> Option<Have> {
-        other_type(host, &self.path, PathType::Link)
+    fn state_to_remove(&self, host: &Facts, _cluster: &View) -> Option<ActualState> {
+        absent_if_other_type(host, &self.path, PathType::Link)
     }
 }

@@ -3,51 +3,64 @@
 use super::*;
 
 #[test]
-fn forms_read_what_services_print() {
-    let read = |form: Form, text: &str| form.read(text).values().map(line).collect::<Vec<_>>();
+fn each_output_format_is_parsed() {
+    let read =
+        |form: LiveQueryFormat, text: &str| form.parse(text).values().map(format_setting).collect::<Vec<_>>();
     let pairs = "port 22\nhostkey /a\n# no\n\nhostkey /b\nETCD_A=b=c\n/etc/x:1:port 23\n";
-    assert_eq!(read(Form::Pairs, pairs), ["ETCD_A b=c", "hostkey /a, /b", "port 22"]);
-    assert_eq!(read(Form::Lines, " a b=c \nA B\n"), ["A B", "a b=c"]);
-    assert_eq!(read(Form::Json, r#"{"a":{"b":1,"c":[true]},"d":"e"}"#), ["a.b 1", "a.c.0 true", "d e"]);
-    assert!(read(Form::Json, "no json").is_empty());
+    assert_eq!(read(LiveQueryFormat::Pairs, pairs), ["ETCD_A b=c", "hostkey /a, /b", "port 22"]);
+    assert_eq!(read(LiveQueryFormat::Lines, " a b=c \nA B\n"), ["A B", "a b=c"]);
+    assert_eq!(
+        read(LiveQueryFormat::Json, r#"{"a":{"b":1,"c":[true]},"d":"e"}"#),
+        ["a.b 1", "a.c.0 true", "d e"]
+    );
+    assert!(read(LiveQueryFormat::Json, "no json").is_empty());
 }
 
 #[test]
-fn an_equals_sign_may_stand_between_spaces() {
-    let read = |text: &str| Form::Pairs.read(text).values().map(line).collect::<Vec<_>>();
+fn pairs_allow_whitespace_around_the_equals_sign() {
+    let read =
+        |text: &str| LiveQueryFormat::Pairs.parse(text).values().map(format_setting).collect::<Vec<_>>();
     assert_eq!(read("a = b\nc=\td\ne  f\ng\n"), ["a b", "c d", "e f", "g"]);
 }
 
 /// A location is shown only for a setting that differs and is set in an unmanaged file.
 #[test]
-fn what_is_in_force_names_the_file_of_others_that_says_so() {
-    let live: Live = serde_json::from_value(serde_json::json!({
+fn effective_setting_names_the_unmanaged_file_that_sets_it() {
+    let live: LiveQuery = serde_json::from_value(serde_json::json!({
         "ask": "ask", "form": "pairs", "holds": { "a": "1", "b": "1", "c": "1" }
     }))
     .unwrap();
-    let answer = "a 1\nb 2\nc 3\n/etc/x:1:a 1\n/etc/x:2:b 2\n/etc/ours:1:c 3\n/etc/y:9:c 4\n";
-    let asks = [("ask".to_owned(), Fact::Present(answer.to_owned()))].into();
-    let have = live.have(&Facts { asks, ..Facts::default() }, &["/etc/ours".to_owned()]).unwrap();
+    let output = "a 1\nb 2\nc 3\n/etc/x:1:a 1\n/etc/x:2:b 2\n/etc/ours:1:c 3\n/etc/y:9:c 4\n";
+    let outputs = [("ask".to_owned(), Fact::Present(output.to_owned()))].into();
+    let have = live
+        .actual_lines(&Facts { query_outputs: outputs, ..Facts::default() }, &["/etc/ours".to_owned()])
+        .unwrap();
     assert_eq!(Vec::from_iter(have), ["a 1", "b 2 (/etc/x:2)", "c 3"]);
 }
 
 #[test]
-fn one_clause_more_than_are_told_is_told_too() {
-    let told = |count: usize| {
+fn single_difference_over_the_limit_is_still_listed() {
+    let messages = |count: usize| {
         let want: Vec<String> = (0..count).map(|n| format!("a{n} 1")).collect();
-        differences("", &want.join("\n"))
+        describe_differences("", &want.join("\n"))
     };
-    assert_eq!(told(TOLD + 1).len(), TOLD + 1);
-    assert!(told(TOLD + 1).iter().all(|clause| clause.ends_with("is not in effect")));
-    assert_eq!((told(TOLD + 2).len(), &*told(TOLD + 2)[TOLD]), (TOLD + 1, "and 2 more"));
+    assert_eq!(messages(MAX_LISTED_DIFFERENCES + 1).len(), MAX_LISTED_DIFFERENCES + 1);
+    assert!(messages(MAX_LISTED_DIFFERENCES + 1).iter().all(|clause| clause.ends_with("is not in effect")));
+    assert_eq!(
+        (
+            messages(MAX_LISTED_DIFFERENCES + 2).len(),
+            &*messages(MAX_LISTED_DIFFERENCES + 2)[MAX_LISTED_DIFFERENCES]
+        ),
+        (MAX_LISTED_DIFFERENCES + 1, "and 2 more")
+    );
 }
 
 #[test]
-fn differences_are_said_once() {
-    let clauses = differences("A 1\nB 2 (/etc/b:3)\nE 5", "A 1\nB 3\nD 4");
+fn each_difference_is_reported_once() {
+    let messages = describe_differences("A 1\nB 2 (/etc/b:3)\nE 5", "A 1\nB 3\nD 4");
     assert_eq!(
-        clauses,
+        messages,
         ["B is 2 (/etc/b:3), not 3", "E 5 is in effect but not in the configuration", "D 4 is not in effect"]
     );
-    assert_eq!(differences("server a\nserver b", "server a\nserver c"), ["server is b, not c"],);
+    assert_eq!(describe_differences("server a\nserver b", "server a\nserver c"), ["server is b, not c"],);
 }

@@ -22,33 +22,33 @@ mod command;
 mod directory;
 mod download;
 pub(crate) mod file;
-mod gone;
+mod orphan;
 mod group;
-mod joint;
+mod bulk_op;
 mod link;
 mod live;
-mod manage;
+mod resource_kind;
 mod package;
 pub mod paths;
 mod resolve;
-pub(crate) mod retire;
+pub(crate) mod removable;
 mod script;
 mod sysctl;
 mod unit;
 mod unit_change;
 mod unit_live;
-mod unit_retire;
+mod unit_removal;
 mod unit_state;
-pub(crate) mod update;
+pub(crate) mod package_update;
 mod user;
 mod wait;
-pub(crate) mod way_back;
+pub(crate) mod rollback;
 
 pub use crate::component::etcd::auth::EtcdAuth;
 pub use crate::component::etcd::member::EtcdMember;
 pub use crate::component::etcd::members::EtcdMembers;
 pub use crate::component::etcd::password::EtcdPassword;
-pub use crate::component::k3s::images::{ARCHITECTURES, Images, archive};
+pub use crate::component::k3s::images::{ARCHITECTURES, Images, image_archive_name};
 pub use crate::component::k3s::manifest::Manifest;
 pub use crate::component::k3s::member::K3sMember;
 pub use crate::component::k3s::members::K3sMembers;
@@ -58,38 +58,41 @@ pub use crate::component::patroni::restart::PatroniRestart;
 pub use crate::component::postgres::database::PostgresDatabase;
 pub use crate::component::postgres::extension::PostgresExtension;
 pub use crate::component::postgres::grant::PostgresGrant;
-pub use crate::component::postgres::in_force::PostgresInForce;
 pub use crate::component::postgres::password::PostgresPassword;
-pub use crate::component::postgres::powers::PostgresPowers;
-pub use crate::component::postgres::restart_settings::{binding_default, needs_restart};
+pub use crate::component::postgres::restart_settings::{needs_restart, standby_limit_default};
+pub use crate::component::postgres::role_audit::PostgresPowers;
+pub use crate::component::postgres::runtime_config::PostgresInForce;
 pub use crate::component::postgres::user::PostgresUser;
 pub use assert::Assert;
 pub use block::Block;
+pub use bulk_op::BulkOp;
 pub use certificate::Certificate;
-pub use change::{Change, Field, Fields, Have, Part, owed, owed_for, sealed};
+pub use change::{
+    ActualState, Change, DiffPart, FieldChange, Fields, is_sensitive_field, parse_pending_action,
+    parse_pending_reason,
+};
 pub use cluster_files::ClusterFiles;
 pub use command::Command;
 pub use directory::Directory;
-pub use download::{Download, Pinned};
+pub use download::{Download, PinnedFile};
 pub use file::File;
 pub(crate) use file::sha256;
-pub use gone::{Fate, Gone};
 pub use group::Group;
-pub use joint::Joint;
 pub use link::Link;
-pub use live::{Form, Live, differences};
-pub use manage::{Manage, Packed, Prerequisite};
+pub use live::{LiveQuery, LiveQueryFormat, describe_differences};
+pub use orphan::{Orphan, OrphanAction};
 pub use package::Package;
+pub use removable::{Removable, RemovalPolicy, RemovalStage};
 pub use resolve::{ResolveError, Resolver};
-pub use retire::{Removal, Retire, Turn};
+pub use resource_kind::{BundleFile, Prerequisite, ResourceKind};
+pub use rollback::{ChangeDryRun, Repair, UnverifiedChange, VerificationStatus};
 pub use script::{PRELUDE, Script};
 pub use sysctl::Sysctl;
 pub use unit::Unit;
-pub use unit_live::{IN_FORCE, LIVE, READ, runs_otherwise};
-pub use unit_state::{OnChange, State};
+pub use unit_live::{EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD, LIVE_FIELDS, is_runtime_field};
+pub use unit_state::{OnChange, UnitState};
 pub use user::User;
 pub use wait::Wait;
-pub use way_back::{Cure, Standing, Trial, Unproved};
 
 use crate::secret::Secret;
 use crate::shared::Shared;
@@ -193,7 +196,7 @@ impl Kind {
     }
 
     /// Returns the path and the resolved content of a `file` or `block` resource.
-    pub(crate) fn text(&self) -> Option<(&str, &Secret)> {
+    pub(crate) fn path_and_content(&self) -> Option<(&str, &Secret)> {
         match self {
             Self::File(file) => Some((&file.path, file.text.as_ref()?)),
             Self::Block(block) => Some((&block.path, block.text.as_ref()?)),
@@ -204,7 +207,7 @@ impl Kind {
     /// Returns the data that the ledger needs to remove this resource after its step is deleted, or
     /// `None` if the resource cannot be removed. File content is omitted because it may contain
     /// secrets.
-    pub fn undo(&self) -> Option<Value> {
+    pub fn removal_record(&self) -> Option<Value> {
         match self {
             Self::File(file) => {
                 Some(json!({ "file": { "path": file.path, "owner": file.owner, "group": file.group } }))
@@ -213,7 +216,7 @@ impl Kind {
             // The manifest's objects are recorded in the Kubernetes cluster.
             Self::Manifest(manifest) => Some(json!({ "manifest": { "name": manifest.name } })),
             Self::Gone(_) => None,
-            _ if self.manage().removal() == Removal::Never => None,
+            _ if self.manage().removal_policy() == RemovalPolicy::Never => None,
             _ => serde_json::to_value(self).ok(),
         }
     }

@@ -8,11 +8,11 @@ use std::fmt::Write as _;
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::retire::{PACKAGES, some};
-use super::{Manage, Removal, Retire, Script, Turn};
+use super::change::{ActualState, Change, Fields, fields};
+use super::removable::{PACKAGES, summarize_names};
+use super::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::release::Systems;
+use crate::release::SystemSet;
 use crate::shell::words;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -26,18 +26,18 @@ pub struct Package {
     pub version: Option<String>,
     /// The operating systems to which the package applies. It is ignored on all others.
     #[serde(default)]
-    pub on: Systems,
+    pub on: SystemSet,
 }
 
 impl Package {
     /// Returns a script that installs all `packages` in one transaction. Maintainer scripts are
     /// kept from stopping or restarting the `protected_units`.
-    pub fn install(packages: &[&Self], held: &[String]) -> Script {
+    pub fn install_script(packages: &[&Self], protected_units: &[String]) -> Script {
         let mut text = String::from("export DEBIAN_FRONTEND=noninteractive NEEDRESTART_MODE=l\n");
-        if !held.is_empty() {
-            let _ = writeln!(text, "hac_hold {}", words(held.iter().map(String::as_str)));
+        if !protected_units.is_empty() {
+            let _ = writeln!(text, "hac_hold {}", words(protected_units.iter().map(String::as_str)));
         }
-        let names: Vec<String> = packages.iter().map(|package| package.exact()).collect();
+        let names: Vec<String> = packages.iter().map(|package| package.apt_argument()).collect();
         let names = words(names.iter().map(String::as_str));
         let _ = writeln!(text, "hac_apt_ready\nhac_apt_lists {names}");
         for package in packages {
@@ -50,7 +50,7 @@ impl Package {
     }
 
     /// Returns the argument for apt: `NAME=VERSION`, or `NAME` if no version is required.
-    fn exact(&self) -> String {
+    fn apt_argument(&self) -> String {
         self.version.as_ref().map_or_else(|| self.name.clone(), |version| format!("{}={version}", self.name))
     }
 
@@ -58,7 +58,7 @@ impl Package {
     pub const VERSION: &str = "version";
 }
 
-impl Manage for Package {
+impl ResourceKind for Package {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -67,81 +67,86 @@ impl Manage for Package {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.packages.insert(self.name.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         let mut want = fields([("installed", "yes")]);
         want.extend(self.version.iter().map(|version| (Self::VERSION.to_owned(), version.clone())));
         (!self.absent).then_some(want)
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         match host.packages.get(&self.name) {
-            None => Have::Unreadable(format!("{} was not probed", self.name)),
-            Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            Some(Fact::Present(package)) if package.installed() => {
-                Have::Fields(fields([("installed", "yes"), (Self::VERSION, &package.version)]))
+            None => ActualState::Unreadable(format!("{} was not probed", self.name)),
+            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+            Some(Fact::Present(package)) if package.is_installed() => {
+                ActualState::Fields(fields([("installed", "yes"), (Self::VERSION, &package.version)]))
             }
             // Either only configuration files remain (`rc`, `pc`, `hc`), or the package is not
             // installed.
-            Some(Fact::Present(package)) if package.status.ends_with(['c', 'n']) => Have::Absent,
-            Some(Fact::Absent) => Have::Absent,
+            Some(Fact::Present(package)) if package.status.ends_with(['c', 'n']) => ActualState::Absent,
+            Some(Fact::Absent) => ActualState::Absent,
             Some(Fact::Present(package)) => {
-                Have::Fields(fields([("installed", &format!("half ({})", package.status))]))
+                ActualState::Fields(fields([("installed", &format!("half ({})", package.status))]))
             }
         }
     }
 
-    fn concerns(&self, host: &Facts) -> bool {
-        self.on.hold(&host.identity.system())
+    fn applies_to_host(&self, host: &Facts) -> bool {
+        self.on.contains(&host.identity.os_id())
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         if matches!(change, Change::Remove) {
             let name = words([&*self.name]);
             let remove = format!("hac_apt -y -o Dpkg::Use-Pty=0 remove {name}");
             return Script::new(format!("export DEBIAN_FRONTEND=noninteractive\n{remove}"));
         }
-        Self::install(&[self], &[])
+        Self::install_script(&[self], &[])
     }
 }
 
-impl Retire for Package {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Packages)
+impl Removable for Package {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Packages)
     }
 
-    fn within(&self) -> Option<(&str, &str)> {
+    fn container_and_name(&self) -> Option<(&str, &str)> {
         Some((PACKAGES, &self.name))
     }
 
-    fn takes_along(&self) -> Option<&str> {
+    fn cascades_to(&self) -> Option<&str> {
         Some(PACKAGES)
     }
 
-    fn ask(&self, needs: &mut Needs) {
+    fn add_removal_needs(&self, needs: &mut Needs) {
         needs.removals.insert(self.name.clone());
     }
 
     /// Blocks the removal if apt would also remove packages that are not due for removal.
-    fn kept_by(&self, with: &BTreeSet<String>, host: &Facts) -> Result<Option<String>, String> {
-        let takes = match host.removals.get(&self.name) {
-            Some(Fact::Present(takes)) => takes,
+    fn removal_blocker(
+        &self,
+        also_removed: &BTreeSet<String>,
+        host: &Facts,
+    ) -> Result<Option<String>, String> {
+        let removed = match host.removals.get(&self.name) {
+            Some(Fact::Present(removed)) => removed,
             Some(Fact::Unreadable(why)) => return Err(why.clone()),
             Some(Fact::Absent) => return Err(format!("apt could not simulate removing {}", self.name)),
             None => return Err(format!("the removal of {} was not simulated", self.name)),
         };
-        let more = takes.iter().filter(|name| **name != self.name && !with.contains(*name));
-        let more: Vec<&str> = more.map(String::as_str).collect();
-        Ok((!more.is_empty()).then(|| format!("its removal would also remove {}", some(&more))))
+        let unexpected = removed.iter().filter(|name| **name != self.name && !also_removed.contains(*name));
+        let unexpected: Vec<&str> = unexpected.map(String::as_str).collect();
+        Ok((!unexpected.is_empty())
+            .then(|| format!("its removal would also remove {}", summarize_names(&unexpected))))
     }
 
     /// Returns a script that first checks with apt again that no packages other than `also_removed`
     /// would be removed too.
-    fn remove(&self, with: &BTreeSet<String>) -> Option<Script> {
-        let names = words(std::iter::once(self.name.as_str()).chain(with.iter().map(String::as_str)));
+    fn custom_removal_script(&self, also_removed: &BTreeSet<String>) -> Option<Script> {
+        let names = words(std::iter::once(self.name.as_str()).chain(also_removed.iter().map(String::as_str)));
         Some(Script::new(format!("hac_remove {names}")))
     }
 }

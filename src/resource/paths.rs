@@ -3,13 +3,13 @@
 use super::Prerequisite;
 
 /// Returns a prerequisite for each ancestor directory of `path`, except the root.
-pub(crate) fn parents(path: &str) -> Vec<Prerequisite> {
+pub(crate) fn parent_prerequisites(path: &str) -> Vec<Prerequisite> {
     let ends = path.match_indices('/').map(|(at, _)| at).filter(|at| *at > 0);
     ends.map(|end| (format!("directory:{}", &path[..end]), "its directory comes first")).collect()
 }
 
 /// Returns the prerequisites for the user and the group that own a path.
-pub(super) fn owners(owner: &str, group: &str) -> [Prerequisite; 2] {
+pub(super) fn owner_prerequisites(owner: &str, group: &str) -> [Prerequisite; 2] {
     [(format!("user:{owner}"), "its owner comes first"), (format!("group:{group}"), "its group comes first")]
 }
 
@@ -17,7 +17,7 @@ pub(super) fn owners(owner: &str, group: &str) -> [Prerequisite; 2] {
 ///
 /// If `is_joined` is true, the path was assembled from parts that may end with a slash, so doubled
 /// and trailing slashes are allowed.
-pub fn fault(path: &str, joined: bool) -> Option<&'static str> {
+pub fn path_error(path: &str, is_joined: bool) -> Option<&'static str> {
     let parts = || path.split('/').skip(1);
     if !path.starts_with('/') {
         Some("the path must be absolute")
@@ -27,7 +27,7 @@ pub fn fault(path: &str, joined: bool) -> Option<&'static str> {
         Some("the path must not contain a `..` component")
     } else if parts().any(|part| part == ".") {
         Some("the path must not contain a `.` component")
-    } else if path.len() > 1 && !joined && parts().any(str::is_empty) {
+    } else if path.len() > 1 && !is_joined && parts().any(str::is_empty) {
         Some("the path must not contain `//` or end with `/`")
     } else if path.trim_end_matches('/').is_empty() {
         Some("the path must not be the root directory")

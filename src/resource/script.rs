@@ -38,7 +38,7 @@ impl Script {
 
     /// Returns the script with the functions and temporary directory that a batch provides, so that
     /// it can run on its own. Only downloads and apt use `proxy`.
-    pub fn alone(&self, proxy: Option<&str>) -> String {
+    pub fn standalone(&self, proxy: Option<&str>) -> String {
         format!(
             "HAC_TMP=$(mktemp -d) || exit 1\nhac_proxy={}\n{PRELUDE}\ntrap 'rm -rf \"$HAC_TMP\"; hac_settle' EXIT\nset -eu\n{}",
             quote(proxy.unwrap_or_default()),
@@ -56,9 +56,9 @@ mod tests {
     /// `upgrade` runs scripts outside a batch, and installing packages needs the temporary
     /// directory.
     #[test]
-    fn a_step_alone_has_what_a_batch_gives() {
+    fn standalone_script_has_the_batch_environment() {
         let text = Script::new("echo cause >\"$HAC_TMP/cause\"; echo \"$hac_proxy\"")
-            .alone(Some("http://proxy:3128"));
+            .standalone(Some("http://proxy:3128"));
         let output = Command::new("sh").args(["-c", &text]).output().unwrap();
         assert_eq!(String::from_utf8_lossy(&output.stdout), "http://proxy:3128\n");
         assert_eq!(String::from_utf8_lossy(&output.stderr), "");

@@ -4,8 +4,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::{Manage, Removal, Retire, Script, Turn};
+use super::change::{ActualState, Change, Fields, fields};
+use super::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::shell::quote;
 
@@ -18,12 +18,12 @@ pub struct Sysctl {
 
 impl Sysctl {
     /// Returns the value with its whitespace collapsed, as the probe reports it.
-    fn plain(&self) -> String {
+    fn normalized_value(&self) -> String {
         self.value.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 }
 
-impl Manage for Sysctl {
+impl ResourceKind for Sysctl {
     fn name(&self) -> String {
         self.key.clone()
     }
@@ -32,29 +32,29 @@ impl Manage for Sysctl {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.sysctls.insert(self.key.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
-        Some(fields([("value", &self.plain())]))
+    fn desired_state(&self) -> Option<Fields> {
+        Some(fields([("value", &self.normalized_value())]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         match host.sysctls.get(&self.key) {
             // A container shares its host's kernel and can set only `net.*`, so other keys count as
             // converged.
             _ if host.identity.container && !self.key.starts_with("net.") => {
-                Have::Fields(fields([("value", &self.plain())]))
+                ActualState::Fields(fields([("value", &self.normalized_value())]))
             }
-            None => Have::Unreadable(format!("{} was not probed", self.key)),
-            Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            Some(Fact::Absent) => Have::Unreadable(format!("this kernel has no sysctl {}", self.key)),
-            Some(Fact::Present(value)) => Have::Fields(fields([("value", value)])),
+            None => ActualState::Unreadable(format!("{} was not probed", self.key)),
+            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+            Some(Fact::Absent) => ActualState::Unreadable(format!("this kernel has no sysctl {}", self.key)),
+            Some(Fact::Present(value)) => ActualState::Fields(fields([("value", value)])),
         }
     }
 
-    fn apply(&self, _change: &Change) -> Script {
+    fn apply_script(&self, _change: &Change) -> Script {
         // Dots and slashes are swapped as in sysctl(8): `net.ipv4.conf.eth0/100.rp_filter` refers
         // to the interface eth0.100.
         let swap = |c| match c {
@@ -67,16 +67,15 @@ impl Manage for Sysctl {
     }
 }
 
-impl Retire for Sysctl {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for Sysctl {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 
     /// Returns `Absent` once the original value is restored. For an orphaned sysctl, `value` holds
     /// that original value.
-    fn left(&self, host: &Facts, cluster: &View) -> Option<Have> {
-        let back =
-            matches!(self.have(host, cluster), Have::Fields(have) if Some(&have) == self.want().as_ref());
-        back.then_some(Have::Absent)
+    fn state_to_remove(&self, host: &Facts, cluster: &View) -> Option<ActualState> {
+        let is_restored = matches!(self.actual_state(host, cluster), ActualState::Fields(have) if Some(&have) == self.desired_state().as_ref());
+        is_restored.then_some(ActualState::Absent)
     }
 }

@@ -1,8 +1,8 @@
 //! Tests of the static properties of resource kinds: labels, defaults, paths, prerequisites and
 //! removal records.
 
-mod ends;
-mod on_hosts;
+mod orphans;
+mod host_facts;
 
 use super::*;
 
@@ -11,13 +11,17 @@ fn kind(kind: Value) -> Kind {
 }
 
 #[test]
-fn a_kind_has_nothing_special_where_it_says_nothing() {
-    let of = kind(json!({ "user": { "name": "app" } }));
-    let user = of.manage();
-    assert_eq!((of.label().as_str(), user.guard(), user.takes_along()), ("user:app", None, None));
-    assert!(user.packages().is_empty() && user.templates().is_empty() && user.parts("").is_empty());
+fn optional_trait_methods_default_to_empty() {
+    let resource = kind(json!({ "user": { "name": "app" } }));
+    let user = resource.manage();
+    assert_eq!((resource.label().as_str(), user.guard(), user.cascades_to()), ("user:app", None, None));
     assert!(
-        user.packed(&Change::Remove).is_empty() && !user.disturbs(&Change::Remove) && !user.says_goodbye()
+        user.packages().is_empty() && user.templates().is_empty() && user.parse_diff_parts("").is_empty()
+    );
+    assert!(
+        user.required_bundle_files(&Change::Remove).is_empty()
+            && !user.is_disrupted_by(&Change::Remove)
+            && !user.deregisters()
     );
     assert_eq!(kind(json!({ "group": { "name": "app" } })).label(), "group:app");
     let copies = kind(json!({ "cluster_files": { "path": "/a", "recipients": "" } }));
@@ -25,30 +29,31 @@ fn a_kind_has_nothing_special_where_it_says_nothing() {
 }
 
 #[test]
-fn of_many_names_four_are_told() {
-    assert_eq!(retire::some(&["a", "b", "c", "d"]), "a, b, c, d");
-    assert_eq!(retire::some(&["a", "b", "c", "d", "e", "f"]), "a, b, c, d and 2 more");
+fn at_most_four_names_are_listed() {
+    assert_eq!(removable::summarize_names(&["a", "b", "c", "d"]), "a, b, c, d");
+    assert_eq!(removable::summarize_names(&["a", "b", "c", "d", "e", "f"]), "a, b, c, d and 2 more");
 }
 
 #[test]
-fn what_a_playbook_leaves_out_has_a_usual_value() {
+fn omitted_keys_have_defaults() {
     let given = json!({ "cert": "/a/b", "key": "/a/c", "names": [], "usages": [] });
-    let told = |of: Value, word: &str| serde_json::to_value(kind(of)).unwrap()[word].clone();
-    let certificate = told(json!({ "certificate": given }), "certificate");
+    let round_trip =
+        |spec: Value, kind_name: &str| serde_json::to_value(kind(spec)).unwrap()[kind_name].clone();
+    let certificate = round_trip(json!({ "certificate": given }), "certificate");
     assert_eq!((&certificate["days"], &certificate["renew"]), (&json!(825), &json!(30)));
     assert_eq!(certificate["mode"], "0640");
-    let directory = told(json!({ "directory": { "path": "/a/b" } }), "directory");
+    let directory = round_trip(json!({ "directory": { "path": "/a/b" } }), "directory");
     assert_eq!((&directory["mode"], &directory["owner"]), (&json!("0755"), &json!("root")));
-    let download = told(json!({ "download": { "path": "/a/b", "files": [] } }), "download");
+    let download = round_trip(json!({ "download": { "path": "/a/b", "files": [] } }), "download");
     assert_eq!(download["mode"], "0755");
-    let unit = told(json!({ "unit": { "name": "a" } }), "unit");
+    let unit = round_trip(json!({ "unit": { "name": "a" } }), "unit");
     assert_eq!(unit["patience"], 10);
-    let wait = told(json!({ "wait": { "run": "true" } }), "wait");
+    let wait = round_trip(json!({ "wait": { "run": "true" } }), "wait");
     assert_eq!((&wait["times"], &wait["seconds"]), (&json!(2), &json!(60)));
 }
 
 #[test]
-fn what_lies_in_a_folder_comes_after_it() {
+fn path_resources_depend_on_their_parent_directory() {
     let certificate = json!({ "cert": "/a/b", "key": "/a/b", "names": [], "usages": [] });
     let all = [
         json!({ "block": { "path": "/a/b", "content": "" } }),
@@ -59,30 +64,30 @@ fn what_lies_in_a_folder_comes_after_it() {
         json!({ "file": { "path": "/a/b", "content": "" } }),
         json!({ "link": { "path": "/a/b", "target": "/c" } }),
     ];
-    for of in all {
-        let kind = kind(of.clone());
-        assert!(kind.manage().paths().contains(&"/a/b"), "{of}");
-        let after = kind.manage().after();
-        assert!(after.iter().any(|(label, _)| label == "directory:/a"), "{of}: {after:?}");
+    for spec in all {
+        let kind = kind(spec.clone());
+        assert!(kind.manage().paths().contains(&"/a/b"), "{spec}");
+        let after = kind.manage().implicit_prerequisites();
+        assert!(after.iter().any(|(label, _)| label == "directory:/a"), "{spec}: {after:?}");
     }
 }
 
 #[test]
-fn a_user_comes_after_its_groups_and_a_group_after_nothing() {
-    let after = |of: Value| kind(of).manage().after();
+fn user_depends_on_its_groups_and_group_has_no_prerequisites() {
+    let after = |spec: Value| kind(spec).manage().implicit_prerequisites();
     let user = after(json!({ "user": { "name": "app", "groups": ["a"] } }));
     assert_eq!(user, [("group:a".to_owned(), "its group comes first")]);
     assert!(after(json!({ "group": { "name": "app" } })).is_empty());
 }
 
 #[test]
-fn a_command_is_known_by_what_it_creates() {
+fn command_reports_the_path_that_it_creates() {
     let command = kind(json!({ "command": { "name": "a", "run": "true", "creates": "/a" } }));
     assert_eq!(command.manage().paths(), ["/a"]);
 }
 
 #[test]
-fn what_lies_nowhere_has_no_path() {
+fn resources_without_files_have_no_paths() {
     let all = [
         json!({ "group": { "name": "app" } }),
         json!({ "package": { "name": "app" } }),
@@ -90,24 +95,24 @@ fn what_lies_nowhere_has_no_path() {
         json!({ "unit": { "name": "app" } }),
         json!({ "wait": { "run": "true" } }),
     ];
-    for of in all {
-        assert_eq!(kind(of.clone()).manage().paths(), [""; 0], "{of}");
+    for spec in all {
+        assert_eq!(kind(spec.clone()).manage().paths(), [""; 0], "{spec}");
     }
     let user = kind(json!({ "user": { "name": "app" } }));
     assert_eq!(user.manage().paths(), ["/nonexistent", "/usr/sbin/nologin"]);
     let checks = kind(json!({ "assert": { "check": "true", "says": "no" } }));
-    assert_eq!(checks.manage().want(), Some(change::fields([("holds", "yes")])));
+    assert_eq!(checks.manage().desired_state(), Some(change::fields([("holds", "yes")])));
 }
 
 #[test]
-fn a_path_is_written_in_one_way() {
+fn only_canonical_absolute_paths_are_valid() {
     assert_eq!(
-        paths::parents("/a/b/c").into_iter().map(|(of, _)| of).collect::<Vec<_>>(),
+        paths::parent_prerequisites("/a/b/c").into_iter().map(|(label, _)| label).collect::<Vec<_>>(),
         ["directory:/a", "directory:/a/b"]
     );
-    let right = [("/a", false), ("/a/.b", false), ("/a//b", true), ("/a/", true)];
-    assert_eq!(right.map(|(path, joined)| paths::fault(path, joined)), [None; 4]);
-    let wrong = [
+    let valid = [("/a", false), ("/a/.b", false), ("/a//b", true), ("/a/", true)];
+    assert_eq!(valid.map(|(path, joined)| paths::path_error(path, joined)), [None; 4]);
+    let invalid = [
         ("a", "the path must be absolute"),
         ("/a\n", "the path must not contain control characters"),
         ("/a/../b", "the path must not contain a `..` component"),
@@ -116,79 +121,78 @@ fn a_path_is_written_in_one_way() {
         ("/a/", "the path must not contain `//` or end with `/`"),
         ("/", "the path must not be the root directory"),
     ];
-    for (path, says) in wrong {
-        assert_eq!(paths::fault(path, false), Some(says), "{path}");
+    for (path, message) in invalid {
+        assert_eq!(paths::path_error(path, false), Some(message), "{path}");
     }
-    assert_eq!(paths::fault("//", true), Some("the path must not be the root directory"));
+    assert_eq!(paths::path_error("//", true), Some("the path must not be the root directory"));
 }
 
 #[test]
-fn a_download_names_a_file_that_can_be_fetched() {
-    let fault = |sha256: &str, url: &str, version: &str| {
+fn download_validates_checksum_url_and_version() {
+    let error_for = |sha256: &str, url: &str, version: &str| {
         let file = json!({ "url": url, "sha256": sha256, "version": "1", "size": 1 });
-        let of = json!({ "download": { "path": "/a", "version": version, "files": [file] } });
-        let Kind::Download(download) = kind(of) else { panic!() };
-        download.fault().unwrap_or_default()
+        let spec = json!({ "download": { "path": "/a", "version": version, "files": [file] } });
+        let Kind::Download(download) = kind(spec) else { panic!() };
+        download.validation_error().unwrap_or_default()
     };
     let (good, short) = ("0a".repeat(32), "0a".repeat(31));
-    assert_eq!(fault(&good, "https://a/b", "1"), "");
+    assert_eq!(error_for(&good, "https://a/b", "1"), "");
     assert_eq!(
-        fault(&short, "https://a/b", "1"),
+        error_for(&short, "https://a/b", "1"),
         format!("{short:?} is not a valid SHA-256 checksum for https://a/b")
     );
-    assert!(fault(&"0A".repeat(32), "https://a/b", "1").contains("is not a valid SHA-256"));
-    assert_eq!(fault(&good, "file:///b", "1"), "\"file:///b\" is not an http:// or https:// URL");
-    assert_eq!(fault(&good, "https://a/b", "2"), "no file is pinned for version \"2\"");
+    assert!(error_for(&"0A".repeat(32), "https://a/b", "1").contains("is not a valid SHA-256"));
+    assert_eq!(error_for(&good, "file:///b", "1"), "\"file:///b\" is not an http:// or https:// URL");
+    assert_eq!(error_for(&good, "https://a/b", "2"), "no file is pinned for version \"2\"");
 }
 
 #[test]
-fn a_change_is_work_unless_a_host_stays_as_it_is() {
+fn change_needs_work_unless_the_host_stays_unchanged() {
     let all = [Change::None, Change::Forget("a".into()), Change::Remove, Change::Late("a".into())];
-    assert_eq!(all.map(|change| change.is_work()), [false, false, true, true]);
+    assert_eq!(all.map(|change| change.needs_work()), [false, false, true, true]);
 }
 
 /// The Patroni configuration is the only one that reaches all members at once.
 #[test]
-fn a_configuration_of_all_is_tried_and_may_go_back() {
-    let words = ["template", "url", "ca", "identity", "data", "bin"];
-    let words =
-        words.map(|word| (word.to_owned(), json!("/a"))).into_iter().collect::<serde_json::Map<_, _>>();
-    let config = kind(json!({ "patroni_config": words }));
-    let field = Field::new("postgresql.parameters.work_mem", "4MB");
+fn cluster_wide_configuration_supports_dry_run_and_rollback() {
+    let keys = ["template", "url", "ca", "identity", "data", "bin"];
+    let keys = keys.map(|key| (key.to_owned(), json!("/a"))).into_iter().collect::<serde_json::Map<_, _>>();
+    let config = kind(json!({ "patroni_config": keys }));
+    let field = FieldChange::new("postgresql.parameters.work_mem", "4MB");
     let change = Change::Update(vec![field]);
-    assert!(config.trial(&change).is_some());
-    assert!(config.trial(&Change::Update(vec![Field::new("ttl", "30")])).is_none());
+    assert!(config.change_dry_run(&change).is_some());
+    assert!(config.change_dry_run(&Change::Update(vec![FieldChange::new("ttl", "30")])).is_none());
     let mut view = crate::facts::View::default();
-    assert!(config.unproved(&view).is_none());
+    assert!(config.unverified_change(&view).is_none());
     let before = json!({ "postgresql": { "parameters": { "work_mem": "8MB" } } }).to_string();
     view.services.patroni.config = Some(json!({ "hacluster": { "before": before } }));
-    assert_eq!(config.unproved(&view).unwrap().what, "work_mem = 8MB");
-    assert!(kind(json!({ "group": { "name": "a" } })).unproved(&view).is_none());
+    assert_eq!(config.unverified_change(&view).unwrap().previous_settings, "work_mem = 8MB");
+    assert!(kind(json!({ "group": { "name": "a" } })).unverified_change(&view).is_none());
 }
 
 #[test]
-fn a_check_says_whether_it_may_be_confined() {
-    let free = kind(json!({ "assert": { "check": "true", "says": "no", "confined": false } }));
-    assert_eq!(free.manage().guard(), Some(("true", Some(false))));
+fn guard_reports_its_confined_setting() {
+    let unconfined = kind(json!({ "assert": { "check": "true", "says": "no", "confined": false } }));
+    assert_eq!(unconfined.manage().guard(), Some(("true", Some(false))));
     let waits = kind(json!({ "wait": { "run": "true" } }));
     assert_eq!(waits.manage().guard(), Some(("true", None)));
 }
 
 #[test]
-fn systemd_reads_a_units_own_files_and_those_of_its_template() {
+fn unit_is_configured_by_its_own_files_and_those_of_its_template() {
     let Kind::Unit(unit) = kind(json!({ "unit": { "name": "a@b" } })) else { panic!() };
     let names = ["a@b.service", "a@b.service.d/x.conf", "a@.service.d/x.conf", "service.d/x.conf"];
-    assert!(names.iter().all(|name| unit.may_be_set_by(&format!("/etc/systemd/system/{name}"))));
+    assert!(names.iter().all(|name| unit.can_be_configured_by(&format!("/etc/systemd/system/{name}"))));
     for path in ["/etc/systemd/system/b.service", "/etc/other/a@b.service", "/etc/systemd/system/x.conf"] {
-        assert!(!unit.may_be_set_by(path), "{path}");
+        assert!(!unit.can_be_configured_by(path), "{path}");
     }
 }
 
 /// The record contains no file content, and there is no record for a resource that cannot be
 /// removed.
 #[test]
-fn a_ledger_holds_what_undoes_a_thing() {
-    let undo = |of: Value| kind(of).undo();
+fn removal_record_holds_only_the_data_needed_for_removal() {
+    let undo = |spec: Value| kind(spec).removal_record();
     let file = json!({ "file": { "path": "/a", "content": "x", "owner": "app" } });
     assert_eq!(undo(file), Some(json!({ "file": { "path": "/a", "owner": "app", "group": "root" } })));
     let block = json!({ "block": { "path": "/a", "content": "x" } });

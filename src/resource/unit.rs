@@ -3,11 +3,13 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{self, Change, Field, Fields, Have, fields, owed, owes};
+use super::change::{
+    self, ActualState, Change, FieldChange, Fields, fields, format_pending_action, parse_pending_action,
+};
+use super::package_update::update_restart_reason;
 use super::unit_change::{CONFIGURATION, UnitChange};
-use super::unit_state::{OnChange, State};
-use super::update::overdue;
-use super::{Joint, Live, Manage, Prerequisite, ResolveError, Resolver, Script};
+use super::unit_state::{OnChange, UnitState};
+use super::{BulkOp, LiveQuery, Prerequisite, ResolveError, Resolver, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, UnitFact, View};
 use crate::shared::Shared;
 use crate::shell::quote;
@@ -17,7 +19,7 @@ use crate::shell::quote;
 pub struct Unit {
     pub name: String,
     #[serde(default)]
-    pub state: Option<State>,
+    pub state: Option<UnitState>,
     #[serde(default)]
     pub enabled: Option<bool>,
     #[serde(default)]
@@ -41,7 +43,7 @@ pub struct Unit {
     pub packages: Vec<String>,
     /// The queries that read the effective settings of the running service.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub live: Vec<Live>,
+    pub live: Vec<LiveQuery>,
     /// The files and directories that the service reads only when it starts or reloads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub reads: Vec<String>,
@@ -57,7 +59,7 @@ fn patience() -> u32 {
     10
 }
 
-fn yes(value: bool) -> &'static str {
+fn yes_no(value: bool) -> &'static str {
     if value { "yes" } else { "no" }
 }
 
@@ -83,12 +85,12 @@ impl Unit {
 
     /// Returns the state that systemd reported for the unit. If there is none, the error is the
     /// absent or unreadable state to report instead.
-    pub(super) fn fact<'a>(&self, host: &'a Facts) -> Result<&'a UnitFact, Have> {
+    pub(super) fn unit_fact<'a>(&self, host: &'a Facts) -> Result<&'a UnitFact, ActualState> {
         let name = self.full_name();
         match host.units.get(&name) {
-            None => Err(Have::Unreadable(format!("{name} was not probed"))),
-            Some(Fact::Unreadable(why)) => Err(Have::Unreadable(why.clone())),
-            Some(Fact::Absent) => Err(Have::Absent),
+            None => Err(ActualState::Unreadable(format!("{name} was not probed"))),
+            Some(Fact::Unreadable(why)) => Err(ActualState::Unreadable(why.clone())),
+            Some(Fact::Absent) => Err(ActualState::Absent),
             Some(Fact::Present(unit)) => Ok(unit),
         }
     }
@@ -96,19 +98,19 @@ impl Unit {
     /// The name of the field that shows whether the unit runs with the configuration on disk.
     pub const CONFIGURATION: &str = CONFIGURATION;
 
-    fn changed<'a>(&'a self, change: &'a Change) -> UnitChange<'a> {
+    fn unit_change<'a>(&'a self, change: &'a Change) -> UnitChange<'a> {
         UnitChange {
             name: self.full_name(),
             state: self.state,
-            healthy: self.healthy.as_deref().map(|check| (self.patience, check)),
+            health_check: self.healthy.as_deref().map(|check| (self.patience, check)),
             min_healthy: self.min_healthy,
-            drops: self.drop_others(change),
+            removal_commands: self.override_removal_commands(change),
             change,
         }
     }
 }
 
-impl Manage for Unit {
+impl ResourceKind for Unit {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -117,118 +119,128 @@ impl Manage for Unit {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.units.insert(self.full_name());
         needs.packages.extend(self.packages.iter().cloned());
-        needs.changed.extend(self.reads.iter().cloned());
-        self.live.iter().for_each(|live| live.needs(needs));
+        needs.change_times.extend(self.reads.iter().cloned());
+        self.live.iter().for_each(|live| live.add_needs(needs));
     }
 
-    fn want(&self) -> Option<Fields> {
-        let mut want = fields([("masked", yes(self.masked))]);
+    fn desired_state(&self) -> Option<Fields> {
+        let mut want = fields([("masked", yes_no(self.masked))]);
         if let Some(enabled) = self.enabled {
-            want.insert("enabled".to_owned(), yes(enabled).to_owned());
+            want.insert("enabled".to_owned(), yes_no(enabled).to_owned());
         }
         if self.masked {
             want.insert("state".to_owned(), "inactive".to_owned());
             return Some(want);
         }
         if let Some(state) = self.state {
-            let active = if state == State::Started { "active" } else { "inactive" };
+            let active = if state == UnitState::Started { "active" } else { "inactive" };
             want.insert("state".to_owned(), active.to_owned());
         }
-        if self.state == Some(State::Started) {
+        if self.state == Some(UnitState::Started) {
             want.insert(Self::CONFIGURATION.to_owned(), "current".to_owned());
-            want.extend(self.want_live());
+            want.extend(self.desired_live_fields());
         }
         Some(want)
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
-        let unit = match self.fact(host) {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        let unit = match self.unit_fact(host) {
             Ok(unit) => unit,
-            Err(have) => return have,
+            Err(actual) => return actual,
         };
         let enabled = self.is_enabled(&unit.file_state);
         let state = match unit.active.as_str() {
             "reloading" | "refreshing" => "active",
-            "failed" if self.masked || self.state == Some(State::Stopped) => "inactive",
+            "failed" if self.masked || self.state == Some(UnitState::Stopped) => "inactive",
             other => other,
         };
-        let runs = unit.started.filter(|_| state == "active");
-        let overdue = overdue(&self.packages, runs, host);
-        let live = if state == "active" { self.have_live(unit, host) } else { Ok(self.want_live()) };
-        let (live, unknown) = live.map_or_else(|why| (self.want_live(), Some(why)), |live| (live, None));
-        let owes = match host.debts.get(&self.full_name()) {
-            _ if overdue.is_some() => owes("restart", overdue.as_deref()),
-            Some(action) => owes(action, None),
-            None if live != self.want_live() => {
-                self.on_change.word().map_or_else(String::new, |word| owes(word, None))
-            }
+        let running_since = unit.started_at.filter(|_| state == "active");
+        let update_reason = update_restart_reason(&self.packages, running_since, host);
+        let live = if state == "active" {
+            self.actual_live_fields(unit, host)
+        } else {
+            Ok(self.desired_live_fields())
+        };
+        let (live, unknown) =
+            live.map_or_else(|why| (self.desired_live_fields(), Some(why)), |live| (live, None));
+        let configuration = match host.pending_restarts.get(&self.full_name()) {
+            _ if update_reason.is_some() => format_pending_action("restart", update_reason.as_deref()),
+            Some(action) => format_pending_action(action, None),
+            None if live != self.desired_live_fields() => self
+                .on_change
+                .action_name()
+                .map_or_else(String::new, |pending| format_pending_action(pending, None)),
             None if unit.need_reload => "unit file changed on disk".to_owned(),
             None => "current".to_owned(),
         };
         let mut have = fields([
-            ("masked", yes(unit.load == "masked")),
-            ("enabled", yes(enabled)),
+            ("masked", yes_no(unit.load == "masked")),
+            ("enabled", yes_no(enabled)),
             ("state", state),
-            (Self::CONFIGURATION, &owes),
+            (Self::CONFIGURATION, &configuration),
         ]);
         have.extend(live);
         // A known difference takes precedence over effective settings that could not be read.
-        let same =
-            || self.want().is_some_and(|want| want.iter().all(|(name, value)| have.get(name) == Some(value)));
-        match unknown.filter(|_| same()) {
-            Some(why) => Have::Unreadable(why),
-            None => Have::Fields(have),
+        let is_converged = || {
+            self.desired_state()
+                .is_some_and(|want| want.iter().all(|(name, value)| have.get(name) == Some(value)))
+        };
+        match unknown.filter(|_| is_converged()) {
+            Some(why) => ActualState::Unreadable(why),
+            None => ActualState::Fields(have),
         }
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
-        let change = change::compare(self.want(), self.have(host, cluster));
-        self.outweighed(&change).map_or(change, Change::Refused)
+        let change = change::compare(self.desired_state(), self.actual_state(host, cluster));
+        self.override_conflict(&change).map_or(change, Change::Refused)
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         match change {
-            Change::Remove => self.undo(),
+            Change::Remove => self.undo_script(),
             _ if self.masked => Script::new(format!("systemctl mask --now {}", quote(&self.full_name()))),
-            _ => self.changed(change).script(),
+            _ => self.unit_change(change).script(),
         }
     }
 
-    fn joint(&self, change: &Change) -> Option<Joint<'_>> {
-        self.changed(change).joint()
+    fn bulk_op(&self, change: &Change) -> Option<BulkOp<'_>> {
+        self.unit_change(change).into_bulk_op()
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        self.live.iter_mut().try_for_each(|live| live.resolve(with))
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        self.live.iter_mut().try_for_each(|live| live.resolve(resolver))
     }
 
     fn packages(&self) -> &[String] {
         &self.packages
     }
 
-    fn disturbs(&self, change: &Change) -> bool {
-        let restarts = |f: &Field| f.name == Self::CONFIGURATION && owed(&f.from) == Some("restart");
-        change.to("state") == Some("inactive") || change.fields().iter().any(restarts)
+    fn is_disrupted_by(&self, change: &Change) -> bool {
+        let restarts = |f: &FieldChange| {
+            f.name == Self::CONFIGURATION && parse_pending_action(&f.from) == Some("restart")
+        };
+        change.new_value("state") == Some("inactive") || change.fields().iter().any(restarts)
     }
 
     fn templates(&self) -> Vec<&str> {
         self.live.iter().filter_map(|live| live.template.as_deref()).collect()
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         let name = self.full_name();
         let stem = name.split_once('@');
         let template =
             stem.map(|(stem, rest)| format!("{stem}@.{}", rest.rsplit('.').next().unwrap_or("service")));
-        let places = std::iter::once(name).chain(template).flat_map(|name| {
+        let labels = std::iter::once(name).chain(template).flat_map(|name| {
             [
                 format!("file:/etc/systemd/system/{name}"),
                 format!("file:/etc/systemd/system/{name}.d/hacluster.conf"),
             ]
         });
-        places.map(|label| (label, "its unit file comes first")).collect()
+        labels.map(|label| (label, "its unit file comes first")).collect()
     }
 }

@@ -1,8 +1,8 @@
 //! Builds the commands that apply a change to a systemd unit.
 
-use super::change::{Change, Field, owed};
-use super::unit_state::State;
-use super::{Joint, Script};
+use super::change::{Change, FieldChange, parse_pending_action};
+use super::unit_state::UnitState;
+use super::{BulkOp, Script};
 use crate::shell::quote;
 
 /// The name of the field that shows whether the unit runs with the configuration on disk.
@@ -12,35 +12,35 @@ pub(super) const CONFIGURATION: &str = "configuration";
 pub(super) struct UnitChange<'a> {
     /// The unit's full name, including its suffix.
     pub name: String,
-    pub state: Option<State>,
+    pub state: Option<UnitState>,
     /// The timeout of the health check in seconds, and its command.
-    pub healthy: Option<(u32, &'a str)>,
+    pub health_check: Option<(u32, &'a str)>,
     /// The number of seconds for which the unit must stay healthy.
     pub min_healthy: Option<u8>,
     /// The commands that remove unmanaged files.
-    pub drops: Option<String>,
+    pub removal_commands: Option<String>,
     pub change: &'a Change,
 }
 
 impl UnitChange<'_> {
     pub(super) fn script(&self) -> Script {
         let (name, mut calls) = (quote(&self.name), Vec::new());
-        if self.change.to("masked").is_some() {
+        if self.change.new_value("masked").is_some() {
             calls.push(format!("systemctl unmask {name}"));
         }
-        calls.extend(self.drops.clone());
-        calls.extend(self.change.to("enabled").map(|enabled| match enabled {
+        calls.extend(self.removal_commands.clone());
+        calls.extend(self.change.new_value("enabled").map(|enabled| match enabled {
             "yes" => format!("hac_enable {name}"),
             // Each call removes either the persistent or the runtime links, not both.
             _ => format!("systemctl disable {name}\nsystemctl disable --runtime {name}"),
         }));
         calls.push(format!("hac_reload_units {name}"));
-        if self.from("state") == Some("failed") {
+        if self.old_value("state") == Some("failed") {
             // systemd refuses to start a unit that has hit its start limit.
             calls.push(format!("systemctl reset-failed {name}"));
         }
         calls.extend(self.min_healthy.map(|seconds| format!("hac_min_healthy {seconds}")));
-        calls.extend(self.verb().map(|verb| match (verb, self.healthy) {
+        calls.extend(self.systemctl_verb().map(|verb| match (verb, self.health_check) {
             ("stop", _) => format!("systemctl stop {name}"),
             (_, None) => format!("hac_act {verb} {name}"),
             (_, Some((seconds, check))) => format!("hac_act {verb} {name} {seconds} {}", quote(check)),
@@ -50,30 +50,35 @@ impl UnitChange<'_> {
 
     /// Returns a bulk operation if the change only starts an inactive unit, and possibly enables
     /// it.
-    pub(super) fn joint(self) -> Option<Joint<'static>> {
-        let plain = |field: &Field| match &*field.name {
+    pub(super) fn into_bulk_op(self) -> Option<BulkOp<'static>> {
+        let is_simple = |field: &FieldChange| match &*field.name {
             "state" => field.from == "inactive",
             "enabled" => field.to == "yes",
             name => name == CONFIGURATION,
         };
-        let starts = self.change.to("state") == Some("active") && self.change.fields().iter().all(plain);
-        starts.then(|| Joint::Start { unit: self.name, enable: self.change.to("enabled").is_some() })
+        let starts =
+            self.change.new_value("state") == Some("active") && self.change.fields().iter().all(is_simple);
+        starts.then(|| BulkOp::Start { unit: self.name, enable: self.change.new_value("enabled").is_some() })
     }
 
     /// Returns the systemctl command that the change requires, if any.
-    fn verb(&self) -> Option<&'static str> {
-        match (self.change.to("state"), self.state, self.from(CONFIGURATION).and_then(owed)) {
+    fn systemctl_verb(&self) -> Option<&'static str> {
+        match (
+            self.change.new_value("state"),
+            self.state,
+            self.old_value(CONFIGURATION).and_then(parse_pending_action),
+        ) {
             (Some("active"), _, None) => Some("start"),
             // A unit that is still starting has already read its old configuration, so it needs a
             // restart.
-            (Some("active"), ..) | (None, Some(State::Started), Some("restart")) => Some("restart"),
+            (Some("active"), ..) | (None, Some(UnitState::Started), Some("restart")) => Some("restart"),
             (Some(_), ..) => Some("stop"),
-            (None, Some(State::Started), Some("reload")) => Some("reload"),
+            (None, Some(UnitState::Started), Some("reload")) => Some("reload"),
             _ => None,
         }
     }
 
-    fn from(&self, name: &str) -> Option<&str> {
+    fn old_value(&self, name: &str) -> Option<&str> {
         self.change.fields().iter().find(|field| field.name == name).map(|field| field.from.as_str())
     }
 }

@@ -4,59 +4,60 @@
 use std::collections::BTreeSet;
 
 use super::change::{Change, Fields};
-use super::live::{differences, places};
-use super::{Field, Unit};
+use super::live::{describe_differences, overriding_files};
+use super::{FieldChange, Unit};
 use crate::facts::{Fact, Facts, UnitFact};
 use crate::shell::quote;
 
 /// The name of the field that lists the service's effective settings, one per line.
-pub const IN_FORCE: &str = "in force";
+pub const EFFECTIVE_SETTINGS_FIELD: &str = "in force";
 /// The name of the field that shows whether the unit has read the current version of its files.
-pub const READ: &str = "has read";
+pub const FILES_READ_FIELD: &str = "has read";
 /// The name of the field that lists the unmanaged overrides to be removed.
-pub(super) const OTHERS: &str = "files of others";
+pub(super) const OVERRIDES_FIELD: &str = "files of others";
 
 /// The names of all fields that describe the running service.
-pub const LIVE: [&str; 3] = [IN_FORCE, READ, OTHERS];
+pub const LIVE_FIELDS: [&str; 3] = [EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD, OVERRIDES_FIELD];
 
 /// Returns whether `field` describes how a unit is running rather than how it is set up.
-pub fn runs_otherwise(field: &Field) -> bool {
-    field.name == Unit::CONFIGURATION || LIVE.contains(&field.name.as_str())
+pub fn is_runtime_field(field: &FieldChange) -> bool {
+    field.name == Unit::CONFIGURATION || LIVE_FIELDS.contains(&field.name.as_str())
 }
 
 impl Unit {
-    pub(super) fn want_live(&self) -> Fields {
+    pub(super) fn desired_live_fields(&self) -> Fields {
         let mut want = Fields::new();
         if !self.live.is_empty() {
-            let lines: Vec<String> = self.live.iter().flat_map(super::live::Live::want).collect();
-            want.insert(IN_FORCE.to_owned(), lines.join("\n"));
+            let lines: Vec<String> =
+                self.live.iter().flat_map(super::live::LiveQuery::desired_lines).collect();
+            want.insert(EFFECTIVE_SETTINGS_FIELD.to_owned(), lines.join("\n"));
         }
         if !self.reads.is_empty() {
-            want.insert(READ.to_owned(), "its files as they are".to_owned());
+            want.insert(FILES_READ_FIELD.to_owned(), "its files as they are".to_owned());
         }
         if !self.adopt.is_empty() {
-            want.insert(OTHERS.to_owned(), String::new());
+            want.insert(OVERRIDES_FIELD.to_owned(), String::new());
         }
         want
     }
 
     /// Returns the actual values of the live fields, or the reason why they could not be read.
-    pub(super) fn have_live(&self, unit: &UnitFact, host: &Facts) -> Result<Fields, String> {
-        let mut have = self.want_live();
-        if let Some(value) = have.get_mut(IN_FORCE) {
+    pub(super) fn actual_live_fields(&self, unit: &UnitFact, host: &Facts) -> Result<Fields, String> {
+        let mut have = self.desired_live_fields();
+        if let Some(value) = have.get_mut(EFFECTIVE_SETTINGS_FIELD) {
             let mut lines = Vec::new();
             for live in &self.live {
-                lines.extend(live.have(host, &self.ours)?);
+                lines.extend(live.actual_lines(host, &self.ours)?);
             }
             *value = lines.join("\n");
         }
-        if let Some(value) = have.get_mut(READ)
-            && let Some(path) = self.unread(unit, host)?
+        if let Some(value) = have.get_mut(FILES_READ_FIELD)
+            && let Some(path) = self.file_changed_since_load(unit, host)?
         {
             *value = format!("nothing since {path} changed");
         }
-        if let Some(value) = have.get_mut(OTHERS) {
-            *value = self.adopted(unit).join(" ");
+        if let Some(value) = have.get_mut(OVERRIDES_FIELD) {
+            *value = self.removable_overrides(unit).join(" ");
         }
         Ok(have)
     }
@@ -65,97 +66,109 @@ impl Unit {
     ///
     /// Returns `None` if a restart or reload is already pending, because that is reported
     /// separately. A timestamp in the future comes from a wrong clock and is ignored.
-    fn unread(&self, unit: &UnitFact, host: &Facts) -> Result<Option<String>, String> {
-        let owes = host.debts.contains_key(&self.full_name());
-        let Some(read) = unit.read.filter(|_| !owes) else { return Ok(None) };
+    fn file_changed_since_load(&self, unit: &UnitFact, host: &Facts) -> Result<Option<String>, String> {
+        let has_pending_restart = host.pending_restarts.contains_key(&self.full_name());
+        let Some(loaded_at) = unit.state_changed_at.filter(|_| !has_pending_restart) else { return Ok(None) };
         let mut newest: Option<&(u64, String)> = None;
         for path in &self.reads {
-            match host.changed.get(path) {
+            match host.change_times.get(path) {
                 Some(Fact::Present(changed)) => newest = newest.max(Some(changed)),
                 Some(Fact::Unreadable(why)) => return Err(why.clone()),
                 Some(Fact::Absent) | None => {}
             }
         }
-        let late = |(time, _): &&(u64, String)| *time > read && *time <= host.identity.time;
-        Ok(newest.filter(late).map(|(_, path)| path.clone()))
+        let is_after_load = |(time, _): &&(u64, String)| *time > loaded_at && *time <= host.identity.time;
+        Ok(newest.filter(is_after_load).map(|(_, path)| path.clone()))
     }
 
     /// Returns the unit's files that come from neither hacluster, a package nor a generator.
     ///
     /// Drop-ins always count. A custom unit file counts only if the unit comes from a package,
     /// because it then shadows the package's unit file.
-    pub fn others<'a>(&'a self, unit: &'a UnitFact) -> impl Iterator<Item = &'a str> {
-        let package = !self.packages.is_empty();
-        let by_hand = |path: &str| {
-            let placed =
+    pub fn unmanaged_overrides<'a>(&'a self, unit: &'a UnitFact) -> impl Iterator<Item = &'a str> {
+        let is_packaged = !self.packages.is_empty();
+        let is_custom = |path: &str| {
+            let is_in_admin_dir =
                 ["/etc/systemd/", "/run/systemd/", "/usr/local/"].iter().any(|at| path.starts_with(at));
             // In containers, generators write drop-ins under /run that apply to all services.
-            let made = path.starts_with("/run/systemd/generator")
+            let is_generated = path.starts_with("/run/systemd/generator")
                 || (path.starts_with("/run/") && path.contains("/service.d/"));
-            placed && !made
+            is_in_admin_dir && !is_generated
         };
         let files = unit.files.iter().map(String::as_str).filter(move |_| !self.masked);
         files.filter(move |path| {
             let drop_in = path.contains(".d/");
-            by_hand(path) && (drop_in || package) && !self.ours.iter().any(|own| own == path)
+            is_custom(path) && (drop_in || is_packaged) && !self.ours.iter().any(|own| own == path)
         })
     }
 
     /// Returns whether `path` is an unmanaged file in a configuration directory that the unit
     /// reads.
-    fn may_drop(&self, path: &str) -> bool {
-        let folder = path.rsplit_once('/').map_or("", |(folder, _)| folder);
-        self.reads.iter().any(|own| own == folder) && !self.ours.iter().any(|own| own == path)
+    fn is_unmanaged_config_file(&self, path: &str) -> bool {
+        let dir = path.rsplit_once('/').map_or("", |(folder, _)| folder);
+        self.reads.iter().any(|own| own == dir) && !self.ours.iter().any(|own| own == path)
     }
 
     /// Returns whether the user allowed `path` to be removed with `--adopt`.
-    pub fn may_lose(&self, path: &str) -> bool {
+    pub fn is_removal_allowed(&self, path: &str) -> bool {
         self.adopt.iter().any(|own| own == "all" || own == path)
     }
 
     /// Returns an explanation if an unmanaged file overrides a desired setting, so that neither a
     /// reload nor a restart would help.
-    pub(super) fn outweighed(&self, change: &Change) -> Option<String> {
+    pub(super) fn override_conflict(&self, change: &Change) -> Option<String> {
         let fields = change.fields();
-        let in_force = fields.iter().find(|field| field.name == IN_FORCE)?;
-        let stays = |path: &&str| !(self.may_drop(path) && self.may_lose(path));
-        let path = places(&in_force.from).find(stays)?;
-        let only = fields.iter().all(|field| matches!(field.name.as_str(), IN_FORCE | Unit::CONFIGURATION));
-        let way = if self.may_drop(path) {
+        let effective = fields.iter().find(|field| field.name == EFFECTIVE_SETTINGS_FIELD)?;
+        let stays = |path: &&str| !(self.is_unmanaged_config_file(path) && self.is_removal_allowed(path));
+        let path = overriding_files(&effective.from).find(stays)?;
+        let is_only_difference = fields
+            .iter()
+            .all(|field| matches!(field.name.as_str(), EFFECTIVE_SETTINGS_FIELD | Unit::CONFIGURATION));
+        let hint = if self.is_unmanaged_config_file(path) {
             format!("run `apply --adopt {path}` to remove that file")
         } else {
             format!("edit {path} manually")
         };
-        only.then(|| format!("{}: {way}", differences(&in_force.from, &in_force.to).join("; ")))
+        is_only_difference
+            .then(|| format!("{}: {hint}", describe_differences(&effective.from, &effective.to).join("; ")))
     }
 
     /// Returns whether a file at `path` could configure the unit: as its unit file, as a drop-in,
     /// or as an unmanaged file in a directory that it reads.
-    pub fn may_be_set_by(&self, path: &str) -> bool {
+    pub fn can_be_configured_by(&self, path: &str) -> bool {
         let full = self.full_name();
         let template = full
             .split_once('@')
             .map(|(name, rest)| format!("{name}@.{}", rest.rsplit('.').next().unwrap_or_default()));
         let mut parts = path.rsplit('/');
-        let (file, folder) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
-        let of = |name: &str| file == name || folder.strip_suffix(".d") == Some(name);
-        self.may_drop(path)
+        let (file, dir) = (parts.next().unwrap_or_default(), parts.next().unwrap_or_default());
+        let belongs_to_unit = |name: &str| file == name || dir.strip_suffix(".d") == Some(name);
+        self.is_unmanaged_config_file(path)
             || path.contains("/systemd/")
-                && (of(&full) || template.is_some_and(|name| of(&name)) || of("service"))
+                && (belongs_to_unit(&full)
+                    || template.is_some_and(|name| belongs_to_unit(&name))
+                    || belongs_to_unit("service"))
     }
 
-    fn adopted(&self, unit: &UnitFact) -> Vec<String> {
-        self.others(unit).filter(|path| self.may_lose(path)).map(str::to_owned).collect()
+    fn removable_overrides(&self, unit: &UnitFact) -> Vec<String> {
+        self.unmanaged_overrides(unit)
+            .filter(|path| self.is_removal_allowed(path))
+            .map(str::to_owned)
+            .collect()
     }
 
     /// Returns the commands that remove the unmanaged files that the user allowed to be removed. A
     /// backup of each file is kept.
-    pub(super) fn drop_others(&self, change: &Change) -> Option<String> {
+    pub(super) fn override_removal_commands(&self, change: &Change) -> Option<String> {
         let from =
             |name: &str| change.fields().iter().find(|f| f.name == name).map_or("", |f| f.from.as_str());
-        let mut paths: BTreeSet<&str> = from(OTHERS).split(' ').filter(|path| !path.is_empty()).collect();
+        let mut paths: BTreeSet<&str> =
+            from(OVERRIDES_FIELD).split(' ').filter(|path| !path.is_empty()).collect();
         let reload = if paths.is_empty() { "" } else { "\nsystemctl daemon-reload" };
-        paths.extend(places(from(IN_FORCE)).filter(|path| self.may_drop(path) && self.may_lose(path)));
+        paths.extend(
+            overriding_files(from(EFFECTIVE_SETTINGS_FIELD))
+                .filter(|path| self.is_unmanaged_config_file(path) && self.is_removal_allowed(path)),
+        );
         let drops: Vec<String> = paths.iter().map(|path| format!("hac_drop {}", quote(path))).collect();
         (!drops.is_empty()).then(|| drops.join("\n") + reload)
     }

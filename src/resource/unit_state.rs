@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum State {
+pub enum UnitState {
     Started,
     Stopped,
 }
@@ -19,7 +19,7 @@ pub enum OnChange {
 }
 
 impl OnChange {
-    pub fn word(self) -> Option<&'static str> {
+    pub fn action_name(self) -> Option<&'static str> {
         match self {
             Self::Restart => Some("restart"),
             Self::Reload => Some("reload"),

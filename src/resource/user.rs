@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::{Manage, Prerequisite, Removal, Retire, Script, Turn};
+use super::change::{ActualState, Change, Fields, fields};
+use super::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::shell::{quote, words};
 
@@ -34,7 +34,7 @@ impl User {
     /// The primary group is created separately, because `useradd --user-group` fails if the group
     /// exists, and `--groups` fails for any group that does not exist yet, including the user's
     /// own.
-    fn create(&self) -> Script {
+    fn create_script(&self) -> Script {
         let (name, groups) = (quote(&self.name), self.groups.join(","));
         let groups = ["--groups", &groups].into_iter().filter(|_| !groups.is_empty());
         let options = words(["--home-dir", &self.home, "--shell", &self.shell].into_iter().chain(groups));
@@ -44,7 +44,7 @@ impl User {
     }
 }
 
-impl Manage for User {
+impl ResourceKind for User {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -53,69 +53,69 @@ impl Manage for User {
         vec![&self.home, &self.shell]
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.users.insert(self.name.clone());
         needs.groups.extend(self.groups.iter().cloned());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         let mut want = fields([("home", &self.home), ("shell", &self.shell)]);
         want.extend(self.groups.iter().map(|g| (format!("in group {g}"), "yes".to_owned())));
         Some(want)
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         let user = match host.users.get(&self.name) {
-            None => return Have::Unreadable(format!("{} was not probed", self.name)),
-            Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
-            Some(Fact::Absent) => return Have::Absent,
+            None => return ActualState::Unreadable(format!("{} was not probed", self.name)),
+            Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
+            Some(Fact::Absent) => return ActualState::Absent,
             Some(Fact::Present(user)) => user,
         };
         let mut have = fields([("home", &user.home), ("shell", &user.shell)]);
         for group in &self.groups {
-            let inside = match host.groups.get(group) {
+            let is_member = match host.groups.get(group) {
                 Some(Fact::Present(members)) => members.contains(&self.name),
                 Some(Fact::Absent) => false,
-                Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
-                None => return Have::Unreadable(format!("group {group} was not probed")),
+                Some(Fact::Unreadable(why)) => return ActualState::Unreadable(why.clone()),
+                None => return ActualState::Unreadable(format!("group {group} was not probed")),
             };
-            have.insert(format!("in group {group}"), if inside { "yes" } else { "no" }.to_owned());
+            have.insert(format!("in group {group}"), if is_member { "yes" } else { "no" }.to_owned());
         }
-        Have::Fields(have)
+        ActualState::Fields(have)
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let name = quote(&self.name);
         if matches!(change, Change::Remove) {
             return Script::new(format!("userdel {name}"));
         }
         if matches!(change, Change::Create(_)) {
-            return self.create();
+            return self.create_script();
         }
         let mut calls = Vec::new();
         // `--prefix /.` still refers to the host's root, but makes usermod skip its check for
         // running processes. That is safe because only /etc/passwd changes, and running processes
         // keep their old home.
         for (field, option) in [("home", "--prefix /. --home"), ("shell", "--shell")] {
-            if let Some(to) = change.to(field) {
+            if let Some(to) = change.new_value(field) {
                 calls.push(format!("usermod {option} {} {name}", quote(to)));
             }
         }
         for group in &self.groups {
-            if change.to(&format!("in group {group}")).is_some() {
+            if change.new_value(&format!("in group {group}")).is_some() {
                 calls.push(format!("usermod -a -G {} {name}", quote(group)));
             }
         }
         Script::new(calls.join("\n"))
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         self.groups.iter().map(|group| (format!("group:{group}"), "its group comes first")).collect()
     }
 }
 
-impl Retire for User {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Users)
+impl Removable for User {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Users)
     }
 }

@@ -3,8 +3,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::change::{Change, Fields, Have, fields};
-use super::{Manage, Removal, Retire, Script};
+use super::change::{ActualState, Change, Fields, fields};
+use super::{Removable, RemovalPolicy, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, View};
 use crate::shell::quote;
 
@@ -53,12 +53,12 @@ impl Wait {
     }
 }
 
-impl Manage for Wait {
+impl ResourceKind for Wait {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -66,24 +66,24 @@ impl Manage for Wait {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.checks.insert(self.run.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([("healthy", "yes")]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         match host.checks.get(&self.run) {
-            None => Have::Unreadable("the health check was not run".to_owned()),
-            Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            Some(Fact::Present(0)) => Have::Fields(fields([("healthy", "yes")])),
-            Some(Fact::Present(_) | Fact::Absent) => Have::Fields(fields([("healthy", "no")])),
+            None => ActualState::Unreadable("the health check was not run".to_owned()),
+            Some(Fact::Unreadable(why)) => ActualState::Unreadable(why.clone()),
+            Some(Fact::Present(0)) => ActualState::Fields(fields([("healthy", "yes")])),
+            Some(Fact::Present(_) | Fact::Absent) => ActualState::Fields(fields([("healthy", "no")])),
         }
     }
 
-    fn apply(&self, _change: &Change) -> Script {
+    fn apply_script(&self, _change: &Change) -> Script {
         Self::script(&self.run, self.times, self.seconds)
     }
 
@@ -91,13 +91,13 @@ impl Manage for Wait {
         Some((&self.run, self.confined))
     }
 
-    fn is_late(&self) -> bool {
+    fn is_diff_deferred(&self) -> bool {
         true
     }
 }
 
-impl Retire for Wait {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for Wait {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }

@@ -8,15 +8,15 @@ use crate::secret::Secret;
 /// Every encoding of a set of secret values, each with its replacement label. A mask is expensive
 /// to build, so reuse it for all lines of a text.
 #[derive(Debug, Default)]
-pub struct Mask(Vec<(Secret, String)>);
+pub struct SecretMask(Vec<(Secret, String)>);
 
-impl Mask {
+impl SecretMask {
     /// Builds a mask from pairs of name and value.
     pub(super) fn new<'a>(values: impl Iterator<Item = (String, &'a str)>) -> Self {
-        let named = |(name, value)| {
+        let labelled_forms = |(name, value)| {
             forms(value).into_iter().map(move |form| (Secret::new(form), format!("({name})")))
         };
-        let mut all: Vec<(Secret, String)> = values.flat_map(named).collect();
+        let mut all: Vec<(Secret, String)> = values.flat_map(labelled_forms).collect();
         // Replace longer values first. Otherwise a value that is a prefix of another would leave
         // the other's end visible.
         all.sort_by_key(|(form, _)| Reverse(form.expose().len()));
@@ -24,7 +24,7 @@ impl Mask {
     }
 
     /// Replaces every secret value in `text`, in any known encoding, with its name.
-    pub fn hide(&self, text: &str) -> String {
+    pub fn redact(&self, text: &str) -> String {
         self.0.iter().fold(text.to_owned(), |text, (form, name)| {
             if text.contains(form.expose()) { text.replace(form.expose(), name) } else { text }
         })

@@ -12,31 +12,31 @@
 //! `SecretMask` removes secret values from output, and `Salvage` rebuilds a lost file from the
 //! hosts. No error message includes a secret value.
 
-mod change;
-mod disk;
+mod generation;
+mod file_format;
 mod forms;
 mod mask;
 mod recovery;
 mod store;
-mod succession;
+mod ca_rotation;
 
 use std::collections::BTreeMap;
 
 use rand::distr::{Alphanumeric, SampleString as _};
 
-pub use change::number;
-pub use mask::Mask;
+pub use ca_rotation::{CaRotation, CaRotationStage};
+pub use generation::generation_number;
+pub use mask::SecretMask;
 pub use recovery::Salvage;
-pub use store::{Form, Keys, Store};
-pub use succession::{Stage, Succession};
+pub use store::{DecryptionPaths, SecretsFileForm, SecretsStore};
 
 use crate::age::AgeError;
 use crate::format_version::{NewerFormat, UPGRADE_HINT};
-use crate::pki::{Authority, PkiError};
+use crate::pki::{CertificateAuthority, PkiError};
 use crate::secret::Secret;
 
 /// The built-in secrets, which are generated when the file is created.
-pub const GENERATED: [&str; 6] = [
+pub const BUILTIN_SECRETS: [&str; 6] = [
     "etcd.root",
     "etcd.patroni",
     "postgres.superuser",
@@ -45,7 +45,7 @@ pub const GENERATED: [&str; 6] = [
     "patroni.rest",
 ];
 /// The name under which the CA appears among the secrets.
-pub const AUTHORITY: &str = "authority";
+pub const CA_SECRET_NAME: &str = "authority";
 
 /// Returns a description of a built-in secret, or `None` for any other name.
 pub fn purpose(name: &str) -> Option<&'static str> {
@@ -61,10 +61,10 @@ pub fn purpose(name: &str) -> Option<&'static str> {
 }
 
 /// The length of a generated value. 32 alphanumeric characters carry 190 bits.
-const LENGTH: usize = 32;
+const GENERATED_LENGTH: usize = 32;
 
 /// The length below which a user-chosen value is reported as easy to guess.
-const SHORT: usize = 12;
+const MIN_SAFE_LENGTH: usize = 12;
 
 #[derive(Debug, thiserror::Error)]
 pub enum SecretsError {
@@ -76,9 +76,9 @@ pub enum SecretsError {
     #[error("{path}:{line}: not a secrets file; restore it from a backup")]
     Format { path: String, line: usize },
     #[error("both {plain} and {sealed} exist; remove the older one")]
-    Both { plain: String, sealed: String },
+    BothFormsExist { plain: String, sealed: String },
     #[error("{path} already exists; nothing was written")]
-    There { path: String },
+    AlreadyExists { path: String },
     #[error("cannot encrypt {path}: [secrets] in the inventory has no recipients")]
     NoRecipients { path: String },
     #[error("{path}: {source}")]
@@ -93,22 +93,23 @@ pub enum SecretsError {
 
 impl SecretsError {
     /// Returns whether the file is unreadable only because a key, a passphrase or `age` is missing.
-    pub fn lacks_key(&self) -> bool {
-        matches!(self, Self::Age { source, .. } if source.lacks_key())
+    pub fn is_missing_key(&self) -> bool {
+        matches!(self, Self::Age { source, .. } if source.is_missing_key())
     }
 
     /// Whether the file is corrupt, or no key on this machine can decrypt it.
     pub fn is_lost(&self) -> bool {
-        use AgeError::{Damaged, NoIdentity, NotForUs};
+        use AgeError::{Corrupt, NoIdentity, NoMatchingKey};
         matches!(
             self,
-            Self::Format { .. } | Self::Age { source: Damaged | NoIdentity { .. } | NotForUs { .. }, .. }
+            Self::Format { .. }
+                | Self::Age { source: Corrupt | NoIdentity { .. } | NoMatchingKey { .. }, .. }
         )
     }
 
     /// Returns the user's next steps, the least disruptive first.
     pub fn hints(&self) -> Vec<&'static str> {
-        let other_key = matches!(self, Self::Age { source: AgeError::NotForUs { .. }, .. }).then_some(
+        let other_key = matches!(self, Self::Age { source: AgeError::NoMatchingKey { .. }, .. }).then_some(
             "pass the right key or the recovery key with --identity FILE, or have a colleague add your public \
              key to `recipients` in [secrets] and run `hacluster secrets rekey`",
         );
@@ -122,21 +123,23 @@ pub const RECOVER_HINT: &str =
     "if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts";
 
 /// Generates a random value for each name.
-fn values(names: &[&str]) -> BTreeMap<String, Secret> {
+fn generate_values(names: &[&str]) -> BTreeMap<String, Secret> {
     let mut rng = rand::rng();
-    let value = |name: &&str| ((*name).to_owned(), Secret::new(Alphanumeric.sample_string(&mut rng, LENGTH)));
+    let value = |name: &&str| {
+        ((*name).to_owned(), Secret::new(Alphanumeric.sample_string(&mut rng, GENERATED_LENGTH)))
+    };
     names.iter().map(value).collect()
 }
 
 /// All secrets of one cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Secrets {
-    pub authority: Authority,
+    pub authority: CertificateAuthority,
     values: BTreeMap<String, Secret>,
     /// The replaced values that some hosts may still use, newest first.
     previous: BTreeMap<String, Vec<Secret>>,
     /// The state of a CA rotation, while one is in progress.
-    succession: Option<Succession>,
+    ca_rotation: Option<CaRotation>,
     /// The names of all generations up to the current one, oldest first.
     generations: Vec<String>,
     /// Set from `secrets recover` until an `apply` has completed on every host.
@@ -146,10 +149,10 @@ pub struct Secrets {
 impl Secrets {
     pub fn generate(cluster: &str, now: u64) -> Result<Self, SecretsError> {
         Ok(Self {
-            authority: Authority::generate(cluster, now)?,
-            values: values(&GENERATED),
+            authority: CertificateAuthority::generate(cluster, now)?,
+            values: generate_values(&BUILTIN_SECRETS),
             previous: BTreeMap::new(),
-            succession: None,
+            ca_rotation: None,
             generations: Vec::new(),
             recovered: false,
         })
@@ -157,34 +160,35 @@ impl Secrets {
 
     /// Returns the current and previous values of a secret, newest first. A host may have any of
     /// them.
-    pub fn known(&self, name: &str) -> Vec<Secret> {
+    pub fn current_and_previous(&self, name: &str) -> Vec<Secret> {
         let previous = self.previous.get(name).into_iter().flatten();
         self.get(name).into_iter().chain(previous).cloned().collect()
     }
 
     /// Returns the values as TOML for `secrets edit`.
-    pub fn editable(&self) -> std::io::Result<Secret> {
-        disk::values(self)
+    pub fn to_editable_text(&self) -> std::io::Result<Secret> {
+        file_format::serialize_values(self)
     }
 
     /// Returns the plaintext content of the secrets file.
-    pub fn file(&self) -> std::io::Result<Secret> {
-        disk::text(self)
+    pub fn to_file_text(&self) -> std::io::Result<Secret> {
+        file_format::serialize_secrets(self)
     }
 
     /// Returns a warning for each value that is short or that two secrets share.
-    pub fn weak(&self) -> Vec<String> {
-        let mut said = Vec::new();
+    pub fn weakness_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
         let mut seen: BTreeMap<&str, &str> = BTreeMap::new();
         for (name, value) in self.iter() {
-            if value.expose().chars().count() < SHORT {
-                said.push(format!("{name} has fewer than {SHORT} characters and is easy to guess"));
+            if value.expose().chars().count() < MIN_SAFE_LENGTH {
+                warnings
+                    .push(format!("{name} has fewer than {MIN_SAFE_LENGTH} characters and is easy to guess"));
             }
             if let Some(first) = seen.insert(value.expose(), name) {
-                said.push(format!("{first} and {name} have the same value, so leaking one exposes both"));
+                warnings.push(format!("{first} and {name} have the same value, so leaking one exposes both"));
             }
         }
-        said
+        warnings
     }
 
     pub fn get(&self, name: &str) -> Option<&Secret> {
@@ -197,16 +201,16 @@ impl Secrets {
     }
 
     /// Returns a mask for the current values, the previous values and the CA keys.
-    pub fn mask(&self) -> Mask {
+    pub fn mask(&self) -> SecretMask {
         let values = self.iter().map(|(name, value)| (name.to_owned(), value.expose()));
         let previous = self.previous.iter().flat_map(|(name, list)| {
             list.iter().map(move |value| (format!("{name}, previous value"), value.expose()))
         });
         // Output is handled line by line, so each line of a key is masked separately.
-        let other = self.succession.iter().map(|succession| &succession.other);
+        let other = self.ca_rotation.iter().map(|succession| &succession.other);
         let key = other.chain([&self.authority]).flat_map(|authority| authority.key_pem.expose().lines());
         let key = key.filter(|line| !line.starts_with("-----"));
-        Mask::new(values.chain(previous).chain(key.map(|line| ("CA key".to_owned(), line))))
+        SecretMask::new(values.chain(previous).chain(key.map(|line| ("CA key".to_owned(), line))))
     }
 }
 
@@ -216,24 +220,27 @@ mod tests {
 
     #[test]
     fn masks_values_by_name() {
-        let made = Secrets::generate("cold", 1_790_000_000).unwrap();
-        let value = made.get("etcd.root").unwrap().expose().to_owned();
-        assert_eq!(made.mask().hide(&format!("password: {value}\n")), "password: (etcd.root)\n");
-        let key = made.authority.key_pem.expose().lines().nth(1).unwrap();
-        assert_eq!(made.mask().hide(key), "(CA key)");
-        let two = made.set("a", Secret::new("beginning")).set("b", Secret::new("beginning and end"));
-        assert_eq!(two.mask().hide("beginning and end, beginning"), "(b), (a)");
+        let secrets = Secrets::generate("cold", 1_790_000_000).unwrap();
+        let value = secrets.get("etcd.root").unwrap().expose().to_owned();
+        assert_eq!(secrets.mask().redact(&format!("password: {value}\n")), "password: (etcd.root)\n");
+        let key = secrets.authority.key_pem.expose().lines().nth(1).unwrap();
+        assert_eq!(secrets.mask().redact(key), "(CA key)");
+        let two = secrets.set("a", Secret::new("beginning")).set("b", Secret::new("beginning and end"));
+        assert_eq!(two.mask().redact("beginning and end, beginning"), "(b), (a)");
     }
 
     #[test]
-    fn new_values_for_what_is_rotated_and_words_for_what_is_weak() {
-        let made = Secrets::generate("cold", 1_790_000_000).unwrap();
-        assert_eq!(made.weak(), Vec::<String>::new());
-        let new = made.rotated(&["etcd.root", "postgres-app"]);
-        let same = |name: &str| made.get(name) == new.get(name);
+    fn rotation_changes_only_named_secrets_and_weak_values_are_reported() {
+        let secrets = Secrets::generate("cold", 1_790_000_000).unwrap();
+        assert_eq!(secrets.weakness_warnings(), Vec::<String>::new());
+        let new = secrets.rotated(&["etcd.root", "postgres-app"]);
+        let same = |name: &str| secrets.get(name) == new.get(name);
         assert!(same("patroni.rest") && !same("etcd.root") && new.get("postgres-app").is_some());
-        let twin = made.get("etcd.root").unwrap().clone();
-        let weak = made.set("postgres.rewind", twin).set("postgres-app", Secret::new("hunter2")).weak();
+        let twin = secrets.get("etcd.root").unwrap().clone();
+        let weak = secrets
+            .set("postgres.rewind", twin)
+            .set("postgres-app", Secret::new("hunter2"))
+            .weakness_warnings();
         assert_eq!(
             weak,
             [

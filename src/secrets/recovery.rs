@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::{GENERATED, Secrets, SecretsError, Stage, Succession, values};
-use crate::pki::{Authority, split_bundle};
+use super::{BUILTIN_SECRETS, CaRotation, CaRotationStage, Secrets, SecretsError, generate_values};
+use crate::pki::{CertificateAuthority, split_bundle};
 use crate::secret::Secret;
 
 /// The part of a lost secrets file that was read back from the hosts.
@@ -20,12 +20,12 @@ pub struct Salvage {
 impl Salvage {
     /// Whether `secrets` has a CA that the hosts trust, and so belongs to this cluster.
     pub fn is_related_to(&self, secrets: &Secrets) -> bool {
-        let own = split_bundle(&secrets.trusted());
+        let own = split_bundle(&secrets.trust_bundle());
         self.trusted.is_empty() || own.iter().any(|certificate| self.trusted.contains(certificate))
     }
 
     /// Whether the hosts trust exactly this CA, so that it can stay in use.
-    pub fn trusts_only(&self, authority: &Authority) -> bool {
+    pub fn trusts_only(&self, authority: &CertificateAuthority) -> bool {
         split_bundle(&authority.cert_pem) == self.trusted
     }
 
@@ -42,32 +42,32 @@ impl Salvage {
     ) -> Result<Secrets, SecretsError> {
         let mut secrets = Secrets::generate(cluster, now)?;
         secrets.recovered = true;
-        secrets.values.extend(values(reissue));
+        secrets.values.extend(generate_values(reissue));
         secrets.values.extend(outdated.map(|file| file.values.clone()).unwrap_or_default());
         for (name, found) in &self.values {
             let Some((common, others)) = found.split_first() else { continue };
             secrets.values.insert(name.clone(), common.clone());
-            if GENERATED.contains(&name.as_str()) && !others.is_empty() {
+            if BUILTIN_SECRETS.contains(&name.as_str()) && !others.is_empty() {
                 secrets.previous.insert(name.clone(), others.to_vec());
             }
         }
         if let Some(file) = outdated.filter(|file| self.trusts_only(&file.authority)) {
             secrets.authority = file.authority.clone();
         } else if !self.trusted.is_empty() {
-            let other = Authority { cert_pem: self.trusted.concat(), key_pem: Secret::new("") };
-            secrets.succession = Some(Succession { stage: Stage::Recover, other });
+            let other = CertificateAuthority { cert_pem: self.trusted.concat(), key_pem: Secret::new("") };
+            secrets.ca_rotation = Some(CaRotation { stage: CaRotationStage::Recover, other });
         }
         Ok(secrets.with_generation(self.generation.saturating_add(1)))
     }
 
     /// Adds the values that an otherwise current file lacks, and changes no others.
     pub fn complete(&self, current: &Secrets, reissue: &[&str]) -> Secrets {
-        let mut all = values(reissue);
+        let mut all = generate_values(reissue);
         all.extend(
             self.values.iter().filter_map(|(name, found)| Some((name.clone(), found.first()?.clone()))),
         );
         all.extend(current.values.clone());
-        Secrets { values: all, ..current.clone() }.following(current)
+        Secrets { values: all, ..current.clone() }.into_successor_of(current)
     }
 }
 
@@ -81,19 +81,19 @@ impl Secrets {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::secrets::{disk, number};
+    use crate::secrets::{file_format, generation_number};
 
     const NOW: u64 = 1_790_000_000;
 
     fn lost() -> Secrets {
-        Secrets::generate("cold", NOW).unwrap().with(&["cipher"]).with(&["user"])
+        Secrets::generate("cold", NOW).unwrap().with_generated(&["cipher"]).with_generated(&["user"])
     }
 
     fn salvage(lost: &Secrets) -> Salvage {
         Salvage {
-            trusted: split_bundle(&lost.trusted()),
-            values: [("cipher".to_owned(), lost.known("cipher"))].into(),
-            generation: number(lost.generation()),
+            trusted: split_bundle(&lost.trust_bundle()),
+            values: [("cipher".to_owned(), lost.current_and_previous("cipher"))].into(),
+            generation: generation_number(lost.generation()),
         }
     }
 
@@ -101,26 +101,26 @@ mod tests {
     fn the_lost_ca_stays_trusted_until_its_certificates_are_replaced() {
         let lost = lost();
         let first = salvage(&lost).rebuild("cold", NOW, None, &["user"]).unwrap();
-        assert_eq!(disk::parse(first.file().unwrap().expose()).unwrap(), first);
+        assert_eq!(file_format::parse(first.to_file_text().unwrap().expose()).unwrap(), first);
         assert_eq!(first.get("cipher"), lost.get("cipher"));
         assert!(first.get("user").is_some() && first.get("user") != lost.get("user"));
-        let second = first.settled().unwrap();
-        let third = second.settled().unwrap();
-        let both = format!("{}{}", lost.trusted(), third.trusted());
-        assert_eq!([first.trusted(), second.trusted()], [both.clone(), both]);
+        let second = first.after_rollout().unwrap();
+        let third = second.after_rollout().unwrap();
+        let both = format!("{}{}", lost.trust_bundle(), third.trust_bundle());
+        assert_eq!([first.trust_bundle(), second.trust_bundle()], [both.clone(), both]);
         assert!(first.is_recovered() && !second.is_recovered());
         assert_eq!(second.authority, first.authority);
-        assert_eq!(third.settled().unwrap().settled(), None);
+        assert_eq!(third.after_rollout().unwrap().after_rollout(), None);
     }
 
     #[test]
     fn recovered_secrets_supersede_all_earlier_generations() {
         let lost = lost();
         let recovered = salvage(&lost).rebuild("cold", NOW, None, &[]).unwrap();
-        assert!(recovered.came_of(lost.generation().unwrap()) && recovered.came_of("1-00000000"));
-        assert!(!recovered.came_of("3-00000000") && !recovered.came_of("nonsense"));
-        assert!(!lost.came_of(recovered.generation().unwrap()));
-        assert_eq!(number(recovered.settled().unwrap().generation()), 4);
+        assert!(recovered.descends_from(lost.generation().unwrap()) && recovered.descends_from("1-00000000"));
+        assert!(!recovered.descends_from("3-00000000") && !recovered.descends_from("nonsense"));
+        assert!(!lost.descends_from(recovered.generation().unwrap()));
+        assert_eq!(generation_number(recovered.after_rollout().unwrap().generation()), 4);
     }
 
     #[test]
@@ -128,12 +128,12 @@ mod tests {
         let outdated = lost();
         let lost = outdated.rotated(&["cipher"]);
         let recovered = salvage(&lost).rebuild("cold", NOW, Some(&outdated), &["user"]).unwrap();
-        assert_eq!((&recovered.authority, recovered.stage()), (&lost.authority, None));
+        assert_eq!((&recovered.authority, recovered.ca_rotation_stage()), (&lost.authority, None));
         assert_eq!([recovered.get("cipher"), recovered.get("user")], [lost.get("cipher"), lost.get("user")]);
         // The hosts may already use certificates of a CA that the outdated file does not have.
-        let replacing = lost.succeeded_by(Authority::generate("cold", NOW).unwrap());
+        let replacing = lost.with_next_ca(CertificateAuthority::generate("cold", NOW).unwrap());
         let recovered = salvage(&replacing).rebuild("cold", NOW, Some(&outdated), &[]).unwrap();
-        assert!(recovered.trusted().starts_with(&replacing.trusted()));
-        assert_eq!(recovered.stage(), Some(Stage::Recover));
+        assert!(recovered.trust_bundle().starts_with(&replacing.trust_bundle()));
+        assert_eq!(recovered.ca_rotation_stage(), Some(CaRotationStage::Recover));
     }
 }

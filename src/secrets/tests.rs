@@ -6,24 +6,28 @@ use std::process::Command;
 use tempfile::TempDir;
 
 use super::*;
-use crate::secrets::{GENERATED, Stage, purpose};
+use crate::secrets::{BUILTIN_SECRETS, CaRotationStage, purpose};
 
 /// Generates an age key file in `dir` and returns its public key.
-fn key(dir: &TempDir, name: &str) -> String {
+fn generate_key_file(dir: &TempDir, name: &str) -> String {
     let path = dir.path().join(name);
-    let made = Command::new("age-keygen").arg("-o").arg(&path).output().unwrap();
-    assert!(made.status.success());
-    let said = String::from_utf8(made.stderr).unwrap();
-    said.trim().strip_prefix("Public key: ").unwrap().to_owned()
+    let output = Command::new("age-keygen").arg("-o").arg(&path).output().unwrap();
+    assert!(output.status.success());
+    let stderr_text = String::from_utf8(output.stderr).unwrap();
+    stderr_text.trim().strip_prefix("Public key: ").unwrap().to_owned()
 }
 
-fn store(dir: &TempDir, recipients: &[&str], key: &str) -> Store {
-    let keys = Keys { named: Some(dir.path().join(key)), path: std::env::var_os("PATH"), ..Keys::default() };
+fn store(dir: &TempDir, recipients: &[&str], key: &str) -> SecretsStore {
+    let keys = DecryptionPaths {
+        identity_file: Some(dir.path().join(key)),
+        path: std::env::var_os("PATH"),
+        ..DecryptionPaths::default()
+    };
     let recipients = recipients.iter().map(|one| (*one).to_owned()).collect();
-    Store::beside(&dir.path().join("cluster.toml"), recipients, keys)
+    SecretsStore::for_inventory(&dir.path().join("cluster.toml"), recipients, keys)
 }
 
-fn made() -> Secrets {
+fn new_secrets() -> Secrets {
     Secrets::generate("cold", 1_790_000_000).unwrap()
 }
 
@@ -38,18 +42,18 @@ fn files(dir: &TempDir) -> Vec<String> {
 }
 
 #[test]
-fn a_plain_file_is_closed_whole_and_never_overwritten_as_new() {
+fn a_plaintext_file_is_private_and_create_never_overwrites_it() {
     let dir = tempfile::tempdir().unwrap();
     let store = store(&dir, &[], "none");
     assert!(store.path().ends_with("secrets.toml"));
     assert_eq!(store.load().unwrap(), None);
-    let made = made();
-    store.create(&made).unwrap();
+    let secrets = new_secrets();
+    store.create(&secrets).unwrap();
     assert_eq!(fs::metadata(store.path()).unwrap().permissions().mode() & 0o777, 0o600);
-    assert_eq!(store.load().unwrap(), Some(made.clone()));
-    assert!(store.create(&made).unwrap_err().to_string().contains("already exists"));
-    let more = made.with(&["postgres-app", "etcd.root"]);
-    assert_eq!(more.get("etcd.root"), made.get("etcd.root"));
+    assert_eq!(store.load().unwrap(), Some(secrets.clone()));
+    assert!(store.create(&secrets).unwrap_err().to_string().contains("already exists"));
+    let more = secrets.with_generated(&["postgres-app", "etcd.root"]);
+    assert_eq!(more.get("etcd.root"), secrets.get("etcd.root"));
     store.replace(&more).unwrap();
     assert_eq!(store.load().unwrap(), Some(more));
     assert_eq!(files(&dir), ["secrets.toml"]);
@@ -63,23 +67,23 @@ fn a_plain_file_is_closed_whole_and_never_overwritten_as_new() {
 }
 
 #[test]
-fn an_encrypted_file_is_read_by_each_recipient_and_nobody_else() {
+fn only_recipients_can_read_an_encrypted_file() {
     let dir = tempfile::tempdir().unwrap();
-    let (mine, theirs) = (key(&dir, "mine"), key(&dir, "theirs"));
-    key(&dir, "stranger");
+    let (mine, theirs) = (generate_key_file(&dir, "mine"), generate_key_file(&dir, "theirs"));
+    generate_key_file(&dir, "stranger");
     let ssh = dir.path().join("ssh");
     let made_key =
         Command::new("ssh-keygen").args(["-q", "-t", "ed25519", "-N", "", "-f"]).arg(&ssh).status();
     assert!(made_key.unwrap().success());
     let public = fs::read_to_string(ssh.with_extension("pub")).unwrap();
     let recipients = [mine.as_str(), theirs.as_str(), public.trim()];
-    let made = made();
-    store(&dir, &recipients, "mine").create(&made).unwrap();
+    let secrets = new_secrets();
+    store(&dir, &recipients, "mine").create(&secrets).unwrap();
     assert_eq!(files(&dir), ["secrets.age"]);
     let text = fs::read_to_string(dir.path().join("secrets.age")).unwrap();
-    assert!(made.iter().all(|(name, value)| !text.contains(value.expose()) && !text.contains(name)));
+    assert!(secrets.iter().all(|(name, value)| !text.contains(value.expose()) && !text.contains(name)));
     for reader in ["mine", "theirs", "ssh"] {
-        assert_eq!(store(&dir, &[], reader).load().unwrap(), Some(made.clone()), "{reader}");
+        assert_eq!(store(&dir, &[], reader).load().unwrap(), Some(secrets.clone()), "{reader}");
     }
     let error = store(&dir, &recipients, "stranger").load().unwrap_err().to_string();
     assert!(error.contains("secrets.age: cannot decrypt: no key matches a recipient ("), "{error}");
@@ -90,15 +94,15 @@ fn an_encrypted_file_is_read_by_each_recipient_and_nobody_else() {
 
 /// A write that this machine could not decrypt fails and leaves the existing file unchanged.
 #[test]
-fn nobody_locks_himself_out() {
+fn a_write_that_would_lock_the_user_out_fails() {
     let dir = tempfile::tempdir().unwrap();
-    let (mine, theirs) = (key(&dir, "mine"), key(&dir, "theirs"));
-    let made = made();
-    store(&dir, &[&mine], "mine").create(&made).unwrap();
+    let (mine, theirs) = (generate_key_file(&dir, "mine"), generate_key_file(&dir, "theirs"));
+    let secrets = new_secrets();
+    store(&dir, &[&mine], "mine").create(&secrets).unwrap();
     let before = fs::read(dir.path().join("secrets.age")).unwrap();
-    let error = store(&dir, &[&theirs], "mine").replace(&made).unwrap_err();
+    let error = store(&dir, &[&theirs], "mine").replace(&secrets).unwrap_err();
     assert!(error.to_string().contains("no key matches a recipient"), "{error}");
-    let error = store(&dir, &[], "mine").replace(&made).unwrap_err();
+    let error = store(&dir, &[], "mine").replace(&secrets).unwrap_err();
     assert!(error.to_string().contains("has no recipients"), "{error}");
     assert_eq!(fs::read(dir.path().join("secrets.age")).unwrap(), before);
     assert_eq!(files(&dir), ["secrets.age"]);
@@ -106,12 +110,12 @@ fn nobody_locks_himself_out() {
 
 /// The error for a corrupt file must not include any of its content.
 #[test]
-fn damage_is_told_and_nothing_is_let_out() {
+fn corruption_is_reported_without_leaking_content() {
     let dir = tempfile::tempdir().unwrap();
-    let mine = key(&dir, "mine");
+    let mine = generate_key_file(&dir, "mine");
     let store = store(&dir, &[&mine], "mine");
-    let made = made();
-    store.create(&made).unwrap();
+    let secrets = new_secrets();
+    store.create(&secrets).unwrap();
     let path = dir.path().join("secrets.age");
     let whole = fs::read(&path).unwrap();
     let mut flipped = whole.clone();
@@ -121,28 +125,28 @@ fn damage_is_told_and_nothing_is_let_out() {
         fs::write(&path, bytes).unwrap();
         let error = format!("{0} {0:?}", store.load().unwrap_err());
         assert!(error.contains("corrupt or truncated") && !error.contains("hunter2"), "{error}");
-        assert!(made.iter().all(|(_, value)| !error.contains(value.expose())));
+        assert!(secrets.iter().all(|(_, value)| !error.contains(value.expose())));
     }
 }
 
 #[test]
-fn plain_becomes_encrypted_and_two_files_are_none() {
+fn encrypting_replaces_the_plaintext_file_and_having_both_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
-    let mine = key(&dir, "mine");
-    let made = made();
-    store(&dir, &[], "mine").create(&made).unwrap();
+    let mine = generate_key_file(&dir, "mine");
+    let secrets = new_secrets();
+    store(&dir, &[], "mine").create(&secrets).unwrap();
     let sealing = store(&dir, &[&mine], "mine");
-    assert_eq!(sealing.form().unwrap(), Some(Form::Plain));
-    sealing.encrypt(&made).unwrap();
+    assert_eq!(sealing.form().unwrap(), Some(SecretsFileForm::Plain));
+    sealing.encrypt(&secrets).unwrap();
     assert_eq!(files(&dir), ["secrets.age"]);
-    assert_eq!(sealing.load().unwrap(), Some(made));
+    assert_eq!(sealing.load().unwrap(), Some(secrets));
     fs::write(dir.path().join("secrets.toml"), "").unwrap();
     let error = sealing.load().unwrap_err().to_string();
     assert!(error.contains("both ") && error.contains("remove the older one"), "{error}");
 }
 
 #[test]
-fn one_at_a_time() {
+fn the_store_lock_is_exclusive() {
     let dir = tempfile::tempdir().unwrap();
     let store = store(&dir, &[], "none");
     let held = store.lock().unwrap();
@@ -153,68 +157,75 @@ fn one_at_a_time() {
 
 /// Hosts that have not been updated yet still use an older value, so each one is kept.
 #[test]
-fn old_values_of_the_clusters_own_are_kept_until_they_are_settled() {
+fn previous_builtin_values_are_kept_until_the_rollout_completes() {
     let dir = tempfile::tempdir().unwrap();
     let store = store(&dir, &[], "none");
-    let made = made().with(&["postgres-app"]);
-    let first = made.get("etcd.root").unwrap().clone();
-    let turned = made.rotated(&["etcd.root", "postgres-app"]);
-    let second = turned.get("etcd.root").unwrap().clone();
-    let chosen = turned
+    let secrets = new_secrets().with_generated(&["postgres-app"]);
+    let first = secrets.get("etcd.root").unwrap().clone();
+    let rotated = secrets.rotated(&["etcd.root", "postgres-app"]);
+    let second = rotated.get("etcd.root").unwrap().clone();
+    let chosen = rotated
         .set("etcd.root", Secret::new("chosen by somebody"))
         .set("etcd.root", Secret::new("chosen by somebody"));
-    assert_eq!(chosen.known("etcd.root"), [Secret::new("chosen by somebody"), second.clone(), first.clone()]);
-    assert_eq!(chosen.known("postgres-app").len(), 1);
+    assert_eq!(
+        chosen.current_and_previous("etcd.root"),
+        [Secret::new("chosen by somebody"), second.clone(), first.clone()]
+    );
+    assert_eq!(chosen.current_and_previous("postgres-app").len(), 1);
     store.create(&chosen).unwrap();
     assert_eq!(store.load().unwrap(), Some(chosen.clone()));
-    assert_eq!(chosen.mask().hide(first.expose()), "(etcd.root, previous value)");
-    let settled = chosen.settled().unwrap();
-    assert_eq!(settled.known("etcd.root"), [Secret::new("chosen by somebody")]);
-    assert!(settled.settled().is_none());
+    assert_eq!(chosen.mask().redact(first.expose()), "(etcd.root, previous value)");
+    let settled = chosen.after_rollout().unwrap();
+    assert_eq!(settled.current_and_previous("etcd.root"), [Secret::new("chosen by somebody")]);
+    assert!(settled.after_rollout().is_none());
 }
 
 #[test]
-fn each_of_the_clusters_own_says_what_it_is_for() {
-    let said: std::collections::BTreeSet<&str> = GENERATED.iter().filter_map(|name| purpose(name)).collect();
-    assert_eq!(said.len(), GENERATED.len());
+fn each_builtin_secret_has_a_distinct_description() {
+    let descriptions: std::collections::BTreeSet<&str> =
+        BUILTIN_SECRETS.iter().filter_map(|name| purpose(name)).collect();
+    assert_eq!(descriptions.len(), BUILTIN_SECRETS.len());
     assert_eq!(purpose("redis"), None);
 }
 
 #[test]
-fn whoever_lacks_a_key_is_told_how_to_get_in() {
+fn a_missing_key_error_explains_how_to_get_access() {
     let error = |source| SecretsError::Age { path: "secrets.age".to_owned(), source };
-    let not_for_us = error(AgeError::NotForUs { keys: "one".to_owned() });
-    assert!(not_for_us.lacks_key() && not_for_us.hints()[0].contains("hacluster secrets rekey"));
-    let damaged = error(AgeError::Damaged);
-    assert!(!damaged.lacks_key() && damaged.hints() == [crate::secrets::RECOVER_HINT]);
+    let not_for_us = error(AgeError::NoMatchingKey { keys: "one".to_owned() });
+    assert!(not_for_us.is_missing_key() && not_for_us.hints()[0].contains("hacluster secrets rekey"));
+    let damaged = error(AgeError::Corrupt);
+    assert!(!damaged.is_missing_key() && damaged.hints() == [crate::secrets::RECOVER_HINT]);
 }
 
 #[test]
 fn twelve_characters_are_enough() {
-    let weak = |value: &str| made().set("app", Secret::new(value)).weak().len();
+    let weak = |value: &str| new_secrets().set("app", Secret::new(value)).weakness_warnings().len();
     assert_eq!([weak("eleven char"), weak("twelve chars")], [1, 0]);
 }
 
 #[test]
-fn a_name_that_an_editor_took_out_is_gone() {
-    let before = made();
+fn a_secret_deleted_in_the_editor_is_removed() {
+    let before = new_secrets();
     let edited = before.edited("app = \"a value of its own\"\n").unwrap();
     assert_eq!(edited.iter().map(|(name, _)| name).collect::<Vec<_>>(), ["app"]);
 }
 
 #[test]
-fn each_stage_of_a_new_authority_says_where_it_is() {
-    let stages = [Stage::Trust, Stage::Issue, Stage::Drop];
-    assert_eq!(stages.map(|stage| &stage.now()[..12]), ["stage 1 of 3", "stage 2 of 3", "stage 3 of 3"]);
+fn each_ca_rotation_stage_reports_its_progress() {
+    let stages = [CaRotationStage::Trust, CaRotationStage::Issue, CaRotationStage::Drop];
+    assert_eq!(
+        stages.map(|stage| &stage.description()[..12]),
+        ["stage 1 of 3", "stage 2 of 3", "stage 3 of 3"]
+    );
     let done = ["trusts both", "issued by the new CA", "No host trusts"];
-    assert!(stages.iter().zip(done).all(|(stage, words)| stage.done().contains(words)));
+    assert!(stages.iter().zip(done).all(|(stage, expected)| stage.completion_message().contains(expected)));
 }
 
 #[test]
 fn a_file_saved_with_crlf_and_a_byte_order_mark_holds_the_same_secrets() {
     let dir = tempfile::tempdir().unwrap();
     let store = store(&dir, &[], "key");
-    let secrets = made().set("windows", Secret::new("one\r\ntwo\n"));
+    let secrets = new_secrets().set("windows", Secret::new("one\r\ntwo\n"));
     store.create(&secrets).unwrap();
     let text = fs::read_to_string(store.path()).unwrap();
     fs::write(store.path(), format!("\u{feff}{}", text.replace('\n', "\r\n"))).unwrap();
@@ -224,8 +235,8 @@ fn a_file_saved_with_crlf_and_a_byte_order_mark_holds_the_same_secrets() {
 #[test]
 fn an_encrypted_file_and_its_key_may_have_crlf() {
     let dir = tempfile::tempdir().unwrap();
-    let store = store(&dir, &[&key(&dir, "key")], "key");
-    let secrets = made();
+    let store = store(&dir, &[&generate_key_file(&dir, "key")], "key");
+    let secrets = new_secrets();
     store.create(&secrets).unwrap();
     for (path, mark) in [(store.path().to_owned(), ""), (dir.path().join("key"), "\u{feff}")] {
         let text = fs::read_to_string(&path).unwrap();
@@ -238,7 +249,7 @@ fn an_encrypted_file_and_its_key_may_have_crlf() {
 fn a_newer_format_is_refused_and_does_not_count_as_lost() {
     let dir = tempfile::tempdir().unwrap();
     let store = store(&dir, &[], "key");
-    store.create(&made()).unwrap();
+    store.create(&new_secrets()).unwrap();
     let text = fs::read_to_string(store.path()).unwrap();
     fs::write(store.path(), text.replace("version = 1\n", "version = 2\nunknown = true\n")).unwrap();
     let error = store.load().unwrap_err();

@@ -11,14 +11,14 @@ use tokio::net::UnixStream;
 use super::handshake::HostKeyGuard;
 
 /// Returns the agent's public keys, or an empty list if the agent does not respond.
-pub async fn held(socket: &Path) -> Vec<PublicKey> {
+pub async fn list_keys(socket: &Path) -> Vec<PublicKey> {
     let Ok(mut agent) = AgentClient::connect_uds(socket).await else { return Vec::new() };
     let identities = agent.request_identities().await.unwrap_or_default();
     identities.into_iter().map(|identity| identity.public_key().into_owned()).collect()
 }
 
 /// Connects to the agent, binds it to the SSH session, and returns it with its identities.
-pub(super) async fn ask(
+pub(super) async fn connect_for_session(
     handle: &Handle<HostKeyGuard>,
     socket: &Path,
 ) -> Result<(AgentClient<UnixStream>, Vec<AgentIdentity>), keys::Error> {

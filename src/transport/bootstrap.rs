@@ -2,7 +2,7 @@
 
 /// The source of a script's standard input while it runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Stdin {
+pub(super) enum StdinMode {
     /// Standard input is `/dev/null`.
     Empty,
     /// Standard input carries no data and closes when the client goes away. The script must be
@@ -19,8 +19,8 @@ pub(super) const READY: &str = "hacluster-ready";
 
 /// The marker appended to every script. Without it, a script truncated by a lost connection would
 /// run in part.
-const END: &str = "#hacluster-end";
-const CUT: &str = "hacluster: the script was truncated, nothing was run";
+const END_MARKER: &str = "#hacluster-end";
+const TRUNCATED_MESSAGE: &str = "hacluster: the script was truncated, nothing was run";
 
 /// The program that starts the interpreter with a clean environment.
 ///
@@ -38,10 +38,10 @@ const PATH: &str = "PATH=/usr/sbin:/usr/bin:/sbin:/bin:/usr/local/sbin:/usr/loca
 /// script, a truncated script would run in part, and bash reads a pipe one byte at a time (460 ms
 /// instead of 35 ms for 2 MB). The program uses `eval` because a `{ … }` block overflows the
 /// parser's stack at 50,000 lines.
-fn sh(stdin: Stdin, bytes: usize) -> String {
-    let prepare = if stdin == Stdin::Empty { "exec </dev/null;" } else { "" };
+fn sh_loader(stdin: StdinMode, bytes: usize) -> String {
+    let prepare = if stdin == StdinMode::Empty { "exec </dev/null;" } else { "" };
     format!(
-        "hac=$(head -c {bytes}); case $hac in *\"{END}\") ;; *) echo \"{CUT}\" >&2; exit 125;; esac; \
+        "hac=$(head -c {bytes}); case $hac in *\"{END_MARKER}\") ;; *) echo \"{TRUNCATED_MESSAGE}\" >&2; exit 125;; esac; \
          {prepare} echo; echo {READY}; eval \"unset hac; $hac\""
     )
 }
@@ -51,34 +51,34 @@ fn sh(stdin: Stdin, bytes: usize) -> String {
 ///
 /// The script ends at an `__END__` line and receives the remaining text in `$_`. The loader splits
 /// that text off itself, because Perl would parse `__END__` as a label if a colon followed.
-fn perl(bytes: usize) -> String {
+fn perl_loader(bytes: usize) -> String {
     format!(
-        "read STDIN, $_, {bytes}; s/\\n{END}\\z// or warn(\"{CUT}\\n\"), exit 125; \
+        "read STDIN, $_, {bytes}; s/\\n{END_MARKER}\\z// or warn(\"{TRUNCATED_MESSAGE}\\n\"), exit 125; \
          syswrite STDOUT, \"\\n{READY}\\n\"; \
          (my $hac, $_) = split /\\n__END__\\n/, $_, 2; eval $hac; die $@ if $@"
     )
 }
 
 /// Returns the arguments for [`ENV`].
-pub(super) fn arguments(home: &str, stdin: Stdin, bytes: usize) -> [String; 7] {
+pub(super) fn env_arguments(home: &str, stdin: StdinMode, bytes: usize) -> [String; 7] {
     let (program, option, text) = match stdin {
-        Stdin::Watched => ("perl", "-e", perl(bytes)),
-        Stdin::Empty | Stdin::Lines => ("sh", "-c", sh(stdin, bytes)),
+        StdinMode::Watched => ("perl", "-e", perl_loader(bytes)),
+        StdinMode::Empty | StdinMode::Lines => ("sh", "-c", sh_loader(stdin, bytes)),
     };
     ["-i", &format!("HOME={home}"), "LC_ALL=C", PATH, program, option, &text].map(str::to_owned)
 }
 
 /// Returns the command for an SSH `exec` request, which the user's login shell runs. It runs sudo
 /// in the C locale so that its error messages can be recognized.
-pub(super) fn command(user: &str, stdin: Stdin, bytes: usize) -> String {
+pub(super) fn exec_command(user: &str, stdin: StdinMode, bytes: usize) -> String {
     let sudo = if user == "root" { "" } else { "env LC_ALL=C sudo -n " };
-    let [words @ .., text] = arguments("/root", stdin, bytes);
-    format!("{sudo}{ENV} {} '{text}'", words.join(" "))
+    let [args @ .., text] = env_arguments("/root", stdin, bytes);
+    format!("{sudo}{ENV} {} '{text}'", args.join(" "))
 }
 
 /// Returns the bytes to send first on standard input: the script and its end marker.
 pub(super) fn payload(script: &str) -> Vec<u8> {
-    [script, "\n", END].concat().into_bytes()
+    [script, "\n", END_MARKER].concat().into_bytes()
 }
 
 #[cfg(test)]
@@ -87,9 +87,9 @@ mod tests {
     use std::io::Write;
     use std::process::{Command, Stdio};
 
-    fn run(shell: &str, stdin: Stdin, bytes: usize, sent: &[u8]) -> (i32, String) {
+    fn run(shell: &str, stdin: StdinMode, bytes: usize, sent: &[u8]) -> (i32, String) {
         let mut child = Command::new(shell)
-            .args(&arguments("", stdin, bytes)[5..])
+            .args(&env_arguments("", stdin, bytes)[5..])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
@@ -101,11 +101,11 @@ mod tests {
     }
 
     #[test]
-    fn every_shell_runs_the_script_and_keeps_its_input_apart() {
+    fn script_is_kept_separate_from_its_input_in_every_shell() {
         for shell in ["dash", "bash"] {
-            let eater = payload("cat; printf 'a%s' b; exit 7");
+            let reads_stdin = payload("cat; printf 'a%s' b; exit 7");
             assert_eq!(
-                run(shell, Stdin::Empty, eater.len(), &eater),
+                run(shell, StdinMode::Empty, reads_stdin.len(), &reads_stdin),
                 (7, format!("\n{READY}\nab")),
                 "{shell}"
             );
@@ -113,7 +113,7 @@ mod tests {
             let bytes = reader.len();
             reader.extend(b"one\ntwo\n");
             assert_eq!(
-                run(shell, Stdin::Lines, bytes, &reader),
+                run(shell, StdinMode::Lines, bytes, &reader),
                 (0, format!("\n{READY}\ngot one\n")),
                 "{shell}"
             );
@@ -121,36 +121,37 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_script_runs_nothing() {
+    fn truncated_script_does_not_run() {
         for shell in ["dash", "bash"] {
             let sent = payload("echo bad\ntrue");
-            assert_eq!(run(shell, Stdin::Empty, sent.len(), &sent[..9]), (125, String::new()), "{shell}");
+            assert_eq!(run(shell, StdinMode::Empty, sent.len(), &sent[..9]), (125, String::new()), "{shell}");
         }
     }
 
     #[test]
-    fn perl_runs_a_whole_script_and_no_cut_one() {
+    fn perl_runs_only_complete_scripts() {
         let sent = payload("print; exit 7\n__END__\n: die");
-        assert_eq!(run("perl", Stdin::Watched, sent.len(), &sent), (7, format!("\n{READY}\n: die")));
-        assert_eq!(run("perl", Stdin::Watched, sent.len(), &sent[..20]), (125, String::new()));
+        assert_eq!(run("perl", StdinMode::Watched, sent.len(), &sent), (7, format!("\n{READY}\n: die")));
+        assert_eq!(run("perl", StdinMode::Watched, sent.len(), &sent[..20]), (125, String::new()));
     }
 
     #[test]
-    fn a_long_script_overflows_no_stack() {
+    fn long_script_does_not_overflow_the_stack() {
         let script = payload(&":\n".repeat(200_000));
         for shell in ["dash", "bash"] {
-            assert_eq!(run(shell, Stdin::Empty, script.len(), &script).0, 0, "{shell}");
+            assert_eq!(run(shell, StdinMode::Empty, script.len(), &script).0, 0, "{shell}");
         }
     }
 
     /// Compares the whole environment, so that variables not listed here are covered too.
     #[test]
-    fn nothing_of_the_environment_gets_in() {
-        let theirs = ["https_proxy", "LD_PRELOAD", "POSIXLY_CORRECT", "TMPDIR", "PGHOST", "BASH_ENV", "LANG"];
+    fn host_environment_is_not_inherited() {
+        let host_variables =
+            ["https_proxy", "LD_PRELOAD", "POSIXLY_CORRECT", "TMPDIR", "PGHOST", "BASH_ENV", "LANG"];
         let script = payload("env | grep -v ^PWD= | sort");
         let mut child = Command::new("/bin/sh")
-            .args(["-c", &command("root", Stdin::Empty, script.len())])
-            .envs(theirs.map(|name| (name, "/nowhere")))
+            .args(["-c", &exec_command("root", StdinMode::Empty, script.len())])
+            .envs(host_variables.map(|name| (name, "/nowhere")))
             .envs([("HOME", "/nowhere"), ("PATH", "/nowhere")])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -167,11 +168,13 @@ mod tests {
     }
 
     #[test]
-    fn only_others_need_sudo() {
-        assert!(command("root", Stdin::Lines, 1).starts_with("/usr/bin/env -i "));
-        assert!(command("ops", Stdin::Lines, 1).starts_with("env LC_ALL=C sudo -n /usr/bin/env -i "));
-        for stdin in [Stdin::Empty, Stdin::Watched, Stdin::Lines] {
-            assert!(!arguments("/root", stdin, 1).concat().contains(['\'', '!']));
+    fn only_non_root_users_use_sudo() {
+        assert!(exec_command("root", StdinMode::Lines, 1).starts_with("/usr/bin/env -i "));
+        assert!(
+            exec_command("ops", StdinMode::Lines, 1).starts_with("env LC_ALL=C sudo -n /usr/bin/env -i ")
+        );
+        for stdin in [StdinMode::Empty, StdinMode::Watched, StdinMode::Lines] {
+            assert!(!env_arguments("/root", stdin, 1).concat().contains(['\'', '!']));
         }
     }
 }

@@ -5,7 +5,7 @@ use russh::keys::ssh_key::certificate::Builder;
 use russh::keys::ssh_key::private::Ed25519Keypair;
 
 use super::*;
-use crate::transport::known_hosts::{KnownHosts, Lookup, Verdict};
+use crate::transport::known_hosts::{HostKeyVerdict, KnownHostName, KnownHosts};
 
 const HOST: &str = "192.168.15.101";
 /// A time within the validity period of the test certificates, which is Unix time 1000 to 2000.
@@ -15,13 +15,13 @@ fn key(seed: u8) -> PrivateKey {
     PrivateKey::from(Ed25519Keypair::from_seed(&[seed; 32]))
 }
 
-const AUTHORITY: u8 = 1;
-const OURS: u8 = 2;
-const STRANGER: u8 = 3;
+const CA_SEED: u8 = 1;
+const SUBJECT_SEED: u8 = 2;
+const STRANGER_SEED: u8 = 3;
 
 /// Signs a certificate for the key generated from `SUBJECT_SEED`.
 fn sign(authority: u8, kind: CertType, names: &[&str], option: Option<&str>) -> Certificate {
-    let mut builder = Builder::new([7; 16], key(OURS).public_key().clone(), 1000, 2000).unwrap();
+    let mut builder = Builder::new([7; 16], key(SUBJECT_SEED).public_key().clone(), 1000, 2000).unwrap();
     builder.cert_type(kind).unwrap().all_principals_valid().unwrap();
     for name in names {
         builder.valid_principal(*name).unwrap();
@@ -32,75 +32,79 @@ fn sign(authority: u8, kind: CertType, names: &[&str], option: Option<&str>) -> 
     builder.sign(&key(authority)).unwrap()
 }
 
-fn host(names: &[&str]) -> Certificate {
-    sign(AUTHORITY, CertType::Host, names, None)
+fn host_certificate(names: &[&str]) -> Certificate {
+    sign(CA_SEED, CertType::Host, names, None)
 }
 
 #[test]
-fn an_authority_vouches_for_what_it_signed() {
+fn host_certificate_is_checked_for_ca_type_name_and_validity() {
     let signed_by_stranger = format!(
         "is signed by {}, which is not a trusted CA for this host",
-        fingerprint(key(STRANGER).public_key().key_data())
+        fingerprint(key(STRANGER_SEED).public_key().key_data())
     );
     let names = |names: &str| {
         format!("is not valid for {HOST} (principals: {names}); sign it with `ssh-keygen -h -n {HOST}`")
     };
-    let user = sign(AUTHORITY, CertType::User, &[HOST], None);
-    let bound = sign(AUTHORITY, CertType::Host, &[HOST], Some("force-command"));
-    let strange = sign(STRANGER, CertType::Host, &[HOST], None);
+    let user = sign(CA_SEED, CertType::User, &[HOST], None);
+    let with_option = sign(CA_SEED, CertType::Host, &[HOST], Some("force-command"));
+    let from_other_ca = sign(STRANGER_SEED, CertType::Host, &[HOST], None);
     // Each case is a certificate, the current time and the expected error.
     let cases = [
-        (host(&[HOST]), NOW, None),
-        (host(&["node1", HOST]), NOW, None),
-        (host(&["192.168.15.*"]), NOW, None),
-        (host(&[HOST]), 1000, None),
-        (host(&[HOST]), 999, Some("is not valid before 1970-01-01 00:16 UTC".to_owned())),
-        (host(&[HOST]), 2000, Some("expired on 1970-01-01 00:33 UTC".to_owned())),
-        (host(&["node1", "node2"]), NOW, Some(names("node1, node2"))),
-        (host(&[]), NOW, Some(names("none"))),
+        (host_certificate(&[HOST]), NOW, None),
+        (host_certificate(&["node1", HOST]), NOW, None),
+        (host_certificate(&["192.168.15.*"]), NOW, None),
+        (host_certificate(&[HOST]), 1000, None),
+        (host_certificate(&[HOST]), 999, Some("is not valid before 1970-01-01 00:16 UTC".to_owned())),
+        (host_certificate(&[HOST]), 2000, Some("expired on 1970-01-01 00:33 UTC".to_owned())),
+        (host_certificate(&["node1", "node2"]), NOW, Some(names("node1, node2"))),
+        (host_certificate(&[]), NOW, Some(names("none"))),
         (user, NOW, Some("is a user certificate, not a host certificate".to_owned())),
         (
-            bound,
+            with_option,
             NOW,
             Some("has the critical option force-command, which host certificates must not have".to_owned()),
         ),
-        (strange, NOW, Some(signed_by_stranger)),
+        (from_other_ca, NOW, Some(signed_by_stranger)),
     ];
-    let authority = key(AUTHORITY).public_key().clone();
+    let authority = key(CA_SEED).public_key().clone();
     for (certificate, now, why) in cases {
-        assert_eq!(vouches_for(&certificate, HOST, &[&authority], now).err(), why);
+        assert_eq!(verify_host_certificate(&certificate, HOST, &[&authority], now).err(), why);
     }
 }
 
 #[test]
-fn a_certificate_that_was_tampered_with_vouches_for_nothing() {
-    let mut bytes = host(&[HOST]).to_bytes().unwrap();
+fn tampered_certificate_is_rejected() {
+    let mut bytes = host_certificate(&[HOST]).to_bytes().unwrap();
     let at = bytes.windows(HOST.len()).position(|part| part == HOST.as_bytes()).unwrap();
     bytes[at + HOST.len() - 1] = b'2';
     let forged = Certificate::from_bytes(&bytes).unwrap();
-    let why = vouches_for(&forged, "192.168.15.102", &[key(AUTHORITY).public_key()], NOW).unwrap_err();
+    let why =
+        verify_host_certificate(&forged, "192.168.15.102", &[key(CA_SEED).public_key()], NOW).unwrap_err();
     assert_eq!(why, "has an invalid or SHA-1 signature");
 }
 
 #[test]
-fn ours_is_shown_only_while_it_is_valid() {
-    let user = sign(AUTHORITY, CertType::User, &["root"], None);
-    let mine = key(OURS);
+fn user_certificate_must_be_current_and_match_its_key() {
+    let user = sign(CA_SEED, CertType::User, &["root"], None);
+    let mine = key(SUBJECT_SEED);
     let mine = mine.public_key().key_data();
-    assert_eq!(belongs_to(&user, mine, NOW), Ok(()));
-    assert_eq!(belongs_to(&user, mine, 2000).unwrap_err(), "expired on 1970-01-01 00:33 UTC");
-    let other = key(STRANGER);
-    assert_eq!(belongs_to(&user, other.public_key().key_data(), NOW).unwrap_err(), "belongs to another key");
+    assert_eq!(verify_user_certificate(&user, mine, NOW), Ok(()));
+    assert_eq!(verify_user_certificate(&user, mine, 2000).unwrap_err(), "expired on 1970-01-01 00:33 UTC");
+    let other = key(STRANGER_SEED);
     assert_eq!(
-        belongs_to(&host(&[HOST]), mine, NOW).unwrap_err(),
+        verify_user_certificate(&user, other.public_key().key_data(), NOW).unwrap_err(),
+        "belongs to another key"
+    );
+    assert_eq!(
+        verify_user_certificate(&host_certificate(&[HOST]), mine, NOW).unwrap_err(),
         "is a host certificate, not a user certificate"
     );
 }
 
 #[test]
-fn lines_judge_certificates() {
+fn known_hosts_entries_decide_whether_a_certificate_is_trusted() {
     let line = |seed| key(seed).public_key().to_openssh().unwrap();
-    let (authority, ours, stranger) = (line(AUTHORITY), line(OURS), line(STRANGER));
+    let (authority, ours, stranger) = (line(CA_SEED), line(SUBJECT_SEED), line(STRANGER_SEED));
     let unknown = |note: &str| format!("Unknown ({note})");
     let trusted = || "Trusted".to_owned();
     let cases = [
@@ -118,20 +122,20 @@ fn lines_judge_certificates() {
         (format!("@cert-authority * {authority}\n@revoked * {authority}"), NOW, "Revoked 2".to_owned()),
         (format!("@cert-authority * {authority}\n@revoked * {ours}"), NOW, "Revoked 2".to_owned()),
     ];
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("known_hosts");
-    for (text, now, wanted) in cases {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("known_hosts");
+    for (text, now, expected) in cases {
         std::fs::write(&file, &text).unwrap();
-        let known = KnownHosts::read(std::slice::from_ref(&file), Lookup::new(HOST, 2222)).unwrap();
-        let said = match known.judge_certificate(&host(&[HOST]), now) {
-            Verdict::Trusted => "Trusted".to_owned(),
-            Verdict::Unknown { note } => {
-                let start: Vec<&str> = note.split(' ').skip(3).take(wanted.matches(' ').count()).collect();
+        let known = KnownHosts::read(std::slice::from_ref(&file), KnownHostName::new(HOST, 2222)).unwrap();
+        let actual = match known.check_certificate(&host_certificate(&[HOST]), now) {
+            HostKeyVerdict::Trusted => "Trusted".to_owned(),
+            HostKeyVerdict::Unknown { note } => {
+                let start: Vec<&str> = note.split(' ').skip(3).take(expected.matches(' ').count()).collect();
                 format!("Unknown ({})", start.join(" "))
             }
-            Verdict::Changed { pin } => format!("Changed {}", pin.place.line),
-            Verdict::Revoked { place } => format!("Revoked {}", place.line),
+            HostKeyVerdict::Changed { pin } => format!("Changed {}", pin.location.line),
+            HostKeyVerdict::Revoked { location: place } => format!("Revoked {}", place.line),
         };
-        assert_eq!(said, wanted, "{text}");
+        assert_eq!(actual, expected, "{text}");
     }
 }

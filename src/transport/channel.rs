@@ -10,29 +10,29 @@ use russh::{Channel, ChannelMsg, ChannelReadHalf, ChannelWriteHalf, Sig};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::sync::mpsc::UnboundedReceiver;
 
-use super::output::{Sink, TooMuch};
+use super::output::{OutputOverflow, OutputSink};
 
 /// A session channel that is closed on drop, including when its future is cancelled.
-pub(super) struct Lane {
+pub(super) struct ChannelLease {
     read: ChannelReadHalf,
     /// The write half, shared with the task that sends the close message on drop.
     write: Arc<ChannelWriteHalf<Msg>>,
     /// Whether the peer has not closed the channel yet.
-    open: bool,
+    is_open: bool,
     /// The permit that counts this channel against the host's limit of busy channels.
     pub(super) permit: Option<OwnedSemaphorePermit>,
 }
 
-impl Lane {
+impl ChannelLease {
     pub(super) fn new(channel: Channel<Msg>) -> Self {
         let (read, write) = channel.split();
-        Self { read, write: Arc::new(write), open: true, permit: None }
+        Self { read, write: Arc::new(write), is_open: true, permit: None }
     }
 }
 
-impl Drop for Lane {
+impl Drop for ChannelLease {
     fn drop(&mut self) {
-        if !self.open {
+        if !self.is_open {
             return;
         }
         // Closing is asynchronous. Without a runtime, the connection is already gone.
@@ -44,7 +44,7 @@ impl Drop for Lane {
 
 /// The way in which a command on a channel ended.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum End {
+pub(super) enum CommandEnd {
     Status(i32),
     /// The exit status or the close message after it never arrived. If the command was sent, its
     /// outcome is unknown.
@@ -53,7 +53,7 @@ pub(super) enum End {
     },
     /// The server refused to start the command.
     Refused,
-    TooMuch(TooMuch),
+    Overflow(OutputOverflow),
 }
 
 /// Starts `command`, writes `input` to its standard input, and passes both output streams to `sink`
@@ -61,24 +61,28 @@ pub(super) enum End {
 ///
 /// Writing and reading run concurrently, because an unread channel blocks the whole connection once
 /// 100 messages are queued (russh's `channel_buffer_size`).
-pub(super) async fn exchange(
-    mut lane: Lane,
+pub(super) async fn run_command(
+    mut lease: ChannelLease,
     command: String,
     mut input: UnboundedReceiver<Vec<u8>>,
-    sink: &mut dyn Sink,
-) -> End {
-    if lane.write.exec(true, command).await.is_err() {
-        lane.open = false;
-        return End::Lost { sent: false };
+    sink: &mut dyn OutputSink,
+) -> CommandEnd {
+    if lease.write.exec(true, command).await.is_err() {
+        lease.is_open = false;
+        return CommandEnd::Lost { sent: false };
     }
-    let end = talk(&mut lane, &mut input, sink).await;
+    let end = pump_streams(&mut lease, &mut input, sink).await;
     // After an overflow the peer is still sending, so the drop must close the channel.
-    lane.open = matches!(end, End::TooMuch(_));
+    lease.is_open = matches!(end, CommandEnd::Overflow(_));
     end
 }
 
-async fn talk(lane: &mut Lane, input: &mut UnboundedReceiver<Vec<u8>>, sink: &mut dyn Sink) -> End {
-    let Lane { read, write, .. } = lane;
+async fn pump_streams(
+    lease: &mut ChannelLease,
+    input: &mut UnboundedReceiver<Vec<u8>>,
+    sink: &mut dyn OutputSink,
+) -> CommandEnd {
+    let ChannelLease { read, write, .. } = lease;
     let writing = async {
         while let Some(bytes) = input.recv().await {
             if write.data_bytes(bytes).await.is_err() {
@@ -99,37 +103,37 @@ async fn talk(lane: &mut Lane, input: &mut UnboundedReceiver<Vec<u8>>, sink: &mu
     }
 }
 
-async fn read_to_close(read: &mut ChannelReadHalf, sink: &mut dyn Sink) -> End {
+async fn read_to_close(read: &mut ChannelReadHalf, sink: &mut dyn OutputSink) -> CommandEnd {
     let mut status = None;
     loop {
-        let taken = match read.wait().await {
+        let result = match read.wait().await {
             Some(ChannelMsg::Data { data }) => sink.stdout(&data),
             Some(ChannelMsg::ExtendedData { data, ext: 1 }) => sink.stderr(&data),
             Some(ChannelMsg::ExitStatus { exit_status }) => {
-                status = Some(End::Status(i32::try_from(exit_status).unwrap_or(255)));
+                status = Some(CommandEnd::Status(i32::try_from(exit_status).unwrap_or(255)));
                 Ok(())
             }
             Some(ChannelMsg::ExitSignal { signal_name, .. }) => {
-                status = Some(End::Status(128 + number(&signal_name)));
+                status = Some(CommandEnd::Status(128 + signal_number(&signal_name)));
                 Ok(())
             }
             Some(ChannelMsg::Failure) => {
-                status = Some(End::Refused);
+                status = Some(CommandEnd::Refused);
                 Ok(())
             }
-            Some(ChannelMsg::Close) => return status.unwrap_or(End::Lost { sent: true }),
-            None => return End::Lost { sent: true },
+            Some(ChannelMsg::Close) => return status.unwrap_or(CommandEnd::Lost { sent: true }),
+            None => return CommandEnd::Lost { sent: true },
             Some(_) => Ok(()),
         };
-        if let Err(full) = taken {
-            return End::TooMuch(full);
+        if let Err(overflow) = result {
+            return CommandEnd::Overflow(overflow);
         }
     }
 }
 
 /// Returns the Linux number of a signal (see signal(7)). SSH transmits signals by name (RFC 4254,
 /// section 6.10).
-fn number(signal: &Sig) -> i32 {
+fn signal_number(signal: &Sig) -> i32 {
     match signal {
         Sig::HUP => 1,
         Sig::INT => 2,

@@ -14,27 +14,27 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::auth;
-use super::error::{TransportError, unreachable};
+use super::error::{TransportError, unreachable_error};
 use super::handshake::{self, HostKeyGuard};
-use super::notes::Notes;
-use super::pipe::Pipe;
-use super::socket::{ANSWER, Socket};
-use super::target::Target;
+use super::notes::ConnectionNotes;
+use super::pipe::BoxedStream;
+use super::socket::{LowLatencySocket, TCP_CONNECT_TIMEOUT};
+use super::target::SshTarget;
 
 /// A connection to a jump host, which lives as long as its [`Dialer`].
-struct Jump {
+struct JumpConnection {
     handle: Handle<HostKeyGuard>,
 }
 
-type Opening = Shared<BoxFuture<'static, Result<Arc<Jump>, TransportError>>>;
+type SharedJumpFuture = Shared<BoxFuture<'static, Result<Arc<JumpConnection>, TransportError>>>;
 
 /// Opens SSH connections and holds the state that they share. Clones share the same state.
 #[derive(Clone)]
 pub struct Dialer {
     handshakes: Arc<Semaphore>,
     /// The jump host connections, keyed by [`SshTarget::route`].
-    jumps: Arc<Mutex<HashMap<String, Opening>>>,
-    notes: Notes,
+    jumps: Arc<Mutex<HashMap<String, SharedJumpFuture>>>,
+    notes: ConnectionNotes,
 }
 
 impl fmt::Debug for Dialer {
@@ -51,22 +51,22 @@ impl Default for Dialer {
         Self {
             handshakes: Arc::new(Semaphore::new(2 * cores)),
             jumps: Arc::default(),
-            notes: Notes::default(),
+            notes: ConnectionNotes::default(),
         }
     }
 }
 
 impl Dialer {
     /// Removes and returns the notices about newly pinned host keys.
-    pub fn notes(&self) -> Vec<String> {
+    pub fn take_notes(&self) -> Vec<String> {
         self.notes.take()
     }
 
     /// Connects, checks the host key, and logs in.
-    pub(super) async fn login(&self, target: &Target) -> Result<Handle<HostKeyGuard>, TransportError> {
+    pub(super) async fn login(&self, target: &SshTarget) -> Result<Handle<HostKeyGuard>, TransportError> {
         let limit = target.connect_timeout;
         // Connect before taking a permit, because jump hosts need permits for their own logins.
-        let pipe = self.pipe(target).await?;
+        let pipe = self.open_stream(target).await?;
         let _permit = self.handshakes.acquire().await;
         let login = async {
             let mut handle = handshake::connect(target, pipe, Some(&self.notes)).await?;
@@ -74,46 +74,54 @@ impl Dialer {
             Ok(handle)
         };
         let Ok(login) = timeout(limit, login).await else {
-            return Err(unreachable(target, &format!("SSH login timed out after {} s", limit.as_secs_f32())));
+            return Err(unreachable_error(
+                target,
+                &format!("SSH login timed out after {} s", limit.as_secs_f32()),
+            ));
         };
         login
     }
 
     /// Opens a byte stream to the SSH port of `target`, without starting the SSH protocol.
-    pub(super) async fn pipe(&self, target: &Target) -> Result<Pipe, TransportError> {
-        let Some(via) = &target.via else { return Ok(Box::new(Socket::connect(target).await?)) };
-        let jump = self.jump(via).await.map_err(|why| TransportError::Jump {
+    pub(super) async fn open_stream(&self, target: &SshTarget) -> Result<BoxedStream, TransportError> {
+        let Some(via) = &target.via else { return Ok(Box::new(LowLatencySocket::connect(target).await?)) };
+        let jump = self.jump_connection(via).await.map_err(|why| TransportError::Jump {
             node: target.name.clone(),
             jump: via.name.clone(),
             why: Box::new(why),
         })?;
-        jump.tunnel(target, via).await
+        jump.open_tunnel(target, via).await
     }
 
     /// Returns the connection to a jump host, reusing one that is open or being opened. All callers
     /// that wait for the same attempt share its failure.
-    fn jump(&self, via: &Arc<Target>) -> Opening {
+    fn jump_connection(&self, via: &Arc<SshTarget>) -> SharedJumpFuture {
         let mut jumps = self.jumps.lock().unwrap_or_else(PoisonError::into_inner);
-        let usable = |opening: &&Opening| match opening.peek() {
+        let is_usable = |opening: &&SharedJumpFuture| match opening.peek() {
             None => true,
             Some(Ok(jump)) => !jump.handle.is_closed(),
             Some(Err(_)) => false,
         };
-        if let Some(opening) = jumps.get(&via.route()).filter(usable) {
+        if let Some(opening) = jumps.get(&via.route()).filter(is_usable) {
             return opening.clone();
         }
         let (dialer, target) = (self.clone(), Arc::clone(via));
-        let opening = async move { dialer.login(&target).await.map(|handle| Arc::new(Jump { handle })) };
+        let opening =
+            async move { dialer.login(&target).await.map(|handle| Arc::new(JumpConnection { handle })) };
         let opening = opening.boxed().shared();
         jumps.insert(via.route(), opening.clone());
         opening
     }
 }
 
-impl Jump {
+impl JumpConnection {
     /// Opens a tunnel to `target` through this jump host. The SSH session to the target is end to
     /// end, so no agent or key is forwarded.
-    async fn tunnel(self: Arc<Self>, target: &Target, via: &Target) -> Result<Pipe, TransportError> {
+    async fn open_tunnel(
+        self: Arc<Self>,
+        target: &SshTarget,
+        via: &SshTarget,
+    ) -> Result<BoxedStream, TransportError> {
         let (address, port) = (target.address.clone(), u32::from(target.port));
         // A channel that opens after the timeout must be closed again. Only a stream closes on
         // drop, so a separate task converts the channel to one.
@@ -122,9 +130,12 @@ impl Jump {
             channel.map(Channel::into_stream)
         });
         let jump = &via.name;
-        let why = match timeout(ANSWER, opening).await {
+        let why = match timeout(TCP_CONNECT_TIMEOUT, opening).await {
             Ok(Ok(Ok(stream))) => return Ok(Box::new(stream)),
-            Err(_) => format!("the connection from jump host {jump} timed out after {} s", ANSWER.as_secs()),
+            Err(_) => format!(
+                "the connection from jump host {jump} timed out after {} s",
+                TCP_CONNECT_TIMEOUT.as_secs()
+            ),
             Ok(Ok(Err(russh::Error::ChannelOpenFailure(AdministrativelyProhibited)))) => {
                 format!(
                     "jump host {jump} forbids forwarding (AllowTcpForwarding or PermitOpen in sshd_config)"
@@ -135,6 +146,6 @@ impl Jump {
             }
             Ok(_) => format!("the connection to jump host {jump} was lost"),
         };
-        Err(unreachable(target, &why))
+        Err(unreachable_error(target, &why))
     }
 }

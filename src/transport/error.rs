@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use super::known_hosts::Place;
-use super::lack::Lack;
-use super::target::Target;
+use super::known_hosts::KnownHostsLocation;
+use super::missing_privilege::MissingPrivilege;
+use super::target::SshTarget;
 
 /// A failure between the control machine and a host. Each message names the host and the cause and,
 /// where possible, the next action.
@@ -39,7 +39,7 @@ pub enum TransportError {
         "{node}: the host key of {peer} is revoked by {place}: {shown}\n\
          generate a new host key (delete the old key, then run `ssh-keygen -A`) and pin it"
     )]
-    HostKeyRevoked { node: String, peer: String, place: Place, shown: String },
+    HostKeyRevoked { node: String, peer: String, place: KnownHostsLocation, shown: String },
 
     /// The host key is trusted, but the host rejected every login key.
     #[error(
@@ -91,7 +91,7 @@ pub enum TransportError {
 pub struct NoRoot {
     pub node: String,
     pub user: String,
-    pub lack: Lack,
+    pub lack: MissingPrivilege,
 }
 
 /// The details of [`TransportError::HostKeyUnknown`].
@@ -123,7 +123,7 @@ pub struct UnknownKey {
 pub struct ChangedKey {
     pub node: String,
     pub peer: String,
-    pub place: Place,
+    pub place: KnownHostsLocation,
     pub pinned: String,
     pub shown: String,
     /// The path on the host of the public key that it presented.
@@ -132,7 +132,7 @@ pub struct ChangedKey {
 
 impl TransportError {
     /// Returns whether a script may have run with an unknown outcome.
-    pub fn outcome_unknown(&self) -> bool {
+    pub fn is_outcome_unknown(&self) -> bool {
         matches!(
             self,
             Self::Timeout { .. } | Self::TooMuchOutput { .. } | Self::Disconnected { sent: true, .. }
@@ -164,7 +164,7 @@ impl TransportError {
 }
 
 /// Builds an `Unreachable` error with a hint chosen from the text of `why`.
-pub(super) fn unreachable(target: &Target, why: &str) -> TransportError {
+pub(super) fn unreachable_error(target: &SshTarget, why: &str) -> TransportError {
     let fix = if why.contains("forbids") {
         "on the jump host, set `AllowTcpForwarding local` and include this host in any PermitOpen list".into()
     } else if why.contains("refused") {

@@ -8,43 +8,43 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
-use super::bootstrap::{READY, Stdin};
+use super::bootstrap::{READY, StdinMode};
 use super::error::TransportError;
-use super::held::{Held, Wires};
-use super::local::Local;
-use super::output::{Collector, OnLine, Output, Sink};
+use super::held_process::{HeldProcess, PumpChannels};
+use super::local::LocalConnection;
+use super::output::{LineCallback, Output, OutputCollector, OutputSink};
 use super::probe;
 
-type Answer = Box<dyn Fn(&str) -> Option<Output> + Send>;
+type ResponseRule = Box<dyn Fn(&str) -> Option<Output> + Send>;
 /// Maps a held script to the script to run on the control machine instead, if any.
-type Placed = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
+type LocalScriptRule = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
 /// A simulated host. Clones share their rules and recorded calls.
 #[derive(Clone, Default)]
-pub struct Fake {
-    state: Arc<Mutex<State>>,
+pub struct FakeConnection {
+    state: Arc<Mutex<FakeConnectionState>>,
 }
 
 #[derive(Default)]
-struct State {
+struct FakeConnectionState {
     node: String,
-    answers: Vec<Answer>,
-    here: Option<Placed>,
+    rules: Vec<ResponseRule>,
+    local_rule: Option<LocalScriptRule>,
     calls: Vec<String>,
-    beats: Vec<String>,
+    received_lines: Vec<String>,
     delay: Duration,
-    cut_at: Option<usize>,
-    deaf_at: Option<usize>,
-    unprotected: bool,
+    disconnect_at: Option<usize>,
+    lose_response_at: Option<usize>,
+    is_unprotected: bool,
 }
 
-impl fmt::Debug for Fake {
+impl fmt::Debug for FakeConnection {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Fake").field("node", &self.state().node).finish_non_exhaustive()
     }
 }
 
-impl Fake {
+impl FakeConnection {
     pub fn new(node: impl Into<String>) -> Self {
         let fake = Self::default();
         fake.state().node = node.into();
@@ -61,15 +61,15 @@ impl Fake {
 
     /// Responds to each script for which `respond` returns an output.
     #[must_use]
-    pub fn on_script(self, answer: impl Fn(&str) -> Option<Output> + Send + 'static) -> Self {
-        self.state().answers.push(Box::new(answer));
+    pub fn on_script(self, respond: impl Fn(&str) -> Option<Output> + Send + 'static) -> Self {
+        self.state().rules.push(Box::new(respond));
         self
     }
 
     /// Runs a held script in a real local shell if `rewrite` returns a script to run for it.
     #[must_use]
-    pub fn held_here(self, placed: impl Fn(&str) -> Option<String> + Send + Sync + 'static) -> Self {
-        self.state().here = Some(Arc::new(placed));
+    pub fn hold_locally(self, rewrite: impl Fn(&str) -> Option<String> + Send + Sync + 'static) -> Self {
+        self.state().local_rule = Some(Arc::new(rewrite));
         self
     }
 
@@ -83,22 +83,22 @@ impl Fake {
     /// Drops the connection permanently during call number `call`, counted from 0. The call is
     /// recorded, because on a real host it might have run.
     #[must_use]
-    pub fn cut_at(self, call: usize) -> Self {
-        self.state().cut_at = Some(call);
+    pub fn disconnect_at(self, call: usize) -> Self {
+        self.state().disconnect_at = Some(call);
         self
     }
 
     /// Runs call number `call`, counted from 0, but loses its response. Later calls succeed.
     #[must_use]
-    pub fn deaf_at(self, call: usize) -> Self {
-        self.state().deaf_at = Some(call);
+    pub fn lose_response_at(self, call: usize) -> Self {
+        self.state().lose_response_at = Some(call);
         self
     }
 
     /// Responds to probes like a host without mount namespaces.
     #[must_use]
     pub fn unprotected(self) -> Self {
-        self.state().unprotected = true;
+        self.state().is_unprotected = true;
         self
     }
 
@@ -108,32 +108,32 @@ impl Fake {
     }
 
     /// Returns all lines sent to held scripts so far.
-    pub fn beats(&self) -> Vec<String> {
-        self.state().beats.clone()
+    pub fn received_lines(&self) -> Vec<String> {
+        self.state().received_lines.clone()
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, FakeConnectionState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records a call and returns its response and delay.
-    fn answer(&self, script: &str) -> Result<(Output, Duration), TransportError> {
+    fn respond(&self, script: &str) -> Result<(Output, Duration), TransportError> {
         let mut state = self.state();
         let call = state.calls.len();
         let node = state.node.clone();
-        let cut = |sent| TransportError::Disconnected { node: node.clone(), sent };
-        match state.cut_at {
-            Some(at) if call > at => return Err(cut(false)),
+        let disconnected = |sent| TransportError::Disconnected { node: node.clone(), sent };
+        match state.disconnect_at {
+            Some(at) if call > at => return Err(disconnected(false)),
             Some(at) if call == at => {
-                let error = cut(true);
+                let error = disconnected(true);
                 state.calls.push(script.to_owned());
                 return Err(error);
             }
             _ => state.calls.push(script.to_owned()),
         }
-        let output = state.answers.iter().find_map(|answer| answer(script)).unwrap_or_default();
-        if state.deaf_at == Some(call) {
-            return Err(cut(true));
+        let output = state.rules.iter().find_map(|rule| rule(script)).unwrap_or_default();
+        if state.lose_response_at == Some(call) {
+            return Err(disconnected(true));
         }
         Ok((output, state.delay))
     }
@@ -141,52 +141,58 @@ impl Fake {
     pub(super) async fn run(
         &self,
         script: &str,
-        stdin: Stdin,
+        stdin: StdinMode,
         limit: Duration,
-        on_line: Option<OnLine<'_>>,
+        on_line: Option<LineCallback<'_>>,
     ) -> Result<Output, TransportError> {
         // A rule may run a real shell, which must not block the other hosts.
-        let (fake, asked) = (self.clone(), script.to_owned());
-        let answered = spawn_blocking(move || fake.answer(&asked)).await;
-        let (mut output, delay) = answered.unwrap_or_else(|error| resume_unwind(error.into_panic()))?;
+        let (fake, owned_script) = (self.clone(), script.to_owned());
+        let response = spawn_blocking(move || fake.respond(&owned_script)).await;
+        let (mut output, delay) = response.unwrap_or_else(|error| resume_unwind(error.into_panic()))?;
         let node = self.state().node.clone();
         if timeout(limit, sleep(delay)).await.is_err() {
             return Err(TransportError::Timeout { node, what: "a script".into(), after: limit });
         }
-        if stdin == Stdin::Watched && !self.state().unprotected {
+        if stdin == StdinMode::Watched && !self.state().is_unprotected {
             probe::mark_read_only(&mut output.stdout);
         }
-        let mut sink = Collector::new(on_line);
+        let mut sink = OutputCollector::new(on_line);
         for bytes in [READY.as_bytes(), b"\n", &output.stdout] {
-            sink.stdout(bytes).map_err(|full| full.at(&node))?;
+            sink.stdout(bytes).map_err(|overflow| overflow.into_error(&node))?;
         }
-        sink.stderr(&output.stderr).map_err(|full| full.at(&node))?;
+        sink.stderr(&output.stderr).map_err(|overflow| overflow.into_error(&node))?;
         Ok(sink.finish(output.status))
     }
 
     /// Simulates a held process that prints the response's standard output and then runs until its
     /// input is closed.
-    pub(super) async fn hold(&self, script: &str) -> Result<Held, TransportError> {
-        let here = self.state().here.clone();
-        if let Some(script) = here.and_then(|placed| placed(script)) {
-            return Local::new("fake").hold(&script).await;
+    pub(super) async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
+        let rule = self.state().local_rule.clone();
+        if let Some(script) = rule.and_then(|rewrite| rewrite(script)) {
+            return LocalConnection::new("fake").hold(&script).await;
         }
-        let (output, delay) = self.answer(script)?;
+        let (output, delay) = self.respond(script)?;
         let fake = self.clone();
         let node = self.state().node.clone();
-        Held::start(&node, delay + Duration::from_secs(1), |Wires { mut sink, mut beats, first }| {
-            drop(first);
-            async move {
-                sleep(delay).await;
-                for bytes in [READY.as_bytes(), b"\n", &output.stdout] {
-                    sink.stdout(bytes).map_err(|full| full.at("fake"))?;
+        HeldProcess::start(
+            &node,
+            delay + Duration::from_secs(1),
+            |PumpChannels { mut sink, input: mut beats, script_sender: first }| {
+                drop(first);
+                async move {
+                    sleep(delay).await;
+                    for bytes in [READY.as_bytes(), b"\n", &output.stdout] {
+                        sink.stdout(bytes).map_err(|overflow| overflow.into_error("fake"))?;
+                    }
+                    while let Some(line) = beats.recv().await {
+                        fake.state()
+                            .received_lines
+                            .push(String::from_utf8_lossy(&line).trim_end().to_owned());
+                    }
+                    Ok(sink.finish(output.status))
                 }
-                while let Some(beat) = beats.recv().await {
-                    fake.state().beats.push(String::from_utf8_lossy(&beat).trim_end().to_owned());
-                }
-                Ok(sink.finish(output.status))
-            }
-        })
+            },
+        )
         .await
     }
 }
@@ -194,41 +200,49 @@ impl Fake {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::{Connection, ProbeText, Prober, Protection};
+    use crate::transport::{Connection, ProbeScript, Prober, WriteProtection};
 
     const LIMIT: Duration = Duration::from_secs(5);
 
-    fn says(text: &str) -> Output {
+    fn output_with(text: &str) -> Output {
         Output { stdout: text.into(), ..Output::default() }
     }
 
     #[tokio::test]
-    async fn answers_records_and_fails_as_told() {
-        let fake = Fake::new("n1").on("uname", says("Linux\n")).delay(Duration::from_millis(20)).cut_at(3);
+    async fn responds_records_and_fails_as_configured() {
+        let fake = FakeConnection::new("n1")
+            .on("uname", output_with("Linux\n"))
+            .delay(Duration::from_millis(20))
+            .disconnect_at(3);
         let host = Connection::Fake(fake.clone());
         assert_eq!(host.run("uname -s", LIMIT, None).await.unwrap().stdout_text(), "Linux\n");
         assert!(host.run("true", LIMIT, None).await.unwrap().success());
         let slow = host.run("uname", Duration::from_millis(1), None).await;
         assert!(matches!(slow, Err(TransportError::Timeout { .. })), "{slow:?}");
-        let cut = |sent| Err(TransportError::Disconnected { node: "n1".into(), sent });
-        assert_eq!(host.run("reboot", LIMIT, None).await, cut(true));
-        assert_eq!(host.run("true", LIMIT, None).await, cut(false));
+        let disconnected = |sent| Err(TransportError::Disconnected { node: "n1".into(), sent });
+        assert_eq!(host.run("reboot", LIMIT, None).await, disconnected(true));
+        assert_eq!(host.run("true", LIMIT, None).await, disconnected(false));
         assert_eq!(fake.calls(), ["uname -s", "true", "uname", "reboot"]);
     }
 
     #[tokio::test]
-    async fn probes_and_holds_follow_the_contract() {
-        let fake = Fake::new("n1").on("id -un", says("root\n")).on("flock", says("locked\n"));
-        let text = ProbeText::read_only("id -un");
+    async fn supports_probes_and_held_processes() {
+        let fake = FakeConnection::new("n1")
+            .on("id -un", output_with("root\n"))
+            .on("flock", output_with("locked\n"));
+        let text = ProbeScript::read_only("id -un");
         let prober = Prober::new(Arc::new(Connection::Fake(fake.clone())));
-        let answer = prober.probe(&text, LIMIT).await.unwrap();
-        assert_eq!((&*answer.output.stdout_text(), answer.protection), ("root\n", Protection::ReadOnly));
+        let response = prober.probe(&text, LIMIT).await.unwrap();
+        assert_eq!(
+            (&*response.output.stdout_text(), response.protection),
+            ("root\n", WriteProtection::ReadOnly)
+        );
         let open = Prober::new(Arc::new(Connection::Fake(fake.clone().unprotected())));
-        assert_ne!(open.probe(&text, LIMIT).await.unwrap().protection, Protection::ReadOnly);
+        assert_ne!(open.probe(&text, LIMIT).await.unwrap().protection, WriteProtection::ReadOnly);
         let mut held = Connection::Fake(fake.clone()).hold("flock 9").await.unwrap();
-        assert_eq!(held.line().await.as_deref(), Some("locked"));
-        held.beat("one").unwrap();
+        assert_eq!(held.next_line().await.as_deref(), Some("locked"));
+        held.send_line("one").unwrap();
         assert!(held.close().await.unwrap().success());
-        assert_eq!(fake.beats(), ["one"]);
+        assert_eq!(fake.received_lines(), ["one"]);
     }
 }

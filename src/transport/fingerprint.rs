@@ -10,7 +10,7 @@ pub(super) fn fingerprint(key: &KeyData) -> String {
 }
 
 /// Returns the key's type followed by its fingerprint.
-pub(super) fn show(key: &PublicKey) -> String {
+pub(super) fn describe_key(key: &PublicKey) -> String {
     format!("{} {}", key.algorithm().as_str(), fingerprint(key.key_data()))
 }
 
@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_type_of_key_has_its_file() {
+    fn key_file_path_depends_on_the_key_type() {
         let keys = [
             (
                 "ecdsa",

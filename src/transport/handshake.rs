@@ -8,15 +8,15 @@ use russh::client::{self, Config, Handle};
 use russh::keys::{Algorithm, HashAlg, PublicKey, PublicKeyOrCertificate};
 use russh::{AlgorithmKind, Preferred, cipher};
 
-use super::error::{ChangedKey, TransportError, UnknownKey, unreachable};
+use super::error::{ChangedKey, TransportError, UnknownKey, unreachable_error};
 use super::fingerprint;
-use super::identity::now;
-use super::known_hosts::{KnownHosts, Lookup, Pin, Verdict};
-use super::notes::Notes;
-use super::offered::Offered;
-use super::pin::pin;
-use super::pipe::Pipe;
-use super::target::Target;
+use super::identity::unix_time;
+use super::known_hosts::{HostKeyVerdict, KnownHostName, KnownHosts, PinnedKey};
+use super::notes::ConnectionNotes;
+use super::offered_key::OfferedKey;
+use super::pin::pin_host_key;
+use super::pipe::BoxedStream;
+use super::target::SshTarget;
 
 /// The interval between keepalive requests. After three unanswered requests, an unresponsive peer
 /// is dropped at 20 s (like ssh's `ServerAliveInterval 5` and `ServerAliveCountMax 3`).
@@ -25,7 +25,7 @@ const KEEPALIVE_MAX: usize = 3;
 
 /// The accepted host key algorithms, most preferred first. `ssh-rsa` is excluded because it signs
 /// with SHA-1.
-const HOST_KEYS: [Algorithm; 6] = [
+const HOST_KEY_ALGORITHMS: [Algorithm; 6] = [
     Algorithm::Ed25519,
     Algorithm::Ecdsa { curve: russh::keys::EcdsaCurve::NistP256 },
     Algorithm::Ecdsa { curve: russh::keys::EcdsaCurve::NistP384 },
@@ -48,16 +48,16 @@ const CIPHERS: [cipher::Name; 5] = [
 ///
 /// If `notes` is `None`, no key is pinned, even if the target sets `accept_new`.
 pub(super) async fn connect(
-    target: &Target,
-    stream: Pipe,
-    notes: Option<&Notes>,
+    target: &SshTarget,
+    stream: BoxedStream,
+    notes: Option<&ConnectionNotes>,
 ) -> Result<Handle<HostKeyGuard>, TransportError> {
     let known = read_known_hosts(target)?;
-    let pins: Vec<Pin> = known.pins().collect();
-    let certificates = if known.has_authority() { HOST_KEYS.to_vec() } else { Vec::new() };
+    let pins: Vec<PinnedKey> = known.pins().collect();
+    let certificates = if known.has_authority() { HOST_KEY_ALGORITHMS.to_vec() } else { Vec::new() };
     let config = Config {
         preferred: Preferred {
-            key: Cow::Owned(offered(&pins)),
+            key: Cow::Owned(host_key_algorithms(&pins)),
             host_key_certificates: Cow::Owned(certificates),
             cipher: Cow::Borrowed(&CIPHERS),
             ..Preferred::DEFAULT
@@ -70,31 +70,31 @@ pub(super) async fn connect(
     let guard = HostKeyGuard { target: target.clone(), known, notes: notes.cloned() };
     match client::connect_stream(Arc::new(config), stream, guard.clone()).await {
         Ok(handle) => Ok(handle),
-        Err(Refusal::HostKey(error)) => Err(*error),
-        Err(Refusal::Ssh(russh::Error::NoCommonAlgo { kind: AlgorithmKind::Key, theirs, .. }))
+        Err(HandshakeError::HostKey(error)) => Err(*error),
+        Err(HandshakeError::Ssh(russh::Error::NoCommonAlgo { kind: AlgorithmKind::Key, theirs, .. }))
             if !pins.is_empty() =>
         {
-            let shown = format!("no key of that type, only {}", theirs.join(", "));
-            Err(guard.changed(&pins[0], shown, "/etc/ssh/ssh_host_ed25519_key.pub".to_owned()))
+            let presented = format!("no key of that type, only {}", theirs.join(", "));
+            Err(guard.changed_key_error(&pins[0], presented, "/etc/ssh/ssh_host_ed25519_key.pub".to_owned()))
         }
-        Err(Refusal::Ssh(error)) => Err(unreachable(target, &explain(&error))),
+        Err(HandshakeError::Ssh(error)) => Err(unreachable_error(target, &describe_error(&error))),
     }
 }
 
 /// Returns the host key algorithms to offer: those of the pinned keys, or all if no key is pinned.
 /// Offering other algorithms would let a man in the middle present a key of another type.
-fn offered(pins: &[Pin]) -> Vec<Algorithm> {
-    let rsa = |algorithm: &Algorithm| matches!(algorithm, Algorithm::Rsa { .. });
+fn host_key_algorithms(pins: &[PinnedKey]) -> Vec<Algorithm> {
+    let is_rsa = |algorithm: &Algorithm| matches!(algorithm, Algorithm::Rsa { .. });
     let is_pinned = |offered: &&Algorithm| {
-        let pinned = pins.iter().map(|pin| pin.key.algorithm());
-        pinned.into_iter().any(|pin| pin == **offered || (rsa(offered) && rsa(&pin)))
+        let pinned = pins.iter().map(|pin| pin_host_key.key.algorithm());
+        pinned.into_iter().any(|pin| pin_host_key == **offered || (is_rsa(offered) && is_rsa(&pin_host_key)))
     };
-    let only: Vec<Algorithm> = HOST_KEYS.iter().filter(is_pinned).cloned().collect();
-    if only.is_empty() { HOST_KEYS.to_vec() } else { only }
+    let algorithms: Vec<Algorithm> = HOST_KEY_ALGORITHMS.iter().filter(is_pinned).cloned().collect();
+    if algorithms.is_empty() { HOST_KEY_ALGORITHMS.to_vec() } else { algorithms }
 }
 
-fn read_known_hosts(target: &Target) -> Result<KnownHosts, TransportError> {
-    let host = Lookup::new(&target.address, target.port);
+fn read_known_hosts(target: &SshTarget) -> Result<KnownHosts, TransportError> {
+    let host = KnownHostName::new(&target.address, target.port);
     KnownHosts::read(&target.known_hosts, host).map_err(|(file, error)| TransportError::Io {
         node: target.name.clone(),
         what: format!("read {}", file.display()),
@@ -105,39 +105,41 @@ fn read_known_hosts(target: &Target) -> Result<KnownHosts, TransportError> {
 /// The SSH handler that verifies the host key during the key exchange.
 #[derive(Clone)]
 pub(super) struct HostKeyGuard {
-    target: Target,
+    target: SshTarget,
     known: KnownHosts,
-    notes: Option<Notes>,
+    notes: Option<ConnectionNotes>,
 }
 
 /// The reason why a key exchange failed.
 #[derive(Debug)]
-pub(super) enum Refusal {
+pub(super) enum HandshakeError {
     HostKey(Box<TransportError>),
     Ssh(russh::Error),
 }
 
-impl From<russh::Error> for Refusal {
+impl From<russh::Error> for HandshakeError {
     fn from(error: russh::Error) -> Self {
         Self::Ssh(error)
     }
 }
 
 impl client::Handler for HostKeyGuard {
-    type Error = Refusal;
+    type Error = HandshakeError;
 
-    async fn check_server_key(&mut self, shown: &PublicKeyOrCertificate) -> Result<bool, Refusal> {
-        let key = shown.public_key();
-        let verdict = match shown.certificate() {
-            Some(certificate) => self.known.judge_certificate(certificate, now()),
-            None => self.known.judge(&key),
+    async fn check_server_key(&mut self, presented: &PublicKeyOrCertificate) -> Result<bool, HandshakeError> {
+        let key = presented.public_key();
+        let verdict = match presented.certificate() {
+            Some(certificate) => self.known.check_certificate(certificate, unix_time()),
+            None => self.known.check_key(&key),
         };
-        if matches!(&verdict, Verdict::Unknown { note } if note.is_empty()) && self.accept_new(&key)? {
+        if matches!(&verdict, HostKeyVerdict::Unknown { note } if note.is_empty())
+            && self.pin_if_accepting_new(&key)?
+        {
             return Ok(true);
         }
-        match self.refusal(verdict, &key) {
+        match self.verdict_error(verdict, &key) {
             None => Ok(true),
-            Some(error) => Err(Refusal::HostKey(Box::new(error))),
+            Some(error) => Err(HandshakeError::HostKey(Box::new(error))),
         }
     }
 }
@@ -145,29 +147,33 @@ impl client::Handler for HostKeyGuard {
 impl HostKeyGuard {
     /// Pins a key that the known-hosts files do not mention, if the target sets `accept_new`.
     /// Returns whether the key was pinned.
-    fn accept_new(&self, key: &PublicKey) -> Result<bool, Refusal> {
+    fn pin_if_accepting_new(&self, key: &PublicKey) -> Result<bool, HandshakeError> {
         let target = &self.target;
         let (Some(notes), Some(file), true) = (&self.notes, target.known_hosts.first(), target.accept_new)
         else {
             return Ok(false);
         };
-        pin(target, file, &Offered::new(key.clone())).map_err(|error| {
+        pin_host_key(target, file, &OfferedKey::new(key.clone())).map_err(|error| {
             let (node, what) = (target.name.clone(), format!("write {}", file.display()));
-            Refusal::HostKey(Box::new(TransportError::Io { node, what, why: error.to_string() }))
+            HandshakeError::HostKey(Box::new(TransportError::Io { node, what, why: error.to_string() }))
         })?;
-        let shown = fingerprint::show(key);
-        notes.push(format!("{}: pinned the previously unknown host key {shown}", target.name));
+        let description = fingerprint::describe_key(key);
+        notes.push(format!("{}: pinned the previously unknown host key {description}", target.name));
         Ok(true)
     }
 
-    fn refusal(&self, verdict: Verdict, key: &PublicKey) -> Option<TransportError> {
+    fn verdict_error(&self, verdict: HostKeyVerdict, key: &PublicKey) -> Option<TransportError> {
         let target = &self.target;
-        let (node, peer, shown) = (target.name.clone(), target.peer(), fingerprint::show(key));
+        let (node, peer, shown) = (target.name.clone(), target.peer(), fingerprint::describe_key(key));
         Some(match verdict {
-            Verdict::Trusted => return None,
-            Verdict::Changed { pin } => self.changed(&pin, shown, fingerprint::key_file(key)),
-            Verdict::Revoked { place } => TransportError::HostKeyRevoked { node, peer, place, shown },
-            Verdict::Unknown { note } => {
+            HostKeyVerdict::Trusted => return None,
+            HostKeyVerdict::Changed { pin } => {
+                self.changed_key_error(&pin_host_key, shown, fingerprint::key_file(key))
+            }
+            HostKeyVerdict::Revoked { location: place } => {
+                TransportError::HostKeyRevoked { node, peer, place, shown }
+            }
+            HostKeyVerdict::Unknown { note } => {
                 let file = target.known_hosts.first().cloned().unwrap_or_default();
                 let key_file = fingerprint::key_file(key);
                 TransportError::HostKeyUnknown(Box::new(UnknownKey {
@@ -182,19 +188,19 @@ impl HostKeyGuard {
         })
     }
 
-    fn changed(&self, pin: &Pin, shown: String, key_file: String) -> TransportError {
+    fn changed_key_error(&self, pin: &PinnedKey, shown: String, key_file: String) -> TransportError {
         TransportError::HostKeyChanged(Box::new(ChangedKey {
             node: self.target.name.clone(),
             peer: self.target.peer(),
-            place: pin.place.clone(),
-            pinned: fingerprint::show(&pin.key),
+            place: pin_host_key.location.clone(),
+            pinned: fingerprint::describe_key(&pin_host_key.key),
             shown,
             key_file,
         }))
     }
 }
 
-fn explain(error: &russh::Error) -> String {
+fn describe_error(error: &russh::Error) -> String {
     match error {
         russh::Error::Disconnect | russh::Error::HUP => {
             "the connection was closed during the key exchange".into()
@@ -208,11 +214,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_talk_that_ends_early_is_told_as_such() {
+    fn disconnect_during_key_exchange_is_described() {
         let early = "the connection was closed during the key exchange";
-        assert_eq!([&russh::Error::Disconnect, &russh::Error::HUP].map(explain), [early; 2]);
+        assert_eq!([&russh::Error::Disconnect, &russh::Error::HUP].map(describe_error), [early; 2]);
         assert_ne!(
-            explain(&russh::Error::NoCommonAlgo {
+            describe_error(&russh::Error::NoCommonAlgo {
                 kind: russh::AlgorithmKind::Kex,
                 ours: vec![],
                 theirs: vec![]

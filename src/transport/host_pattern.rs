@@ -10,9 +10,9 @@ use crate::wildcard;
 ///
 /// The field is either one hashed name or a comma-separated list of names and patterns. If a
 /// negated pattern matches any of the names, the field does not match.
-pub(super) fn means(field: &str, names: &[&str]) -> bool {
+pub(super) fn field_matches(field: &str, names: &[&str]) -> bool {
     if let Some(hashed) = field.strip_prefix("|1|") {
-        return names.iter().any(|name| hashed_means(hashed, name).unwrap_or(false));
+        return names.iter().any(|name| hashed_name_matches(hashed, name).unwrap_or(false));
     }
     let mut found = false;
     for pattern in field.split(',') {
@@ -29,7 +29,7 @@ pub(super) fn means(field: &str, names: &[&str]) -> bool {
 
 /// Returns whether a hashed name matches `host`, or `None` if it is malformed. The format is
 /// `SALT|HASH`, both in base64, where the hash is `HMAC-SHA1(SALT, host)`.
-fn hashed_means(hashed: &str, host: &str) -> Option<bool> {
+fn hashed_name_matches(hashed: &str, host: &str) -> Option<bool> {
     let (salt, hash) = hashed.split_once('|')?;
     let salt = BASE64.decode(salt.as_bytes()).ok()?;
     let hash = BASE64.decode(hash.as_bytes()).ok()?;
@@ -47,7 +47,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_mean_hosts() {
+    fn fields_match_names_patterns_and_ports() {
         // Each case is a field, a host, and whether they match.
         let cases = [
             ("192.168.15.101", "192.168.15.101", true),
@@ -70,18 +70,18 @@ mod tests {
             ("", "192.168.15.101", false),
             ("|1|not base64|x", "192.168.15.101", false),
         ];
-        for (field, host, meant) in cases {
-            assert_eq!(means(field, &[host]), meant, "{field} / {host}");
+        for (field, host, expected) in cases {
+            assert_eq!(field_matches(field, &[host]), expected, "{field} / {host}");
         }
     }
 
     #[test]
-    fn one_negated_name_is_enough() {
+    fn negating_one_name_excludes_the_host() {
         let names = ["[10.0.0.1]:2222", "10.0.0.1"];
-        for (field, meant) in
+        for (field, expected) in
             [("*", true), ("10.0.0.1", true), ("*,!10.0.0.1", false), ("*,![10.0.0.1]:2222", false)]
         {
-            assert_eq!(means(field, &names), meant, "{field}");
+            assert_eq!(field_matches(field, &names), expected, "{field}");
         }
     }
 }

@@ -9,14 +9,14 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use russh::keys::{self, Certificate, PrivateKey, PublicKey};
 
 use super::certificate;
-use crate::plain_file::{self, LIMIT};
+use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::secret::Secret;
 
 /// All credentials that are available for logging in.
 #[derive(Debug, Clone, Default)]
 pub struct Keyring {
     /// The usable private keys, in the order in which they are offered.
-    pub identities: Vec<Identity>,
+    pub identities: Vec<SshIdentity>,
     /// The public keys of encrypted key files. Matching agent keys are offered first.
     pub locked: Vec<PublicKey>,
     /// The unusable key files, each with the reason, for error messages.
@@ -27,7 +27,7 @@ pub struct Keyring {
 
 /// A decrypted private key that is ready to sign.
 #[derive(Debug, Clone)]
-pub struct Identity {
+pub struct SshIdentity {
     pub(super) path: PathBuf,
     pub(super) key: Arc<PrivateKey>,
     /// The certificate next to the key file, if there is one, or the reason why it cannot be
@@ -37,7 +37,7 @@ pub struct Identity {
 
 /// A private key that is encrypted with a passphrase.
 #[derive(Debug, Clone)]
-pub struct Locked {
+pub struct LockedKey {
     pub path: PathBuf,
     /// The public key, if known. Formats older than OpenSSH's own encrypt it too.
     pub public: Option<PublicKey>,
@@ -48,8 +48,8 @@ pub struct Locked {
 #[derive(Debug, Clone)]
 pub enum KeyFile {
     Absent,
-    Open(Identity),
-    Locked(Locked),
+    Open(SshIdentity),
+    Locked(LockedKey),
 }
 
 /// The reason why a key file cannot be used. The ssh client rejects such files too.
@@ -65,7 +65,7 @@ pub enum KeyError {
 
 impl KeyError {
     /// Returns a hint on how to fix the error.
-    pub fn fix(&self) -> String {
+    pub fn hint(&self) -> String {
         match self {
             Self::Permissions { path, .. } => format!("chmod 600 {}", path.display()),
             Self::Unusable { fix, .. } => fix.clone(),
@@ -75,7 +75,7 @@ impl KeyError {
 }
 
 /// Reads a private key file and its certificate, if there is one.
-pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
+pub fn read_key_file(path: &Path) -> Result<KeyFile, KeyError> {
     let unusable =
         |why: String, fix: &str| KeyError::Unusable { path: path.to_owned(), why, fix: fix.into() };
     let cannot_read = |error: io::Error| unusable(error.to_string(), "specify a key file that you can read");
@@ -87,18 +87,18 @@ pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
     if mode & 0o077 != 0 {
         return Err(KeyError::Permissions { path: path.to_owned(), mode });
     }
-    let text = Secret::new(plain_file::text(path, LIMIT).map_err(cannot_read)?);
+    let text = Secret::new(plain_file::read_text(path, MAX_FILE_BYTES).map_err(cannot_read)?);
     let text = Secret::new(plain_file::normalized(text.expose()));
     if text.expose().trim_start().starts_with("PuTTY-User-Key-File") {
         let fix = "convert it to OpenSSH format with `puttygen FILE -O private-openssh -o NEW`";
         return Err(unusable("it is in PuTTY format".into(), fix));
     }
     match keys::decode_secret_key(text.expose(), None) {
-        Ok(key) => Identity::new(path, key).map(KeyFile::Open),
+        Ok(key) => SshIdentity::new(path, key).map(KeyFile::Open),
         Err(keys::Error::KeyIsEncrypted) => {
             let public = PrivateKey::from_openssh(text.expose()).ok().map(|key| key.public_key().clone());
-            let public = public.or_else(|| keys::load_public_key(beside(path, ".pub")).ok());
-            Ok(KeyFile::Locked(Locked { path: path.to_owned(), public, text }))
+            let public = public.or_else(|| keys::load_public_key(companion_path(path, ".pub")).ok());
+            Ok(KeyFile::Locked(LockedKey { path: path.to_owned(), public, text }))
         }
         Err(error) => Err(unusable(
             format!("it is not a private key in a supported format ({error})"),
@@ -108,22 +108,22 @@ pub fn read(path: &Path) -> Result<KeyFile, KeyError> {
 }
 
 /// Returns the path of a file that `ssh-keygen` writes next to a private key.
-fn beside(path: &Path, ending: &str) -> PathBuf {
+fn companion_path(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push(ending);
+    name.push(suffix);
     name.into()
 }
 
-impl Locked {
-    pub fn unlock(&self, passphrase: &Secret) -> Result<Identity, KeyError> {
+impl LockedKey {
+    pub fn unlock(&self, passphrase: &Secret) -> Result<SshIdentity, KeyError> {
         let wrong = || KeyError::WrongPassphrase { path: self.path.clone() };
         let key = keys::decode_secret_key(self.text.expose(), Some(passphrase.expose()));
         let key = key.ok().filter(|key| !key.is_encrypted()).ok_or_else(wrong)?;
-        Identity::new(&self.path, key)
+        SshIdentity::new(&self.path, key)
     }
 }
 
-impl Identity {
+impl SshIdentity {
     fn new(path: &Path, key: PrivateKey) -> Result<Self, KeyError> {
         if key.algorithm().as_str().starts_with("sk-") {
             return Err(KeyError::Unusable {
@@ -132,9 +132,9 @@ impl Identity {
                 fix: format!("start an agent (`eval $(ssh-agent)`), then run `ssh-add {}`", path.display()),
             });
         }
-        let certificate = Certificate::read_file(&beside(path, "-cert.pub")).ok();
+        let certificate = Certificate::read_file(&companion_path(path, "-cert.pub")).ok();
         let certificate = certificate.map(|certificate| {
-            certificate::belongs_to(&certificate, key.public_key().key_data(), now())?;
+            certificate::verify_user_certificate(&certificate, key.public_key().key_data(), unix_time())?;
             Ok(Arc::new(certificate))
         });
         Ok(Self { path: path.to_owned(), key: Arc::new(key), certificate })
@@ -142,8 +142,8 @@ impl Identity {
 }
 
 /// Returns the current Unix time in seconds.
-pub(super) fn now() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |passed| passed.as_secs())
+pub(super) fn unix_time() -> u64 {
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |elapsed| elapsed.as_secs())
 }
 
 #[cfg(test)]
@@ -152,8 +152,8 @@ mod tests {
 
     /// A parent that is not a directory indicates a mistake in the path.
     #[test]
-    fn a_key_that_is_not_there_is_none_and_one_that_cannot_be_looked_at_an_error() {
-        assert!(matches!(read(Path::new("/nowhere/id_ed25519")), Ok(KeyFile::Absent)));
-        assert!(matches!(read(Path::new("/dev/null/id_ed25519")), Err(KeyError::Unusable { .. })));
+    fn missing_key_is_absent_and_inaccessible_key_is_an_error() {
+        assert!(matches!(read_key_file(Path::new("/nowhere/id_ed25519")), Ok(KeyFile::Absent)));
+        assert!(matches!(read_key_file(Path::new("/dev/null/id_ed25519")), Err(KeyError::Unusable { .. })));
     }
 }

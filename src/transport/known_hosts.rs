@@ -16,39 +16,39 @@ use super::host_pattern;
 use crate::plain_file;
 
 /// The maximum size of a known-hosts file. A line takes about 100 bytes.
-const LARGEST: u64 = 16 * 1024 * 1024;
+const MAX_FILE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// A host as written in known-hosts files: `address`, or `[address]:port` if the port is not 22.
 /// The address is an IP address or a host name.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Lookup {
+pub struct KnownHostName {
     host: String,
-    spelled: String,
+    entry_name: String,
 }
 
-impl Lookup {
+impl KnownHostName {
     pub fn new(address: &str, port: u16) -> Self {
         let host = address.to_ascii_lowercase();
-        let spelled = if port == 22 { host.clone() } else { format!("[{host}]:{port}") };
-        Self { host, spelled }
+        let formatted = if port == 22 { host.clone() } else { format!("[{host}]:{port}") };
+        Self { host, entry_name: formatted }
     }
 }
 
-impl fmt::Display for Lookup {
+impl fmt::Display for KnownHostName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.spelled)
+        f.write_str(&self.entry_name)
     }
 }
 
 /// The file and line number of a known-hosts entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct KnownHostsLocation {
     pub file: PathBuf,
     /// The line number, starting at 1.
     pub line: usize,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for KnownHostsLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.file.display(), self.line)
     }
@@ -56,14 +56,14 @@ impl fmt::Display for Place {
 
 /// A key that a known-hosts entry pins for a host.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pin {
-    pub place: Place,
+pub struct PinnedKey {
+    pub location: KnownHostsLocation,
     pub key: PublicKey,
 }
 
 /// The result of checking a host's key against the known-hosts files.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Verdict {
+pub enum HostKeyVerdict {
     Trusted,
     /// No key is pinned for the host. `note` is empty, or explains why an entry for the host or its
     /// certificate is unusable.
@@ -72,11 +72,11 @@ pub enum Verdict {
     },
     /// Keys are pinned for the host, and the presented key is not among them.
     Changed {
-        pin: Pin,
+        pin: PinnedKey,
     },
     /// The key, or the CA that signed its certificate, is marked `@revoked`.
     Revoked {
-        place: Place,
+        location: KnownHostsLocation,
     },
 }
 
@@ -84,20 +84,20 @@ pub enum Verdict {
 /// hosts do not each keep a copy of the whole file.
 #[derive(Debug, Clone)]
 pub struct KnownHosts {
-    host: Lookup,
-    entries: Vec<Entry>,
+    host: KnownHostName,
+    entries: Vec<KnownHostsEntry>,
 }
 
 #[derive(Debug, Clone)]
-struct Entry {
-    place: Place,
-    marker: Marker,
+struct KnownHostsEntry {
+    location: KnownHostsLocation,
+    marker: KnownHostsMarker,
     /// The key, or `None` if it is corrupt or of an unknown type.
     key: Option<PublicKey>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Marker {
+enum KnownHostsMarker {
     Pin,
     Revoked,
     CertAuthority,
@@ -105,11 +105,11 @@ enum Marker {
 
 impl KnownHosts {
     /// Reads the entries for `host` from `files`, in order. A missing file counts as empty.
-    pub fn read(files: &[PathBuf], host: Lookup) -> Result<Self, (PathBuf, io::Error)> {
+    pub fn read(files: &[PathBuf], host: KnownHostName) -> Result<Self, (PathBuf, io::Error)> {
         let mut known = Self { host, entries: Vec::new() };
         for file in files {
-            match plain_file::whole(file, LARGEST) {
-                Ok(bytes) => known.add(file, &String::from_utf8_lossy(&bytes)),
+            match plain_file::read_limited(file, MAX_FILE_BYTES) {
+                Ok(bytes) => known.add_entries(file, &String::from_utf8_lossy(&bytes)),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err((file.clone(), error)),
             }
@@ -119,17 +119,18 @@ impl KnownHosts {
 
     /// Adds the entries in `text` that apply to the host. Comments and lines with fewer than three
     /// fields are skipped.
-    fn add(&mut self, file: &Path, text: &str) {
-        let place = |line| Place { file: file.to_owned(), line };
-        let entry = |(text, line)| Entry::parse(text, &self.host, || place(line));
-        let entries: Vec<Entry> = plain_file::without_bom(text).lines().zip(1..).filter_map(entry).collect();
+    fn add_entries(&mut self, file: &Path, text: &str) {
+        let location = |line| KnownHostsLocation { file: file.to_owned(), line };
+        let entry = |(text, line)| KnownHostsEntry::parse(text, &self.host, || location(line));
+        let entries: Vec<KnownHostsEntry> =
+            plain_file::without_bom(text).lines().zip(1..).filter_map(entry).collect();
         self.entries.extend(entries);
     }
 
     /// Returns the keys pinned for the host, in file order.
-    pub fn pins(&self) -> impl Iterator<Item = Pin> {
-        let pins = self.of(Marker::Pin);
-        pins.filter_map(|entry| Some(Pin { place: entry.place.clone(), key: entry.key.clone()? }))
+    pub fn pins(&self) -> impl Iterator<Item = PinnedKey> {
+        let pins = self.entries_with(KnownHostsMarker::Pin);
+        pins.filter_map(|entry| Some(PinnedKey { location: entry.location.clone(), key: entry.key.clone()? }))
     }
 
     /// Returns whether a CA is trusted for the host, so that a certificate can replace a pinned
@@ -139,56 +140,61 @@ impl KnownHosts {
     }
 
     /// Checks a key that the host has presented.
-    pub fn judge(&self, key: &PublicKey) -> Verdict {
-        if let Some(place) = self.revoked(key.key_data()) {
-            return Verdict::Revoked { place };
+    pub fn check_key(&self, key: &PublicKey) -> HostKeyVerdict {
+        if let Some(revoked_at) = self.find_revocation(key.key_data()) {
+            return HostKeyVerdict::Revoked { location: revoked_at };
         }
-        let pins: Vec<Pin> = self.pins().collect();
+        let pins: Vec<PinnedKey> = self.pins().collect();
         if pins.iter().any(|pin| pin.key.key_data() == key.key_data()) {
-            return Verdict::Trusted;
+            return HostKeyVerdict::Trusted;
         }
         let same_type = pins.iter().find(|pin| pin.key.algorithm() == key.algorithm());
         match same_type.or(pins.first()) {
-            Some(pin) => Verdict::Changed { pin: pin.clone() },
-            None => Verdict::Unknown { note: self.unusable() },
+            Some(pin) => HostKeyVerdict::Changed { pin: pin.clone() },
+            None => HostKeyVerdict::Unknown { note: self.unusable_entry_note() },
         }
     }
 
     /// Checks a certificate that the host has presented at Unix time `now`. If the certificate is
     /// invalid, its key is checked as a plain key.
-    pub fn judge_certificate(&self, shown: &Certificate, now: u64) -> Verdict {
-        let revoked = [shown.signature_key(), shown.public_key()].map(|key| self.revoked(key));
-        if let Some(place) = revoked.into_iter().flatten().next() {
-            return Verdict::Revoked { place };
+    pub fn check_certificate(&self, presented: &Certificate, now: u64) -> HostKeyVerdict {
+        let revoked =
+            [presented.signature_key(), presented.public_key()].map(|key| self.find_revocation(key));
+        if let Some(revoked_at) = revoked.into_iter().flatten().next() {
+            return HostKeyVerdict::Revoked { location: revoked_at };
         }
         let authorities: Vec<&PublicKey> = self.authorities().collect();
-        let Err(why) = certificate::vouches_for(shown, &self.host.host, &authorities, now) else {
-            return Verdict::Trusted;
+        let Err(why) = certificate::verify_host_certificate(presented, &self.host.host, &authorities, now)
+        else {
+            return HostKeyVerdict::Trusted;
         };
-        match self.judge(&PublicKey::new(shown.public_key().clone(), "")) {
-            Verdict::Unknown { .. } => Verdict::Unknown { note: format!(" (its certificate {why})") },
+        match self.check_key(&PublicKey::new(presented.public_key().clone(), "")) {
+            HostKeyVerdict::Unknown { .. } => {
+                HostKeyVerdict::Unknown { note: format!(" (its certificate {why})") }
+            }
             verdict => verdict,
         }
     }
 
-    fn of(&self, marker: Marker) -> impl Iterator<Item = &Entry> {
+    fn entries_with(&self, marker: KnownHostsMarker) -> impl Iterator<Item = &KnownHostsEntry> {
         self.entries.iter().filter(move |entry| entry.marker == marker)
     }
 
     fn authorities(&self) -> impl Iterator<Item = &PublicKey> {
-        self.of(Marker::CertAuthority).filter_map(|entry| entry.key.as_ref())
+        self.entries_with(KnownHostsMarker::CertAuthority).filter_map(|entry| entry.key.as_ref())
     }
 
-    fn revoked(&self, key: &KeyData) -> Option<Place> {
-        let same = |entry: &&Entry| entry.key.as_ref().is_some_and(|revoked| revoked.key_data() == key);
-        self.of(Marker::Revoked).find(same).map(|entry| entry.place.clone())
+    fn find_revocation(&self, key: &KeyData) -> Option<KnownHostsLocation> {
+        let same =
+            |entry: &&KnownHostsEntry| entry.key.as_ref().is_some_and(|revoked| revoked.key_data() == key);
+        self.entries_with(KnownHostsMarker::Revoked).find(same).map(|entry| entry.location.clone())
     }
 
     /// Returns a note on why the entries for the host are unusable, or an empty string if there is
     /// nothing to explain.
-    fn unusable(&self) -> String {
-        if let Some(entry) = self.of(Marker::Pin).find(|entry| entry.key.is_none()) {
-            return format!(" (the key on line {} cannot be parsed)", entry.place.line);
+    fn unusable_entry_note(&self) -> String {
+        if let Some(entry) = self.entries_with(KnownHostsMarker::Pin).find(|entry| entry.key.is_none()) {
+            return format!(" (the key on line {} cannot be parsed)", entry.location.line);
         }
         if self.has_authority() {
             return " (a CA is trusted for this host, but the host presented no certificate)".to_owned();
@@ -197,30 +203,30 @@ impl KnownHosts {
     }
 }
 
-impl Entry {
+impl KnownHostsEntry {
     /// Parses a line, or returns `None` if it does not apply to `host`.
-    fn parse(text: &str, host: &Lookup, place: impl Fn() -> Place) -> Option<Self> {
+    fn parse(text: &str, host: &KnownHostName, locate: impl Fn() -> KnownHostsLocation) -> Option<Self> {
         let mut fields = text.split_ascii_whitespace().peekable();
         let marker = match *fields.peek()? {
             comment if comment.starts_with('#') => return None,
-            "@revoked" => Marker::Revoked,
-            "@cert-authority" => Marker::CertAuthority,
+            "@revoked" => KnownHostsMarker::Revoked,
+            "@cert-authority" => KnownHostsMarker::CertAuthority,
             // OpenSSH also ignores lines with an unknown marker.
             unknown if unknown.starts_with('@') => return None,
-            _ => Marker::Pin,
+            _ => KnownHostsMarker::Pin,
         };
-        if marker != Marker::Pin {
+        if marker != KnownHostsMarker::Pin {
             fields.next();
         }
         let (hosts, kind, base64) = (fields.next()?, fields.next()?, fields.next()?);
         // Certificates contain no port, so a CA entry also matches the bare address.
-        let names = [&*host.spelled, &host.host];
-        let names = if marker == Marker::CertAuthority { &names[..] } else { &names[..1] };
-        if !host_pattern::means(hosts, names) {
+        let names = [&*host.entry_name, &host.host];
+        let names = if marker == KnownHostsMarker::CertAuthority { &names[..] } else { &names[..1] };
+        if !host_pattern::field_matches(hosts, names) {
             return None;
         }
         let key = parse_public_key_base64(base64).ok().filter(|key| key.algorithm().as_str() == kind);
-        Some(Self { place: place(), marker, key })
+        Some(Self { location: locate(), marker, key })
     }
 }
 

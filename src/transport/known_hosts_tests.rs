@@ -15,94 +15,94 @@ fn key(line: &str) -> PublicKey {
     parse_public_key_base64(line.split(' ').nth(1).unwrap()).unwrap()
 }
 
-fn place(line: usize) -> Place {
-    Place { file: FILE.into(), line }
+fn location(line: usize) -> KnownHostsLocation {
+    KnownHostsLocation { file: FILE.into(), line }
 }
 
 /// Returns the verdict for a changed key when `A` is pinned on `line`.
-fn changed(line: usize) -> Verdict {
-    Verdict::Changed { pin: Pin { place: place(line), key: key(A) } }
+fn changed(line: usize) -> HostKeyVerdict {
+    HostKeyVerdict::Changed { pin: PinnedKey { location: location(line), key: key(A) } }
 }
 
-fn lookup(host: &str) -> Lookup {
+fn lookup(host: &str) -> KnownHostName {
     match host.strip_prefix('[').and_then(|rest| rest.split_once("]:")) {
-        Some((host, port)) => Lookup::new(host, port.parse().unwrap()),
-        None => Lookup::new(host, 22),
+        Some((host, port)) => KnownHostName::new(host, port.parse().unwrap()),
+        None => KnownHostName::new(host, 22),
     }
 }
 
-fn unknown() -> Verdict {
-    Verdict::Unknown { note: String::new() }
+fn unknown() -> HostKeyVerdict {
+    HostKeyVerdict::Unknown { note: String::new() }
 }
 
 fn read(text: &str, host: &str) -> KnownHosts {
     let mut known = KnownHosts { host: lookup(host), entries: Vec::new() };
-    known.add(FILE.as_ref(), text);
+    known.add_entries(FILE.as_ref(), text);
     known
 }
 
 /// A test case: the file's text, the host, the presented key and the expected verdict.
-type Case = (String, &'static str, &'static str, Verdict);
+type Case = (String, &'static str, &'static str, HostKeyVerdict);
 
 fn check(cases: impl IntoIterator<Item = Case>) {
-    for (text, host, shown, verdict) in cases {
-        assert_eq!(read(&text, host).judge(&key(shown)), verdict, "{text}");
+    for (text, host, presented, verdict) in cases {
+        assert_eq!(read(&text, host).check_key(&key(presented)), verdict, "{text}");
     }
 }
 
 #[test]
-fn plain_lines() {
+fn plain_entries_pin_their_keys() {
     check([
         (String::new(), HOST, A, unknown()),
-        (format!("{HOST} {A}"), HOST, A, Verdict::Trusted),
-        (format!("  {HOST}\t{A} a comment"), HOST, A, Verdict::Trusted),
+        (format!("{HOST} {A}"), HOST, A, HostKeyVerdict::Trusted),
+        (format!("  {HOST}\t{A} a comment"), HOST, A, HostKeyVerdict::Trusted),
         (format!("# {HOST} {A}"), HOST, A, unknown()),
         (format!("#old,{HOST} {A}"), HOST, A, unknown()),
         (format!("@later,{HOST} {A}"), HOST, A, unknown()),
         (format!("#\n\n{HOST} {A}"), HOST, B, changed(3)),
-        (format!("{HOST} {A}\n{HOST} {B}"), HOST, B, Verdict::Trusted),
-        (format!("node1,{HOST} {A}"), HOST, A, Verdict::Trusted),
+        (format!("{HOST} {A}\n{HOST} {B}"), HOST, B, HostKeyVerdict::Trusted),
+        (format!("node1,{HOST} {A}"), HOST, A, HostKeyVerdict::Trusted),
         (format!("192.168.15.102 {A}"), HOST, A, unknown()),
         // A key of a different type than the pinned key counts as changed, not as new.
         (format!("{HOST} {A}"), HOST, RSA, changed(1)),
         (format!("{HOST} {RSA}\n{HOST} {A}"), HOST, B, changed(2)),
-        (format!("{HOST} {RSA}"), HOST, RSA, Verdict::Trusted),
-        (format!("{HOST} {A}\r\n"), HOST, A, Verdict::Trusted),
+        (format!("{HOST} {RSA}"), HOST, RSA, HostKeyVerdict::Trusted),
+        (format!("{HOST} {A}\r\n"), HOST, A, HostKeyVerdict::Trusted),
         (format!("\u{feff}{HOST} {A}"), HOST, B, changed(1)),
         (format!("node1, {HOST} {A}"), HOST, A, unknown()),
-        (format!("{HOST},[{HOST}]:2222,node1 {A}"), HOST, A, Verdict::Trusted),
-        (format!(" \t {HOST}   {A}"), HOST, A, Verdict::Trusted),
+        (format!("{HOST},[{HOST}]:2222,node1 {A}"), HOST, A, HostKeyVerdict::Trusted),
+        (format!(" \t {HOST}   {A}"), HOST, A, HostKeyVerdict::Trusted),
         (format!("   # {HOST} {A}"), HOST, A, unknown()),
-        (format!("{HOST} {RSA}\n{HOST} {A}"), HOST, RSA, Verdict::Trusted),
+        (format!("{HOST} {RSA}\n{HOST} {A}"), HOST, RSA, HostKeyVerdict::Trusted),
     ]);
 }
 
 #[test]
-fn ports_hashes_and_patterns() {
+fn entries_match_by_port_hash_and_pattern() {
     check([
         (format!("{HOST} {A}"), "[192.168.15.101]:2222", A, unknown()),
-        (format!("[{HOST}]:2222 {A}"), "[192.168.15.101]:2222", A, Verdict::Trusted),
-        (format!("{HASHED} {A}"), HOST, A, Verdict::Trusted),
+        (format!("[{HOST}]:2222 {A}"), "[192.168.15.101]:2222", A, HostKeyVerdict::Trusted),
+        (format!("{HASHED} {A}"), HOST, A, HostKeyVerdict::Trusted),
         (format!("{HASHED} {A}"), HOST, B, changed(1)),
         (format!("{HASHED} {A}"), "192.168.15.102", A, unknown()),
-        (format!("{HASHED_2222} {A}"), "[192.168.15.101]:2222", A, Verdict::Trusted),
+        (format!("{HASHED_2222} {A}"), "[192.168.15.101]:2222", A, HostKeyVerdict::Trusted),
         (format!("{HASHED_2222} {A}"), HOST, A, unknown()),
-        (format!("192.168.15.* {A}"), HOST, A, Verdict::Trusted),
+        (format!("192.168.15.* {A}"), HOST, A, HostKeyVerdict::Trusted),
         (format!("192.168.*,!{HOST} {A}"), HOST, A, unknown()),
     ]);
 }
 
 #[test]
-fn markers_and_lines_that_cannot_be_used() {
+fn markers_are_honoured_and_unusable_entries_are_not_trusted() {
     check([
         // Revocation overrides a pin. Revoking a different key pins nothing.
-        (format!("{HOST} {A}\n@revoked * {A}"), HOST, A, Verdict::Revoked { place: place(2) }),
+        (format!("{HOST} {A}\n@revoked * {A}"), HOST, A, HostKeyVerdict::Revoked { location: location(2) }),
         (format!("@revoked {HOST} {B}"), HOST, A, unknown()),
         (
             format!("@cert-authority * {A}"),
             HOST,
             A,
-            Verdict::Unknown {
+            HostKeyVerdict::Unknown {
                 note: " (a CA is trusted for this host, but the host presented no certificate)".into(),
             },
         ),
@@ -110,30 +110,46 @@ fn markers_and_lines_that_cannot_be_used() {
             format!("{HOST} ssh-ed25519 AAAA"),
             HOST,
             A,
-            Verdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() },
+            HostKeyVerdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() },
         ),
         (
             format!("{HOST} {}", A.replace("ssh-ed25519", "ssh-rsa")),
             HOST,
             A,
-            Verdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() },
+            HostKeyVerdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() },
         ),
         (format!("@REVOKED {HOST} {A}"), HOST, A, unknown()),
-        (format!("@revoked\t  {HOST}\t{A} stolen\r\n"), HOST, A, Verdict::Revoked { place: place(1) }),
-        (format!("@revoked {HASHED} {A}\n{HOST} {A}"), HOST, A, Verdict::Revoked { place: place(1) }),
-        (format!("@revoked [{HOST}]:2222 {A}\n{HOST} {A}"), HOST, A, Verdict::Trusted),
+        (
+            format!("@revoked\t  {HOST}\t{A} stolen\r\n"),
+            HOST,
+            A,
+            HostKeyVerdict::Revoked { location: location(1) },
+        ),
+        (
+            format!("@revoked {HASHED} {A}\n{HOST} {A}"),
+            HOST,
+            A,
+            HostKeyVerdict::Revoked { location: location(1) },
+        ),
+        (format!("@revoked [{HOST}]:2222 {A}\n{HOST} {A}"), HOST, A, HostKeyVerdict::Trusted),
         // A pin still applies if its key is also revoked.
         (format!("@revoked * {A}\n{HOST} {A}"), HOST, B, changed(2)),
-        (format!("@cert-authority * {B}\n{HOST} {A}"), HOST, A, Verdict::Trusted),
+        (format!("@cert-authority * {B}\n{HOST} {A}"), HOST, A, HostKeyVerdict::Trusted),
         ("garbage\n\u{0}\n@revoked\n@cert-authority x".into(), HOST, A, unknown()),
     ]);
 }
 
 #[test]
-fn pins_come_in_the_files_order() {
+fn pins_are_returned_in_file_order() {
     let text = format!("{HOST} {RSA}\n@revoked {HOST} {B}\nother {B}\n{HASHED} {A}");
-    let pins: Vec<Pin> = read(&text, HOST).pins().collect();
-    assert_eq!(pins, [Pin { place: place(1), key: key(RSA) }, Pin { place: place(4), key: key(A) }]);
+    let pins: Vec<PinnedKey> = read(&text, HOST).pins().collect();
+    assert_eq!(
+        pins,
+        [
+            PinnedKey { location: location(1), key: key(RSA) },
+            PinnedKey { location: location(4), key: key(A) }
+        ]
+    );
 }
 
 #[test]
@@ -143,18 +159,18 @@ fn files_are_read_in_order_and_may_be_missing() {
     std::fs::write(at("user"), format!("# ours\n{HOST} {A}\n")).unwrap();
     std::fs::write(at("global"), [format!("@revoked * {A}\n").as_bytes(), b"caf\xe9"].concat()).unwrap();
     let known = KnownHosts::read(&[at("user"), at("absent")], lookup(HOST)).unwrap();
-    assert_eq!(known.judge(&key(A)), Verdict::Trusted);
+    assert_eq!(known.check_key(&key(A)), HostKeyVerdict::Trusted);
     let known = KnownHosts::read(&[at("user"), at("global")], lookup(HOST)).unwrap();
-    let revoked = Verdict::Revoked { place: Place { file: at("global"), line: 1 } };
-    assert_eq!(known.judge(&key(A)), revoked);
+    let revoked = HostKeyVerdict::Revoked { location: KnownHostsLocation { file: at("global"), line: 1 } };
+    assert_eq!(known.check_key(&key(A)), revoked);
     assert_eq!(KnownHosts::read(&[dir.path().to_owned()], lookup(HOST)).unwrap_err().0, dir.path());
 }
 
 #[test]
-fn hosts_are_looked_up_as_ssh_spells_them() {
-    let spell = |address: &str, port| Lookup::new(address, port).to_string();
-    assert_eq!(spell("192.168.15.101", 22), "192.168.15.101");
-    assert_eq!(spell("192.168.15.101", 2222), "[192.168.15.101]:2222");
-    assert_eq!(spell("Bastion.Example", 22), "bastion.example");
-    assert_eq!(spell("fd00::1", 2222), "[fd00::1]:2222");
+fn host_names_are_formatted_as_in_ssh() {
+    let entry_name = |address: &str, port| KnownHostName::new(address, port).to_string();
+    assert_eq!(entry_name("192.168.15.101", 22), "192.168.15.101");
+    assert_eq!(entry_name("192.168.15.101", 2222), "[192.168.15.101]:2222");
+    assert_eq!(entry_name("Bastion.Example", 22), "bastion.example");
+    assert_eq!(entry_name("fd00::1", 2222), "[fd00::1]:2222");
 }

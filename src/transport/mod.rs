@@ -23,15 +23,15 @@ mod error;
 pub mod fake;
 mod fingerprint;
 mod handshake;
-mod held;
+mod held_process;
 mod host_pattern;
 pub mod identity;
 pub mod known_hosts;
-mod lack;
+mod missing_privilege;
 pub mod local;
 mod notes;
-mod offer;
-mod offered;
+mod key_scan;
+mod offered_key;
 mod output;
 mod pin;
 mod pipe;
@@ -44,21 +44,21 @@ mod target;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use agent::held as agent_keys;
+pub use agent::list_keys as agent_keys;
 pub use dial::Dialer;
 pub use error::{ChangedKey, NoRoot, TransportError, UnknownKey};
-pub use held::Held;
+pub use held_process::HeldProcess;
 pub use identity::Keyring;
-pub use lack::Lack;
-pub use offer::{offered, recognise};
-pub use offered::Offered;
-pub use output::{OUTPUT_LIMIT, OnLine, Output};
-pub use pin::pin;
-pub use probe::{ProbeText, Probed, Prober, Protection};
+pub use key_scan::{scan_host_keys, verify_host_key};
+pub use missing_privilege::MissingPrivilege;
+pub use offered_key::OfferedKey;
+pub use output::{LineCallback, OUTPUT_LIMIT, Output};
+pub use pin::pin_host_key;
+pub use probe::{ProbeOutput, ProbeScript, Prober, WriteProtection};
 pub use russh::keys::PublicKey;
-pub use target::{Target, expand_home};
+pub use target::{SshTarget, expand_home};
 
-use bootstrap::Stdin;
+use bootstrap::StdinMode;
 
 /// A connection that runs scripts on one host, as root if it uses SSH.
 ///
@@ -66,9 +66,9 @@ use bootstrap::Stdin;
 /// host, but a probe is killed.
 #[derive(Debug)]
 pub enum Connection {
-    Ssh(ssh::Session),
-    Local(local::Local),
-    Fake(fake::Fake),
+    Ssh(ssh::SshSession),
+    Local(local::LocalConnection),
+    Fake(fake::FakeConnection),
 }
 
 impl Connection {
@@ -76,8 +76,8 @@ impl Connection {
     ///
     /// The worst case is 4 s for TCP, a wait for other handshakes, and `connect_timeout` for the
     /// login. Each jump host on the route can take as long again.
-    pub async fn open(target: &Target, dialer: &Dialer) -> Result<Self, TransportError> {
-        ssh::Session::open(target, dialer).await.map(Self::Ssh)
+    pub async fn open(target: &SshTarget, dialer: &Dialer) -> Result<Self, TransportError> {
+        ssh::SshSession::open(target, dialer).await.map(Self::Ssh)
     }
 
     /// Opens a new connection to the same host. Local and fake connections are returned as they
@@ -97,13 +97,13 @@ impl Connection {
         &self,
         script: &str,
         limit: Duration,
-        on_line: Option<OnLine<'_>>,
+        on_line: Option<LineCallback<'_>>,
     ) -> Result<Output, TransportError> {
-        self.execute(script, Stdin::Empty, limit, on_line).await
+        self.execute(script, StdinMode::Empty, limit, on_line).await
     }
 
     /// Starts a long-running script whose standard input stays open for the caller to write to.
-    pub async fn hold(&self, script: &str) -> Result<Held, TransportError> {
+    pub async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
         match self {
             Self::Ssh(session) => session.hold(script).await,
             Self::Local(local) => local.hold(script).await,
@@ -120,9 +120,9 @@ impl Connection {
     async fn execute(
         &self,
         script: &str,
-        stdin: Stdin,
+        stdin: StdinMode,
         limit: Duration,
-        on_line: Option<OnLine<'_>>,
+        on_line: Option<LineCallback<'_>>,
     ) -> Result<Output, TransportError> {
         match self {
             Self::Ssh(session) => session.run(script, stdin, limit, on_line).await,

@@ -4,9 +4,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// A shared list of notices for the user, such as a newly pinned host key.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Notes(Arc<Mutex<Vec<String>>>);
+pub(super) struct ConnectionNotes(Arc<Mutex<Vec<String>>>);
 
-impl Notes {
+impl ConnectionNotes {
     pub(super) fn push(&self, note: String) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(note);
     }

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Connection;
-use super::bootstrap::Stdin;
+use super::bootstrap::StdinMode;
 use super::dial::Dialer;
 use super::error::TransportError;
 use super::output::Output;
-use super::target::Target;
+use super::target::SshTarget;
 
 /// The prefix of the status line that the wrapper prints before the probe's output.
-const MARK: &str = "hacluster-probe ";
+const STATUS_PREFIX: &str = "hacluster-probe ";
 const WRAPPER: &str = include_str!("probe.pl");
 /// The time by which the host's timeout for a probe exceeds the client's. The host's timeout
 /// matters only if the connection is lost silently, so that nothing else ends the probe.
@@ -23,13 +23,13 @@ const GRACE: Duration = Duration::from_secs(2);
 
 /// A script that its author declares to be read-only.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ProbeText {
+pub struct ProbeScript {
     /// The language as the wrapper names it: `sh` or `perl`.
     language: &'static str,
     body: String,
 }
 
-impl ProbeText {
+impl ProbeScript {
     /// Declares a POSIX sh script to be read-only. In bash, a here-document larger than 64 KiB
     /// fails because it needs a writable `/tmp`.
     pub fn read_only(script: impl Into<String>) -> Self {
@@ -42,17 +42,17 @@ impl ProbeText {
     }
 
     /// Returns the Perl program that runs this script on a host and kills it shortly after `limit`.
-    fn wrapped(&self, limit: Duration, guarded: bool) -> String {
+    fn with_wrapper(&self, limit: Duration, is_protected: bool) -> String {
         let seconds = (limit + GRACE).as_secs_f64().ceil();
-        let free = if guarded { "" } else { "free" };
+        let write_flag = if is_protected { "" } else { "free" };
         let Self { language, body } = self;
-        format!("@ARGV = ({seconds}, '{free}', '{language}');\n{WRAPPER}__END__\n{body}\n")
+        format!("@ARGV = ({seconds}, '{write_flag}', '{language}');\n{WRAPPER}__END__\n{body}\n")
     }
 }
 
 /// Whether a probe was prevented from writing.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Protection {
+pub enum WriteProtection {
     /// The probe ran in its own mount namespace, with every mount read-only.
     ReadOnly,
     /// The probe ran without protection, like any other script.
@@ -61,119 +61,119 @@ pub enum Protection {
 
 /// The output of a probe and the protection under which it ran.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Probed {
+pub struct ProbeOutput {
     pub output: Output,
-    pub protection: Protection,
+    pub protection: WriteProtection,
 }
 
 /// A connection that can only run probes.
 #[derive(Debug, Clone)]
 pub struct Prober {
-    way: Way,
-    guarded: bool,
+    connection: ProberConnection,
+    is_protected: bool,
 }
 
 #[derive(Debug, Clone)]
-enum Way {
+enum ProberConnection {
     Open(Arc<Connection>),
     /// A new connection is opened for each probe.
-    OnDemand(Arc<Target>, Dialer),
+    OnDemand(Arc<SshTarget>, Dialer),
 }
 
 impl Prober {
     /// Creates a prober whose probes cannot write, if the host supports that protection.
     pub fn new(connection: Arc<Connection>) -> Self {
-        Self { way: Way::Open(connection), guarded: true }
+        Self { connection: ProberConnection::Open(connection), is_protected: true }
     }
 
     /// Creates a protected prober that is connected only while a probe runs.
-    pub fn on_demand(target: Target, dialer: &Dialer) -> Self {
-        Self { way: Way::OnDemand(Arc::new(target), dialer.clone()), guarded: true }
+    pub fn on_demand(target: SshTarget, dialer: &Dialer) -> Self {
+        Self { connection: ProberConnection::OnDemand(Arc::new(target), dialer.clone()), is_protected: true }
     }
 
     /// Removes and returns the notices from this prober's own logins. See [`Dialer::take_notes`].
-    pub fn notes(&self) -> Vec<String> {
-        match &self.way {
-            Way::Open(_) => Vec::new(),
-            Way::OnDemand(_, dialer) => dialer.notes(),
+    pub fn take_notes(&self) -> Vec<String> {
+        match &self.connection {
+            ProberConnection::Open(_) => Vec::new(),
+            ProberConnection::OnDemand(_, dialer) => dialer.take_notes(),
         }
     }
 
     /// Creates a prober without the read-only mount namespace, for the many small probes between
     /// the changes of a run. The namespace would account for a quarter of the time of such a probe.
-    pub fn between_changes(connection: Arc<Connection>) -> Self {
-        Self { way: Way::Open(connection), guarded: false }
+    pub fn unprotected(connection: Arc<Connection>) -> Self {
+        Self { connection: ProberConnection::Open(connection), is_protected: false }
     }
 
     /// Runs a probe. The probe is killed on the host if this future is dropped, `limit` expires or
     /// the connection ends.
-    pub async fn probe(&self, text: &ProbeText, limit: Duration) -> Result<Probed, TransportError> {
-        match &self.way {
-            Way::Open(connection) => self.over(connection, text, limit).await,
-            Way::OnDemand(target, dialer) => {
+    pub async fn probe(&self, text: &ProbeScript, limit: Duration) -> Result<ProbeOutput, TransportError> {
+        match &self.connection {
+            ProberConnection::Open(connection) => self.probe_over(connection, text, limit).await,
+            ProberConnection::OnDemand(target, dialer) => {
                 let connection = Box::pin(Connection::open(target, dialer)).await?;
-                let probed = self.over(&connection, text, limit).await;
+                let probed = self.probe_over(&connection, text, limit).await;
                 connection.close().await;
                 probed
             }
         }
     }
 
-    async fn over(
+    async fn probe_over(
         &self,
         connection: &Connection,
-        text: &ProbeText,
+        text: &ProbeScript,
         limit: Duration,
-    ) -> Result<Probed, TransportError> {
-        let script = text.wrapped(limit, self.guarded);
-        connection.execute(&script, Stdin::Watched, limit, None).await.map(read)
+    ) -> Result<ProbeOutput, TransportError> {
+        let script = text.with_wrapper(limit, self.is_protected);
+        connection.execute(&script, StdinMode::Watched, limit, None).await.map(parse_status_line)
     }
 }
 
 /// Removes the wrapper's status line from the output and parses it.
-fn read(mut output: Output) -> Probed {
-    let marked = output.stdout.strip_prefix(MARK.as_bytes()).and_then(|rest| {
+fn parse_status_line(mut output: Output) -> ProbeOutput {
+    let marked = output.stdout.strip_prefix(STATUS_PREFIX.as_bytes()).and_then(|rest| {
         let end = rest.iter().position(|byte| *byte == b'\n')?;
-        Some((String::from_utf8_lossy(&rest[..end]).into_owned(), MARK.len() + end + 1))
+        Some((String::from_utf8_lossy(&rest[..end]).into_owned(), STATUS_PREFIX.len() + end + 1))
     });
     let protection = match marked {
-        Some((said, length)) => {
+        Some((status_line, length)) => {
             output.stdout.drain(..length);
-            match said.strip_prefix("unprotected ") {
-                None => Protection::ReadOnly,
-                Some(why) => Protection::None { why: why.to_owned() },
+            match status_line.strip_prefix("unprotected ") {
+                None => WriteProtection::ReadOnly,
+                Some(why) => WriteProtection::None { why: why.to_owned() },
             }
         }
-        None => Protection::None { why: "the probe did not start".into() },
+        None => WriteProtection::None { why: "the probe did not start".into() },
     };
-    Probed { output, protection }
+    ProbeOutput { output, protection }
 }
 
 /// Prepends the status line of a protected probe, for the fake transport.
 pub(super) fn mark_read_only(stdout: &mut Vec<u8>) {
-    stdout.splice(0..0, format!("{MARK}read-only\n").into_bytes());
+    stdout.splice(0..0, format!("{STATUS_PREFIX}read-only\n").into_bytes());
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::transport::local::Local;
+    use crate::transport::local::LocalConnection;
 
     #[test]
-    fn the_mark_is_taken_off() {
+    fn status_line_is_parsed_and_removed() {
         let read = |stdout: &str| {
-            let probed = read(Output { stdout: stdout.into(), ..Output::default() });
+            let probed = parse_status_line(Output { stdout: stdout.into(), ..Output::default() });
             (probed.output.stdout_text().into_owned(), probed.protection)
         };
-        let none = |why: &str| Protection::None { why: why.into() };
-        assert_eq!(read("hacluster-probe read-only\na\n"), ("a\n".into(), Protection::ReadOnly));
+        let none = |why: &str| WriteProtection::None { why: why.into() };
+        assert_eq!(read("hacluster-probe read-only\na\n"), ("a\n".into(), WriteProtection::ReadOnly));
         assert_eq!(read("hacluster-probe unprotected not root\n"), (String::new(), none("not root")));
         assert_eq!(read("a\n"), ("a\n".into(), none("the probe did not start")));
     }
 
     #[test]
-    fn a_host_ends_a_probe_later_than_we_do() {
-        let wrapped = ProbeText::read_only("true").wrapped(Duration::from_millis(2500), true);
+    fn host_timeout_is_longer_than_the_client_timeout() {
+        let wrapped = ProbeScript::read_only("true").with_wrapper(Duration::from_millis(2500), true);
         assert!(wrapped.starts_with("@ARGV = (5, '', 'sh');\n"), "{wrapped}");
     }
 
@@ -181,9 +181,9 @@ mod tests {
     #[tokio::test]
     async fn a_script_arrives_byte_for_byte() {
         let odd = "\r\n__END__\n$_ \\ é\n#hacluster-end\n";
-        let text = ProbeText::read_only(format!("{}printf %s '{odd}'", ":\n".repeat(100_000)));
-        let here = Prober::between_changes(Arc::new(Connection::Local(Local::new("control"))));
-        let answer = here.probe(&text, Duration::from_secs(20)).await.unwrap().output;
-        assert_eq!((answer.status, &*answer.stdout_text()), (0, odd), "{}", answer.stderr_text());
+        let text = ProbeScript::read_only(format!("{}printf %s '{odd}'", ":\n".repeat(100_000)));
+        let prober = Prober::unprotected(Arc::new(Connection::Local(LocalConnection::new("control"))));
+        let response = prober.probe(&text, Duration::from_secs(20)).await.unwrap().output;
+        assert_eq!((response.status, &*response.stdout_text()), (0, odd), "{}", response.stderr_text());
     }
 }

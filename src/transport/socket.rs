@@ -9,14 +9,14 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::error::{TransportError, unreachable};
-use super::target::Target;
+use super::error::{TransportError, unreachable_error};
+use super::target::SshTarget;
 
 /// The timeout for establishing a TCP connection.
 ///
 /// The kernel sends a SYN at 0, 1 and 3 s, and a host that answers none of them counts as
 /// unreachable. The login has a separate timeout.
-pub(super) const ANSWER: Duration = Duration::from_secs(4);
+pub(super) const TCP_CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A TCP socket that sends and acknowledges without delay.
 ///
@@ -24,14 +24,14 @@ pub(super) const ANSWER: Duration = Duration::from_secs(4);
 /// sshd leaves Nagle's algorithm on for sessions without a terminal, so its second small packet
 /// waits for the client's delayed ACK. That delay slows the first command after each login from 33
 /// ms to 76 ms.
-pub(super) struct Socket(TcpStream);
+pub(super) struct LowLatencySocket(TcpStream);
 
-impl Socket {
-    pub(super) async fn connect(target: &Target) -> Result<Self, TransportError> {
-        let limit = ANSWER.min(target.connect_timeout);
+impl LowLatencySocket {
+    pub(super) async fn connect(target: &SshTarget) -> Result<Self, TransportError> {
+        let limit = TCP_CONNECT_TIMEOUT.min(target.connect_timeout);
         let connecting = timeout(limit, TcpStream::connect((target.address.as_str(), target.port)));
         let Ok(connected) = connecting.await else {
-            return Err(unreachable(
+            return Err(unreachable_error(
                 target,
                 &format!("connection timed out after {} s", limit.as_secs_f32()),
             ));
@@ -41,7 +41,7 @@ impl Socket {
             io::ErrorKind::NetworkUnreachable => {
                 TransportError::NoRoute { node: target.name.clone(), peer: target.peer() }
             }
-            _ => unreachable(target, &error.to_string()),
+            _ => unreachable_error(target, &error.to_string()),
         })
     }
 
@@ -58,7 +58,7 @@ impl Socket {
     fn acknowledge(&self) {}
 }
 
-impl AsyncRead for Socket {
+impl AsyncRead for LowLatencySocket {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -72,7 +72,7 @@ impl AsyncRead for Socket {
     }
 }
 
-impl AsyncWrite for Socket {
+impl AsyncWrite for LowLatencySocket {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -9,62 +9,62 @@ use russh::{ChannelOpenFailure, Disconnect};
 use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
 
-use super::bootstrap::{self, Stdin};
-use super::channel::{End, Lane, exchange};
+use super::bootstrap::{self, StdinMode};
+use super::channel::{ChannelLease, CommandEnd, run_command};
 use super::dial::Dialer;
 use super::error::TransportError;
 use super::handshake::HostKeyGuard;
-use super::held::{Held, Wires};
-use super::output::{Collector, OnLine, Output};
+use super::held_process::{HeldProcess, PumpChannels};
+use super::output::{LineCallback, Output, OutputCollector};
 use super::sudo;
-use super::target::Target;
+use super::target::SshTarget;
 
 /// The maximum number of busy session channels per host.
 ///
 /// The default `MaxSessions` of sshd is 10, but sshd releases sessions late. In measurements, 5
 /// concurrent channels were never refused and 6 sometimes were.
-const LANES: usize = 4;
+const MAX_BUSY_CHANNELS: usize = 4;
 /// The delays between attempts to open a channel, 5.1 s in total.
-const RETRIES: [u64; 9] = [10, 20, 40, 80, 160, 320, 640, 1280, 2560];
+const RETRY_DELAYS_MS: [u64; 9] = [10, 20, 40, 80, 160, 320, 640, 1280, 2560];
 
 /// An open, authenticated connection to one host. It is cheap to clone.
 #[derive(Clone)]
-pub struct Session {
-    inner: Arc<Inner>,
+pub struct SshSession {
+    inner: Arc<SshSessionInner>,
 }
 
-struct Inner {
-    target: Target,
+struct SshSessionInner {
+    target: SshTarget,
     /// The dialer, kept to hold jump host connections open and to reconnect.
     dialer: Dialer,
     handle: Handle<HostKeyGuard>,
-    lanes: Arc<Semaphore>,
+    channel_permits: Arc<Semaphore>,
     /// A channel opened in advance, which reduces a command from two round trips to one.
     ///
     /// The mutex is held while the channel opens, so that a script waits for it instead of
     /// requesting a second channel. Nagle's algorithm in sshd would delay that second response by
     /// 40 ms.
-    spare: Mutex<Option<Lane>>,
+    spare: Mutex<Option<ChannelLease>>,
 }
 
-impl std::fmt::Debug for Session {
+impl std::fmt::Debug for SshSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Session").field("node", &self.inner.target.name).finish_non_exhaustive()
     }
 }
 
-impl Session {
+impl SshSession {
     /// Connects, checks the host key, logs in, and opens the spare channel in
     /// the background.
-    pub async fn open(target: &Target, dialer: &Dialer) -> Result<Self, TransportError> {
-        let inner = Arc::new(Inner {
+    pub async fn open(target: &SshTarget, dialer: &Dialer) -> Result<Self, TransportError> {
+        let inner = Arc::new(SshSessionInner {
             handle: dialer.login(target).await?,
             target: target.clone(),
             dialer: dialer.clone(),
-            lanes: Arc::new(Semaphore::new(LANES)),
+            channel_permits: Arc::new(Semaphore::new(MAX_BUSY_CHANNELS)),
             spare: Mutex::new(None),
         });
-        tokio::spawn(Inner::refill(Arc::clone(&inner)));
+        tokio::spawn(SshSessionInner::refill_spare(Arc::clone(&inner)));
         Ok(Self { inner })
     }
 
@@ -77,20 +77,20 @@ impl Session {
     pub(super) async fn run(
         &self,
         script: &str,
-        stdin: Stdin,
+        stdin: StdinMode,
         limit: Duration,
-        on_line: Option<OnLine<'_>>,
+        on_line: Option<LineCallback<'_>>,
     ) -> Result<Output, TransportError> {
-        let Target { name: node, user, .. } = &self.inner.target;
-        let lane = self.inner.lane().await?;
+        let SshTarget { name: node, user, .. } = &self.inner.target;
+        let lease = self.inner.lease_channel().await?;
         let payload = bootstrap::payload(script);
-        let command = bootstrap::command(user, stdin, payload.len());
-        let (input, sent) = mpsc::unbounded_channel();
+        let command = bootstrap::exec_command(user, stdin, payload.len());
+        let (input, receiver) = mpsc::unbounded_channel();
         // Sending cannot fail because the receiver is still in scope.
         let _ = input.send(payload);
-        let keep_open = (stdin == Stdin::Watched).then_some(input);
-        let mut sink = Collector::new(on_line);
-        let end = timeout(limit, exchange(lane, command, sent, &mut sink)).await;
+        let keep_open = (stdin == StdinMode::Watched).then_some(input);
+        let mut sink = OutputCollector::new(on_line);
+        let end = timeout(limit, run_command(lease, command, receiver, &mut sink)).await;
         drop(keep_open);
         let Ok(end) = end else {
             return Err(TransportError::Timeout {
@@ -99,27 +99,27 @@ impl Session {
                 after: limit,
             });
         };
-        let output = sink.finish(status(node, &end)?);
-        sudo::check(node, user, &output)?;
+        let output = sink.finish(exit_status(node, &end)?);
+        sudo::check_for_failure(node, user, &output)?;
         Ok(output)
     }
 
-    pub(super) async fn hold(&self, script: &str) -> Result<Held, TransportError> {
+    pub(super) async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
         let inner = Arc::clone(&self.inner);
-        let lane = inner.lane().await?;
+        let lease = inner.lease_channel().await?;
         let payload = bootstrap::payload(script);
-        let command = bootstrap::command(&inner.target.user, Stdin::Lines, payload.len());
-        Held::start(
+        let command = bootstrap::exec_command(&inner.target.user, StdinMode::Lines, payload.len());
+        HeldProcess::start(
             &self.inner.target.name,
             inner.target.connect_timeout,
-            |Wires { mut sink, beats, first }| {
+            |PumpChannels { mut sink, input: beats, script_sender: first }| {
                 let _ = first.send(payload);
                 drop(first);
                 async move {
-                    let end = exchange(lane, command, beats, &mut sink).await;
-                    let Target { name: node, user, .. } = &inner.target;
-                    let output = sink.finish(status(node, &end)?);
-                    sudo::check(node, user, &output)?;
+                    let end = run_command(lease, command, beats, &mut sink).await;
+                    let SshTarget { name: node, user, .. } = &inner.target;
+                    let output = sink.finish(exit_status(node, &end)?);
+                    sudo::check_for_failure(node, user, &output)?;
                     Ok(output)
                 }
             },
@@ -133,13 +133,13 @@ impl Session {
     }
 }
 
-fn status(node: &str, end: &End) -> Result<i32, TransportError> {
+fn exit_status(node: &str, end: &CommandEnd) -> Result<i32, TransportError> {
     let node = node.to_owned();
     match end {
-        End::Status(status) => Ok(*status),
-        &End::Lost { sent } => Err(TransportError::Disconnected { node, sent }),
-        End::TooMuch(full) => Err(full.at(&node)),
-        End::Refused => Err(TransportError::Io {
+        CommandEnd::Status(status) => Ok(*status),
+        &CommandEnd::Lost { sent } => Err(TransportError::Disconnected { node, sent }),
+        CommandEnd::Overflow(overflow) => Err(overflow.into_error(&node)),
+        CommandEnd::Refused => Err(TransportError::Io {
             node,
             what: "run a script".into(),
             why: "sshd refused the command (check for ForceCommand or a subsystem-only account)".into(),
@@ -147,35 +147,35 @@ fn status(node: &str, end: &End) -> Result<i32, TransportError> {
     }
 }
 
-impl Inner {
+impl SshSessionInner {
     /// Waits for a permit and returns the spare channel, or a new channel if there is no spare.
-    async fn lane(self: &Arc<Self>) -> Result<Lane, TransportError> {
-        let permit = Arc::clone(&self.lanes).acquire_owned().await.ok();
+    async fn lease_channel(self: &Arc<Self>) -> Result<ChannelLease, TransportError> {
+        let permit = Arc::clone(&self.channel_permits).acquire_owned().await.ok();
         let spare = timeout(self.target.connect_timeout, self.spare.lock())
             .await
             .ok()
             .and_then(|mut spare| spare.take());
-        let mut lane = match spare {
-            Some(lane) if !self.handle.is_closed() => lane,
+        let mut lease = match spare {
+            Some(lease) if !self.handle.is_closed() => lease,
             _ => self.open_channel().await?,
         };
-        lane.permit = permit;
-        tokio::spawn(Self::refill(Arc::clone(self)));
-        Ok(lane)
+        lease.permit = permit;
+        tokio::spawn(Self::refill_spare(Arc::clone(self)));
+        Ok(lease)
     }
 
     /// Opens the spare channel if there is none. Errors are ignored because the next script then
     /// opens its own channel and reports the failure.
-    async fn refill(self: Arc<Self>) {
+    async fn refill_spare(self: Arc<Self>) {
         let mut spare = self.spare.lock().await;
         if spare.is_some() || self.handle.is_closed() {
             return;
         }
-        *spare = self.handle.channel_open_session().await.ok().map(Lane::new);
+        *spare = self.handle.channel_open_session().await.ok().map(ChannelLease::new);
     }
 
     /// Opens a channel in a separate task, so that a cancelled caller cannot leak an open channel.
-    async fn open_channel(self: &Arc<Self>) -> Result<Lane, TransportError> {
+    async fn open_channel(self: &Arc<Self>) -> Result<ChannelLease, TransportError> {
         let inner = Arc::clone(self);
         let opening = tokio::spawn(async move { inner.open_with_retries().await });
         let lost = || TransportError::Disconnected { node: self.target.name.clone(), sent: false };
@@ -192,25 +192,25 @@ impl Inner {
         }
     }
 
-    async fn open_with_retries(&self) -> Result<Lane, TransportError> {
-        let mut waits = RETRIES.iter();
+    async fn open_with_retries(&self) -> Result<ChannelLease, TransportError> {
+        let mut delays = RETRY_DELAYS_MS.iter();
         loop {
             let refusal = match self.handle.channel_open_session().await {
-                Ok(channel) => return Ok(Lane::new(channel)),
+                Ok(channel) => return Ok(ChannelLease::new(channel)),
                 Err(russh::Error::ChannelOpenFailure(reason)) => reason,
                 Err(_) => {
                     return Err(TransportError::Disconnected { node: self.target.name.clone(), sent: false });
                 }
             };
-            let Some(wait) = waits.next() else { return Err(self.refused(&refusal)) };
-            sleep(Duration::from_millis(*wait)).await;
+            let Some(delay) = delays.next() else { return Err(self.channel_refused_error(&refusal)) };
+            sleep(Duration::from_millis(*delay)).await;
         }
     }
 
-    fn refused(&self, reason: &ChannelOpenFailure) -> TransportError {
+    fn channel_refused_error(&self, reason: &ChannelOpenFailure) -> TransportError {
         let why = format!(
             "sshd refused ({reason:?}): earlier scripts may still be running, or MaxSessions is below {}",
-            LANES + 1
+            MAX_BUSY_CHANNELS + 1
         );
         TransportError::Io { node: self.target.name.clone(), what: "open an SSH channel".into(), why }
     }

@@ -8,7 +8,7 @@ use super::identity::Keyring;
 
 /// The SSH connection settings of one host.
 #[derive(Debug, Clone)]
-pub struct Target {
+pub struct SshTarget {
     /// The name used in messages. Known-hosts entries are looked up by address, not by this name.
     pub name: String,
     /// The IP address. A jump host may have a host name instead.
@@ -25,10 +25,10 @@ pub struct Target {
     /// Each jump host has its own timeout.
     pub connect_timeout: Duration,
     /// The jump host through which this host is reached, which may itself be behind another.
-    pub via: Option<Arc<Target>>,
+    pub via: Option<Arc<SshTarget>>,
 }
 
-impl Target {
+impl SshTarget {
     /// Returns the chain of `user@address:port` hops that identifies a connection. Targets with the
     /// same route count as the same host.
     pub(super) fn route(&self) -> String {
@@ -65,8 +65,8 @@ mod tests {
     }
 
     #[test]
-    fn an_ipv6_peer_has_brackets() {
-        let target = Target {
+    fn ipv6_address_is_bracketed_in_peer_and_route() {
+        let target = SshTarget {
             name: "n".into(),
             address: "fd00::1".into(),
             port: 22,
@@ -78,7 +78,7 @@ mod tests {
             via: None,
         };
         assert_eq!(target.peer(), "[fd00::1]:22");
-        let behind = Target { address: "n2".into(), via: Some(Arc::new(target.clone())), ..target };
+        let behind = SshTarget { address: "n2".into(), via: Some(Arc::new(target.clone())), ..target };
         assert_eq!(behind.route(), "root@[fd00::1]:22 > root@n2:22");
     }
 }

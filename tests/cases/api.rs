@@ -17,74 +17,79 @@ sed -i 1d answers
 printf '%s\n' "$answer"
 "#;
 
-const OFF: &str = r#"{"header":{"cluster_id":"9431", "revision":"1"}}"#;
-const ON: &str = r#"{"code":3, "message":"etcdserver: user name is empty"}"#;
-const STATUS: &str = r#"{"header":{"cluster_id":"9431", "member_id":"1"}, "version":"3.5.16", "leader":"2"}"#;
-const LEADS: &str = r#"{"header":{"cluster_id":"9431", "member_id":"2"}, "version":"3.5.16", "leader":"2"}"#;
+const OK_RESPONSE: &str = r#"{"header":{"cluster_id":"9431", "revision":"1"}}"#;
+const AUTH_REQUIRED: &str = r#"{"code":3, "message":"etcdserver: user name is empty"}"#;
+const FOLLOWER_STATUS: &str =
+    r#"{"header":{"cluster_id":"9431", "member_id":"1"}, "version":"3.5.16", "leader":"2"}"#;
+const LEADER_STATUS: &str =
+    r#"{"header":{"cluster_id":"9431", "member_id":"2"}, "version":"3.5.16", "leader":"2"}"#;
 
-fn run(folder: &Path, answers: &[&str], script: &str) -> Output {
-    let curl = folder.join("curl");
+fn run(dir: &Path, responses: &[&str], script: &str) -> Output {
+    let curl = dir.join("curl");
     fs::write(&curl, CURL).unwrap();
     fs::set_permissions(&curl, fs::Permissions::from_mode(0o755)).unwrap();
-    fs::write(folder.join("answers"), answers.join("\n") + "\n").unwrap();
-    fs::create_dir_all(folder.join("run")).unwrap();
+    fs::write(dir.join("answers"), responses.join("\n") + "\n").unwrap();
+    fs::create_dir_all(dir.join("run")).unwrap();
     let api = include_str!("../../src/component/etcd/api.sh");
     let text = format!("{api}\n(\nset -eu\n{script}\n)\nstatus=$?\nls -A \"$HAC_TMP\"\nexit $status\n");
-    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+    let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
     Command::new("dash")
         .args(["-c", &text])
         .env("PATH", path)
-        .env("HAC_TMP", folder.join("run"))
+        .env("HAC_TMP", dir.join("run"))
         .output()
         .unwrap()
 }
 
-fn left(folder: &Path) -> String {
-    fs::read_to_string(folder.join("answers")).unwrap()
+fn unused_responses(dir: &Path) -> String {
+    fs::read_to_string(dir.join("answers")).unwrap()
 }
 
 #[test]
 fn a_login_finds_a_member_and_hides_the_password() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let token = r#"{"header":{"cluster_id":"9431"}, "token":"tok.42"}"#;
     let script = r#"etcd_login ca id 'open\"sesame' http://a http://b && etcd_call /v3/auth/status '{}'"#;
-    let done = run(folder.path(), &["refused", STATUS, ON, token, OFF], script);
-    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-    assert_eq!(String::from_utf8_lossy(&done.stdout), "", "a file was left behind");
-    let arguments = fs::read_to_string(folder.path().join("arguments")).unwrap();
+    let output = run(dir.path(), &["refused", FOLLOWER_STATUS, AUTH_REQUIRED, token, OK_RESPONSE], script);
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "", "a file was left behind");
+    let arguments = fs::read_to_string(dir.path().join("arguments")).unwrap();
     assert!(arguments.ends_with("http://b/v3/auth/status\n"), "{arguments}");
     assert!(!arguments.contains("tok.42") && !arguments.contains("sesame"), "{arguments}");
+    assert!(fs::read_to_string(dir.path().join("input")).unwrap().contains(r#""password":"open\"sesame"}"#));
+}
+
+#[test]
+fn a_rejected_password_and_unreachable_members_are_errors() {
+    let dir = tempfile::tempdir().unwrap();
+    let wrong = r#"{"code":3, "message":"etcdserver: authentication failed, invalid user ID or password"}"#;
+    let refused = run(dir.path(), &[FOLLOWER_STATUS, AUTH_REQUIRED, wrong], "etcd_login ca id pw http://a");
+    assert!(!refused.status.success());
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("refused root's password"));
+    let no_response = run(dir.path(), &["refused", "refused"], "etcd_login ca id pw http://a http://b");
+    assert!(!no_response.status.success());
     assert!(
-        fs::read_to_string(folder.path().join("input")).unwrap().contains(r#""password":"open\"sesame"}"#)
+        String::from_utf8_lossy(&no_response.stderr).contains("no etcd member answers: http://a http://b")
     );
 }
 
 #[test]
-fn a_refused_password_and_silent_members_are_errors() {
-    let folder = tempfile::tempdir().unwrap();
-    let wrong = r#"{"code":3, "message":"etcdserver: authentication failed, invalid user ID or password"}"#;
-    let refused = run(folder.path(), &[STATUS, ON, wrong], "etcd_login ca id pw http://a");
-    assert!(!refused.status.success());
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("refused root's password"));
-    let silent = run(folder.path(), &["refused", "refused"], "etcd_login ca id pw http://a http://b");
-    assert!(!silent.status.success());
-    assert!(String::from_utf8_lossy(&silent.stderr).contains("no etcd member answers: http://a http://b"));
-}
-
-#[test]
-fn what_is_there_already_is_fine_and_other_errors_are_not() {
-    let folder = tempfile::tempdir().unwrap();
+fn etcd_ensure_ignores_only_already_exists_errors() {
+    let dir = tempfile::tempdir().unwrap();
     let login = "etcd_login ca id pw http://a\n";
     let ensure = format!("{login}etcd_ensure /v3/auth/user/add '{{}}'");
-    for there in [
+    for response in [
         r#"{"code":9, "message":"etcdserver: user name already exists"}"#,
         r#"{"error":"etcdserver: user name already exists","code":9,"message":"etcdserver: user name already exists"}"#,
-        OFF,
+        OK_RESPONSE,
     ] {
-        assert!(run(folder.path(), &[STATUS, OFF, there], &ensure).status.success(), "{there}");
+        assert!(
+            run(dir.path(), &[FOLLOWER_STATUS, OK_RESPONSE, response], &ensure).status.success(),
+            "{response}"
+        );
     }
     let denied = r#"{"code":7, "message":"etcdserver: permission denied"}"#;
-    let failed = run(folder.path(), &[STATUS, OFF, denied], &ensure);
+    let failed = run(dir.path(), &[FOLLOWER_STATUS, OK_RESPONSE, denied], &ensure);
     assert!(!failed.status.success());
     assert!(String::from_utf8_lossy(&failed.stderr).contains("permission denied"));
 }
@@ -92,65 +97,86 @@ fn what_is_there_already_is_fine_and_other_errors_are_not() {
 /// The error for a lagging learner starts with the same text as the error for a voting member.
 #[test]
 fn a_learner_is_promoted_once_it_has_caught_up() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let lags = r#"{"code":9, "message":"etcdserver: can only promote a learner member which is in sync with leader"}"#;
     let script = "etcd_login ca id pw http://a\netcd_promote 7 http://a http://b";
-    let answers = [STATUS, OFF, STATUS, LEADS, lags, STATUS, LEADS, OFF];
-    assert!(run(folder.path(), &answers, script).status.success());
-    let arguments = fs::read_to_string(folder.path().join("arguments")).unwrap();
+    let responses = [
+        FOLLOWER_STATUS,
+        OK_RESPONSE,
+        FOLLOWER_STATUS,
+        LEADER_STATUS,
+        lags,
+        FOLLOWER_STATUS,
+        LEADER_STATUS,
+        OK_RESPONSE,
+    ];
+    assert!(run(dir.path(), &responses, script).status.success());
+    let arguments = fs::read_to_string(dir.path().join("arguments")).unwrap();
     assert!(
         arguments.ends_with("http://b/v3/cluster/member/promote\n"),
         "not asked of the leader: {arguments}"
     );
-    assert_eq!(left(folder.path()).trim(), "", "it did not ask again");
-    let votes = r#"{"code":9, "message":"etcdserver: can only promote a learner member"}"#;
-    assert!(run(folder.path(), &[STATUS, OFF, LEADS, votes], script).status.success());
+    assert_eq!(unused_responses(dir.path()).trim(), "", "it did not ask again");
+    let already_voter = r#"{"code":9, "message":"etcdserver: can only promote a learner member"}"#;
+    assert!(
+        run(dir.path(), &[FOLLOWER_STATUS, OK_RESPONSE, LEADER_STATUS, already_voter], script)
+            .status
+            .success()
+    );
 }
 
 /// etcd protects its quorum: it refuses to remove a live member until a dead one has been removed.
 #[test]
-fn members_leave_in_the_order_that_etcd_allows() {
-    let folder = tempfile::tempdir().unwrap();
+fn members_are_removed_in_an_order_that_etcd_allows() {
+    let dir = tempfile::tempdir().unwrap();
     let unhealthy = r#"{"code":14, "message":"etcdserver: unhealthy cluster"}"#;
-    let gone = r#"{"code":5, "message":"etcdserver: member not found"}"#;
+    let not_found = r#"{"code":5, "message":"etcdserver: member not found"}"#;
     let script = "etcd_login ca id pw http://a\netcd_remove 1 2 3";
-    let done = run(folder.path(), &[STATUS, OFF, unhealthy, OFF, gone, OFF], script);
-    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-    let input = fs::read_to_string(folder.path().join("input")).unwrap();
+    let output = run(
+        dir.path(),
+        &[FOLLOWER_STATUS, OK_RESPONSE, unhealthy, OK_RESPONSE, not_found, OK_RESPONSE],
+        script,
+    );
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let input = fs::read_to_string(dir.path().join("input")).unwrap();
     assert!(input.ends_with(r#"{"ID":"1"}{"ID":"2"}{"ID":"3"}{"ID":"1"}"#), "{input}");
-    assert_eq!(left(folder.path()).trim(), "");
+    assert_eq!(unused_responses(dir.path()).trim(), "");
 }
 
 /// Right after a rotation, etcd may still have the previous password. The new password is set only
 /// once, so that clients that already use it keep their tokens.
 #[test]
-fn an_older_password_of_root_opens_and_a_new_one_is_set_once() {
-    let folder = tempfile::tempdir().unwrap();
+fn login_falls_back_to_the_old_password_and_the_new_one_is_set_once() {
+    let dir = tempfile::tempdir().unwrap();
     let wrong = r#"{"code":3, "message":"etcdserver: authentication failed, invalid user ID or password"}"#;
     let token = r#"{"header":{"cluster_id":"9431"}, "token":"tok.42"}"#;
     let script = "etcd_login ca id 'new\nold' http://a\netcd_password patroni fresh 0";
-    let done = run(folder.path(), &[STATUS, ON, wrong, token, wrong, OFF, token], script);
-    assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-    let input = fs::read_to_string(folder.path().join("input")).unwrap();
-    let said = r#"{"name":"root","password":"new"}{"name":"root","password":"old"}{"name":"patroni","password":"fresh"}"#;
-    assert!(input.contains(said), "{input}");
-    assert_eq!(left(folder.path()).trim(), "");
-    let arguments = fs::read_to_string(folder.path().join("arguments")).unwrap();
+    let output =
+        run(dir.path(), &[FOLLOWER_STATUS, AUTH_REQUIRED, wrong, token, wrong, OK_RESPONSE, token], script);
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let input = fs::read_to_string(dir.path().join("input")).unwrap();
+    let expected = r#"{"name":"root","password":"new"}{"name":"root","password":"old"}{"name":"patroni","password":"fresh"}"#;
+    assert!(input.contains(expected), "{input}");
+    assert_eq!(unused_responses(dir.path()).trim(), "");
+    let arguments = fs::read_to_string(dir.path().join("arguments")).unwrap();
     assert_eq!(arguments.matches("/v3/auth/user/changepw").count(), 1);
     assert!(!arguments.contains("fresh"), "{arguments}");
     // The user already has the new password.
-    let again = run(folder.path(), &[STATUS, ON, token, token], script);
+    let again = run(dir.path(), &[FOLLOWER_STATUS, AUTH_REQUIRED, token, token], script);
     assert!(again.status.success(), "{}", String::from_utf8_lossy(&again.stderr));
     // etcd reports success, but the new password does not work.
-    let lied = run(folder.path(), &[STATUS, ON, token, wrong, OFF, wrong], script);
-    assert!(String::from_utf8_lossy(&lied.stderr).contains("did not take the new password of patroni"));
+    let not_applied =
+        run(dir.path(), &[FOLLOWER_STATUS, AUTH_REQUIRED, token, wrong, OK_RESPONSE, wrong], script);
+    assert!(
+        String::from_utf8_lossy(&not_applied.stderr).contains("did not take the new password of patroni")
+    );
 }
 
 /// Each member reports its own API URL, and scripts on other hosts use it as an unquoted shell
 /// word.
 #[test]
-fn what_a_member_says_of_its_place_is_an_address_or_nothing() {
-    let folder = tempfile::tempdir().unwrap();
+fn patroni_members_prints_only_well_formed_urls() {
+    let dir = tempfile::tempdir().unwrap();
     let urls = [
         "https://10.0.0.1:8008/patroni",
         "-o /etc/cron.d/x http://10.0.0.9/x",
@@ -163,32 +189,32 @@ fn what_a_member_says_of_its_place_is_an_address_or_nothing() {
         urls.iter().map(|url| format!("{{\"name\": \"n\", \"api_url\": \"{url}\"}}")).collect();
     let answer = format!("{{\"members\": [{}]}}", members.join(", "));
     let functions = include_str!("../../src/component/patroni/api.sh");
-    let done =
-        run(folder.path(), &[&answer], &format!("{functions}\npatroni_members ca https://10.0.0.1:8008"));
-    let told = String::from_utf8_lossy(&done.stdout);
-    assert_eq!(told, "https://10.0.0.1:8008/patroni\nhttps://[fe80::1]:8008/patroni\n");
+    let output =
+        run(dir.path(), &[&answer], &format!("{functions}\npatroni_members ca https://10.0.0.1:8008"));
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    assert_eq!(stdout, "https://10.0.0.1:8008/patroni\nhttps://[fe80::1]:8008/patroni\n");
 }
 
 /// Only running members count, because other members apply pending settings when they start.
 #[test]
-fn members_that_run_say_whether_they_wait_to_restart() {
-    let folder = tempfile::tempdir().unwrap();
+fn only_running_members_report_a_pending_restart() {
+    let dir = tempfile::tempdir().unwrap();
     let member = |state: &str, pending: &str| {
         format!(r#"{{"state": "{state}", "role": "replica"{pending}, "patroni": {{"name": "n"}}}}"#)
     };
     let pending = r#", "pending_restart": true, "pending_restart_reason": {"port": {"old_value": "1", "new_value": "2"}}"#;
     let functions = include_str!("../../src/component/patroni/api.sh");
-    let says = |answers: &[&str], script: &str| {
-        run(folder.path(), answers, &format!("{functions}\n{script}")).status.success()
+    let succeeds = |responses: &[&str], script: &str| {
+        run(dir.path(), responses, &format!("{functions}\n{script}")).status.success()
     };
-    let (idle, waits, sick) =
+    let (idle, needs_restart, starting) =
         (member("running", ""), member("running", pending), member("starting", pending));
-    assert!(!says(&[&idle, &sick], "patroni_owes ca a b"));
-    assert!(says(&[&idle, &waits], "patroni_owes ca a b"));
+    assert!(!succeeds(&[&idle, &starting], "patroni_owes ca a b"));
+    assert!(succeeds(&[&idle, &needs_restart], "patroni_owes ca a b"));
     // Do not wait for the starting member, but wait for a member whose pending restart is
     // unchanged.
     let taken = "start=$(date +%s); patroni_taken 2 ca \"$(patroni_owing ca a)\" a; [ $(($(date +%s) - start)) -lt 2 ]";
-    assert!(says(&[&sick, &sick], taken));
-    assert!(says(&[&waits, &idle], taken));
-    assert!(!says(&[waits.as_str(); 12], taken), "it waits for the same as before");
+    assert!(succeeds(&[&starting, &starting], taken));
+    assert!(succeeds(&[&needs_restart, &idle], taken));
+    assert!(!succeeds(&[needs_restart.as_str(); 12], taken), "it waits for the same as before");
 }

@@ -9,8 +9,8 @@ use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use super::put::{SHELLS, good, run, start};
-use super::put_back::{UNIT, act, fresh, read};
+use super::put::{SHELLS, assert_success, run, run_command};
+use super::rollback::{UNIT_STUBS, read_file, run_with_unit, unit_dir};
 
 /// Arms a one-second rollback timer, whose script loads the same prelude as the test.
 const ARM: &str = "hac_arm id1 1 <<END\n. $here/prelude\n\
@@ -18,54 +18,54 @@ const ARM: &str = "hac_arm id1 1 <<END\n. $here/prelude\n\
 
 /// Disables `sync`, so that a slow disk cannot delay the change past the timer, and restores the
 /// real `sleep`.
-const QUICK: &str = "sync() { :; }; unset -f sleep;";
+const SKIP_SYNC: &str = "sync() { :; }; unset -f sleep;";
 
-fn folder() -> tempfile::TempDir {
-    let folder = fresh("active");
-    fs::write(folder.path().join("prelude"), hacluster::resource::PRELUDE).unwrap();
-    folder
+fn dir_with_prelude() -> tempfile::TempDir {
+    let temp_dir = unit_dir("active");
+    fs::write(temp_dir.path().join("prelude"), hacluster::resource::PRELUDE).unwrap();
+    temp_dir
 }
 
 #[test]
-fn what_nobody_confirms_goes_back_by_itself() {
+fn an_unconfirmed_change_is_rolled_back_by_the_timer() {
     for shell in SHELLS {
-        let folder = folder();
-        let at = folder.path();
-        let change = format!("{QUICK} hac_owe x.service reload; {ARM}put a.conf new; put b.conf new");
-        assert!(act(shell, at, &change).1);
-        assert_eq!(read(at, "a.conf"), "new");
+        let temp_dir = dir_with_prelude();
+        let dir = temp_dir.path();
+        let change = format!("{SKIP_SYNC} hac_owe x.service reload; {ARM}put a.conf new; put b.conf new");
+        assert!(run_with_unit(shell, dir, &change).1);
+        assert_eq!(read_file(dir, "a.conf"), "new");
         let start = Instant::now();
-        while read(at, "a.conf") != "good"
-            || at.join("b.conf").exists()
-            || !read(at, "calls").contains("or-restart")
+        while read_file(dir, "a.conf") != "good"
+            || dir.join("b.conf").exists()
+            || !read_file(dir, "calls").contains("or-restart")
         {
-            assert!(start.elapsed() < Duration::from_secs(10), "{}", read(at, "calls"));
+            assert!(start.elapsed() < Duration::from_secs(10), "{}", read_file(dir, "calls"));
             sleep(Duration::from_millis(20));
         }
-        assert!(read(at, "calls").contains("reload-or-restart x.service"));
-        assert_eq!(act(shell, at, "hac_confirm id1").0, "reverted\n");
+        assert!(read_file(dir, "calls").contains("reload-or-restart x.service"));
+        assert_eq!(run_with_unit(shell, dir, "hac_confirm id1").0, "reverted\n");
     }
 }
 
 #[test]
-fn what_is_confirmed_stays() {
+fn a_confirmed_change_is_kept() {
     for shell in SHELLS {
-        let folder = folder();
-        let at = folder.path();
+        let temp_dir = dir_with_prelude();
+        let dir = temp_dir.path();
         // A busy machine needs more than one second for these steps.
         let arm = ARM.replace("id1 1 ", "id1 3 ");
-        assert!(act(shell, at, &format!("{QUICK} {arm}put a.conf new")).1);
-        assert_eq!(act(shell, at, "hac_confirm id2").0, "nothing\n");
-        assert_eq!(act(shell, at, "hac_confirm id1").0, "confirmed\n");
+        assert!(run_with_unit(shell, dir, &format!("{SKIP_SYNC} {arm}put a.conf new")).1);
+        assert_eq!(run_with_unit(shell, dir, "hac_confirm id2").0, "nothing\n");
+        assert_eq!(run_with_unit(shell, dir, "hac_confirm id1").0, "confirmed\n");
         sleep(Duration::from_millis(3300));
-        assert_eq!(read(at, "a.conf"), "new");
-        good(&run(shell, at, "test ! -e \"$HAC_STATE/undo/.guard\""));
+        assert_eq!(read_file(dir, "a.conf"), "new");
+        assert_success(&run(shell, dir, "test ! -e \"$HAC_STATE/undo/.guard\""));
     }
 }
 
 /// Shell stubs for a systemd host whose rollback timer never fires. They count the commands that
 /// modify or sync the disk, and simulate a power cut at command number `$cut`.
-const HOST: &str = r#"
+const POWER_CUT_STUBS: &str = r#"
 here=${HAC_STATE%/state} PATH=$here/bin:$PATH
 hac_systemd() { :; }
 tick() {
@@ -85,97 +85,101 @@ const CHANGE: &str = "hac_owe x.service reload; ";
 const PUT: &str = "put a.conf new; put b.conf new";
 const LINK: &str = "units/sysinit.target.wants/hacluster-revert.service";
 
-fn host() -> tempfile::TempDir {
-    let folder = folder();
+fn systemd_host_dir() -> tempfile::TempDir {
+    let temp_dir = dir_with_prelude();
     for name in ["bin", "units"] {
-        fs::create_dir(folder.path().join(name)).unwrap();
+        fs::create_dir(temp_dir.path().join(name)).unwrap();
     }
-    symlink("/bin/true", folder.path().join("bin/systemd-run")).unwrap();
-    folder
+    symlink("/bin/true", temp_dir.path().join("bin/systemd-run")).unwrap();
+    temp_dir
 }
 
 /// Runs a script with a power cut at disk command number `cut`, or without one if `cut` is 0.
 /// Returns the output and whether the script finished.
-fn act_until(at: &Path, cut: usize, script: &str) -> (String, bool) {
-    let _ = fs::remove_file(at.join("ticks"));
+fn run_until_power_cut(dir: &Path, cut: usize, script: &str) -> (String, bool) {
+    let _ = fs::remove_file(dir.join("ticks"));
     let mut dash = Command::new("dash");
-    let output = start(dash.arg("-s").process_group(0), at, &format!("cut={cut}\n{UNIT}\n{HOST}\n{script}"));
-    let why = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() || output.status.signal() == Some(9), "{why}");
+    let output = run_command(
+        dash.arg("-s").process_group(0),
+        dir,
+        &format!("cut={cut}\n{UNIT_STUBS}\n{POWER_CUT_STUBS}\n{script}"),
+    );
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success() || output.status.signal() == Some(9), "{stderr}");
     (String::from_utf8_lossy(&output.stdout).into_owned(), output.status.success())
 }
 
 /// Simulates a boot: empties `/run` and runs the rollback unit if it is enabled, with a power cut
 /// at disk command number `cut`. Returns whether the boot finished.
-fn boot(at: &Path, cut: usize) -> bool {
-    let _ = fs::remove_dir_all(at.join("run"));
-    let Ok(unit) = fs::read_to_string(at.join(LINK)) else { return true };
-    let words = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/bin/sh ")).unwrap();
-    assert!(unit.contains(&format!("\nConditionPathExists=!{}/run\n", at.display())), "{unit}");
-    if !Path::new(words).exists() {
+fn boot(dir: &Path, cut: usize) -> bool {
+    let _ = fs::remove_dir_all(dir.join("run"));
+    let Ok(unit) = fs::read_to_string(dir.join(LINK)) else { return true };
+    let script_path = unit.lines().find_map(|line| line.strip_prefix("ExecStart=/bin/sh ")).unwrap();
+    assert!(unit.contains(&format!("\nConditionPathExists=!{}/run\n", dir.display())), "{unit}");
+    if !Path::new(script_path).exists() {
         return true;
     }
-    act_until(at, cut, &format!("set +e\n. {words}")).1
+    run_until_power_cut(dir, cut, &format!("set +e\n. {script_path}")).1
 }
 
-fn ensure_old(at: &Path) {
-    assert_eq!((read(at, "a.conf"), read(at, "b.conf")), ("good".into(), "(none)".into()));
-    assert!(fs::symlink_metadata(at.join(LINK)).is_err());
-    assert!(!read(at, "calls").contains("or-restart"), "units read it as they start");
+fn assert_rolled_back(dir: &Path) {
+    assert_eq!((read_file(dir, "a.conf"), read_file(dir, "b.conf")), ("good".into(), "(none)".into()));
+    assert!(fs::symlink_metadata(dir.join(LINK)).is_err());
+    assert!(!read_file(dir, "calls").contains("or-restart"), "units read it as they start");
 }
 
 /// Calls `check` with each power cut position until it returns true, and asserts that more than
 /// `minimum` positions were tried.
-fn each(least: usize, check: impl Fn(usize) -> bool) {
+fn for_each_power_cut(minimum: usize, check: impl Fn(usize) -> bool) {
     let count = (1..200).find(|number| check(*number)).unwrap();
-    assert!(count > least, "{count}");
+    assert!(count > minimum, "{count}");
 }
 
 #[test]
-fn a_host_whose_power_is_cut_while_it_is_changed_starts_as_it_was() {
-    each(15, |number| {
-        let folder = host();
-        let at = folder.path();
-        let whole = act_until(at, number, &format!("{CHANGE}{ARM}{PUT}")).1;
-        assert!(boot(at, 0));
-        ensure_old(at);
-        if whole {
-            assert!(!at.join("units/hacluster-revert.service").exists());
-            assert!(!at.join("state/debt/x.service").exists(), "it was paid by the start");
-            assert_eq!(act("dash", at, "hac_confirm id1").0, "reverted\n");
+fn a_power_cut_during_a_change_rolls_back_at_boot() {
+    for_each_power_cut(15, |number| {
+        let temp_dir = systemd_host_dir();
+        let dir = temp_dir.path();
+        let finished = run_until_power_cut(dir, number, &format!("{CHANGE}{ARM}{PUT}")).1;
+        assert!(boot(dir, 0));
+        assert_rolled_back(dir);
+        if finished {
+            assert!(!dir.join("units/hacluster-revert.service").exists());
+            assert!(!dir.join("state/debt/x.service").exists(), "it was paid by the start");
+            assert_eq!(run_with_unit("dash", dir, "hac_confirm id1").0, "reverted\n");
         }
-        whole
+        finished
     });
 }
 
 #[test]
-fn a_host_whose_power_is_cut_while_it_takes_it_back_does_so_at_its_next_start() {
-    each(8, |number| {
-        let folder = host();
-        let at = folder.path();
-        assert!(act_until(at, 0, &format!("{CHANGE}{ARM}{PUT}")).1);
-        let whole = boot(at, number);
-        assert!(boot(at, 0));
-        ensure_old(at);
-        whole
+fn a_power_cut_during_the_rollback_resumes_at_the_next_boot() {
+    for_each_power_cut(8, |number| {
+        let temp_dir = systemd_host_dir();
+        let dir = temp_dir.path();
+        assert!(run_until_power_cut(dir, 0, &format!("{CHANGE}{ARM}{PUT}")).1);
+        let finished = boot(dir, number);
+        assert!(boot(dir, 0));
+        assert_rolled_back(dir);
+        finished
     });
 }
 
 #[test]
-fn a_host_whose_power_is_cut_while_it_is_confirmed_keeps_all_or_nothing() {
-    each(3, |number| {
-        let folder = host();
-        let at = folder.path();
-        assert!(act_until(at, 0, &format!("{CHANGE}{ARM}{PUT}")).1);
-        let (said, whole) = act_until(at, number, "hac_confirm id1");
-        assert!(boot(at, 0));
-        if read(at, "a.conf") == "good" {
-            assert_eq!(said, "");
-            ensure_old(at);
+fn a_power_cut_during_confirmation_keeps_all_or_nothing() {
+    for_each_power_cut(3, |number| {
+        let temp_dir = systemd_host_dir();
+        let dir = temp_dir.path();
+        assert!(run_until_power_cut(dir, 0, &format!("{CHANGE}{ARM}{PUT}")).1);
+        let (stdout, finished) = run_until_power_cut(dir, number, "hac_confirm id1");
+        assert!(boot(dir, 0));
+        if read_file(dir, "a.conf") == "good" {
+            assert_eq!(stdout, "");
+            assert_rolled_back(dir);
         } else {
-            assert_eq!((read(at, "a.conf"), read(at, "b.conf")), ("new".into(), "new".into()));
-            assert!(fs::symlink_metadata(at.join(LINK)).is_err());
+            assert_eq!((read_file(dir, "a.conf"), read_file(dir, "b.conf")), ("new".into(), "new".into()));
+            assert!(fs::symlink_metadata(dir.join(LINK)).is_err());
         }
-        whole
+        finished
     });
 }

@@ -3,15 +3,15 @@
 
 use std::fmt::Write as _;
 
-use hacluster::report::diff::changes;
+use hacluster::report::diff::describe_changes;
 use serde::Deserialize;
 
 use super::Case;
-use super::legible::block;
+use super::normalize::toml_multiline;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Given {
+struct DiffCaseInput {
     path: String,
     text: String,
     edit: Vec<Edit>,
@@ -24,13 +24,18 @@ struct Edit {
     to: String,
 }
 
-pub(super) fn actual(case: &Case) -> String {
-    let given: Given = case.given();
+pub(super) fn render_result(case: &Case) -> String {
+    let input: DiffCaseInput = case.parse_input();
     let mut out = String::from("[expect]\n");
-    for (at, edit) in given.edit.iter().enumerate() {
-        assert_eq!(given.text.matches(&edit.from).count(), 1, "{:?} is not there once", edit.from);
-        let new = given.text.replace(&edit.from, &edit.to);
-        let _ = writeln!(out, "edit{} = {}", at + 1, block(&changes(&given.path, &given.text, &new)));
+    for (index, edit) in input.edit.iter().enumerate() {
+        assert_eq!(input.text.matches(&edit.from).count(), 1, "{:?} is not there once", edit.from);
+        let new = input.text.replace(&edit.from, &edit.to);
+        let _ = writeln!(
+            out,
+            "edit{} = {}",
+            index + 1,
+            toml_multiline(&describe_changes(&input.path, &input.text, &new))
+        );
     }
     out
 }

@@ -8,14 +8,14 @@ use hacluster::facts::{LanNeeds, Needs};
 pub(crate) fn everything() -> Needs {
     let mut needs = Needs::default();
     for name in ["/etc/a b", "/etc/it's", r"/etc/x\x2dy"] {
-        needs.file(name);
+        needs.add_file(name);
         needs.contents.insert(name.to_owned());
         needs.public_keys.insert(name.to_owned());
         needs.entries.insert(name.to_owned());
-        needs.shipped.insert(name.to_owned());
+        needs.package_defaults.insert(name.to_owned());
         needs.checks.insert(format!("test -e '{name}'"));
-        needs.asks.insert(format!("cat '{name}'"));
-        needs.changed.insert(name.to_owned());
+        needs.queries.insert(format!("cat '{name}'"));
+        needs.change_times.insert(name.to_owned());
     }
     for name in ["one", "two"] {
         needs.packages.insert(name.to_owned());

@@ -7,11 +7,11 @@ use std::fmt::Write as _;
 use hacluster::component::etcd::facts::{EtcdFact, EtcdRow};
 use hacluster::component::patroni::facts::PatroniFact;
 use hacluster::facts::{Fact, Facts, View};
-use hacluster::group::{GroupId, RestartStep, simulate};
+use hacluster::group::{GroupId, RestartStep, simulate_restarts};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Case, NOW, line};
+use super::{Case, NOW, toml_string};
 
 /// The input of a group case. `hosts` gives the state of each member on each host.
 ///
@@ -24,7 +24,7 @@ use super::{Case, NOW, line};
 /// is a replica in that list.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Given {
+struct GroupCaseInput {
     #[serde(default)]
     members: Vec<String>,
     #[serde(default)]
@@ -53,40 +53,40 @@ struct Given {
     hosts: BTreeMap<String, BTreeMap<String, String>>,
 }
 
-impl Given {
-    fn etcd(&self, name: &str, word: &str) -> Fact<EtcdFact> {
+impl GroupCaseInput {
+    fn etcd_fact(&self, name: &str, member_state: &str) -> Fact<EtcdFact> {
         let row = |name: &String| EtcdRow {
             id: format!("id-{name}"),
             name: name.clone(),
             peer_urls: vec![format!("https://{name}:2480")],
-            learner: self.learners.contains(name),
+            is_learner: self.learners.contains(name),
         };
-        let healthy = word == "healthy" || word == "other";
+        let healthy = member_state == "healthy" || member_state == "other";
         let known = if healthy { self.members.iter().map(row).collect() } else { Vec::new() };
-        match word {
+        match member_state {
             "unread" => Fact::Unreadable("not read".to_owned()),
             "empty" => Fact::Present(EtcdFact::default()),
             _ => Fact::Present(EtcdFact {
-                applied: 0,
-                data: true,
-                healthy,
+                applied_index: 0,
+                has_data: true,
+                is_healthy: healthy,
                 member_id: Some(format!("id-{name}")),
                 leader_id: (healthy && !self.leader.is_empty()).then(|| format!("id-{}", self.leader)),
-                cluster_id: Some(if word == "other" { "2" } else { "1" }.to_owned()),
+                cluster_id: Some(if member_state == "other" { "2" } else { "1" }.to_owned()),
                 members: known,
-                auth: healthy.then_some(true),
+                is_auth_enabled: healthy.then_some(true),
                 alarms: Vec::new(),
             }),
         }
     }
 
-    fn name<'a>(&'a self, host: &'a str) -> &'a str {
+    fn member_name<'a>(&'a self, host: &'a str) -> &'a str {
         self.names.get(host).map_or(host, String::as_str)
     }
 
-    fn rows(&self) -> Value {
-        let row = |(host, words): (&String, &BTreeMap<String, String>)| {
-            let (role, state) = match words.get("patroni")?.as_str() {
+    fn cluster_members(&self) -> Value {
+        let row = |(host, states): (&String, &BTreeMap<String, String>)| {
+            let (role, state) = match states.get("patroni")?.as_str() {
                 "leader" | "stranger" | "master" => ("leader", "running"),
                 "streaming" if self.synchronous.contains(host) => ("sync_standby", "streaming"),
                 "streaming" => ("replica", "streaming"),
@@ -96,8 +96,7 @@ impl Given {
                 _ => return None,
             };
             let lag = self.lag.get(host).copied().unwrap_or_default();
-            let mut row =
-                json!({ "name": self.name(host), "role": role, "state": state, "timeline": 2, "host": host });
+            let mut row = json!({ "name": self.member_name(host), "role": role, "state": state, "timeline": 2, "host": host });
             if role != "leader" {
                 row["lag"] = json!(lag);
             }
@@ -106,9 +105,9 @@ impl Given {
         self.hosts.iter().filter_map(row).collect()
     }
 
-    fn patroni(&self, host: &str, word: &str) -> Fact<PatroniFact> {
-        let own = |role: &str, state: &str| json!({ "role": role, "state": state, "timeline": 2, "database_system_identifier": "7412", "patroni": { "name": self.name(host) } });
-        let member = match word {
+    fn patroni_fact(&self, host: &str, member_state: &str) -> Fact<PatroniFact> {
+        let own = |role: &str, state: &str| json!({ "role": role, "state": state, "timeline": 2, "database_system_identifier": "7412", "patroni": { "name": self.member_name(host) } });
+        let member = match member_state {
             "stranger" => {
                 let mut own = own("primary", "running");
                 own["database_system_identifier"] = json!("9000");
@@ -118,11 +117,13 @@ impl Given {
             "lagging" => Some(own("replica", "running")),
             "told" => Some(json!({ "role": "replica", "state": "running", "timeline": 2 })),
             "master" => {
-                let told =
-                    self.hosts.iter().filter(|(_, words)| words.get("patroni").is_some_and(|w| w == "told"));
-                let row = |(host, _): (&String, _)| json!({ "application_name": self.name(host), "state": "streaming" });
+                let replicas = self
+                    .hosts
+                    .iter()
+                    .filter(|(_, states)| states.get("patroni").is_some_and(|w| w == "told"));
+                let row = |(host, _): (&String, _)| json!({ "application_name": self.member_name(host), "state": "streaming" });
                 let mut own = own("master", "running");
-                own["replication"] = told.map(row).collect();
+                own["replication"] = replicas.map(row).collect();
                 Some(own)
             }
             "starting" => Some(json!({ "role": "replica", "state": "starting" })),
@@ -133,15 +134,20 @@ impl Given {
             }
             _ => None,
         };
-        if word == "unread" {
+        if member_state == "unread" {
             return Fact::Unreadable("not read".to_owned());
         }
-        let member = member.map(|own| self.told(host, own));
-        let cluster = member.is_some().then(|| json!({ "members": self.rows() }));
-        Fact::Present(PatroniFact { data: word != "empty", member, cluster, config: self.config.clone() })
+        let member = member.map(|own| self.with_tags_and_pending(host, own));
+        let cluster = member.is_some().then(|| json!({ "members": self.cluster_members() }));
+        Fact::Present(PatroniFact {
+            has_data: member_state != "empty",
+            member,
+            cluster,
+            config: self.config.clone(),
+        })
     }
 
-    fn told(&self, host: &str, mut own: Value) -> Value {
+    fn with_tags_and_pending(&self, host: &str, mut own: Value) -> Value {
         own["tags"] = self.tags.get(host).cloned().unwrap_or_default();
         if let Some(settings) = self.pending.get(host) {
             let reason = |(name, [old, new]): (&String, &[String; 2])| {
@@ -154,70 +160,89 @@ impl Given {
     }
 
     fn view(&self) -> View {
-        let facts = self.hosts.iter().map(|(host, words)| {
+        let facts = self.hosts.iter().map(|(host, states)| {
             let mut facts = Facts::default();
-            for (name, word) in words {
+            for (name, member_state) in states {
                 if name == "patroni" {
-                    facts.services.patroni = Some(self.patroni(host, word));
+                    facts.services.patroni = Some(self.patroni_fact(host, member_state));
                 } else {
-                    facts.services.etcd.insert(name.clone(), self.etcd(name, word));
+                    facts.services.etcd.insert(name.clone(), self.etcd_fact(name, member_state));
                 }
             }
             (host.clone(), facts)
         });
-        View::fold(&facts.collect(), self.unreachable.clone(), NOW)
+        View::from_facts(&facts.collect(), self.unreachable.clone(), NOW)
     }
 }
 
-pub(super) fn actual(case: &Case) -> String {
-    let given: Given = case.given();
-    let group = if case.folder == "etcd" { GroupId::ETCD } else { GroupId::PATRONI };
-    let view = given.view();
-    let hosts: Vec<String> = given.hosts.keys().cloned().collect();
-    let list = |hosts: &[String]| hosts.iter().map(|h| line(h)).collect::<Vec<_>>().join(", ");
-    let well: Vec<String> = hosts.iter().filter(|h| group.member_healthy(h, None, &view)).cloned().collect();
-    let mut out = format!("[expect]\nformed = {}\nhealthy = {}\n", group.formed(&view), group.healthy(&view));
+pub(super) fn render_result(case: &Case) -> String {
+    let input: GroupCaseInput = case.parse_input();
+    let group = if case.category == "etcd" { GroupId::ETCD } else { GroupId::PATRONI };
+    let view = input.view();
+    let hosts: Vec<String> = input.hosts.keys().cloned().collect();
+    let list = |hosts: &[String]| hosts.iter().map(|h| toml_string(h)).collect::<Vec<_>>().join(", ");
+    let healthy_hosts: Vec<String> =
+        hosts.iter().filter(|h| group.is_member_healthy(h, None, &view)).cloned().collect();
+    let mut out =
+        format!("[expect]\nformed = {}\nhealthy = {}\n", group.is_formed(&view), group.is_healthy(&view));
     if let Some(votes) = group.tally(&view) {
         let _ = writeln!(out, "margin = {} # votes", votes.margin());
     }
-    let _ = writeln!(out, "well = [{}]", list(&well));
-    let _ = writeln!(out, "order = [{}]", list(&group.order(hosts.clone(), &view)));
+    let _ = writeln!(out, "well = [{}]", list(&healthy_hosts));
+    let _ = writeln!(out, "order = [{}]", list(&group.rolling_order(hosts.clone(), &view)));
     for host in &hosts {
-        match group.hands_over(host, None, &view) {
+        match group.plan_handover(host, None, &view) {
             Ok(None) => {}
             Ok(Some(to)) => {
-                let _ = writeln!(out, "hands_over.{host} = {}", line(&format!("{} to {}", to.word, to.to)));
+                let _ = writeln!(
+                    out,
+                    "hands_over.{host} = {}",
+                    toml_string(&format!("{} to {}", to.operation, to.to))
+                );
             }
-            Err(why) => {
-                let _ = writeln!(out, "hands_over.{host} = {}", line(&format!("{:?}: {why}", why.reason)));
+            Err(refusal) => {
+                let _ = writeln!(
+                    out,
+                    "hands_over.{host} = {}",
+                    toml_string(&format!("{:?}: {refusal}", refusal.reason))
+                );
             }
         }
-        if let Some(why) = group.refuses(host, None, &view) {
-            let _ = writeln!(out, "refuses.{host} = {}", line(&format!("{:?}: {why}", why.reason)));
+        if let Some(refusal) = group.blocks_disruption(host, None, &view) {
+            let _ = writeln!(
+                out,
+                "refuses.{host} = {}",
+                toml_string(&format!("{:?}: {refusal}", refusal.reason))
+            );
         }
         // The two results differ only for a host with several votes.
-        if let Some(why) = group.misses(host, &view).filter(|_| group.refuses(host, None, &view).is_none()) {
-            let _ = writeln!(out, "misses.{host} = {}", line(&format!("{:?}: {why}", why.reason)));
+        if let Some(refusal) = group
+            .blocks_host_outage(host, &view)
+            .filter(|_| group.blocks_disruption(host, None, &view).is_none())
+        {
+            let _ =
+                writeln!(out, "misses.{host} = {}", toml_string(&format!("{:?}: {refusal}", refusal.reason)));
         }
     }
-    let divided: Vec<String> = view.services.divided().iter().map(|said| line(said)).collect();
-    if !divided.is_empty() {
-        let _ = writeln!(out, "divided = [{}]", divided.join(", "));
+    let split_brain: Vec<String> =
+        view.services.split_brain_messages().iter().map(|message| toml_string(message)).collect();
+    if !split_brain.is_empty() {
+        let _ = writeln!(out, "divided = [{}]", split_brain.join(", "));
     }
     let pending: Vec<String> =
-        hosts.iter().filter(|host| given.pending.contains_key(*host)).cloned().collect();
+        hosts.iter().filter(|host| input.pending.contains_key(*host)).cloned().collect();
     if !pending.is_empty() {
-        let moves: Vec<String> = simulate(pending, &view, false).iter().map(word).collect();
+        let moves: Vec<String> = simulate_restarts(pending, &view, false).iter().map(describe_step).collect();
         let _ = writeln!(out, "simulate = [{}]", list(&moves));
     }
     out
 }
 
-fn word(one: &RestartStep) -> String {
-    match one {
+fn describe_step(step: &RestartStep) -> String {
+    match step {
         RestartStep::Restart(host) => format!("restart {host}"),
         RestartStep::InPlace(host) => format!("restart {host} in place"),
-        RestartStep::Handover(to) => format!("{} from {} to {}", to.word, to.from, to.to),
+        RestartStep::Handover(to) => format!("{} from {} to {}", to.operation, to.from, to.to),
         RestartStep::Stop(why) => format!("stop: {why}"),
     }
 }

@@ -7,42 +7,44 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use hacluster::facts::{Fact, Facts, Needs, STATE, parse, probe_body};
+use hacluster::facts::{Fact, Facts, HOST_STATE_DIR, Needs, parse_facts, probe_body};
 
 const NONCE: &str = "b7c1e0";
 
 /// Runs the probe on this machine with a shortened timeout. The directory `dir` comes first in
 /// `PATH`, and replaces both the state directory and the directory of systemd's socket.
-pub(super) fn read(needs: &Needs, folder: &Path) -> Facts {
-    let here = folder.to_str().unwrap();
-    let body = probe_body(needs, NONCE).replace(STATE, here).replace("/run/systemd", here);
+pub(super) fn run_probe(needs: &Needs, dir: &Path) -> Facts {
+    let dir_path = dir.to_str().unwrap();
+    let body = probe_body(needs, NONCE).replace(HOST_STATE_DIR, dir_path).replace("/run/systemd", dir_path);
     let short = body.replacen(", 10, ", ", 1, ", 1);
     assert!(short != body);
-    let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
+    let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
     // The script can be longer than the limit for a command-line argument.
-    let script = folder.join("body");
+    let script = dir.join("body");
     fs::write(&script, short).unwrap();
-    let said = Command::new("sh").arg(&script).env("PATH", path).output().unwrap();
-    parse(&String::from_utf8_lossy(&said.stdout), needs, NONCE).unwrap()
+    let output = Command::new("sh").arg(&script).env("PATH", path).output().unwrap();
+    parse_facts(&String::from_utf8_lossy(&output.stdout), needs, NONCE).unwrap()
 }
 
-fn program(folder: &Path, name: &str, text: &str) {
-    let path = folder.join(name);
+fn write_stub(dir: &Path, name: &str, text: &str) {
+    let path = dir.join(name);
     fs::write(&path, format!("#!/bin/sh\n{text}\n")).unwrap();
     assert!(Command::new("chmod").arg("755").arg(&path).status().unwrap().success());
 }
 
 #[test]
-fn only_regular_files_are_read_whatever_their_names() {
-    let folder = tempfile::tempdir().unwrap();
-    let at = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
-    fs::write(at("a b\n'c"), "").unwrap();
-    std::os::unix::fs::symlink(at("a b\n'c"), at("link")).unwrap();
-    assert!(Command::new("mkfifo").arg(at("pipe")).status().unwrap().success());
+fn only_regular_files_are_hashed_whatever_their_names() {
+    let dir = tempfile::tempdir().unwrap();
+    let path_of = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
+    fs::write(path_of("a b\n'c"), "").unwrap();
+    std::os::unix::fs::symlink(path_of("a b\n'c"), path_of("link")).unwrap();
+    assert!(Command::new("mkfifo").arg(path_of("pipe")).status().unwrap().success());
     let names = ["a b\n'c", "link", "pipe", "missing", "."];
-    let facts =
-        read(&Needs { hashes: names.map(at).into_iter().collect(), ..Needs::default() }, folder.path());
-    let known = names.map(|name| match &facts.hashes[&*at(name)] {
+    let facts = run_probe(
+        &Needs { hashes: names.map(path_of).into_iter().collect(), ..Needs::default() },
+        dir.path(),
+    );
+    let known = names.map(|name| match &facts.hashes[&*path_of(name)] {
         Fact::Present(sum) => sum.starts_with("e3b0c442"),
         Fact::Absent => false,
         Fact::Unreadable(why) => panic!("{name}: {why}"),
@@ -51,8 +53,8 @@ fn only_regular_files_are_read_whatever_their_names() {
 }
 
 #[test]
-fn a_program_that_fails_or_hangs_leaves_its_part_unknown_and_no_other() {
-    let folder = tempfile::tempdir().unwrap();
+fn a_failing_or_hanging_program_makes_only_its_section_unreadable() {
+    let dir = tempfile::tempdir().unwrap();
     let needs = Needs {
         hashes: ["/etc/passwd".to_owned()].into_iter().collect(),
         units: ["x.service".to_owned()].into(),
@@ -63,9 +65,9 @@ fn a_program_that_fails_or_hangs_leaves_its_part_unknown_and_no_other() {
         ("echo 'sha256sum: /etc/passwd: Permission denied' >&2; exit 1", "sleep 9", "Permission denied"),
         ("kill -TERM $$", "exit 3", "failed with status 143"),
     ] {
-        program(folder.path(), "sha256sum", hashes);
-        program(folder.path(), "systemctl", units);
-        let facts = read(&needs, folder.path());
+        write_stub(dir.path(), "sha256sum", hashes);
+        write_stub(dir.path(), "systemctl", units);
+        let facts = run_probe(&needs, dir.path());
         let (Fact::Unreadable(hash), Fact::Unreadable(unit)) =
             (&facts.hashes["/etc/passwd"], &facts.units["x.service"])
         else {
@@ -79,46 +81,46 @@ fn a_program_that_fails_or_hangs_leaves_its_part_unknown_and_no_other() {
 
 /// Returns the load state of a unit when a mock systemd socket sends only `reply`. The
 /// `systemd-answers` drill covers the real socket.
-fn state_after(said: &'static [u8]) -> Option<String> {
-    let folder = tempfile::tempdir().unwrap();
-    program(folder.path(), "systemctl", "echo Id=x.service; echo LoadState=told-by-systemctl");
-    let socket = UnixListener::bind(folder.path().join("private")).unwrap();
+fn unit_state_with_reply(reply: &'static [u8]) -> Option<String> {
+    let dir = tempfile::tempdir().unwrap();
+    write_stub(dir.path(), "systemctl", "echo Id=x.service; echo LoadState=told-by-systemctl");
+    let socket = UnixListener::bind(dir.path().join("private")).unwrap();
     let systemd = std::thread::spawn(move || {
         let (mut client, _) = socket.accept().unwrap();
-        client.write_all(said).unwrap();
+        client.write_all(reply).unwrap();
         client
     });
     let (units, users) = (["x.service".to_owned()].into(), ["root".to_owned()].into());
-    let facts = read(&Needs { units, users, ..Needs::default() }, folder.path());
+    let facts = run_probe(&Needs { units, users, ..Needs::default() }, dir.path());
     assert!(systemd.is_finished() && facts.users["root"].present().is_some());
     facts.units["x.service"].present().map(|unit| unit.load.clone())
 }
 
 #[test]
-fn systemctl_is_asked_where_systemd_does_not_tell_all() {
+fn the_probe_falls_back_to_systemctl_after_a_bad_socket_reply() {
     let error = b"OK 1\r\nl\x03\0\x01\0\0\0\0\x01\0\0\0\0\0\0\0";
     let empty_reply = b"OK 1\r\nl\x02\0\x01\0\0\0\0\x01\0\0\0\0\0\0\0";
-    for said in [&b"REJECTED\r\n"[..], error, empty_reply] {
-        assert_eq!(state_after(said).as_deref(), Some("told-by-systemctl"));
+    for reply in [&b"REJECTED\r\n"[..], error, empty_reply] {
+        assert_eq!(unit_state_with_reply(reply).as_deref(), Some("told-by-systemctl"));
     }
 }
 
 #[test]
-fn a_silent_systemd_leaves_units_unknown_and_nothing_else() {
-    assert_eq!(state_after(b"OK 1\r\n"), None);
+fn an_unresponsive_systemd_makes_only_units_unreadable() {
+    assert_eq!(unit_state_with_reply(b"OK 1\r\n"), None);
 }
 
 /// Guards against quadratic run time, which would take over a minute instead of about 0.4 s.
 #[test]
-fn thousands_of_files_are_no_more_work_each_than_a_few() {
-    let folder = tempfile::tempdir().unwrap();
-    let paths = (0..20_000).map(|number| folder.path().join(number.to_string()).to_str().unwrap().to_owned());
+fn hashing_thousands_of_files_takes_linear_time() {
+    let dir = tempfile::tempdir().unwrap();
+    let paths = (0..20_000).map(|number| dir.path().join(number.to_string()).to_str().unwrap().to_owned());
     let needs = Needs { hashes: paths.collect(), ..Needs::default() };
     for path in &*needs.hashes {
         fs::write(path, "").unwrap();
     }
-    let began = Instant::now();
-    let facts = read(&needs, folder.path());
+    let start = Instant::now();
+    let facts = run_probe(&needs, dir.path());
     assert_eq!(facts.hashes.values().filter(|fact| matches!(fact, Fact::Present(_))).count(), 20_000);
-    assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+    assert!(start.elapsed() < Duration::from_secs(5), "{:?}", start.elapsed());
 }

@@ -10,14 +10,14 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use hacluster::facts::{Fact, Facts, Needs, PathType, parse, probe_body};
+use hacluster::facts::{Fact, Facts, Needs, PathType, parse_facts, probe_body};
 
-use super::answer::{NONCE, answer};
 use super::everything::everything;
+use super::probe_response::{NONCE, probe_response};
 
 /// Returns a complete probe response in which some items of each section are present and others are
 /// not.
-pub(crate) fn whole() -> String {
+pub(crate) fn complete_response() -> String {
     let sections = r#"
         debts = "one.service=restart"
         ledger = '{"version":1}'
@@ -36,20 +36,20 @@ pub(crate) fn whole() -> String {
         patroni = "data"
     "#;
     let sections = sections.replace("'test -e ''/etc/x\\x2dy'''", r#""test -e '/etc/x\\x2dy'""#);
-    answer(&toml::from_str(&sections).unwrap(), &everything())
+    probe_response(&toml::from_str(&sections).unwrap(), &everything())
 }
 
 /// The fuzz target for the probe parser starts from this seed.
 #[test]
-fn the_fuzz_seed_is_a_whole_answer() {
+fn the_fuzz_seed_is_a_complete_response() {
     let seed = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fuzz/seeds/probe/whole");
     if std::env::var("HACLUSTER_CASES").as_deref() == Ok("update") {
-        fs::write(&seed, whole()).unwrap();
+        fs::write(&seed, complete_response()).unwrap();
     }
-    assert_eq!(fs::read_to_string(seed).unwrap(), whole());
+    assert_eq!(fs::read_to_string(seed).unwrap(), complete_response());
 }
 
-fn same_or_unread<K: Debug + Ord, T: Debug + PartialEq>(
+fn assert_same_or_unreadable<K: Debug + Ord, T: Debug + PartialEq>(
     cut: &BTreeMap<K, Fact<T>>,
     full: &BTreeMap<K, Fact<T>>,
 ) {
@@ -61,63 +61,63 @@ fn same_or_unread<K: Debug + Ord, T: Debug + PartialEq>(
 
 /// Asserts that each fact of a truncated response is either unreadable or equal to the fact of the
 /// full response.
-pub(crate) fn no_more_than(cut: &Facts, full: &Facts) {
-    same_or_unread(&cut.paths, &full.paths);
-    same_or_unread(&cut.hashes, &full.hashes);
-    same_or_unread(&cut.contents, &full.contents);
-    same_or_unread(&cut.packages, &full.packages);
-    same_or_unread(&cut.units, &full.units);
-    same_or_unread(&cut.users, &full.users);
-    same_or_unread(&cut.groups, &full.groups);
-    same_or_unread(&cut.sysctls, &full.sysctls);
-    same_or_unread(&cut.checks, &full.checks);
-    same_or_unread(&cut.public_keys, &full.public_keys);
-    same_or_unread(&cut.services.etcd, &full.services.etcd);
+pub(crate) fn assert_subset_of(cut: &Facts, full: &Facts) {
+    assert_same_or_unreadable(&cut.paths, &full.paths);
+    assert_same_or_unreadable(&cut.hashes, &full.hashes);
+    assert_same_or_unreadable(&cut.contents, &full.contents);
+    assert_same_or_unreadable(&cut.packages, &full.packages);
+    assert_same_or_unreadable(&cut.units, &full.units);
+    assert_same_or_unreadable(&cut.users, &full.users);
+    assert_same_or_unreadable(&cut.groups, &full.groups);
+    assert_same_or_unreadable(&cut.sysctls, &full.sysctls);
+    assert_same_or_unreadable(&cut.checks, &full.checks);
+    assert_same_or_unreadable(&cut.public_keys, &full.public_keys);
+    assert_same_or_unreadable(&cut.services.etcd, &full.services.etcd);
     assert!(
         matches!(cut.services.patroni, Some(Fact::Unreadable(_)))
             || cut.services.patroni == full.services.patroni
     );
-    assert_eq!((&cut.debts, &cut.ledger), (&full.debts, &full.ledger));
+    assert_eq!((&cut.pending_restarts, &cut.ledger), (&full.pending_restarts, &full.ledger));
 }
 
 #[test]
-fn an_answer_cut_anywhere_never_makes_anything_absent() {
-    let (text, needs) = (whole(), everything());
-    let full = parse(&text, &needs, NONCE).unwrap();
+fn a_truncated_response_never_makes_a_fact_absent() {
+    let (text, needs) = (complete_response(), everything());
+    let full = parse_facts(&text, &needs, NONCE).unwrap();
     assert_eq!(full.checks.len(), 3);
     for at in (0..text.len()).filter(|at| text.is_char_boundary(*at)) {
-        if let Ok(cut) = parse(&text[..at], &needs, NONCE) {
-            no_more_than(&cut, &full);
+        if let Ok(cut) = parse_facts(&text[..at], &needs, NONCE) {
+            assert_subset_of(&cut, &full);
         }
     }
 }
 
 #[test]
-fn ten_megabytes_of_nonsense_are_read_in_time() {
+fn ten_megabytes_of_noise_are_parsed_quickly() {
     let needs = everything();
     let rows = "\u{1b}[2Jregular file|0644|root|root|/x\nstat: cannot statx '/x': Input/output error\n";
-    let places = [
+    let insertions = [
         ("data\n", "\n"),
         ("text\n", "b7c1e begin paths\n"),
         ("regular file|0644|root|root|/etc/a b\n", rows),
     ];
-    for (place, line) in places {
+    for (anchor, line) in insertions {
         let body = line.repeat(10_000_000 / line.len());
-        let start = worked();
-        assert!(parse(&body, &needs, NONCE).is_err());
-        parse(&whole().replacen(place, &format!("{body}\n"), 1), &needs, NONCE).unwrap();
-        let took = worked().saturating_sub(start);
+        let start = thread_cpu_time();
+        assert!(parse_facts(&body, &needs, NONCE).is_err());
+        parse_facts(&complete_response().replacen(anchor, &format!("{body}\n"), 1), &needs, NONCE).unwrap();
+        let took = thread_cpu_time().saturating_sub(start);
         assert!(took < Duration::from_secs(20), "{line:?}: {took:?}");
     }
 }
 
 /// Returns the CPU time of this thread, which is independent of other load on the machine.
-fn worked() -> Duration {
+fn thread_cpu_time() -> Duration {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     Duration::from_nanos(text.split(' ').next().unwrap().parse().unwrap())
 }
 
-fn probed(needs: &Needs) -> String {
+fn run_probe(needs: &Needs) -> String {
     let mut child =
         Command::new("sh").arg("-s").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
     child.stdin.take().unwrap().write_all(probe_body(needs, NONCE).as_bytes()).unwrap();
@@ -126,41 +126,41 @@ fn probed(needs: &Needs) -> String {
 
 /// Runs the real probe on this machine and checks that the parser reads its output correctly.
 #[test]
-fn a_real_probe_of_awkward_files_is_read_right() {
-    let folder = tempfile::tempdir().unwrap();
-    let at = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
+fn a_real_probe_of_awkward_files_is_parsed_correctly() {
+    let dir = tempfile::tempdir().unwrap();
+    let path_of = |name: &str| dir.path().join(name).to_str().unwrap().to_owned();
     let mut needs = Needs::default();
     for name in ["a b", r"back\x2dslash", "it's", "x -> y", "pi|pe", "$(false)"] {
-        fs::write(at(name), "one\n").unwrap();
-        needs.file(&at(name));
+        fs::write(path_of(name), "one\n").unwrap();
+        needs.add_file(&path_of(name));
     }
-    symlink("/a -> c", at("l -> m")).unwrap();
-    Command::new("mkfifo").arg(at("pipe")).status().unwrap();
+    symlink("/a -> c", path_of("l -> m")).unwrap();
+    Command::new("mkfifo").arg(path_of("pipe")).status().unwrap();
     for name in ["l -> m", "pipe", "none", "it's/below"] {
-        needs.file(&at(name));
+        needs.add_file(&path_of(name));
     }
-    needs.contents.extend(["pipe", "none", "a b"].map(at));
-    needs.public_keys.extend(["pipe", "none", "a b"].map(at));
+    needs.contents.extend(["pipe", "none", "a b"].map(path_of));
+    needs.public_keys.extend(["pipe", "none", "a b"].map(path_of));
     needs.checks.extend(["exit 3".to_owned(), "true".to_owned()]);
     needs.users.extend(["root".to_owned(), "nobody-here".to_owned()]);
-    let start = worked();
-    let output = probed(&needs);
-    assert!(worked().saturating_sub(start) < Duration::from_secs(5), "the pipe was read");
-    let facts = parse(&output, &needs, NONCE).unwrap_or_else(|e| panic!("{e}:\n{output}"));
+    let start = thread_cpu_time();
+    let output = run_probe(&needs);
+    assert!(thread_cpu_time().saturating_sub(start) < Duration::from_secs(5), "the pipe was read");
+    let facts = parse_facts(&output, &needs, NONCE).unwrap_or_else(|e| panic!("{e}:\n{output}"));
     for name in ["a b", r"back\x2dslash", "it's", "x -> y", "pi|pe", "$(false)"] {
-        assert_eq!(facts.paths[&at(name)].present().map(|p| p.kind), Some(PathType::File), "{name}");
-        assert!(facts.hashes[&*at(name)].present().unwrap().starts_with("2c8b08da"), "{name}");
+        assert_eq!(facts.paths[&path_of(name)].present().map(|p| p.kind), Some(PathType::File), "{name}");
+        assert!(facts.hashes[&*path_of(name)].present().unwrap().starts_with("2c8b08da"), "{name}");
     }
-    let link = facts.paths[&at("l -> m")].present().unwrap();
+    let link = facts.paths[&path_of("l -> m")].present().unwrap();
     assert_eq!((link.kind, link.target.as_deref()), (PathType::Link, Some("/a -> c")));
-    assert_eq!(facts.paths[&at("pipe")].present().map(|p| p.kind), Some(PathType::Other));
-    assert_eq!(facts.paths[&at("none")], Fact::Absent);
-    assert_eq!(facts.paths[&at("it's/below")], Fact::Absent);
-    assert_eq!(facts.contents[&at("a b")], Fact::Present("one\n".to_owned()));
-    assert_eq!(facts.contents[&at("none")], Fact::Absent);
-    assert!(matches!(facts.contents[&at("pipe")], Fact::Unreadable(_)));
-    assert_eq!(facts.public_keys[&at("none")], Fact::Absent);
-    assert!(matches!(facts.public_keys[&at("pipe")], Fact::Unreadable(_)));
+    assert_eq!(facts.paths[&path_of("pipe")].present().map(|p| p.kind), Some(PathType::Other));
+    assert_eq!(facts.paths[&path_of("none")], Fact::Absent);
+    assert_eq!(facts.paths[&path_of("it's/below")], Fact::Absent);
+    assert_eq!(facts.contents[&path_of("a b")], Fact::Present("one\n".to_owned()));
+    assert_eq!(facts.contents[&path_of("none")], Fact::Absent);
+    assert!(matches!(facts.contents[&path_of("pipe")], Fact::Unreadable(_)));
+    assert_eq!(facts.public_keys[&path_of("none")], Fact::Absent);
+    assert!(matches!(facts.public_keys[&path_of("pipe")], Fact::Unreadable(_)));
     assert_eq!((&facts.checks["exit 3"], &facts.checks["true"]), (&Fact::Present(3), &Fact::Present(0)));
     assert_eq!(facts.users["nobody-here"], Fact::Absent);
     assert!(!facts.identity.hostname.is_empty());

@@ -7,11 +7,11 @@ use std::fmt::Write as _;
 use hacluster::lint::{Finding, Lint, Reach};
 use serde::Deserialize;
 
-use super::{Case, line};
+use super::{Case, toml_string};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Given {
+struct LintCaseInput {
     text: String,
     /// The values that the file must contain, by dotted name.
     #[serde(default)]
@@ -34,48 +34,51 @@ fn reach() -> Reach {
     Reach { address: "192.168.15.101".to_owned(), user: "root".to_owned(), port: 22 }
 }
 
-fn lint(case: &Case) -> Lint {
-    serde_json::from_value(case.folder.clone().into()).unwrap()
+fn linter_for(case: &Case) -> Lint {
+    serde_json::from_value(case.category.clone().into()).unwrap()
 }
 
-fn found(lint: Lint, text: &str, holds: &BTreeMap<String, String>) -> Vec<Finding> {
+fn findings(lint: Lint, text: &str, holds: &BTreeMap<String, String>) -> Vec<Finding> {
     let mut found = lint.check(text, &reach());
     found.extend(lint.compare(text, holds));
     found
 }
 
-pub(super) fn actual(case: &Case) -> String {
-    let given: Given = case.given();
-    let lint = lint(case);
+pub(super) fn render_result(case: &Case) -> String {
+    let input: LintCaseInput = case.parse_input();
+    let lint = linter_for(case);
     let mut out = String::from("[expect]\n");
-    let mut tell = |name: &str, text: &str| {
-        let said = found(lint, text, &given.holds);
-        let said: Vec<String> =
-            said.iter().map(|f| line(&format!("{}: {}; {}", f.line, f.what, f.fix))).collect();
-        let _ = writeln!(out, "{name} = [{}]", said.join(",\n  "));
+    let mut write_findings = |name: &str, text: &str| {
+        let reported = findings(lint, text, &input.holds);
+        let lines: Vec<String> =
+            reported.iter().map(|f| toml_string(&format!("{}: {}; {}", f.line, f.what, f.fix))).collect();
+        let _ = writeln!(out, "{name} = [{}]", lines.join(",\n  "));
     };
-    tell("whole", &given.text);
-    for (at, edit) in given.edit.iter().enumerate() {
+    write_findings("whole", &input.text);
+    for (at, edit) in input.edit.iter().enumerate() {
         let path = case.path.display();
-        assert_eq!(given.text.matches(&edit.from).count(), 1, "{path}: {:?} is not there once", edit.from);
-        tell(&format!("edit{}", at + 1), &given.text.replace(&edit.from, &edit.to));
+        assert_eq!(input.text.matches(&edit.from).count(), 1, "{path}: {:?} is not there once", edit.from);
+        write_findings(&format!("edit{}", at + 1), &input.text.replace(&edit.from, &edit.to));
     }
     out
 }
 
 #[test]
-fn a_file_cut_at_any_line_is_refused() {
-    for case in super::all("lint").iter().filter(|case| ["keepalived", "etcd"].contains(&&*case.folder)) {
-        let given: Given = case.given();
-        assert_eq!(found(lint(case), &given.text, &given.holds), []);
-        let ends: Vec<usize> = given.text.match_indices('\n').map(|(at, _)| at).collect();
+fn a_truncated_file_is_rejected() {
+    for case in
+        super::load_cases("lint").iter().filter(|case| ["keepalived", "etcd"].contains(&&*case.category))
+    {
+        let input: LintCaseInput = case.parse_input();
+        assert_eq!(findings(linter_for(case), &input.text, &input.holds), []);
+        let ends: Vec<usize> = input.text.match_indices('\n').map(|(at, _)| at).collect();
         // Truncating only trailing whitespace leaves a complete file.
-        let last = given.text.trim_end().len();
+        let last = input.text.trim_end().len();
         for at in ends.into_iter().filter(|at| *at < last) {
-            for cut in [&given.text[..at], &given.text[..=at]] {
-                let inside = case.folder == "keepalived" || cut.lines().count() < 5 || !cut.ends_with('\n');
+            for cut in [&input.text[..at], &input.text[..=at]] {
+                let must_fail =
+                    case.category == "keepalived" || cut.lines().count() < 5 || !cut.ends_with('\n');
                 assert!(
-                    !inside || !found(lint(case), cut, &given.holds).is_empty(),
+                    !must_fail || !findings(linter_for(case), cut, &input.holds).is_empty(),
                     "taken for whole:\n{cut}"
                 );
             }

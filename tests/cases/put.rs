@@ -15,14 +15,14 @@ use tempfile::TempDir;
 pub(super) const SHELLS: [&str; 2] = ["dash", "bash"];
 
 /// Runs a script after the prelude, with the state, runtime and unit directories inside `dir`.
-pub(super) fn run(shell: &str, folder: &Path, script: &str) -> Output {
-    start(Command::new(shell).arg("-s"), folder, script)
+pub(super) fn run(shell: &str, dir: &Path, script: &str) -> Output {
+    run_command(Command::new(shell).arg("-s"), dir, script)
 }
 
-pub(super) fn start(command: &mut Command, folder: &Path, script: &str) -> Output {
-    let places = [("HAC_STATE", "state"), ("HAC_RUNTIME", "run"), ("HAC_UNITS", "units"), ("HAC_TMP", "")];
+pub(super) fn run_command(command: &mut Command, dir: &Path, script: &str) -> Output {
+    let variables = [("HAC_STATE", "state"), ("HAC_RUNTIME", "run"), ("HAC_UNITS", "units"), ("HAC_TMP", "")];
     let mut child = command
-        .envs(places.map(|(name, place)| (name, folder.join(place))))
+        .envs(variables.map(|(name, subdir)| (name, dir.join(subdir))))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -33,16 +33,16 @@ pub(super) fn start(command: &mut Command, folder: &Path, script: &str) -> Outpu
     child.wait_with_output().unwrap()
 }
 
-fn path(folder: &TempDir) -> String {
-    quote(folder.path().join("a file.conf").to_str().unwrap())
+fn quoted_target(dir: &TempDir) -> String {
+    quote(dir.path().join("a file.conf").to_str().unwrap())
 }
 
-fn put(folder: &TempDir, content: &str, rest: &str) -> String {
-    format!("printf %s {} | hac_put {} 0640 \"$me\" \"$mine\" {rest}", quote(content), path(folder))
+fn put_script(dir: &TempDir, content: &str, rest: &str) -> String {
+    format!("printf %s {} | hac_put {} 0640 \"$me\" \"$mine\" {rest}", quote(content), quoted_target(dir))
 }
 
-fn names(folder: &TempDir) -> Vec<String> {
-    let mut names: Vec<String> = fs::read_dir(folder.path())
+fn file_names(dir: &TempDir) -> Vec<String> {
+    let mut names: Vec<String> = fs::read_dir(dir.path())
         .unwrap()
         .map(|e| e.unwrap().file_name().into_string().unwrap())
         .filter(|name| name != "state")
@@ -51,81 +51,81 @@ fn names(folder: &TempDir) -> Vec<String> {
     names
 }
 
-pub(super) fn good(output: &Output) {
+pub(super) fn assert_success(output: &Output) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
 #[test]
 fn a_file_gets_its_content_mode_and_owner() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        let target = folder.path().join("a file.conf");
-        good(&run(shell, folder.path(), &put(&folder, "no newline", "")));
+        let dir = tempfile::tempdir().unwrap();
+        let target = dir.path().join("a file.conf");
+        assert_success(&run(shell, dir.path(), &put_script(&dir, "no newline", "")));
         assert_eq!(fs::read_to_string(&target).unwrap(), "no newline");
         assert_eq!(fs::metadata(&target).unwrap().permissions().mode() & 0o7777, 0o640);
-        if fs::metadata(folder.path()).unwrap().uid() == 0 {
-            let script = format!("printf x | hac_put {} 4750 nobody nogroup", path(&folder));
-            good(&run(shell, folder.path(), &script));
+        if fs::metadata(dir.path()).unwrap().uid() == 0 {
+            let script = format!("printf x | hac_put {} 4750 nobody nogroup", quoted_target(&dir));
+            assert_success(&run(shell, dir.path(), &script));
             let found = fs::metadata(&target).unwrap();
             assert_eq!((found.uid(), found.permissions().mode() & 0o7777), (65534, 0o4750));
         }
-        assert_eq!(names(&folder), ["a file.conf"]);
+        assert_eq!(file_names(&dir), ["a file.conf"]);
     }
 }
 
 #[test]
-fn a_new_file_takes_one_process() {
+fn a_new_file_is_written_by_one_process() {
     for content in ["", "0", "ä\r\n\n"] {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         let only_perl = "mkdir $HAC_STATE; ln -s $(command -v perl) $HAC_STATE; PATH=$HAC_STATE";
-        let root = fs::metadata(folder.path()).unwrap().uid() == 0;
-        let owner = if root { "me=nobody mine=nogroup" } else { "" };
-        let put = put(&folder, content, "").replace("0640", "4750");
-        good(&run("dash", folder.path(), &format!("{only_perl}\n{owner}\n{put}")));
-        let target = folder.path().join("a file.conf");
+        let is_root = fs::metadata(dir.path()).unwrap().uid() == 0;
+        let owner = if is_root { "me=nobody mine=nogroup" } else { "" };
+        let put = put_script(&dir, content, "").replace("0640", "4750");
+        assert_success(&run("dash", dir.path(), &format!("{only_perl}\n{owner}\n{put}")));
+        let target = dir.path().join("a file.conf");
         let found = fs::metadata(&target).unwrap();
         assert_eq!((fs::read_to_string(target).unwrap().as_str(), found.mode() & 0o7777), (content, 0o4750));
-        assert_eq!((found.uid(), found.gid()) == (65534, 65534), root);
+        assert_eq!((found.uid(), found.gid()) == (65534, 65534), is_root);
     }
 }
 
 #[test]
-fn a_large_content_passes() {
+fn a_large_file_is_written() {
     // A program argument is limited to 128 KiB, so this works only because `printf` is a builtin.
     let content = "0123456789abcde\n".repeat(64 * 1024);
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        good(&run(shell, folder.path(), &put(&folder, &content, "")));
-        assert_eq!(fs::read_to_string(folder.path().join("a file.conf")).unwrap(), content);
+        let dir = tempfile::tempdir().unwrap();
+        assert_success(&run(shell, dir.path(), &put_script(&dir, &content, "")));
+        assert_eq!(fs::read_to_string(dir.path().join("a file.conf")).unwrap(), content);
     }
 }
 
 #[test]
-fn a_refused_content_leaves_the_old_one() {
+fn content_that_fails_validation_keeps_the_old_file() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        let target = folder.path().join("a file.conf");
+        let dir = tempfile::tempdir().unwrap();
+        let target = dir.path().join("a file.conf");
         fs::write(&target, "good").unwrap();
         let check = quote("grep -q good %s && test $(stat -c %%a %s) = 640");
-        let refused = run(shell, folder.path(), &put(&folder, "bad", &check.replace("%%", "%")));
+        let refused = run(shell, dir.path(), &put_script(&dir, "bad", &check.replace("%%", "%")));
         assert!(!refused.status.success());
         assert!(String::from_utf8_lossy(&refused.stderr).contains("checker refused the new content"));
         assert_eq!(fs::read_to_string(&target).unwrap(), "good");
-        assert_eq!(names(&folder), ["a file.conf"]);
-        good(&run(shell, folder.path(), &put(&folder, "good too", &quote("grep -q good %s"))));
+        assert_eq!(file_names(&dir), ["a file.conf"]);
+        assert_success(&run(shell, dir.path(), &put_script(&dir, "good too", &quote("grep -q good %s"))));
         assert_eq!(fs::read_to_string(&target).unwrap(), "good too");
     }
 }
 
 #[test]
-fn the_content_before_this_run_is_kept() {
+fn the_content_from_before_the_run_is_kept() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        let target = folder.path().join("a file.conf");
+        let dir = tempfile::tempdir().unwrap();
+        let target = dir.path().join("a file.conf");
         fs::write(&target, "zero").unwrap();
-        let twice = format!("HAC_RUN=r1\n{}\n{}", put(&folder, "one", ""), put(&folder, "two", ""));
-        good(&run(shell, folder.path(), &twice));
-        let previous = folder.path().join("state/previous");
+        let twice = format!("HAC_RUN=r1\n{}\n{}", put_script(&dir, "one", ""), put_script(&dir, "two", ""));
+        assert_success(&run(shell, dir.path(), &twice));
+        let previous = dir.path().join("state/previous");
         let kept = format!("{}/r1{}", previous.display(), target.display());
         assert_eq!(fs::read_to_string(kept).unwrap(), "zero");
         assert_eq!(fs::metadata(previous).unwrap().permissions().mode() & 0o7777, 0o700);
@@ -136,12 +136,12 @@ fn the_content_before_this_run_is_kept() {
 #[test]
 fn previous_contents_of_ten_runs_are_kept() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
+        let dir = tempfile::tempdir().unwrap();
         for run_number in 10..23 {
-            let again = format!("HAC_RUN=r{run_number}\n{}", put(&folder, &run_number.to_string(), ""));
-            good(&run(shell, folder.path(), &again));
+            let again = format!("HAC_RUN=r{run_number}\n{}", put_script(&dir, &run_number.to_string(), ""));
+            assert_success(&run(shell, dir.path(), &again));
         }
-        let previous = fs::read_dir(folder.path().join("state/previous")).unwrap();
+        let previous = fs::read_dir(dir.path().join("state/previous")).unwrap();
         let mut kept: Vec<String> =
             previous.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         kept.sort();
@@ -160,79 +160,80 @@ esac
 ";
 
 #[test]
-fn a_package_goes_only_with_those_that_may_go_too() {
+fn a_package_is_removed_only_if_its_dependents_may_be_removed() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        let (done, apt) = (folder.path().join("state.done"), folder.path().join("apt-get"));
+        let dir = tempfile::tempdir().unwrap();
+        let (done, apt) = (dir.path().join("state.done"), dir.path().join("apt-get"));
         fs::write(&apt, APT).unwrap();
         fs::set_permissions(&apt, fs::Permissions::from_mode(0o755)).unwrap();
-        let path = format!("PATH={}:$PATH", quote(folder.path().to_str().unwrap()));
-        let refused = run(shell, folder.path(), &format!("{path}\nhac_remove libapp app"));
+        let path = format!("PATH={}:$PATH", quote(dir.path().to_str().unwrap()));
+        let refused = run(shell, dir.path(), &format!("{path}\nhac_remove libapp app"));
         assert!(!refused.status.success());
-        let said = String::from_utf8_lossy(&refused.stderr);
-        assert!(said.contains("libapp stays: its removal would also remove game"), "{said}");
+        let stderr = String::from_utf8_lossy(&refused.stderr);
+        assert!(stderr.contains("libapp stays: its removal would also remove game"), "{stderr}");
         assert!(!done.exists());
-        good(&run(shell, folder.path(), &format!("{path}\nhac_remove libapp game app")));
+        assert_success(&run(shell, dir.path(), &format!("{path}\nhac_remove libapp game app")));
         assert!(fs::read_to_string(&done).unwrap().ends_with("remove libapp\n"));
     }
 }
 
 #[test]
-fn a_link_is_replaced_and_what_it_points_to_stays() {
+fn a_symlink_is_replaced_and_its_target_is_unchanged() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        let (target, other) = (folder.path().join("a file.conf"), folder.path().join("other"));
-        for at in [&other, &folder.path().join("nowhere"), &folder.path().to_path_buf()] {
+        let dir = tempfile::tempdir().unwrap();
+        let (target, other) = (dir.path().join("a file.conf"), dir.path().join("other"));
+        for at in [&other, &dir.path().join("nowhere"), &dir.path().to_path_buf()] {
             fs::write(&other, "theirs").unwrap();
             let _ = fs::remove_file(&target);
             symlink(at, &target).unwrap();
-            good(&run(shell, folder.path(), &put(&folder, "ours", "")));
+            assert_success(&run(shell, dir.path(), &put_script(&dir, "ours", "")));
             assert!(fs::symlink_metadata(&target).unwrap().is_file());
             assert_eq!(fs::read_to_string(&target).unwrap(), "ours");
             assert_eq!(fs::read_to_string(&other).unwrap(), "theirs");
         }
-        assert_eq!(names(&folder), ["a file.conf", "other"]);
+        assert_eq!(file_names(&dir), ["a file.conf", "other"]);
     }
 }
 
 #[test]
-fn a_directory_in_the_way_and_a_missing_one_are_refused() {
+fn a_directory_at_the_target_or_a_missing_parent_is_refused() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        fs::create_dir(folder.path().join("a file.conf")).unwrap();
-        let refused = run(shell, folder.path(), &put(&folder, "x", ""));
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("a file.conf")).unwrap();
+        let refused = run(shell, dir.path(), &put_script(&dir, "x", ""));
         assert!(!refused.status.success());
         assert!(String::from_utf8_lossy(&refused.stderr).contains("is a directory: it stays"));
-        assert_eq!(names(&folder), ["a file.conf"]);
-        let nowhere = format!("printf x | hac_put {}/none/x 0644 \"$me\" \"$mine\"", folder.path().display());
-        assert!(!run(shell, folder.path(), &nowhere).status.success());
-        assert_eq!(names(&folder), ["a file.conf"]);
+        assert_eq!(file_names(&dir), ["a file.conf"]);
+        let nowhere = format!("printf x | hac_put {}/none/x 0644 \"$me\" \"$mine\"", dir.path().display());
+        assert!(!run(shell, dir.path(), &nowhere).status.success());
+        assert_eq!(file_names(&dir), ["a file.conf"]);
     }
 }
 
 #[test]
-fn a_debt_grows_until_it_is_paid() {
+fn a_pending_action_only_escalates_until_it_is_cleared() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        let debt = folder.path().join("state/debt/x.service");
-        let owe = |what: &str| good(&run(shell, folder.path(), &format!("hac_owe x.service {what}")));
-        owe("reload");
-        assert_eq!(fs::read_to_string(&debt).unwrap(), "reload\n");
-        owe("restart");
-        owe("reload");
-        assert_eq!(fs::read_to_string(&debt).unwrap(), "restart\n");
-        assert_eq!(fs::read_dir(debt.parent().unwrap()).unwrap().count(), 1);
-        good(&run(shell, folder.path(), "hac_paid x.service"));
-        assert!(!debt.exists());
+        let dir = tempfile::tempdir().unwrap();
+        let marker = dir.path().join("state/debt/x.service");
+        let mark_pending =
+            |action: &str| assert_success(&run(shell, dir.path(), &format!("hac_owe x.service {action}")));
+        mark_pending("reload");
+        assert_eq!(fs::read_to_string(&marker).unwrap(), "reload\n");
+        mark_pending("restart");
+        mark_pending("reload");
+        assert_eq!(fs::read_to_string(&marker).unwrap(), "restart\n");
+        assert_eq!(fs::read_dir(marker.parent().unwrap()).unwrap().count(), 1);
+        assert_success(&run(shell, dir.path(), "hac_paid x.service"));
+        assert!(!marker.exists());
     }
 }
 
 #[test]
 fn a_check_that_hangs_does_not_outlive_the_deadline() {
-    let folder = tempfile::tempdir().unwrap();
+    let dir = tempfile::tempdir().unwrap();
     let start = Instant::now();
-    let late = run("dash", folder.path(), Wait::script("sleep 60", 1, 1).expose());
+    let late = run("dash", dir.path(), Wait::script("sleep 60", 1, 1).expose());
     assert!(!late.status.success());
     assert!(start.elapsed() < Duration::from_secs(10));
-    good(&run("dash", folder.path(), Wait::script("true", 2, 5).expose()));
+    assert_success(&run("dash", dir.path(), Wait::script("true", 2, 5).expose()));
 }

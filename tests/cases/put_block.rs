@@ -5,36 +5,36 @@ use std::os::unix::fs::PermissionsExt as _;
 
 use hacluster::shell::quote;
 
-use super::put::{SHELLS, good, run};
+use super::put::{SHELLS, assert_success, run};
 
-fn at(path: &std::path::Path) -> &str {
+fn path_str(path: &std::path::Path) -> &str {
     path.to_str().unwrap()
 }
 
 /// The managed block goes at the top of the file and is removed completely. The rest of the file is
 /// preserved.
 #[test]
-fn a_part_of_a_file_comes_changes_and_goes() {
+fn a_block_is_added_updated_and_removed() {
     for shell in SHELLS {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("a file.conf");
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("a file.conf");
         fs::write(&file, "127.0.0.1 localhost\nlast line").unwrap();
         fs::set_permissions(&file, fs::Permissions::from_mode(0o604)).unwrap();
         let block = |lines: &str| {
             let script = format!(
                 "HAC_TMP={0}\nprintf %s {1} | hac_block {2}",
-                quote(at(folder.path())),
+                quote(path_str(dir.path())),
                 quote(lines),
-                quote(at(&file))
+                quote(path_str(&file))
             );
-            run(shell, folder.path(), &script)
+            run(shell, dir.path(), &script)
         };
         for (lines, expected) in [
             ("a\nb\n", "# BEGIN hacluster\na\nb\n# END hacluster\n127.0.0.1 localhost\nlast line\n"),
             ("c\n", "# BEGIN hacluster\nc\n# END hacluster\n127.0.0.1 localhost\nlast line\n"),
             ("", "127.0.0.1 localhost\nlast line\n"),
         ] {
-            good(&block(lines));
+            assert_success(&block(lines));
             assert_eq!(fs::read_to_string(&file).unwrap(), expected, "{shell}");
         }
         assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o7777, 0o604);

@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use hacluster::expand::{Resource, expand};
-use hacluster::graph::{Graph, Node};
+use hacluster::graph::{Graph, GraphNode};
 use hacluster::inventory;
 use hacluster::ledger::{Ledger, flatten};
 use hacluster::playbook::{self, Playbook};
-use hacluster::prune::{Wanted, removals};
+use hacluster::prune::{DesiredState, orphaned_resources};
 use hacluster::render::Renderer;
-use hacluster::resource::{Fate, Kind};
+use hacluster::resource::{Kind, OrphanAction};
 use hacluster::span::Source;
 use serde::Deserialize;
 use toml::Table;
 
-use super::{Case, line};
+use super::{Case, toml_string};
 
 /// The default inventory, with the hosts `n1` and `n2` and no database.
 const TINY: &str = r#"
@@ -29,7 +29,7 @@ postgres = { enabled = false }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Given {
+struct RemovalCaseInput {
     /// Whether resources that hold data may be removed too.
     #[serde(default)]
     destroy: bool,
@@ -43,7 +43,7 @@ struct Given {
     ledgers: BTreeMap<String, Table>,
 }
 
-impl Given {
+impl RemovalCaseInput {
     fn playbooks(&self) -> Vec<Playbook> {
         let Some(own) = &self.playbooks else { return playbook::built_in().unwrap() };
         let parse = |(name, steps): (&String, &String)| {
@@ -59,56 +59,68 @@ impl Given {
             whole.extend(["resources", "inventory"].map(|key| (key.to_owned(), Table::new().into())));
             whole.extend(table.clone());
             let text = serde_json::to_string(&whole).unwrap();
-            (host.clone(), Ledger::read(Some(&text)).unwrap())
+            (host.clone(), Ledger::parse(Some(&text)).unwrap())
         };
         self.ledgers.iter().map(read).collect()
     }
 }
 
-pub(super) fn actual(case: &Case) -> String {
-    let given: Given = case.given();
-    let inventory = inventory::parse("cluster.toml", given.inventory.as_deref().unwrap_or(TINY).as_bytes());
+pub(super) fn render_result(case: &Case) -> String {
+    let input: RemovalCaseInput = case.parse_input();
+    let inventory = inventory::parse("cluster.toml", input.inventory.as_deref().unwrap_or(TINY).as_bytes());
     let context = inventory.unwrap_or_else(|error| panic!("{}: {error}", case.path.display())).context();
-    let playbooks = given.playbooks();
+    let playbooks = input.playbooks();
     let mut resources = expand(&playbooks, &context, &Renderer::new(None, None)).unwrap();
     let flat = flatten(&context);
-    let (cluster, whole) = ("tiny", given.whole);
-    let wanted = Wanted { cluster, resources: &resources, playbooks: &playbooks, inventory: &flat, whole };
-    let ledgers = given.ledgers();
+    let (cluster, whole) = ("tiny", input.whole);
+    let wanted = DesiredState {
+        cluster,
+        resources: &resources,
+        playbooks: &playbooks,
+        inventory: &flat,
+        is_destroying_cluster: whole,
+    };
+    let ledgers = input.ledgers();
     let ledgers = ledgers.iter().map(|(host, ledger)| (host.as_str(), ledger.clone()));
-    let gone = removals(&wanted, ledgers, given.destroy);
-    resources.extend(gone);
+    let orphans = orphaned_resources(&wanted, ledgers, input.destroy);
+    resources.extend(orphans);
     let graph = Graph::build(&resources, &playbooks).unwrap();
     let mut out = "[expect]\norder = [\n".to_owned();
     let mut stays = "]\nstays = [\n".to_owned();
     for node in &graph.order {
-        let Node::Resource(index) = graph.dag[*node] else { continue };
-        told(&resources[index], given.playbooks.is_some(), &mut out, &mut stays);
+        let GraphNode::Resource(index) = graph.dag[*node] else { continue };
+        describe_resource(&resources[index], input.playbooks.is_some(), &mut out, &mut stays);
     }
     out + &stays + "]\n"
 }
 
 /// Appends a line for an orphaned resource to the removal order or to the resources that stay. If
 /// the case has its own playbooks, their units are listed in the order too.
-fn told(resource: &Resource, own: bool, out: &mut String, stays: &mut String) {
+fn describe_resource(resource: &Resource, has_own_playbooks: bool, out: &mut String, stays: &mut String) {
     let id = &resource.id;
     let rolls = if resource.rolling { ", one at a time" } else { "" };
-    let Kind::Gone(gone) = &resource.kind else {
-        if own && matches!(resource.kind, Kind::Unit(_)) {
-            let _ = writeln!(out, "    {},", line(&format!("{id} is asked for")));
+    let Kind::Gone(orphan) = &resource.kind else {
+        if has_own_playbooks && matches!(resource.kind, Kind::Unit(_)) {
+            let _ = writeln!(out, "    {},", toml_string(&format!("{id} is asked for")));
         }
         return;
     };
-    let _ = match &gone.fate {
-        Fate::Removed { with } if with.is_empty() => {
-            writeln!(out, "    {},", line(&format!("{id} goes{rolls}: {}", gone.reason)))
+    let _ = match &orphan.action {
+        OrphanAction::Remove { also_removed: with } if with.is_empty() => {
+            writeln!(out, "    {},", toml_string(&format!("{id} goes{rolls}: {}", orphan.reason)))
         }
-        Fate::Removed { with } => {
+        OrphanAction::Remove { also_removed: with } => {
             let with: Vec<&str> = with.iter().map(String::as_str).collect();
             let with = with.join(", ");
-            writeln!(out, "    {},", line(&format!("{id} goes{rolls}, beside {with}: {}", gone.reason)))
+            writeln!(
+                out,
+                "    {},",
+                toml_string(&format!("{id} goes{rolls}, beside {with}: {}", orphan.reason))
+            )
         }
-        Fate::Forgotten(why) => writeln!(stays, "    {},", line(&format!("{id} is forgotten: {why}"))),
-        Fate::Kept(why) => writeln!(stays, "    {},", line(&format!("{id} is kept: {why}"))),
+        OrphanAction::Forget(why) => {
+            writeln!(stays, "    {},", toml_string(&format!("{id} is forgotten: {why}")))
+        }
+        OrphanAction::Keep(why) => writeln!(stays, "    {},", toml_string(&format!("{id} is kept: {why}"))),
     };
 }

@@ -13,7 +13,7 @@ use super::resources;
 
 /// Writes all shell code to files and returns their paths. Resource scripts are wrapped in a
 /// subshell, as the executor runs them.
-fn texts(folder: &Path) -> Vec<PathBuf> {
+fn write_scripts(dir: &Path) -> Vec<PathBuf> {
     let mut texts = vec![
         ("prelude".to_owned(), PRELUDE.to_owned()),
         ("etcd_api".to_owned(), include_str!("../../src/component/etcd/api.sh").to_owned()),
@@ -25,44 +25,44 @@ fn texts(folder: &Path) -> Vec<PathBuf> {
         texts.push((name, format!("(\nset -eu\n{script}\n)\n")));
     }
     let write = |(name, text): (String, String)| {
-        let path = folder.join(name).with_extension("sh");
+        let path = dir.join(name).with_extension("sh");
         fs::write(&path, text).unwrap();
         path
     };
     texts.into_iter().map(write).collect()
 }
 
-fn passes(program: &str, arguments: &[&str], files: &[PathBuf]) {
+fn assert_passes(program: &str, arguments: &[&str], files: &[PathBuf]) {
     let output = Command::new(program).args(arguments).args(files).output().unwrap_or_else(|error| {
         panic!("{program} cannot be run ({error}): `apt-get install {program}` on this machine")
     });
-    let said = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{program} {arguments:?}:\n{said}");
+    let log = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{program} {arguments:?}:\n{log}");
 }
 
 #[test]
-fn shells_read_every_script() {
-    let folder = tempfile::tempdir().unwrap();
-    for path in texts(folder.path()) {
-        passes("dash", &["-n"], std::slice::from_ref(&path));
-        passes("bash", &["-n"], &[path]);
+fn every_script_parses_in_dash_and_bash() {
+    let dir = tempfile::tempdir().unwrap();
+    for path in write_scripts(dir.path()) {
+        assert_passes("dash", &["-n"], std::slice::from_ref(&path));
+        assert_passes("bash", &["-n"], &[path]);
     }
 }
 
 /// Checks the syntax of the Perl script that probes the LAN.
 #[test]
-fn perl_reads_its_script() {
-    passes("perl", &["-c"], &[Path::new(env!("CARGO_MANIFEST_DIR")).join("src/facts/lan.pl")]);
+fn the_perl_script_compiles() {
+    assert_passes("perl", &["-c"], &[Path::new(env!("CARGO_MANIFEST_DIR")).join("src/facts/lan.pl")]);
 }
 
 /// The `shellcheck` rules that do not apply. Shared functions that a script does not call look
 /// unreachable (2317), single-quoted values may contain `$` (2016) or end in `\` (1003), and
 /// `/etc/os-release` is read on the host (1091).
-const EXCEPT: &str = "SC1003,SC1091,SC2016,SC2317";
+const EXCLUDED_RULES: &str = "SC1003,SC1091,SC2016,SC2317";
 
 #[test]
 fn shellcheck_finds_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let texts = texts(folder.path());
-    passes("shellcheck", &["-s", "sh", "-f", "gcc", "-e", EXCEPT], &texts);
+    let dir = tempfile::tempdir().unwrap();
+    let texts = write_scripts(dir.path());
+    assert_passes("shellcheck", &["-s", "sh", "-f", "gcc", "-e", EXCLUDED_RULES], &texts);
 }

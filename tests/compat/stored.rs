@@ -8,12 +8,12 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use hacluster::ledger::Ledger;
-use hacluster::plan::Saved;
+use hacluster::plan::SavedPlan;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use super::json_fields::{RELEASES, broken_fields};
-use crate::cli::{Ended, Place, ended};
+use crate::cli::{CliOutput, TestProject, decode_output};
 
 fn fixture(release: &str, name: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/compat").join(release).join(name);
@@ -26,17 +26,17 @@ fn write_private(path: &Path, text: &str) {
     fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
 }
 
-fn workspace(release: &str) -> Place {
-    Place::new(&fixture(release, "cluster.toml"))
+fn workspace(release: &str) -> TestProject {
+    TestProject::new(&fixture(release, "cluster.toml"))
 }
 
-fn succeed(output: Ended) -> String {
+fn succeed(output: CliOutput) -> String {
     assert_eq!(output.code, 0, "{}{}", output.out, output.err);
     output.out
 }
 
 /// Returns the path at which the release stored a journal.
-fn journal_path(workspace: &Place, release: &str) -> PathBuf {
+fn journal_path(workspace: &TestProject, release: &str) -> PathBuf {
     let state = workspace.path().join(".local/state/hacluster");
     let inventory = workspace.path().join("cluster.toml").canonicalize().unwrap();
     let digest = data_encoding::HEXLOWER.encode(&Sha256::digest(inventory.to_string_lossy().as_bytes()));
@@ -55,7 +55,8 @@ fn secrets_files_yield_every_value() {
             write_private(&workspace.path().join("key"), &fixture(release, "stored-secrets.key"));
             for (name, value) in stored["values"].as_table().unwrap() {
                 let mut command = workspace.command(&["--identity", "key", "secrets", "get", name]);
-                let output = ended(command.env("PATH", std::env::var("PATH").unwrap()).output().unwrap());
+                let output =
+                    decode_output(command.env("PATH", std::env::var("PATH").unwrap()).output().unwrap());
                 assert_eq!(succeed(output).trim_end(), value.as_str().unwrap(), "{release} {ending} {name}");
             }
         }
@@ -67,12 +68,12 @@ fn ledgers_and_saved_plans_open_whole() {
     for release in RELEASES {
         let text = fixture(release, "ledger.json");
         let stored: Value = serde_json::from_str(&text).unwrap();
-        let read = serde_json::to_value(Ledger::read(Some(&format!("{text}\n5a17"))).unwrap()).unwrap();
+        let read = serde_json::to_value(Ledger::parse(Some(&format!("{text}\n5a17"))).unwrap()).unwrap();
         for part in ["cluster", "resources", "owned", "inventory"] {
             assert_eq!(read[part], stored[part], "{release}: {part}");
         }
         let plan = fixture(release, "saved.plan");
-        assert_eq!(Saved::read(&plan).unwrap().text(), plan, "{release}");
+        assert_eq!(SavedPlan::parse(&plan).unwrap().to_json(), plan, "{release}");
     }
 }
 
@@ -122,7 +123,8 @@ fn the_comparison_finds_lost_and_retyped_fields() {
 #[test]
 fn an_unknown_environment_variable_is_only_a_warning() {
     let workspace = workspace(RELEASES[1]);
-    let output = ended(workspace.command(&["validate"]).env("HACLUSTER_TEAM", "ops").output().unwrap());
+    let output =
+        decode_output(workspace.command(&["validate"]).env("HACLUSTER_TEAM", "ops").output().unwrap());
     assert_eq!(output.code, 0, "{}", output.err);
     assert!(output.err.contains("HACLUSTER_TEAM"), "{}", output.err);
 }

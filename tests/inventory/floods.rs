@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::time::Duration;
 
 use hacluster::inventory;
-use hacluster::report::{problems::text, ui::Paint};
+use hacluster::report::{problems::text, ui::OutputStyle};
 
 use super::problems;
 
@@ -65,7 +65,7 @@ fn a_flood_ends_soon_and_fits_on_a_screen() {
         assert!(text_of.len() <= 1024 * 1024, "{name} is refused for its length alone");
         let start = busy();
         let result = inventory::parse("flood.toml", text_of.as_bytes());
-        let shown = text(problems(&result), Paint::default());
+        let shown = text(problems(&result), OutputStyle::default());
         let took = busy().checked_sub(start).unwrap();
         assert!(took < LIMIT, "{name}: {took:?}");
         assert!(!problems(&result).is_empty(), "{name}");

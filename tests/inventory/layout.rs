@@ -7,7 +7,7 @@ use hacluster::inventory::laid_out;
 use toml::Table;
 
 use super::cases;
-use crate::cli::{GOOD, Place};
+use crate::cli::{TestProject, VALID_INVENTORY};
 
 /// Each comment, however far in it stands.
 fn comments(text: &str) -> Vec<&str> {
@@ -105,8 +105,8 @@ fn a_rough_file_is_laid_out() {
 
 #[test]
 fn fmt_writes_only_what_it_may() {
-    let rough = GOOD.replace(" = ", "=").replace("[network]", "[network]\nnonsense=1");
-    let place = Place::new(&rough);
+    let rough = VALID_INVENTORY.replace(" = ", "=").replace("[network]", "[network]\nnonsense=1");
+    let place = TestProject::new(&rough);
     let there = || fs::read_to_string(place.path().join("cluster.toml")).unwrap();
     let check = || place.run(&["fmt", "--check"]);
     let ended = check();

@@ -6,8 +6,8 @@ use std::fs;
 
 use hacluster::inventory;
 use hacluster::problem::{Problem, Severity};
-use hacluster::report::{problems::text, ui::Paint};
-use hacluster::span::Place;
+use hacluster::report::{problems::text, ui::OutputStyle};
+use hacluster::span::SourceLocation;
 
 use super::fix::{apply, edits};
 use super::{cases, problems};
@@ -16,7 +16,7 @@ use super::{cases, problems};
 const COLUMNS: usize = 80;
 
 fn box_of(problem: &Problem) -> String {
-    text(std::slice::from_ref(problem), Paint { columns: Some(COLUMNS), ..Paint::default() })
+    text(std::slice::from_ref(problem), OutputStyle { columns: Some(COLUMNS), ..OutputStyle::default() })
 }
 
 fn has_place(problem: &Problem, shown: &str) -> bool {
@@ -38,7 +38,7 @@ fn has_line(problem: &Problem, shown: &str) -> bool {
 /// The sentence alone names the value or its key, for those who see no picture. No
 /// secret is named, nor what a text that is no TOML has there.
 fn has_value(problem: &Problem, _: &str) -> bool {
-    let Place { source, span } = problem.place();
+    let SourceLocation { source, span } = problem.place();
     let line = source.text[..span.start].rfind('\n').map_or(0, |at| at + 1);
     let line = source.text[line..].lines().next().unwrap_or_default();
     let key = line.split('=').next().unwrap_or_default().trim().trim_matches('"');
@@ -165,7 +165,7 @@ fn boxes_are_small_in_every_terminal() {
     for case in cases() {
         let result = inventory::parse("cluster.toml", &fs::read(&case).unwrap());
         for (problem, columns) in problems(&result).iter().flat_map(|p| [100, 80, 60, 40].map(|c| (p, c))) {
-            let paint = Paint { columns: Some(columns), ..Paint::default() };
+            let paint = OutputStyle { columns: Some(columns), ..OutputStyle::default() };
             let shown = text(std::slice::from_ref(problem), paint);
             let lines = shown.trim_end().lines().count();
             let whole =

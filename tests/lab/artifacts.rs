@@ -9,12 +9,12 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use crate::command::Result;
-use crate::product::{Folder, read};
+use crate::operator_dir::{OperatorDir, read};
 
 /// An entry of the artifact index.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Program {
+pub struct Artifact {
     pub name: String,
     #[serde(default)]
     pub version: String,
@@ -25,42 +25,43 @@ pub struct Program {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Index {
-    program: Vec<Program>,
+struct ArtifactIndex {
+    program: Vec<Artifact>,
 }
 
 /// Returns the artifacts directory, or `None` if `HACLUSTER_LAB_ARTIFACTS` is not set.
-pub fn folder() -> Option<PathBuf> {
+pub fn directory() -> Option<PathBuf> {
     std::env::var_os("HACLUSTER_LAB_ARTIFACTS").map(PathBuf::from)
 }
 
-impl Program {
+impl Artifact {
     /// Returns all artifacts with this name in index order, which is oldest first. Fails if there
     /// are none.
-    pub fn all(name: &str) -> Result<Vec<Self>> {
-        let index = folder().ok_or("HACLUSTER_LAB_ARTIFACTS names no folder")?.join("index.toml");
-        let index: Index = toml::from_str(&read(&index)?).map_err(|e| format!("{}: {e}", index.display()))?;
+    pub fn all_named(name: &str) -> Result<Vec<Self>> {
+        let index = directory().ok_or("HACLUSTER_LAB_ARTIFACTS names no folder")?.join("index.toml");
+        let index: ArtifactIndex =
+            toml::from_str(&read(&index)?).map_err(|e| format!("{}: {e}", index.display()))?;
         let found: Vec<Self> = index.program.into_iter().filter(|program| program.name == name).collect();
         if found.is_empty() { Err(format!("the index has no program {name}")) } else { Ok(found) }
     }
 
     /// Returns the container image with this reference.
     pub fn image(reference: &str) -> Result<Self> {
-        let mut images = Self::all("image")?.into_iter();
+        let mut images = Self::all_named("image")?.into_iter();
         images.find(|image| image.version == reference).ok_or(format!("the index has no image {reference}"))
     }
 
     /// Copies the artifact into the operator's bundle directory, where `apply` looks for files that
     /// hosts cannot download.
-    pub fn bundle(&self, operator: &Folder) -> Result {
-        let from = folder().unwrap_or_default().join(&self.file);
-        let bundle = operator.path("bundle");
+    pub fn add_to_bundle(&self, workdir: &OperatorDir) -> Result {
+        let from = directory().unwrap_or_default().join(&self.file);
+        let bundle = workdir.path("bundle");
         let copied = fs::create_dir_all(&bundle).and_then(|()| fs::copy(&from, bundle.join(&self.sha256)));
         copied.map(drop).map_err(|e| format!("{}: {e}", from.display()))
     }
 
     /// Returns the entry for this artifact in the `files` list of a download step.
-    pub fn pin(&self) -> String {
+    pub fn download_entry(&self) -> String {
         let Self { version, sha256, file, .. } = self;
         format!(
             "{{ version = \"{version}\", arch = \"x86_64\", size = 400000000, sha256 = \"{sha256}\", url = \"https://lab.invalid/{file}\" }}"

@@ -7,23 +7,23 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::command::{Result, ensure, wait_for};
-use crate::lab::{HOSTS, Lab, Os, VIP, address, seconds};
+use crate::lab::{HOSTS, HostOs, Lab, VIP, address, seconds};
 
 /// The names of the five voting etcd members. Two of them run on the NAS.
 pub const VOTERS: [&str; 5] = ["nas-a", "nas-b", "node1", "node2", "node3"];
 
 #[derive(Debug, Clone)]
-pub struct Cluster {
+pub struct ClusterClient {
     lab: Lab,
     ca: PathBuf,
-    etcd_root: String,
+    etcd_root_password: String,
 }
 
 /// An entry of Patroni's member list.
 #[derive(Debug, Clone)]
-pub struct Member {
+pub struct PatroniMember {
     pub name: String,
-    pub leads: bool,
+    pub is_leader: bool,
     /// The member's state: `running` for a leader and `streaming` for a healthy replica. Before
     /// Patroni 3.0.4, a healthy replica is also `running`.
     pub state: String,
@@ -32,105 +32,108 @@ pub struct Member {
 
 /// An entry of etcd's member list.
 #[derive(Debug, Clone)]
-pub struct Voter {
+pub struct EtcdMember {
     pub name: String,
     pub id: u64,
-    pub learner: bool,
+    pub is_learner: bool,
     pub client_url: String,
 }
 
-impl Voter {
+impl EtcdMember {
     /// Returns the host that runs this member, such as `nas` for `nas-a`.
     pub fn host(&self) -> &str {
         self.name.split('-').next().unwrap_or(&self.name)
     }
 }
 
-impl Cluster {
-    pub fn new(lab: Lab, ca: PathBuf, etcd_root: String) -> Self {
-        Self { lab, ca, etcd_root }
+impl ClusterClient {
+    pub fn new(lab: Lab, ca: PathBuf, etcd_root_password: String) -> Self {
+        Self { lab, ca, etcd_root_password }
     }
 
     /// Sends a GET request to Patroni's REST API and returns the body. Fails on an HTTP error
     /// status.
-    fn page(&self, address: &str, path: &str) -> Result<String> {
+    fn patroni_get(&self, address: &str, path: &str) -> Result<String> {
         let (url, ca) = (format!("https://{address}:8008{path}"), self.ca.to_string_lossy());
-        let words = ["curl", "-sf", "-m", "2", "--cacert", &ca, &url];
-        let output = self.lab.inside(seconds(5), &words).run()?;
+        let args = ["curl", "-sf", "-m", "2", "--cacert", &ca, &url];
+        let output = self.lab.in_network(seconds(5), &args).run()?;
         ensure!(output.status == 0, "{url}: curl ended with {}", output.status);
         Ok(output.stdout)
     }
 
     /// Returns the members that Patroni reports on `host`.
-    pub fn members(&self, host: &str) -> Result<Vec<Member>> {
-        let page: Value = json(&self.page(address(host), "/cluster")?)?;
-        let member = |row: &Value| Member {
-            name: text(row, "name"),
-            leads: text(row, "role") == "leader",
-            state: text(row, "state"),
+    pub fn members(&self, host: &str) -> Result<Vec<PatroniMember>> {
+        let response: Value = parse_json(&self.patroni_get(address(host), "/cluster")?)?;
+        let member = |row: &Value| PatroniMember {
+            name: string_field(row, "name"),
+            is_leader: string_field(row, "role") == "leader",
+            state: string_field(row, "state"),
             timeline: row["timeline"].as_u64(),
         };
-        Ok(page["members"].as_array().into_iter().flatten().map(member).collect())
+        Ok(response["members"].as_array().into_iter().flatten().map(member).collect())
     }
 
     /// Returns etcd's cluster ID and PostgreSQL's system identifier, which never change during the
     /// life of a cluster.
-    pub fn marks(&self, host: &str) -> Result<(u64, String)> {
-        let status: Value = json(&self.etcdctl(host, "endpoint status -w json")?)?;
+    pub fn identifiers(&self, host: &str) -> Result<(u64, String)> {
+        let status: Value = parse_json(&self.etcdctl(host, "endpoint status -w json")?)?;
         let etcd = status[0]["Status"]["header"]["cluster_id"].as_u64().ok_or("etcd tells no cluster id")?;
-        let page: Value = json(&self.page(address(host), "/patroni")?)?;
-        Ok((etcd, text(&page, "database_system_identifier")))
+        let response: Value = parse_json(&self.patroni_get(address(host), "/patroni")?)?;
+        Ok((etcd, string_field(&response, "database_system_identifier")))
     }
 
     /// Returns the name of the running leader that Patroni reports on `host`.
     pub fn leader(&self, host: &str) -> Result<String> {
-        let leader = self.members(host)?.into_iter().find(|m| m.leads && m.state == "running");
+        let leader = self.members(host)?.into_iter().find(|m| m.is_leader && m.state == "running");
         leader.map(|m| m.name).ok_or_else(|| format!("{host} knows no running leader"))
     }
 
     /// Runs `patronictl list` on `host` and returns its JSON output.
     pub fn patronictl(&self, host: &str) -> Result<Value> {
-        json(&self.lab.sh(host, "patronictl -c /etc/patroni/config.yml list -f json")?)
+        parse_json(&self.lab.sh(host, "patronictl -c /etc/patroni/config.yml list -f json")?)
     }
 
     /// Waits until there is a synchronous standby, which can take over without data loss, and
     /// returns its name.
-    pub fn synchronous(&self, host: &str) -> Result<String> {
+    pub fn wait_for_sync_standby(&self, host: &str) -> Result<String> {
         wait_for("a synchronous standby", seconds(30), seconds(1), || {
             let rows = self.patronictl(host)?;
             let mut rows = rows.as_array().into_iter().flatten();
             let row = rows.find(|row| row["Role"] == "Sync Standby").ok_or("there is none")?;
-            Ok(text(row, "Member"))
+            Ok(string_field(row, "Member"))
         })
     }
 
     /// Runs `etcdctl` on `host` as etcd's root user and returns its stdout for any exit status.
-    pub fn etcdctl(&self, host: &str, words: &str) -> Result<String> {
-        self.etcdctl_at(host, "https://127.0.0.1:2479", words)
+    pub fn etcdctl(&self, host: &str, args: &str) -> Result<String> {
+        self.etcdctl_at(host, "https://127.0.0.1:2479", args)
     }
 
-    fn etcdctl_at(&self, host: &str, endpoint: &str, words: &str) -> Result<String> {
+    fn etcdctl_at(&self, host: &str, endpoint: &str, args: &str) -> Result<String> {
         let script = format!(
-            "{CLIENT}\nexport ETCDCTL_ENDPOINTS={endpoint} ETCDCTL_USER='root:{}'\netcdctl --command-timeout=4s {words}",
-            self.etcd_root
+            "{ETCDCTL_ENV}\nexport ETCDCTL_ENDPOINTS={endpoint} ETCDCTL_USER='root:{}'\netcdctl --command-timeout=4s {args}",
+            self.etcd_root_password
         );
-        Ok(self.lab.script(host, seconds(20), &script)?.stdout)
+        Ok(self.lab.try_sh(host, seconds(20), &script)?.stdout)
     }
 
     /// Runs `etcdctl` on `host` with only the client certificate, and returns its exit status and
     /// combined output.
-    pub fn etcdctl_without_user(&self, host: &str, words: &str) -> Result<(i32, String)> {
-        let output =
-            self.lab.script(host, seconds(20), &format!("{CLIENT}\netcdctl --command-timeout=4s {words}"))?;
-        Ok((output.status, output.both()))
+    pub fn etcdctl_without_user(&self, host: &str, args: &str) -> Result<(i32, String)> {
+        let output = self.lab.try_sh(
+            host,
+            seconds(20),
+            &format!("{ETCDCTL_ENV}\netcdctl --command-timeout=4s {args}"),
+        )?;
+        Ok((output.status, output.combined()))
     }
 
-    pub fn voters(&self, host: &str) -> Result<Vec<Voter>> {
-        let list: Value = json(&self.etcdctl(host, "member list -w json")?)?;
-        let voter = |row: &Value| Voter {
-            name: text(row, "name"),
+    pub fn etcd_members(&self, host: &str) -> Result<Vec<EtcdMember>> {
+        let list: Value = parse_json(&self.etcdctl(host, "member list -w json")?)?;
+        let voter = |row: &Value| EtcdMember {
+            name: string_field(row, "name"),
             id: row["ID"].as_u64().unwrap_or_default(),
-            learner: row["isLearner"].as_bool().unwrap_or(false),
+            is_learner: row["isLearner"].as_bool().unwrap_or(false),
             client_url: row["clientURLs"][0].as_str().unwrap_or_default().to_owned(),
         };
         Ok(list["members"].as_array().into_iter().flatten().map(voter).collect())
@@ -138,8 +141,8 @@ impl Cluster {
 
     /// Returns the sorted names of the etcd members that respond, and the name of the etcd leader.
     pub fn etcd_health(&self, host: &str) -> Result<(Vec<String>, String)> {
-        let voters = self.voters(host)?;
-        let status: Value = json(&self.etcdctl(host, "endpoint status --cluster -w json")?)?;
+        let voters = self.etcd_members(host)?;
+        let status: Value = parse_json(&self.etcdctl(host, "endpoint status --cluster -w json")?)?;
         let rows = || status.as_array().into_iter().flatten();
         let name = |id: Option<u64>| voters.iter().find(|v| Some(v.id) == id).map(|v| v.name.clone());
         let mut healthy: Vec<String> =
@@ -151,27 +154,28 @@ impl Cluster {
 
     /// Returns the hosts among `hosts` that currently hold the database VIP.
     pub fn vip_holders(&self, hosts: &[&str]) -> Result<Vec<String>> {
-        let said = self.lab.on_all(hosts, &format!("ip -o addr show | grep -cF ' {VIP}/' || :"))?;
-        Ok(hosts.iter().zip(said).filter(|(_, n)| n.trim() != "0").map(|(h, _)| (*h).to_owned()).collect())
+        let counts = self.lab.on_all(hosts, &format!("ip -o addr show | grep -cF ' {VIP}/' || :"))?;
+        Ok(hosts.iter().zip(counts).filter(|(_, n)| n.trim() != "0").map(|(h, _)| (*h).to_owned()).collect())
     }
 
     /// Returns the leader's name if Patroni and etcd are healthy on all `hosts`, and the primary
     /// alone holds the VIP and responds on it. Otherwise the error names the failed check.
-    fn look(&self, hosts: &[&str]) -> Result<String> {
+    fn check_health(&self, hosts: &[&str]) -> Result<String> {
         let first = hosts.first().ok_or("no hosts")?;
         let members = self.members(first)?;
-        let well = |m: &&Member| hosts.contains(&m.name.as_str()) && m.timeline.is_some();
-        let leaders: Vec<&Member> =
-            members.iter().filter(|m| m.leads && m.state == "running").filter(well).collect();
-        let state = if self.lab.os == Os::Bookworm { "running" } else { "streaming" };
-        let replicas = members.iter().filter(|m| !m.leads && m.state == state).filter(well).count();
-        ensure!(leaders.len() == 1 && replicas + 1 == hosts.len(), "Patroni: {}", show(&members));
-        let voters = self.voters(first)?;
+        let is_expected = |m: &&PatroniMember| hosts.contains(&m.name.as_str()) && m.timeline.is_some();
+        let leaders: Vec<&PatroniMember> =
+            members.iter().filter(|m| m.is_leader && m.state == "running").filter(is_expected).collect();
+        let state = if self.lab.os == HostOs::Bookworm { "running" } else { "streaming" };
+        let replicas =
+            members.iter().filter(|m| !m.is_leader && m.state == state).filter(is_expected).count();
+        ensure!(leaders.len() == 1 && replicas + 1 == hosts.len(), "Patroni: {}", format_members(&members));
+        let voters = self.etcd_members(first)?;
         let expected = VOTERS.iter().filter(|v| hosts.iter().any(|h| v.starts_with(h))).count();
         let (healthy, _) = self.etcd_health(first)?;
-        let learners = voters.iter().filter(|v| v.learner).count();
+        let learners = voters.iter().filter(|v| v.is_learner).count();
         ensure!(healthy.len() >= expected && learners == 0, "etcd: {healthy:?} healthy, {learners} learners");
-        self.page(VIP, "/primary")?;
+        self.patroni_get(VIP, "/primary")?;
         let holders = self.vip_holders(hosts)?;
         ensure!(holders == [leaders[0].name.clone()], "{VIP} is on {holders:?}, {} leads", leaders[0].name);
         Ok(leaders[0].name.clone())
@@ -179,45 +183,46 @@ impl Cluster {
 
     /// Waits until all `hosts` are healthy and returns the leader's name.
     pub fn wait_healthy(&self, hosts: &[&str], limit: Duration) -> Result<String> {
-        wait_for("a healthy cluster", limit, Duration::from_millis(300), || self.look(hosts))
+        wait_for("a healthy cluster", limit, Duration::from_millis(300), || self.check_health(hosts))
     }
 
     /// Moves etcd's leadership to a member that satisfies the predicate, and returns that member's
     /// name.
-    pub fn move_etcd_leader(&self, wanted: impl Fn(&Voter) -> bool) -> Result<String> {
+    pub fn move_etcd_leader(&self, is_wanted: impl Fn(&EtcdMember) -> bool) -> Result<String> {
         let host = HOSTS[0];
         let (_, leader) = self.etcd_health(host)?;
-        let voters = self.voters(host)?;
-        let now = voters.iter().find(|v| v.name == leader).ok_or("etcd's leader is no member")?;
-        if wanted(now) {
+        let voters = self.etcd_members(host)?;
+        let current = voters.iter().find(|v| v.name == leader).ok_or("etcd's leader is no member")?;
+        if is_wanted(current) {
             return Ok(leader);
         }
-        let target = voters.iter().find(|v| wanted(v)).ok_or("no etcd member is where it is wanted")?;
+        let target = voters.iter().find(|v| is_wanted(v)).ok_or("no etcd member is where it is wanted")?;
         // Only the current leader accepts `move-leader`.
-        let said = self.etcdctl_at(host, &now.client_url, &format!("move-leader {:x} 2>&1", target.id))?;
+        let output =
+            self.etcdctl_at(host, &current.client_url, &format!("move-leader {:x} 2>&1", target.id))?;
         wait_for("etcd's leader", seconds(10), Duration::from_millis(200), || {
             let (_, leader) = self.etcd_health(host)?;
-            if leader == target.name { Ok(leader) } else { Err(format!("{leader} leads; {said}")) }
+            if leader == target.name { Ok(leader) } else { Err(format!("{leader} leads; {output}")) }
         })
     }
 }
 
 /// Shell commands that configure `etcdctl` to connect to the host's local etcd member.
-const CLIENT: &str = "export ETCDCTL_API=3 ETCDCTL_CACERT=/etc/hacluster/pki/ca.crt
+const ETCDCTL_ENV: &str = "export ETCDCTL_API=3 ETCDCTL_CACERT=/etc/hacluster/pki/ca.crt
 export ETCDCTL_CERT=/etc/hacluster/pki/client.crt ETCDCTL_KEY=/etc/hacluster/pki/client.key
 export ETCDCTL_ENDPOINTS=https://127.0.0.1:2479";
 
 /// Formats the name, role and state of each member on one line.
-pub fn show(members: &[Member]) -> String {
-    let role = |m: &Member| if m.leads { "leader" } else { "replica" };
+pub fn format_members(members: &[PatroniMember]) -> String {
+    let role = |m: &PatroniMember| if m.is_leader { "leader" } else { "replica" };
     members.iter().map(|m| format!("{} {} {}", m.name, role(m), m.state)).collect::<Vec<_>>().join(", ")
 }
 
-pub fn json(said: &str) -> Result<Value> {
-    serde_json::from_str(said)
-        .map_err(|e| format!("no JSON ({e}): {}", said.chars().take(300).collect::<String>()))
+pub fn parse_json(output: &str) -> Result<Value> {
+    serde_json::from_str(output)
+        .map_err(|e| format!("no JSON ({e}): {}", output.chars().take(300).collect::<String>()))
 }
 
-pub fn text(row: &Value, name: &str) -> String {
+pub fn string_field(row: &Value, name: &str) -> String {
     row[name].as_str().unwrap_or_default().to_owned()
 }

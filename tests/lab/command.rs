@@ -17,24 +17,24 @@ pub type Result<T = ()> = std::result::Result<T, String>;
 
 /// Returns how many times slower the lab's hosts are than real ones: `HACLUSTER_LAB_SLOWER`, or 1
 /// by default.
-pub fn slower() -> u32 {
-    static SLOWER: LazyLock<u32> =
+pub fn slowdown_factor() -> u32 {
+    static FACTOR: LazyLock<u32> =
         LazyLock::new(|| env::var("HACLUSTER_LAB_SLOWER").map_or(Ok(1), |times| times.parse()).unwrap_or(1));
-    *SLOWER
+    *FACTOR
 }
 
-fn patient(limit: Duration) -> Duration {
-    limit * slower()
+fn scale_timeout(limit: Duration) -> Duration {
+    limit * slowdown_factor()
 }
 
 /// The IDs of the child processes to terminate if the suite is interrupted.
-static LIVE: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
+static RUNNING_PIDS: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 
 /// The exit status, output and duration of a finished command.
 #[derive(Debug, Clone, Default)]
 pub struct Output {
     /// The command line, for error messages.
-    pub line: String,
+    pub command_line: String,
     /// The exit status: -1 if a signal killed the command, and 124 or 137 if it timed out.
     pub status: i32,
     pub stdout: String,
@@ -50,7 +50,7 @@ impl Output {
     /// Formats the command line, exit status, duration and the last 60 lines of stdout and stderr.
     pub fn describe(&self) -> String {
         let seconds = self.took.as_secs_f64();
-        let mut text = format!("`{}`: exit {} after {seconds:.1} s", self.line, self.status);
+        let mut text = format!("`{}`: exit {} after {seconds:.1} s", self.command_line, self.status);
         for (name, stream) in [("stdout", &self.stdout), ("stderr", &self.stderr)] {
             let lines: Vec<&str> = stream.lines().collect();
             if !lines.is_empty() {
@@ -63,38 +63,39 @@ impl Output {
 
     /// Fails if the output contains a panic or a terminal escape sequence. Escape sequences are
     /// wrong because the output is not a terminal.
-    pub fn calm(&self) -> Result {
-        let loud =
-            ["panicked at", "stack backtrace", "\u{1b}"].iter().find(|word| self.both().contains(**word));
-        loud.map_or(Ok(()), |word| Err(format!("{word:?} in what was said: {}", self.describe())))
+    pub fn ensure_no_panic_or_escapes(&self) -> Result {
+        let found = ["panicked at", "stack backtrace", "\u{1b}"]
+            .iter()
+            .find(|marker| self.combined().contains(**marker));
+        found.map_or(Ok(()), |marker| Err(format!("{marker:?} in what was said: {}", self.describe())))
     }
 
     /// Returns stdout followed by stderr.
-    pub fn both(&self) -> String {
+    pub fn combined(&self) -> String {
         format!("{}{}", self.stdout, self.stderr)
     }
 }
 
 /// A command with a timeout that has not been started yet.
 #[derive(Debug)]
-pub struct Call {
+pub struct TimedCommand {
     command: Command,
-    line: String,
+    command_line: String,
     stdin: Option<String>,
     limit: Duration,
 }
 
-impl Call {
+impl TimedCommand {
     /// Wraps the command in `timeout`, which creates a process group and kills the whole group when
     /// the limit expires.
-    pub fn new<S: AsRef<OsStr>>(limit: Duration, words: impl IntoIterator<Item = S>) -> Self {
-        let limit = patient(limit);
-        let words: Vec<OsString> = words.into_iter().map(|w| w.as_ref().to_owned()).collect();
-        let shown: Vec<_> = words.iter().map(|w| w.to_string_lossy()).collect();
-        let line = shown.join(" ");
+    pub fn new<S: AsRef<OsStr>>(limit: Duration, args: impl IntoIterator<Item = S>) -> Self {
+        let limit = scale_timeout(limit);
+        let args: Vec<OsString> = args.into_iter().map(|w| w.as_ref().to_owned()).collect();
+        let shown: Vec<_> = args.iter().map(|w| w.to_string_lossy()).collect();
+        let command_line = shown.join(" ");
         let mut command = Command::new("timeout");
-        command.args(["-k", "5", &limit.as_secs().to_string()]).args(&words);
-        Self { command, line, stdin: None, limit }
+        command.args(["-k", "5", &limit.as_secs().to_string()]).args(&args);
+        Self { command, command_line, stdin: None, limit }
     }
 
     pub fn env(mut self, name: &str, value: impl AsRef<OsStr>) -> Self {
@@ -116,34 +117,41 @@ impl Call {
         self.start()?.wait()
     }
 
-    pub fn start(mut self) -> Result<Running> {
+    pub fn start(mut self) -> Result<RunningCommand> {
         let input = if self.stdin.is_some() { Stdio::piped() } else { Stdio::null() };
         self.command.stdin(input).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = self.command.spawn().map_err(|e| format!("`{}`: {e}", self.line))?;
-        alter(|live| live.insert(child.id()));
-        let stdout = collect(child.stdout.take());
-        let stderr = collect(child.stderr.take());
+        let mut child = self.command.spawn().map_err(|e| format!("`{}`: {e}", self.command_line))?;
+        with_running_pids(|pids| pids.insert(child.id()));
+        let stdout = read_in_background(child.stdout.take());
+        let stderr = read_in_background(child.stderr.take());
         if let (Some(text), Some(mut pipe)) = (self.stdin, child.stdin.take()) {
             // The command may exit without reading all of its input; its exit status reports any
             // failure.
             thread::spawn(move || drop(pipe.write_all(text.as_bytes())));
         }
-        Ok(Running { child, line: self.line, limit: self.limit, start: Instant::now(), stdout, stderr })
+        Ok(RunningCommand {
+            child,
+            command_line: self.command_line,
+            limit: self.limit,
+            start: Instant::now(),
+            stdout,
+            stderr,
+        })
     }
 }
 
 /// A command that has been started and not yet waited for.
 #[derive(Debug)]
-pub struct Running {
+pub struct RunningCommand {
     child: Child,
-    line: String,
+    command_line: String,
     limit: Duration,
     start: Instant,
     stdout: thread::JoinHandle<String>,
     stderr: thread::JoinHandle<String>,
 }
 
-impl Running {
+impl RunningCommand {
     pub fn id(&self) -> u32 {
         self.child.id()
     }
@@ -153,7 +161,7 @@ impl Running {
     }
 
     /// Sends SIGTERM to the command and waits for it to exit.
-    pub fn end(self) -> Result<Output> {
+    pub fn terminate(self) -> Result<Output> {
         signal("TERM", self.child.id())?;
         self.wait()
     }
@@ -165,18 +173,18 @@ impl Running {
                 Ok(Some(status)) => break status.code().unwrap_or(-1),
                 Ok(None) if Instant::now() > deadline => break -1,
                 Ok(None) => thread::sleep(Duration::from_millis(2)),
-                Err(error) => return Err(format!("`{}`: {error}", self.line)),
+                Err(error) => return Err(format!("`{}`: {error}", self.command_line)),
             }
         };
         let took = self.start.elapsed();
-        alter(|live| live.remove(&self.child.id()));
+        with_running_pids(|pids| pids.remove(&self.child.id()));
         let text = |stream: thread::JoinHandle<String>| stream.join().unwrap_or_default();
         let (stdout, stderr) = (text(self.stdout), text(self.stderr));
-        Ok(Output { line: self.line, status, stdout, stderr, took })
+        Ok(Output { command_line: self.command_line, status, stdout, stderr, took })
     }
 }
 
-fn collect(pipe: Option<impl std::io::Read + Send + 'static>) -> thread::JoinHandle<String> {
+fn read_in_background(pipe: Option<impl std::io::Read + Send + 'static>) -> thread::JoinHandle<String> {
     thread::spawn(move || {
         let mut bytes = Vec::new();
         if let Some(mut pipe) = pipe {
@@ -186,19 +194,22 @@ fn collect(pipe: Option<impl std::io::Read + Send + 'static>) -> thread::JoinHan
     })
 }
 
-fn alter<T>(change: impl FnOnce(&mut BTreeSet<u32>) -> T) {
-    change(&mut LIVE.lock().unwrap_or_else(std::sync::PoisonError::into_inner));
+fn with_running_pids<T>(change: impl FnOnce(&mut BTreeSet<u32>) -> T) {
+    change(&mut RUNNING_PIDS.lock().unwrap_or_else(std::sync::PoisonError::into_inner));
 }
 
 pub fn signal(name: &str, pid: u32) -> Result {
-    Call::new(Duration::from_secs(5), ["kill", &format!("-{name}"), &pid.to_string()]).run()?.ok().map(drop)
+    TimedCommand::new(Duration::from_secs(5), ["kill", &format!("-{name}"), &pid.to_string()])
+        .run()?
+        .ok()
+        .map(drop)
 }
 
 /// Sends SIGTERM to every running command. `timeout` forwards the signal to the command that it
 /// wraps.
-pub fn end_all() {
-    alter(|live| {
-        for pid in live.iter() {
+pub fn terminate_all() {
+    with_running_pids(|pids| {
+        for pid in pids.iter() {
             let _ = Command::new("kill").arg(pid.to_string()).stderr(Stdio::null()).status();
         }
     });
@@ -207,19 +218,19 @@ pub fn end_all() {
 /// Calls `poll` every `interval` until it succeeds. After `limit`, fails with the most recent
 /// error.
 pub fn wait_for<T>(
-    what: &str,
+    description: &str,
     limit: Duration,
-    pause: Duration,
-    mut look: impl FnMut() -> Result<T>,
+    interval: Duration,
+    mut poll: impl FnMut() -> Result<T>,
 ) -> Result<T> {
-    let (start, limit) = (Instant::now(), patient(limit));
+    let (start, limit) = (Instant::now(), scale_timeout(limit));
     loop {
-        match look() {
+        match poll() {
             Ok(found) => return Ok(found),
-            Err(last) if start.elapsed() > limit => {
-                return Err(format!("{what}: not within {} s; last seen: {last}", limit.as_secs()));
+            Err(error) if start.elapsed() > limit => {
+                return Err(format!("{description}: not within {} s; last seen: {error}", limit.as_secs()));
             }
-            Err(_) => thread::sleep(pause),
+            Err(_) => thread::sleep(interval),
         }
     }
 }

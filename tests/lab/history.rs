@@ -2,47 +2,52 @@
 //! the server returned, and after every append that was acknowledged before it was sent.
 
 use crate::command::{Result, ensure};
-use crate::inserter::{Ack, LISTS, Log};
-use crate::sql::Sql;
+use crate::inserter::{Ack, HISTORY_LISTS, WriteLog};
+use crate::sql::SqlClient;
 
 /// Compares the acknowledged appends with the final lists in the database, and describes the first
 /// anomaly, if any.
-pub fn wrong(log: &Log, sql: &Sql) -> Result<Option<String>> {
-    prove()?;
-    let said = sql.run("select array_to_string(ids, ' ') from history order by number")?;
+pub fn find_anomaly(log: &WriteLog, sql: &SqlClient) -> Result<Option<String>> {
+    self_test()?;
+    let output = sql.run("select array_to_string(ids, ' ') from history order by number")?;
     let parse = |line: &str| line.split(' ').filter_map(|id| id.parse().ok()).collect();
-    let lists: Vec<Vec<u64>> = said.lines().map(parse).collect();
-    ensure!(lists.len() as u64 == LISTS, "{} lists are there", lists.len());
-    Ok(first_wrong(log.acks(), &lists))
+    let lists: Vec<Vec<u64>> = output.lines().map(parse).collect();
+    ensure!(lists.len() as u64 == HISTORY_LISTS, "{} lists are there", lists.len());
+    Ok(first_anomaly(log.acks(), &lists))
 }
 
-fn first_wrong(acks: &[Ack], lists: &[Vec<u64>]) -> Option<String> {
+fn first_anomaly(acks: &[Ack], lists: &[Vec<u64>]) -> Option<String> {
     lists.iter().zip(0_u64..).find_map(|(list, number)| {
-        let mut told: Vec<&Ack> = acks.iter().filter(|ack| ack.id % LISTS == number).collect();
-        told.sort_by_key(|ack| ack.place);
-        let moved = |ack: &&&Ack| ack.place.checked_sub(1).and_then(|at| list.get(at)) != Some(&ack.id);
-        if let Some(ack) = told.iter().find(moved) {
-            return Some(format!("{} was said to be number {} of its list, and is not", ack.id, ack.place));
+        let mut appends: Vec<&Ack> = acks.iter().filter(|ack| ack.id % HISTORY_LISTS == number).collect();
+        appends.sort_by_key(|ack| ack.position);
+        let is_misplaced =
+            |ack: &&&Ack| ack.position.checked_sub(1).and_then(|at| list.get(at)) != Some(&ack.id);
+        if let Some(ack) = appends.iter().find(is_misplaced) {
+            return Some(format!(
+                "{} was said to be number {} of its list, and is not",
+                ack.id, ack.position
+            ));
         }
         // The earliest acknowledgement time among the appends that come later in the list.
-        let mut answered = f64::INFINITY;
-        told.iter().rev().find_map(|ack| {
-            let late = answered < ack.asked;
-            answered = answered.min(ack.at);
-            late.then(|| format!("{} comes before one that was answered before it was asked for", ack.id))
+        let mut earliest_ack = f64::INFINITY;
+        appends.iter().rev().find_map(|ack| {
+            let is_reordered = earliest_ack < ack.sent_at;
+            earliest_ack = earliest_ack.min(ack.acked_at);
+            is_reordered
+                .then(|| format!("{} comes before one that was answered before it was asked for", ack.id))
         })
     })
 }
 
 /// Verifies that the checker accepts a valid history and detects both a lost and a reordered
 /// append.
-fn prove() -> Result {
-    let ack = |id, asked, at, place| Ack { id, at, asked, place };
+fn self_test() -> Result {
+    let ack = |id, sent_at, at, position| Ack { id, acked_at: at, sent_at, position };
     let (first, second) = (ack(0, 1.0, 2.0, 1), ack(7, 3.0, 4.0, 2));
-    let right = first_wrong(&[first, second], &[vec![0, 7]]);
-    ensure!(right.is_none(), "a right history is called wrong: {right:?}");
-    let lost = first_wrong(&[first, second], &[vec![7]]);
-    let swapped = first_wrong(&[ack(0, 1.0, 2.0, 2), ack(7, 3.0, 4.0, 1)], &[vec![7, 0]]);
+    let valid = first_anomaly(&[first, second], &[vec![0, 7]]);
+    ensure!(valid.is_none(), "a right history is called wrong: {valid:?}");
+    let lost = first_anomaly(&[first, second], &[vec![7]]);
+    let swapped = first_anomaly(&[ack(0, 1.0, 2.0, 2), ack(7, 3.0, 4.0, 1)], &[vec![7, 0]]);
     ensure!(lost.is_some() && swapped.is_some(), "a wrong history is called right: {lost:?}, {swapped:?}");
     Ok(())
 }

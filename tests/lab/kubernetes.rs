@@ -2,17 +2,17 @@
 //! and pins either the binaries and images from the artifacts directory or the mock in
 //! `tests/lab/k3s`.
 
-use crate::artifacts::{self, Program};
-use crate::command::{Call, Result};
-use crate::lab::{root, seconds};
-use crate::product::read;
+use crate::artifacts::{self, Artifact};
+use crate::command::{Result, TimedCommand};
+use crate::lab::{repository_root, seconds};
+use crate::operator_dir::read;
 use crate::stage::Stage;
 
 /// The name prefix of the images that K3s itself runs.
-const OWN: &str = "docker.io/rancher/";
+const K3S_IMAGE_PREFIX: &str = "docker.io/rancher/";
 
 /// Extra playbook steps that prepare lab hosts before the real K3s starts.
-const MORE: &str = r#"
+const REAL_K3S_STEPS: &str = r#"
 [[step]]
 name      = "folders"
 each      = "['/etc/rancher/k3s/config.yaml.d', '/var/lib/rancher/k3s/agent/images']"
@@ -30,7 +30,7 @@ download = { path = "/var/lib/rancher/k3s/agent/images/{{ it|replace('/', '-') }
 
 /// Extra playbook steps that install the mock's dependencies on hosts that are not database
 /// members. Debian's own etcd service stays masked.
-const FOR_STAND_IN: &str = r#"
+const MOCK_K3S_STEPS: &str = r#"
 [[step]]
 name  = "ready for K3s"
 phase = "prepare"
@@ -44,27 +44,27 @@ after   = ["ready for K3s"]
 package = ["etcd-server", "etcd-client", "python3-yaml", "openssl"]
 "#;
 
-const STAND_IN: &str = "k3s-stand-in";
+const MOCK_FILE_NAME: &str = "k3s-stand-in";
 
-fn is_stand_in(servers: &[Program]) -> bool {
-    servers.iter().all(|server| server.file.ends_with(STAND_IN))
+fn is_mock(servers: &[Artifact]) -> bool {
+    servers.iter().all(|server| server.file.ends_with(MOCK_FILE_NAME))
 }
 
 /// Returns the K3s server binaries, oldest first: the real ones if there is an artifacts directory,
 /// and mocks otherwise.
-pub fn servers(stage: &Stage) -> Result<Vec<Program>> {
-    if artifacts::folder().is_some() { Program::all("k3s") } else { stand_ins(stage) }
+pub fn servers(stage: &Stage) -> Result<Vec<Artifact>> {
+    if artifacts::directory().is_some() { Artifact::all_named("k3s") } else { mock_servers(stage) }
 }
 
 /// Builds mock K3s binaries for hosts that cannot run containers.
-pub fn stand_ins(stage: &Stage) -> Result<Vec<Program>> {
-    let (from, file) = (root().join("tests/lab/k3s"), stage.folder.path(STAND_IN));
+pub fn mock_servers(stage: &Stage) -> Result<Vec<Artifact>> {
+    let (from, file) = (repository_root().join("tests/lab/k3s"), stage.workdir.path(MOCK_FILE_NAME));
     let (from, file) = (from.to_string_lossy(), file.to_string_lossy().into_owned());
     let pack = ["python3", "-m", "zipapp", &from, "--output", &file, "--python", "/usr/bin/python3"];
-    Call::new(seconds(20), pack).run()?.ok()?;
-    let sum = Call::new(seconds(20), ["sha256sum", &file]).run()?.ok()?.stdout;
+    TimedCommand::new(seconds(20), pack).run()?.ok()?;
+    let sum = TimedCommand::new(seconds(20), ["sha256sum", &file]).run()?.ok()?.stdout;
     let sha256 = sum.split_whitespace().next().unwrap_or_default().to_owned();
-    let program = |version: &str| Program {
+    let program = |version: &str| Artifact {
         name: "k3s".to_owned(),
         version: version.to_owned(),
         file: file.clone(),
@@ -75,33 +75,36 @@ pub fn stand_ins(stage: &Stage) -> Result<Vec<Program>> {
 
 /// Writes an operator playbook that is the built-in K3s playbook with `servers` as its pinned
 /// downloads and with steps that preload `images`.
-pub fn playbook(stage: &Stage, servers: &[Program], images: &[&str]) -> Result {
-    let text = read(&root().join("playbooks/k3s.toml"))?;
+pub fn write_playbook(stage: &Stage, servers: &[Artifact], images: &[&str]) -> Result {
+    let text = read(&repository_root().join("playbooks/k3s.toml"))?;
     let (before, rest) = text.split_once("files   = [").ok_or("the playbook pins no files")?;
     let (_, after) = rest.split_once("\n]\n").ok_or("its list of files has no end")?;
-    servers.iter().try_for_each(|program| program.bundle(&stage.folder))?;
-    let more = if is_stand_in(servers) { FOR_STAND_IN.to_owned() } else { with_images(stage, images)? };
+    servers.iter().try_for_each(|program| program.add_to_bundle(&stage.workdir))?;
+    let extra_steps =
+        if is_mock(servers) { MOCK_K3S_STEPS.to_owned() } else { image_preload_steps(stage, images)? };
     let steps = after.replace("after      = [", "after      = [\"ready for K3s\", \"more for K3s\", ");
-    let text = format!("{before}files = [{}]\n{more}{steps}", pins(servers));
-    std::fs::create_dir_all(stage.folder.path("playbooks")).map_err(|e| e.to_string())?;
-    stage.folder.write("playbooks/k3s.toml", &text).map(drop)
+    let text = format!("{before}files = [{}]\n{extra_steps}{steps}", download_entries(servers));
+    std::fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|e| e.to_string())?;
+    stage.workdir.write("playbooks/k3s.toml", &text).map(drop)
 }
 
-fn pins(programs: &[Program]) -> String {
-    programs.iter().map(Program::pin).collect::<Vec<_>>().join(", ")
+fn download_entries(programs: &[Artifact]) -> String {
+    programs.iter().map(Artifact::download_entry).collect::<Vec<_>>().join(", ")
 }
 
-fn with_images(stage: &Stage, images: &[&str]) -> Result<String> {
-    images.iter().try_for_each(|name| Program::image(name).map(drop))?;
-    let mut all = Program::all("image")?;
-    all.retain(|image| image.version.starts_with(OWN) || images.contains(&&*image.version));
-    let names: Vec<&str> = all.iter().map(|image| &*image.version).collect();
-    all.iter().try_for_each(|program| program.bundle(&stage.folder))?;
-    Ok(MORE.replace("IMAGES", &format!("{names:?}").replace('"', "'")).replace("PINS", &pins(&all)))
+fn image_preload_steps(stage: &Stage, images: &[&str]) -> Result<String> {
+    images.iter().try_for_each(|name| Artifact::image(name).map(drop))?;
+    let mut needed = Artifact::all_named("image")?;
+    needed.retain(|image| image.version.starts_with(K3S_IMAGE_PREFIX) || images.contains(&&*image.version));
+    let names: Vec<&str> = needed.iter().map(|image| &*image.version).collect();
+    needed.iter().try_for_each(|program| program.add_to_bundle(&stage.workdir))?;
+    Ok(REAL_K3S_STEPS
+        .replace("IMAGES", &format!("{names:?}").replace('"', "'"))
+        .replace("PINS", &download_entries(&needed)))
 }
 
 /// Returns a label for the servers in the results table: the oldest version, or a note that they
 /// are mocks.
-pub fn word(servers: &[Program]) -> &str {
-    if is_stand_in(servers) { "a stand-in" } else { &servers[0].version }
+pub fn version_label(servers: &[Artifact]) -> &str {
+    if is_mock(servers) { "a stand-in" } else { &servers[0].version }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-use crate::command::{Call, Output, Result, Running};
+use crate::command::{Output, Result, RunningCommand, TimedCommand};
 
 pub const HOSTS: [&str; 4] = ["node1", "node2", "node3", "nas"];
 pub const NODES: [&str; 3] = ["node1", "node2", "node3"];
@@ -30,10 +30,10 @@ pub fn seconds(count: u64) -> Duration {
 
 /// The operating system variant that lab hosts run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Os {
+pub enum HostOs {
     Trixie,
     /// Debian 13 (trixie) with support for running containers.
-    Carrier,
+    TrixieWithContainers,
     Bookworm,
 }
 
@@ -47,7 +47,7 @@ pub struct Lab {
     /// The name of the lab's network namespace.
     namespace: String,
     /// The operating system of hosts that are created from now on.
-    pub os: Os,
+    pub os: HostOs,
 }
 
 impl Lab {
@@ -55,23 +55,23 @@ impl Lab {
     /// own network namespace and disks.
     pub fn new(lane: usize) -> Self {
         let home = env::var_os("HOME").map_or_else(|| PathBuf::from("/root"), PathBuf::from);
-        let main = env::var_os("HACLUSTER_LAB_CACHE")
+        let base_cache = env::var_os("HACLUSTER_LAB_CACHE")
             .map_or_else(|| home.join(".cache/hacluster-lab"), PathBuf::from);
-        let images = env::var_os("HACLUSTER_LAB_IMAGES").map_or_else(|| main.clone(), PathBuf::from);
-        let own = env::var("HACLUSTER_LAB_NAMESPACE").unwrap_or_else(|_| "hac-lab".to_owned());
+        let images = env::var_os("HACLUSTER_LAB_IMAGES").map_or_else(|| base_cache.clone(), PathBuf::from);
+        let base_namespace = env::var("HACLUSTER_LAB_NAMESPACE").unwrap_or_else(|_| "hac-lab".to_owned());
         let (cache, namespace) = match lane {
-            0 => (main, own),
-            _ => (main.join(format!("lane-{lane}")), format!("{own}-{lane}")),
+            0 => (base_cache, base_namespace),
+            _ => (base_cache.join(format!("lane-{lane}")), format!("{base_namespace}-{lane}")),
         };
-        Self { script: root().join("tests/lab/lab"), cache, images, namespace, os: Os::Trixie }
+        Self { script: repository_root().join("tests/lab/lab"), cache, images, namespace, os: HostOs::Trixie }
     }
 
     /// Adds the environment variables that select this lab to a command.
-    pub fn named(&self, call: Call) -> Call {
+    pub fn with_lab_env(&self, call: TimedCommand) -> TimedCommand {
         let (os, containers) = match self.os {
-            Os::Trixie => ("trixie", "0"),
-            Os::Carrier => ("trixie", "1"),
-            Os::Bookworm => ("bookworm", "0"),
+            HostOs::Trixie => ("trixie", "0"),
+            HostOs::TrixieWithContainers => ("trixie", "1"),
+            HostOs::Bookworm => ("bookworm", "0"),
         };
         call.env("HACLUSTER_LAB_CACHE", &self.cache)
             .env("HACLUSTER_LAB_IMAGES", &self.images)
@@ -81,44 +81,44 @@ impl Lab {
     }
 
     /// Builds a command of the `lab` script without starting it.
-    pub fn command(&self, limit: Duration, words: &[&str]) -> Call {
+    pub fn command(&self, limit: Duration, args: &[&str]) -> TimedCommand {
         let script = self.script.to_string_lossy();
-        self.named(Call::new(limit, [&[script.as_ref()], words].concat()))
+        self.with_lab_env(TimedCommand::new(limit, [&[script.as_ref()], args].concat()))
     }
 
     /// Runs a command of the `lab` script and fails if its exit status is not 0.
-    pub fn call(&self, limit: Duration, words: &[&str]) -> Result<Output> {
-        self.command(limit, words).run()?.ok()
+    pub fn run(&self, limit: Duration, args: &[&str]) -> Result<Output> {
+        self.command(limit, args).run()?.ok()
     }
 
     /// Runs a short `lab` command, such as a power or snapshot operation, with a three-minute
     /// timeout.
-    pub fn power(&self, words: &[&str]) -> Result<Output> {
-        self.call(seconds(180), words)
+    pub fn control(&self, args: &[&str]) -> Result<Output> {
+        self.run(seconds(180), args)
     }
 
     /// Starts all hosts. The long timeout allows for building the image on a machine that has none.
     pub fn up(&self) -> Result<Output> {
-        self.call(seconds(900), &[&["up"][..], &HOSTS].concat())
+        self.run(seconds(900), &[&["up"][..], &HOSTS].concat())
     }
 
     pub fn down(&self) -> Result<Output> {
-        self.power(&["down"])
+        self.control(&["down"])
     }
 
     /// Returns the output of `lab status`, or `None` if the lab is down.
     pub fn status(&self) -> Result<Option<String>> {
-        let said = self.power(&["status"])?.stdout;
-        Ok((!said.contains("lab is down")).then_some(said))
+        let stdout = self.control(&["status"])?.stdout;
+        Ok((!stdout.contains("lab is down")).then_some(stdout))
     }
 
     /// Builds a command that runs on this machine, inside the lab's network namespace.
-    pub fn inside(&self, limit: Duration, words: &[&str]) -> Call {
-        self.command(limit, &[&["run"], words].concat())
+    pub fn in_network(&self, limit: Duration, args: &[&str]) -> TimedCommand {
+        self.command(limit, &[&["run"], args].concat())
     }
 
     /// Runs a shell script on a host over SSH and returns its output for any exit status.
-    pub fn script(&self, host: &str, limit: Duration, text: &str) -> Result<Output> {
+    pub fn try_sh(&self, host: &str, limit: Duration, text: &str) -> Result<Output> {
         self.command(limit, &["sh", host, "sh", "-s"]).stdin(text).run()
     }
 
@@ -130,14 +130,14 @@ impl Lab {
     }
 
     /// Starts a shell script on a host in the background, with a two-minute timeout.
-    pub fn start(&self, host: &str, text: &str) -> Result<Running> {
+    pub fn start(&self, host: &str, text: &str) -> Result<RunningCommand> {
         self.command(seconds(120), &["sh", host, "sh", "-s"]).stdin(text).start()
     }
 
     /// Runs a shell script on a host over SSH and returns its stdout. Fails if the exit status is
     /// not 0.
     pub fn sh(&self, host: &str, text: &str) -> Result<String> {
-        Ok(self.script(host, seconds(60), text)?.ok()?.stdout)
+        Ok(self.try_sh(host, seconds(60), text)?.ok()?.stdout)
     }
 
     /// Runs a shell script on all `hosts` in parallel and returns each stdout, in the order of
@@ -154,7 +154,7 @@ impl Lab {
 
     /// Returns the recent etcd, Patroni and keepalived logs and the failed units of every host, for
     /// the report of a failed drill.
-    pub fn journals(&self) -> String {
+    pub fn recent_logs(&self) -> String {
         let script =
             "journalctl --no-pager -q -o cat -n 2 -u 'etcd-patroni@*' -g '\"level\":\"(panic|fatal)\"'
             journalctl --no-pager -q -o short-precise -n 15 -u 'etcd-patroni@*'
@@ -162,15 +162,15 @@ impl Lab {
             journalctl --no-pager -q -o short-precise -n 8 -u keepalived
             systemctl --failed --no-legend --plain | sed 's/^/failed unit: /'";
         let script = format!("{{ {script}; }} 2>/dev/null | cut -c-240");
-        let tail = |host: &str| match self.script(host, seconds(20), &script) {
-            Ok(output) => format!("=== {host}\n{}", output.both()),
-            Err(why) => format!("=== {host}: {why}\n"),
+        let tail = |host: &str| match self.try_sh(host, seconds(20), &script) {
+            Ok(output) => format!("=== {host}\n{}", output.combined()),
+            Err(error) => format!("=== {host}: {error}\n"),
         };
         HOSTS.iter().map(|host| tail(host)).collect()
     }
 }
 
 /// Returns the root directory of the repository.
-pub fn root() -> &'static Path {
+pub fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }

@@ -22,15 +22,15 @@
 #![allow(unreachable_pub, reason = "nothing of a program can be reached from outside")]
 
 mod artifacts;
-mod asker;
+mod browser;
 mod bucket;
 mod capture;
 mod cluster;
 mod command;
-mod contend;
+mod lock_contention;
 mod drills;
-mod figures;
-mod forms;
+mod measurements;
+mod secret_patterns;
 mod history;
 mod inserter;
 mod internet;
@@ -42,20 +42,20 @@ mod matrix;
 mod observed;
 mod operator;
 mod page;
-mod product;
+mod operator_dir;
 mod runner;
 mod seen;
 mod signals;
-mod signed;
+mod test_certificate;
 mod sql;
 mod stage;
-mod sweep;
+mod secret_scanner;
 mod table;
-mod watch;
+mod invariant_monitor;
 
 use std::process::{Command, exit};
 
-use runner::{Drill, Tier, kept, misplaced, run};
+use runner::{Drill, Tier, coverage_problems, run_suite, should_keep_lab};
 
 const HELP: &str = "cargo test --test lab [-- NAME...]
 
@@ -71,13 +71,13 @@ HACLUSTER_LAB_FROM=DIR  start from the snapshot in a lab that was left; DIR has 
 HACLUSTER_LAB_BINARY=F  another hacluster than the one just built
 HACLUSTER_LAB_ARTIFACTS=DIR  K3s and others that no registry has, with an index.toml";
 
-const PLACES: &str = "every_case_of_the_matrix_is_in_one_place";
+const COVERAGE_TEST: &str = "every_case_of_the_matrix_is_in_one_place";
 
 fn main() {
     let args: Vec<String> = std::env::args().skip(1).collect();
     if args.iter().any(|a| a == "--list") {
         if !args.iter().any(|a| a == "--ignored") {
-            println!("{PLACES}: test");
+            println!("{COVERAGE_TEST}: test");
         }
         return;
     }
@@ -85,73 +85,74 @@ fn main() {
         println!("{HELP}");
         return;
     }
-    if let [mode, cache, times] = &args[..]
+    if let [mode, cache_dir, times] = &args[..]
         && mode == "contend"
     {
         let times = times.parse().unwrap_or(0);
-        contend::main(cache, times).unwrap_or_else(|why| refuse(&why));
+        lock_contention::main(cache_dir, times).unwrap_or_else(|error| exit_with_error(&error));
         return;
     }
     let names: Vec<String> = args.into_iter().filter(|a| !a.starts_with("--")).collect();
-    let misplaced = misplaced(&[drills::lanes().concat(), drills::LAST.to_vec()].concat());
-    if !misplaced.is_empty() {
-        refuse(&format!("the matrix of faults:\n{}", misplaced.join("\n")));
+    let problems = coverage_problems(&[drills::lanes().concat(), drills::LAST.to_vec()].concat());
+    if !problems.is_empty() {
+        exit_with_error(&format!("the matrix of faults:\n{}", problems.join("\n")));
     }
-    if names != [PLACES] {
-        drill(&names);
+    if names != [COVERAGE_TEST] {
+        run_selected_drills(&names);
     }
 }
 
 /// Runs the drills that match `names` by drill name or case ID, or all drills if `names` is empty.
-fn drill(names: &[String]) {
+fn run_selected_drills(names: &[String]) {
     // If every argument is a complete drill name, substring matches are not wanted.
-    let is_one = |name: &String| drills::lanes().concat().iter().any(|drill| drill.name == *name);
-    let exact = names.iter().all(is_one);
-    let fits = |text: &str, name: &str| if exact { text == name } else { text.contains(name) };
-    let asked = |text: &str| names.iter().any(|name| fits(text, name));
-    let wanted = |d: &Drill| names.is_empty() || asked(d.name) || d.cases.iter().any(|case| asked(case));
-    let (tier, mut lanes) = (tier(names), drills::lanes().to_vec());
-    let whole = names.is_empty() && tier == Tier::Full;
-    if !whole || kept() {
+    let is_drill_name = |name: &String| drills::lanes().concat().iter().any(|drill| drill.name == *name);
+    let is_exact = names.iter().all(is_drill_name);
+    let is_match = |text: &str, name: &str| if is_exact { text == name } else { text.contains(name) };
+    let is_requested = |text: &str| names.iter().any(|name| is_match(text, name));
+    let is_selected =
+        |d: &Drill| names.is_empty() || is_requested(d.name) || d.cases.iter().any(|case| is_requested(case));
+    let (tier, mut lanes) = (selected_tier(names), drills::lanes().to_vec());
+    let is_full_run = names.is_empty() && tier == Tier::Full;
+    if !is_full_run || should_keep_lab() {
         lanes = vec![lanes.concat()];
     }
     for lane in &mut lanes {
         lane.extend(drills::LAST);
-        lane.retain(wanted);
-        *lane = lane.iter().flat_map(|drill| vec![*drill; times()]).collect();
+        lane.retain(is_selected);
+        *lane = lane.iter().flat_map(|drill| vec![*drill; repetitions()]).collect();
     }
     if lanes.concat().is_empty() {
         println!("no drill's name contains {}\n0 passed, 0 failed, 0 skipped", names.join(" or "));
         return;
     }
     if !is_root() {
-        refuse(
+        exit_with_error(
             "the lab needs root: namespaces, overlay mounts and containers; run `sudo -E cargo test --test lab`",
         );
     }
-    signals::watch(lanes.len());
-    if !run(&lanes, tier, whole) {
+    signals::install_handler(lanes.len());
+    if !run_suite(&lanes, tier, is_full_run) {
         exit(1);
     }
 }
 
-fn tier(names: &[String]) -> Tier {
+fn selected_tier(names: &[String]) -> Tier {
     match std::env::var("HACLUSTER_LAB").as_deref() {
         Ok("full") => Tier::Full,
         // The `lab` script reads the same variable and creates virtual machines. A drill that is
         // requested by name runs there regardless of whether it is in the quick tier.
         Ok("vagrant") if !names.is_empty() => Tier::Full,
         Ok("quick" | "vagrant" | "") | Err(_) => Tier::Quick,
-        Ok(other) => refuse(&format!("HACLUSTER_LAB is quick, full or vagrant, not '{other}'")),
+        Ok(other) => exit_with_error(&format!("HACLUSTER_LAB is quick, full or vagrant, not '{other}'")),
     }
 }
 
 /// Returns how many times each drill runs: `HACLUSTER_LAB_TIMES`, or 1 by default.
-fn times() -> usize {
+fn repetitions() -> usize {
     match std::env::var("HACLUSTER_LAB_TIMES").map(|times| times.parse()) {
         Err(_) => 1,
         Ok(Ok(times)) if times > 0 => times,
-        Ok(_) => refuse("HACLUSTER_LAB_TIMES is a number from 1"),
+        Ok(_) => exit_with_error("HACLUSTER_LAB_TIMES is a number from 1"),
     }
 }
 
@@ -159,7 +160,7 @@ fn is_root() -> bool {
     Command::new("id").arg("-u").output().is_ok_and(|o| o.stdout == b"0\n")
 }
 
-fn refuse(why: &str) -> ! {
-    eprintln!("lab suite: {why}");
+fn exit_with_error(message: &str) -> ! {
+    eprintln!("lab suite: {message}");
     exit(1);
 }

@@ -4,129 +4,129 @@
 //! continuously. The cluster uses synchronous replication, so no acknowledged write may be lost.
 
 use crate::command::{Result, ensure};
-use crate::inserter::{Inserter, clock};
+use crate::inserter::{Inserter, unix_time};
+use crate::invariant_monitor::InvariantMonitor;
 use crate::lab::{HOSTS, seconds};
-use crate::runner::{Drill, guarded};
-use crate::stage::{Ground, Stage};
-use crate::watch::Watch;
+use crate::runner::{Drill, catch_panic};
+use crate::stage::{Stage, StartState};
 
 /// The outages that the current drill allows. They are reset before each drill.
 #[derive(Debug, Default)]
-pub struct Terms {
+pub struct OutageLimits {
     /// The hosts that the drill takes down deliberately, entirely or in part.
-    down: Vec<&'static str>,
+    allowed_down: Vec<&'static str>,
     /// The maximum write downtime, in seconds.
-    gap: Option<f64>,
+    max_downtime: Option<f64>,
 }
 
 impl Stage {
     /// Declares that the drill itself causes any outage on this host, so that the monitor does not
     /// report it.
-    pub fn excuse(&mut self, host: &str) {
-        self.terms.down.extend(HOSTS.iter().filter(|known| **known == host));
+    pub fn allow_outage(&mut self, host: &str) {
+        self.outage_limits.allowed_down.extend(HOSTS.iter().filter(|known| **known == host));
     }
 
     /// Sets the maximum write downtime of the current drill, in seconds.
-    pub fn limit_gap(&mut self, most: f64) {
-        self.terms.gap = Some(most);
+    pub fn limit_downtime(&mut self, max_seconds: f64) {
+        self.outage_limits.max_downtime = Some(max_seconds);
     }
 }
 
 /// The reduced checks for a drill that cannot run under the standard ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Look {
+enum Monitoring {
     /// The monitor runs as usual, but the drill starts its own inserter.
-    Members,
+    WithoutInserter,
     /// The monitor checks only for two primaries and for two holders of the VIP.
-    Leaders,
-    Nobody,
+    SplitBrainOnly,
+    Disabled,
 }
 
 /// The drills that use reduced checks, each with the reason.
-const OTHERWISE: [(&str, Look, &str); 3] = [
-    ("vip-occupied", Look::Nobody, "hosts as new: no member is there, and none may be made"),
+const EXCEPTIONS: [(&str, Monitoring, &str); 3] = [
+    ("vip-occupied", Monitoring::Disabled, "hosts as new: no member is there, and none may be made"),
     (
         "killed-again-and-again",
-        Look::Leaders,
+        Monitoring::SplitBrainOnly,
         "hosts as new: first members start together, and nobody can write before there is a cluster",
     ),
     (
         "rebuilt-node1",
-        Look::Members,
+        Monitoring::WithoutInserter,
         "it takes the leader away itself; writes have to go on from when another leads",
     ),
 ];
 
-fn otherwise(name: &str) -> Option<Look> {
-    OTHERWISE.iter().find(|(drill, ..)| *drill == name).map(|(_, look, _)| *look)
+fn exception_for(name: &str) -> Option<Monitoring> {
+    EXCEPTIONS.iter().find(|(drill, ..)| *drill == name).map(|(_, monitoring, _)| *monitoring)
 }
 
 /// Returns a message for each exception that names no drill with cases, and for each drill that
 /// covers cases without the synchronous replication that its checks require.
-pub fn wrong(drills: &[Drill]) -> Vec<String> {
-    let shows = |drill: &&Drill| !drill.cases.is_empty();
-    let unknown = OTHERWISE
+pub fn find_problems(drills: &[Drill]) -> Vec<String> {
+    let covers_cases = |drill: &&Drill| !drill.cases.is_empty();
+    let unknown = EXCEPTIONS
         .iter()
-        .filter(|(name, ..)| !drills.iter().filter(shows).any(|drill| drill.name == *name))
+        .filter(|(name, ..)| !drills.iter().filter(covers_cases).any(|drill| drill.name == *name))
         .map(|(name, ..)| format!("{name} is looked at otherwise, and no drill of that name shows a case"));
-    let waits = |drill: &&Drill| {
-        drill.ground == Ground::Synchronous
-            || matches!(otherwise(drill.name), Some(Look::Leaders | Look::Nobody))
+    let is_sync_or_exempt = |drill: &&Drill| {
+        drill.start_state == StartState::Synchronous
+            || matches!(exception_for(drill.name), Some(Monitoring::SplitBrainOnly | Monitoring::Disabled))
     };
-    let alone = drills
+    let asynchronous = drills
         .iter()
-        .filter(shows)
-        .filter(|drill| !waits(drill))
+        .filter(covers_cases)
+        .filter(|drill| !is_sync_or_exempt(drill))
         .map(|drill| format!("{} shows cases where no write waits for a standby", drill.name));
-    unknown.chain(alone).collect()
+    unknown.chain(asynchronous).collect()
 }
 
 /// Runs a drill, under continuous checks if it covers cases of the fault matrix.
-pub fn observed(stage: &mut Stage, drill: &Drill) -> Result<String> {
-    stage.terms = Terms::default();
+pub fn run_with_checks(stage: &mut Stage, drill: &Drill) -> Result<String> {
+    stage.outage_limits = OutageLimits::default();
     if drill.cases.is_empty() {
         return (drill.run)(stage);
     }
-    match otherwise(drill.name) {
-        Some(Look::Nobody) => (drill.run)(stage),
-        Some(Look::Leaders) => {
+    match exception_for(drill.name) {
+        Some(Monitoring::Disabled) => (drill.run)(stage),
+        Some(Monitoring::SplitBrainOnly) => {
             for host in HOSTS {
-                stage.excuse(host);
+                stage.allow_outage(host);
             }
-            watched(stage, drill.run)
+            run_monitored(stage, drill.run)
         }
-        Some(Look::Members) => watched(stage, drill.run),
-        None => watched(stage, |stage| under_load(stage, drill.run)),
+        Some(Monitoring::WithoutInserter) => run_monitored(stage, drill.run),
+        None => run_monitored(stage, |stage| run_under_load(stage, drill.run)),
     }
 }
 
-fn watched(stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result<String>) -> Result<String> {
-    let watch = Watch::start(stage)?;
-    let seen = guarded(|| work(stage));
+fn run_monitored(stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result<String>) -> Result<String> {
+    let monitor = InvariantMonitor::start(stage)?;
+    let summary = catch_panic(|| work(stage));
     // If the drill failed, its own error is more useful than the outages that resulted from it.
-    let down = if seen.is_ok() { &stage.terms.down[..] } else { &HOSTS[..] };
-    let looks = watch.finish(down);
-    let (seen, looks) = (seen?, looks?);
-    let excused = if down.is_empty() { String::new() } else { format!(", excused: {}", down.join(", ")) };
-    Ok(format!("{seen}, watched {looks:.0} % of the time{excused}"))
+    let down = if summary.is_ok() { &stage.outage_limits.allowed_down[..] } else { &HOSTS[..] };
+    let coverage = monitor.finish(down);
+    let (summary, coverage) = (summary?, coverage?);
+    let outage_note = if down.is_empty() { String::new() } else { format!(", excused: {}", down.join(", ")) };
+    Ok(format!("{summary}, watched {coverage:.0} % of the time{outage_note}"))
 }
 
-fn under_load(stage: &mut Stage, work: fn(&mut Stage) -> Result<String>) -> Result<String> {
+fn run_under_load(stage: &mut Stage, work: fn(&mut Stage) -> Result<String>) -> Result<String> {
     let inserter = Inserter::start(stage)?;
-    let at = clock();
-    let seen = guarded(|| work(stage));
-    let answered = inserter.wait_acks(clock(), 5, seconds(30));
+    let started_at = unix_time();
+    let summary = catch_panic(|| work(stage));
+    let resumed = inserter.wait_acks(unix_time(), 5, seconds(30));
     let log = inserter.finish()?;
-    let seen = seen?;
-    answered?;
-    let (lost, _) = log.lost(clock());
-    ensure!(lost == 0, "{lost} acknowledged rows are lost ({seen})");
-    let gap = log.gap(at)?;
+    let summary = summary?;
+    resumed?;
+    let (lost, _) = log.lost(unix_time());
+    ensure!(lost == 0, "{lost} acknowledged rows are lost ({summary})");
+    let gap = log.longest_gap(started_at)?;
     ensure!(
-        stage.terms.gap.is_none_or(|most| gap <= most),
-        "nobody could write for {gap:.1} s, more than {:?} s ({seen})",
-        stage.terms.gap
+        stage.outage_limits.max_downtime.is_none_or(|max_seconds| gap <= max_seconds),
+        "nobody could write for {gap:.1} s, more than {:?} s ({summary})",
+        stage.outage_limits.max_downtime
     );
     stage.figure("without a write", gap);
-    Ok(format!("{seen}; gap {gap:.1} s, 0 lost"))
+    Ok(format!("{summary}; gap {gap:.1} s, 0 lost"))
 }

@@ -18,13 +18,13 @@ use std::net::Ipv4Addr;
 
 use hacluster::shell::quote;
 
-use crate::command::{Call, Output, Result, ensure};
-use crate::lab::root;
-use crate::product::read;
-use crate::stage::{APPLY_LIMIT, Stage};
+use crate::command::{Output, Result, TimedCommand, ensure};
+use crate::lab::repository_root;
+use crate::operator_dir::read;
+use crate::stage::{APPLY_TIMEOUT, Stage};
 
 #[derive(Debug)]
-pub struct Page {
+pub struct DocPage {
     path: String,
     text: String,
     pending: Vec<String>,
@@ -37,15 +37,15 @@ pub struct Page {
     host: Option<String>,
 }
 
-impl Page {
+impl DocPage {
     /// Reads a whole page. `path` is relative to the repository.
     pub fn read(path: &str) -> Result<Self> {
-        Self::parse(path, read(&root().join(path))?)
+        Self::parse(path, read(&repository_root().join(path))?)
     }
 
     /// Reads the section of a page that has this second-level heading.
     pub fn read_section(path: &str, heading: &str) -> Result<Self> {
-        let text = read(&root().join(path))?;
+        let text = read(&repository_root().join(path))?;
         let section = text.split("\n## ").find(|section| section.lines().next() == Some(heading));
         Self::parse(path, section.ok_or_else(|| format!("{path} has no section '{heading}'"))?.to_owned())
     }
@@ -103,15 +103,15 @@ impl Page {
     pub fn try_run(&mut self, stage: &mut Stage, start: &str, answers: &[&str]) -> Result<Output> {
         let command = self.take(start)?;
         let call = self.call(stage, &command, answers)?;
-        let output = stage.sweep.during(&stage.folder, || call.run())?;
-        let output = Output { line: format!("{}: {command}", self.path), ..output };
+        let output = stage.scanner.scan_during(&stage.workdir, || call.run())?;
+        let output = Output { command_line: format!("{}: {command}", self.path), ..output };
         // Printing a secret is the purpose of `secrets get`.
         if !command.starts_with("hacluster secrets get ") {
-            stage.sweep.said(&output);
+            stage.scanner.record_output(&output);
         }
-        stage.last = Some(output.clone());
-        output.calm()?;
-        self.printed.push_str(&output.both());
+        stage.last_output = Some(output.clone());
+        output.ensure_no_panic_or_escapes()?;
+        self.printed.push_str(&output.combined());
         self.ran += 1;
         Ok(output)
     }
@@ -142,7 +142,7 @@ impl Page {
         self.substitutions.iter().fold(text, |text, (example, value)| text.replace(example, value))
     }
 
-    fn call(&self, stage: &Stage, command: &str, answers: &[&str]) -> Result<Call> {
+    fn call(&self, stage: &Stage, command: &str, answers: &[&str]) -> Result<TimedCommand> {
         let mut script = format!("bash -o pipefail -c {}", quote(command));
         if !answers.is_empty() {
             // Only standard input is the terminal, so the two output streams stay apart.
@@ -150,10 +150,10 @@ impl Page {
             script = format!("SHELL=/bin/sh script -qec {inner} /dev/null 3>&1 4>&2 >/dev/null");
         }
         let call = if let Some(host) = &self.host {
-            stage.lab.command(APPLY_LIMIT, &["sh", host, &format!("mkdir -p cold && cd cold && {script}")])
+            stage.lab.command(APPLY_TIMEOUT, &["sh", host, &format!("mkdir -p cold && cd cold && {script}")])
         } else {
             ensure!(!command.contains("drift-check timer"), "`{command}` must run on a lab host");
-            stage.folder.shell(&stage.lab, APPLY_LIMIT, &script)?
+            stage.workdir.shell(&stage.lab, APPLY_TIMEOUT, &script)?
         };
         Ok(call.stdin(answers.iter().map(|answer| format!("{answer}\n")).collect::<String>()))
     }
@@ -176,7 +176,7 @@ fn code_blocks(text: &str, languages: &[&str]) -> Vec<String> {
 
 /// Returns the first word of a command's output that starts with `prefix`.
 pub fn printed_word(output: &Output, prefix: &str) -> Result<String> {
-    let text = output.both();
+    let text = output.combined();
     let word = text.split_whitespace().find(|word| word.starts_with(prefix));
     let word = word.map(|word| word.trim_end_matches([',', '.', ';', ')', '`']).to_owned());
     word.ok_or_else(|| format!("no word starts with '{prefix}': {}", output.describe()))

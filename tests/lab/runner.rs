@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use crate::artifacts;
 use crate::command::Result;
-use crate::figures;
 use crate::matrix;
-use crate::observed::{self, observed};
-use crate::stage::{Ground, Stage};
-use crate::table::{self, word};
+use crate::measurements;
+use crate::observed::{self, run_with_checks};
+use crate::stage::{Stage, StartState};
+use crate::table::{self, verdict_label};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tier {
@@ -30,9 +30,9 @@ pub struct Drill {
     pub cases: &'static [&'static str],
     pub tier: Tier,
     /// The state that the hosts must be in when the drill starts.
-    pub ground: Ground,
+    pub start_state: StartState,
     /// Whether the drill leaves the hosts in a different state even if it passes.
-    pub disturbs: bool,
+    pub modifies_hosts: bool,
     pub expected: &'static str,
     /// The function that runs the drill. It returns a summary of the observations, or the reason
     /// for the failure.
@@ -47,56 +47,56 @@ pub enum Verdict {
 }
 
 /// The outcome of one drill, which is one row of the results table.
-pub struct Row {
+pub struct DrillResult {
     pub drill: Drill,
-    pub seen: String,
+    pub summary: String,
     pub took: Duration,
     pub verdict: Verdict,
     /// The named measurements in seconds, for `docs/promises.md`.
-    pub figures: Vec<(&'static str, f64)>,
+    pub measurements: Vec<(&'static str, f64)>,
 }
 
 /// Returns whether `HACLUSTER_LAB_KEEP=1` requests that the lab stay up after the run.
-pub fn kept() -> bool {
+pub fn should_keep_lab() -> bool {
     std::env::var("HACLUSTER_LAB_KEEP").is_ok_and(|v| v == "1")
 }
 
 /// Returns a message for each fault matrix case that is not covered exactly once, and for each
 /// drill that is not monitored as required.
-pub fn misplaced(drills: &[Drill]) -> Vec<String> {
+pub fn coverage_problems(drills: &[Drill]) -> Vec<String> {
     let claims = drills.iter().flat_map(|drill| drill.cases.iter().map(|case| (drill.name, *case)));
-    let mut wrong =
-        matrix::wrong(&claims.collect::<Vec<_>>()).unwrap_or_else(|error| vec![error.to_string()]);
-    wrong.extend(observed::wrong(drills));
-    wrong
+    let mut problems =
+        matrix::find_problems(&claims.collect::<Vec<_>>()).unwrap_or_else(|error| vec![error.to_string()]);
+    problems.extend(observed::find_problems(drills));
+    problems
 }
 
 /// Runs each lane's drills in a separate lab, skips those outside the tier, and prints the results.
 /// Returns whether no drill failed.
-pub fn run(lanes: &[Vec<Drill>], tier: Tier, whole: bool) -> bool {
+pub fn run_suite(lanes: &[Vec<Drill>], tier: Tier, is_full_run: bool) -> bool {
     let start = Instant::now();
     let stages: Result<Vec<_>> = (0..lanes.len()).map(Stage::new).collect();
-    let rows = match stages {
-        Ok(stages) => side_by_side(stages, lanes, tier),
-        Err(why) => {
-            eprintln!("lab suite: {why}");
+    let results = match stages {
+        Ok(stages) => run_lanes_in_parallel(stages, lanes, tier),
+        Err(error) => {
+            eprintln!("lab suite: {error}");
             return false;
         }
     };
-    table::drills(&rows);
-    table::cases(&rows, whole);
-    let count = |verdict| rows.iter().filter(|r| r.verdict == verdict).count();
+    table::print_drills(&results);
+    table::print_cases(&results, is_full_run);
+    let count = |verdict| results.iter().filter(|r| r.verdict == verdict).count();
     let (passed, failed, skipped) = (count(Verdict::Passed), count(Verdict::Failed), count(Verdict::Skipped));
     println!("\nlab suite: {:.0} s", start.elapsed().as_secs_f64());
     println!("{passed} passed, {failed} failed, {skipped} skipped");
     failed == 0
 }
 
-fn side_by_side(stages: Vec<Stage>, lanes: &[Vec<Drill>], tier: Tier) -> Vec<Row> {
+fn run_lanes_in_parallel(stages: Vec<Stage>, lanes: &[Vec<Drill>], tier: Tier) -> Vec<DrillResult> {
     thread::scope(|scope| {
         let lanes = stages.into_iter().zip(lanes);
         let jobs: Vec<_> =
-            lanes.map(|(stage, drills)| scope.spawn(move || lane(stage, drills, tier))).collect();
+            lanes.map(|(stage, drills)| scope.spawn(move || run_lane(stage, drills, tier))).collect();
         // A panic inside a drill has already become its result. Any other panic is propagated,
         // because results would be missing.
         jobs.into_iter().flat_map(|job| job.join().unwrap_or_else(|panic| resume_unwind(panic))).collect()
@@ -104,88 +104,96 @@ fn side_by_side(stages: Vec<Stage>, lanes: &[Vec<Drill>], tier: Tier) -> Vec<Row
 }
 
 /// Runs the drills of one lane in sequence, and then shuts down its lab unless it is to be kept.
-fn lane(mut stage: Stage, drills: &[Drill], tier: Tier) -> Vec<Row> {
-    let rows = drills.iter().map(|drill| row(&mut stage, *drill, tier)).collect();
-    if kept() {
+fn run_lane(mut stage: Stage, drills: &[Drill], tier: Tier) -> Vec<DrillResult> {
+    let results = drills.iter().map(|drill| run_drill(&mut stage, *drill, tier)).collect();
+    if should_keep_lab() {
         println!("the lab stays up (HACLUSTER_LAB_KEEP=1); end it with tests/lab/lab down");
-        println!("its cluster.toml and secrets.toml: {}", stage.folder.path("").display());
-    } else if let Err(why) = stage.lab.down() {
-        eprintln!("the lab did not go down: {why}");
+        println!("its cluster.toml and secrets.toml: {}", stage.workdir.path("").display());
+    } else if let Err(error) = stage.lab.down() {
+        eprintln!("the lab did not go down: {error}");
     }
-    rows
+    results
 }
 
-fn row(stage: &mut Stage, drill: Drill, tier: Tier) -> Row {
-    let left_out = match drill.tier {
+fn run_drill(stage: &mut Stage, drill: Drill, tier: Tier) -> DrillResult {
+    let skip_reason = match drill.tier {
         Tier::Full if tier == Tier::Quick => Some("full tier only"),
-        Tier::Artifacts if artifacts::folder().is_none() => Some("no HACLUSTER_LAB_ARTIFACTS"),
+        Tier::Artifacts if artifacts::directory().is_none() => Some("no HACLUSTER_LAB_ARTIFACTS"),
         _ => None,
     };
-    if let Some(seen) = left_out.map(str::to_owned) {
-        return Row { drill, seen, took: Duration::ZERO, verdict: Verdict::Skipped, figures: Vec::new() };
+    if let Some(summary) = skip_reason.map(str::to_owned) {
+        return DrillResult {
+            drill,
+            summary,
+            took: Duration::ZERO,
+            verdict: Verdict::Skipped,
+            measurements: Vec::new(),
+        };
     }
-    let told_before = stage.broken().map(str::to_owned);
+    let earlier_error = stage.setup_error().map(str::to_owned);
     let before = Instant::now();
-    let prepared = guarded(|| stage.prepare(drill.ground, drill.disturbs));
+    let prepared = catch_panic(|| stage.prepare(drill.start_state, drill.modifies_hosts));
     let waited = before.elapsed();
     let start = Instant::now();
     let result = match prepared {
-        Ok(()) => guarded(|| observed(stage, &drill)),
-        Err(why) => Err(format!("could not be prepared: {why}")),
+        Ok(()) => catch_panic(|| run_with_checks(stage, &drill)),
+        Err(error) => Err(format!("could not be prepared: {error}")),
     };
     let took = start.elapsed();
-    let (verdict, seen) = match result {
-        Ok(seen) => (Verdict::Passed, seen),
-        Err(why) => stopped(stage, drill.name, &why, told_before.is_none()),
+    let (verdict, summary) = match result {
+        Ok(summary) => (Verdict::Passed, summary),
+        Err(error) => handle_error(stage, drill.name, &error, earlier_error.is_none()),
     };
-    if drill.disturbs || verdict != Verdict::Passed {
-        stage.disturbed();
+    if drill.modifies_hosts || verdict != Verdict::Passed {
+        stage.mark_modified();
     }
     println!(
-        "{} {} ({:.1} s, prepared in {:.1} s): {seen}",
-        word(verdict),
+        "{} {} ({:.1} s, prepared in {:.1} s): {summary}",
+        verdict_label(verdict),
         drill.name,
         took.as_secs_f64(),
         waited.as_secs_f64()
     );
-    let row = Row { drill, seen, took, verdict, figures: std::mem::take(&mut stage.figures) };
-    figures::record(&row).unwrap_or_else(|why| eprintln!("not recorded: {why}"));
+    let row =
+        DrillResult { drill, summary, took, verdict, measurements: std::mem::take(&mut stage.measurements) };
+    measurements::record(&row).unwrap_or_else(|error| eprintln!("not recorded: {error}"));
     row
 }
 
 /// Returns the verdict and summary of a drill that ended with an error, and prints diagnostics for
 /// a failure if `should_report` is set.
-fn stopped(stage: &Stage, name: &str, why: &str, news: bool) -> (Verdict, String) {
+fn handle_error(stage: &Stage, name: &str, error: &str, should_report: bool) -> (Verdict, String) {
     // `tests/lab/lib/vagrant.sh` prints this message for an operation that Vagrant does not
     // support.
-    if let Some(lacking) = why.lines().find(|line| line.starts_with("lab: Vagrant's machines have no ")) {
-        return (Verdict::Skipped, lacking.to_owned());
+    if let Some(unsupported) = error.lines().find(|line| line.starts_with("lab: Vagrant's machines have no "))
+    {
+        return (Verdict::Skipped, unsupported.to_owned());
     }
-    if news {
-        report(stage, name, why);
+    if should_report {
+        print_diagnostics(stage, name, error);
     }
-    (Verdict::Failed, why.lines().next().unwrap_or_default().chars().take(150).collect())
+    (Verdict::Failed, error.lines().next().unwrap_or_default().chars().take(150).collect())
 }
 
 /// Runs `work` and converts a panic into an error, so that the lab is still shut down afterwards.
-pub fn guarded<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
+pub fn catch_panic<T>(work: impl FnOnce() -> Result<T>) -> Result<T> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
-        let said = panic.downcast_ref::<String>().cloned();
-        let said = said.or_else(|| panic.downcast_ref::<&str>().map(|s| (*s).to_owned()));
-        Err(format!("panicked: {}", said.unwrap_or_default()))
+        let message = panic.downcast_ref::<String>().cloned();
+        let message = message.or_else(|| panic.downcast_ref::<&str>().map(|s| (*s).to_owned()));
+        Err(format!("panicked: {}", message.unwrap_or_default()))
     })
 }
 
-fn report(stage: &Stage, name: &str, why: &str) {
-    eprintln!("\n##### {name} failed\n{why}");
-    if let Some(last) = &stage.last {
+fn print_diagnostics(stage: &Stage, name: &str, error: &str) {
+    eprintln!("\n##### {name} failed\n{error}");
+    if let Some(last) = &stage.last_output {
         eprintln!("\n##### the last command of the product\n{}", last.describe());
     }
     match stage.lab.status() {
         Ok(Some(status)) => {
-            eprintln!("\n##### the hosts\n{status}\n{}", stage.lab.journals());
+            eprintln!("\n##### the hosts\n{status}\n{}", stage.lab.recent_logs());
         }
         Ok(None) => eprintln!("\n##### the lab is down"),
-        Err(why) => eprintln!("\n##### {why}"),
+        Err(error) => eprintln!("\n##### {error}"),
     }
 }

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 /// The recorded measurements of all drills, by drill name.
-pub(crate) type Figures = BTreeMap<String, Seen>;
+pub(crate) type MeasurementsByDrill = BTreeMap<String, DrillMeasurements>;
 
 /// The measurements from the recent runs of one drill.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Seen {
+pub(crate) struct DrillMeasurements {
     /// The date of the most recent run, such as 2026-12-22.
     pub(crate) last: String,
     /// The values of each measurement in seconds, newest last. `took` is the duration of the whole

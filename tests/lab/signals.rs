@@ -6,32 +6,32 @@ use std::thread;
 use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::command::end_all;
+use crate::command::terminate_all;
 use crate::lab::Lab;
-use crate::runner::kept;
+use crate::runner::should_keep_lab;
 
 /// Installs a handler for SIGINT, SIGTERM and SIGHUP that terminates all commands, shuts down the
 /// labs unless they are to be kept, and exits with status 130.
-pub fn watch(lanes: usize) {
+pub fn install_handler(lane_count: usize) {
     thread::spawn(move || {
         let Ok(runtime) = Builder::new_current_thread().enable_all().build() else { return };
         runtime.block_on(async {
-            let arrived = |kind| async move {
+            let wait_for_signal = |kind| async move {
                 match signal(kind) {
                     Ok(mut stream) => drop(stream.recv().await),
                     Err(_) => std::future::pending().await,
                 }
             };
             tokio::select! {
-                () = arrived(SignalKind::interrupt()) => {}
-                () = arrived(SignalKind::terminate()) => {}
-                () = arrived(SignalKind::hangup()) => {}
+                () = wait_for_signal(SignalKind::interrupt()) => {}
+                () = wait_for_signal(SignalKind::terminate()) => {}
+                () = wait_for_signal(SignalKind::hangup()) => {}
             }
         });
         eprintln!("interrupted");
-        end_all();
-        if !kept() {
-            for lane in 0..lanes {
+        terminate_all();
+        if !should_keep_lab() {
+            for lane in 0..lane_count {
                 let _ = Lab::new(lane).down();
             }
         }

@@ -5,20 +5,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::artifacts;
-use crate::cluster::Cluster;
+use crate::cluster::ClusterClient;
 use crate::command::{Output, Result};
-use crate::lab::{HOSTS, Lab, Os, seconds};
-use crate::observed::Terms;
-use crate::product::{Folder, Secrets};
-use crate::sweep::Sweep;
+use crate::lab::{HOSTS, HostOs, Lab, seconds};
+use crate::observed::OutageLimits;
+use crate::operator_dir::{OperatorDir, Secrets};
+use crate::secret_scanner::SecretScanner;
 
 /// The state of the hosts at the start of a drill.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ground {
+pub enum StartState {
     /// Freshly installed hosts.
     Fresh,
     /// Freshly installed hosts that can run containers if the real artifacts are available.
-    Carriers,
+    FreshWithContainers,
     /// Freshly installed Debian 12 hosts.
     Bookworm,
     /// The whole inventory has been applied and the cluster is healthy.
@@ -29,161 +29,167 @@ pub enum Ground {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Now {
+enum HostState {
     Unknown,
     Fresh,
     Applied,
     /// The hosts must be restored or reset before the next drill.
-    Disturbed,
+    Modified,
 }
 
 /// The edits that enable synchronous replication. Each pair is a line of the lab's inventory and
 /// the line to insert after it. The NAS may become the primary only with asynchronous replication.
-const SYNCHRONOUS: [(&str, &str); 2] =
+const SYNCHRONOUS_SETTINGS: [(&str, &str); 2] =
     [("preset  = \"fast\"", "synchronous = true"), ("etcd_members = 2", "failover_priority = 0")];
 /// The timeout of a hacluster command. It allows for a first `apply` on two cores, half of which is
 /// spent installing packages on four hosts.
-pub const APPLY_LIMIT: Duration = Duration::from_mins(7);
+pub const APPLY_TIMEOUT: Duration = Duration::from_mins(7);
 
 /// The lab, operator directory and secret scanner that the drills of one lane share.
 #[derive(Debug)]
 pub struct Stage {
     pub lab: Lab,
-    pub folder: Folder,
-    pub sweep: Arc<Sweep>,
+    pub workdir: OperatorDir,
+    pub scanner: Arc<SecretScanner>,
     /// The outages that the current drill allows.
-    pub terms: Terms,
+    pub outage_limits: OutageLimits,
     /// The named measurements of the current drill, in seconds.
-    pub figures: Vec<(&'static str, f64)>,
-    now: Now,
+    pub measurements: Vec<(&'static str, f64)>,
+    host_state: HostState,
     /// The configuration that was applied last: `Applied` or `Synchronous`.
-    applied: Ground,
+    applied: StartState,
     /// The start states for which a snapshot exists.
-    kept: Vec<Ground>,
+    snapshots: Vec<StartState>,
     /// The error from a failed attempt to create the cluster. Once it is set, no drill tries again.
-    broken: Option<String>,
+    setup_error: Option<String>,
     /// The output of the most recent hacluster command.
-    pub last: Option<Output>,
+    pub last_output: Option<Output>,
 }
 
 impl Stage {
     /// Prepares this machine for the lab and creates the stage of a lane.
     pub fn new(lane: usize) -> Result<Self> {
         let lab = Lab::new(lane);
-        lab.call(seconds(900), &["prepare"])?;
-        let folder = Folder::new(&lab)?;
-        let kept = lane == 0 && folder.take_secrets_of_a_kept_lab()?;
+        lab.run(seconds(900), &["prepare"])?;
+        let workdir = OperatorDir::new(&lab)?;
+        let has_snapshot = lane == 0 && workdir.import_kept_lab_secrets()?;
         Ok(Self {
             lab,
-            folder,
-            sweep: Sweep::start(),
-            terms: Terms::default(),
-            figures: Vec::new(),
-            now: if kept { Now::Disturbed } else { Now::Unknown },
-            applied: Ground::Applied,
-            kept: if kept { vec![Ground::Applied] } else { Vec::new() },
-            broken: None,
-            last: None,
+            workdir,
+            scanner: SecretScanner::start(),
+            outage_limits: OutageLimits::default(),
+            measurements: Vec::new(),
+            host_state: if has_snapshot { HostState::Modified } else { HostState::Unknown },
+            applied: StartState::Applied,
+            snapshots: if has_snapshot { vec![StartState::Applied] } else { Vec::new() },
+            setup_error: None,
+            last_output: None,
         })
     }
 
     /// Returns the error that prevented the creation of the cluster, if any.
-    pub fn broken(&self) -> Option<&str> {
-        self.broken.as_deref()
+    pub fn setup_error(&self) -> Option<&str> {
+        self.setup_error.as_deref()
     }
 
     /// Records that the hosts are no longer in the state that the last `prepare` produced.
-    pub fn disturbed(&mut self) {
-        self.now = Now::Disturbed;
+    pub fn mark_modified(&mut self) {
+        self.host_state = HostState::Modified;
     }
 
     /// Brings the hosts into a drill's start state, and takes a snapshot if the drill may modify
     /// them.
-    pub fn prepare(&mut self, ground: Ground, disturbs: bool) -> Result {
-        self.use_os(match ground {
-            Ground::Bookworm => Os::Bookworm,
-            Ground::Carriers if artifacts::folder().is_some() => Os::Carrier,
-            _ => Os::Trixie,
+    pub fn prepare(&mut self, state: StartState, modifies_hosts: bool) -> Result {
+        self.use_os(match state {
+            StartState::Bookworm => HostOs::Bookworm,
+            StartState::FreshWithContainers if artifacts::directory().is_some() => {
+                HostOs::TrixieWithContainers
+            }
+            _ => HostOs::Trixie,
         });
-        if matches!(ground, Ground::Fresh | Ground::Carriers | Ground::Bookworm) {
-            return self.fresh();
+        if matches!(state, StartState::Fresh | StartState::FreshWithContainers | StartState::Bookworm) {
+            return self.reset_hosts();
         }
-        if let Some(why) = &self.broken {
-            return Err(why.clone());
+        if let Some(error) = &self.setup_error {
+            return Err(error.clone());
         }
-        match self.now {
-            Now::Applied => {}
-            Now::Disturbed if !self.kept.is_empty() => self.restore(ground)?,
+        match self.host_state {
+            HostState::Applied => {}
+            HostState::Modified if !self.snapshots.is_empty() => self.restore(state)?,
             _ => {
-                if self.now != Now::Fresh {
-                    self.fresh()?;
+                if self.host_state != HostState::Fresh {
+                    self.reset_hosts()?;
                 }
-                self.apply().inspect_err(|why| self.broken = Some(first_line(why)))?;
+                self.apply().inspect_err(|error| self.setup_error = Some(summarize_setup_error(error)))?;
             }
         }
         // A drill that covers cases normally undoes its changes, but needs a snapshot in case it
         // fails.
-        let may_disturb = disturbs || ground == Ground::Synchronous;
-        if may_disturb && self.kept.is_empty() {
-            self.replicate(Ground::Applied)?;
-            self.keep()?;
+        let needs_snapshot = modifies_hosts || state == StartState::Synchronous;
+        if needs_snapshot && self.snapshots.is_empty() {
+            self.switch_replication(StartState::Applied)?;
+            self.take_snapshot()?;
         }
-        self.replicate(ground)?;
-        if may_disturb && !self.kept.contains(&ground) {
-            self.keep()?;
+        self.switch_replication(state)?;
+        if needs_snapshot && !self.snapshots.contains(&state) {
+            self.take_snapshot()?;
         }
-        if ground == Ground::Synchronous { self.cluster()?.synchronous("node1").map(drop) } else { Ok(()) }
+        if state == StartState::Synchronous {
+            self.cluster()?.wait_for_sync_standby("node1").map(drop)
+        } else {
+            Ok(())
+        }
     }
 
-    fn replicate(&mut self, ground: Ground) -> Result {
-        if self.applied == ground {
+    fn switch_replication(&mut self, state: StartState) -> Result {
+        if self.applied == state {
             return Ok(());
         }
-        self.ask_for(ground)?;
+        self.edit_replication_settings(state)?;
         self.apply()?;
-        self.applied = ground;
+        self.applied = state;
         Ok(())
     }
 
     /// Edits `cluster.toml` to switch from the other replication mode to the one that `state`
     /// requires.
-    fn ask_for(&self, ground: Ground) -> Result {
-        SYNCHRONOUS.into_iter().try_for_each(|(without, more)| {
-            let with = format!("{without}\n{more}");
+    fn edit_replication_settings(&self, state: StartState) -> Result {
+        SYNCHRONOUS_SETTINGS.into_iter().try_for_each(|(without, extra)| {
+            let with = format!("{without}\n{extra}");
             let (from, to) =
-                if ground == Ground::Synchronous { (without, &*with) } else { (&*with, without) };
-            self.folder.edit(from, to)
+                if state == StartState::Synchronous { (without, &*with) } else { (&*with, without) };
+            self.workdir.edit(from, to)
         })
     }
 
     /// Selects the operating system of the hosts. A change requires new hosts, so existing
     /// snapshots are no longer usable.
-    fn use_os(&mut self, os: Os) {
+    fn use_os(&mut self, os: HostOs) {
         if self.lab.os != os {
-            self.sweep.journals(&self.lab);
+            self.scanner.scan_journals(&self.lab);
             self.lab.os = os;
-            self.now = Now::Unknown;
+            self.host_state = HostState::Unknown;
         }
     }
 
-    fn fresh(&mut self) -> Result {
-        if ![Now::Unknown, Now::Fresh].contains(&self.now) {
-            self.sweep.journals(&self.lab);
+    fn reset_hosts(&mut self) -> Result {
+        if ![HostState::Unknown, HostState::Fresh].contains(&self.host_state) {
+            self.scanner.scan_journals(&self.lab);
         }
-        if self.now == Now::Unknown || !self.kept.is_empty() {
+        if self.host_state == HostState::Unknown || !self.snapshots.is_empty() {
             // Remove the leftovers of a demo or a crashed run, and the snapshots, which are layered
             // on one another.
             self.lab.down()?;
             self.lab.up()?;
-        } else if self.now != Now::Fresh {
-            self.lab.power(&[&["reset"][..], &HOSTS].concat())?;
+        } else if self.host_state != HostState::Fresh {
+            self.lab.control(&[&["reset"][..], &HOSTS].concat())?;
         }
         // A new cluster gets new secrets. An old CA would also work with new hosts, but a ledger
         // without its secrets is an error by design.
-        self.folder = Folder::new(&self.lab)?;
-        self.applied = Ground::Applied;
-        self.kept.clear();
-        self.now = Now::Fresh;
+        self.workdir = OperatorDir::new(&self.lab)?;
+        self.applied = StartState::Applied;
+        self.snapshots.clear();
+        self.host_state = HostState::Fresh;
         Ok(())
     }
 
@@ -191,56 +197,56 @@ impl Stage {
     pub fn apply(&mut self) -> Result<Output> {
         let output = self.expect(0, &["apply", "--auto-approve"])?;
         self.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
-        self.now = Now::Applied;
+        self.host_state = HostState::Applied;
         Ok(output)
     }
 
-    fn keep(&mut self) -> Result {
-        self.sweep.journals(&self.lab);
-        self.now = Now::Disturbed;
-        self.lab.power(&["off"])?;
-        self.lab.power(&["snapshot", snapshot(self.applied)])?;
-        self.kept.push(self.applied);
+    fn take_snapshot(&mut self) -> Result {
+        self.scanner.scan_journals(&self.lab);
+        self.host_state = HostState::Modified;
+        self.lab.control(&["off"])?;
+        self.lab.control(&["snapshot", snapshot_name(self.applied)])?;
+        self.snapshots.push(self.applied);
         self.boot()
     }
 
     /// Restores the snapshot of `state`, or the `Applied` snapshot if `state` has none.
-    fn restore(&mut self, ground: Ground) -> Result {
-        self.sweep.journals(&self.lab);
-        let ground = if self.kept.contains(&ground) { ground } else { Ground::Applied };
-        self.lab.power(&["restore", snapshot(ground)])?;
+    fn restore(&mut self, state: StartState) -> Result {
+        self.scanner.scan_journals(&self.lab);
+        let state = if self.snapshots.contains(&state) { state } else { StartState::Applied };
+        self.lab.control(&["restore", snapshot_name(state)])?;
         // The inventory must match the configuration on the restored disks.
-        self.folder.write_inventory(&self.lab)?;
-        if ground == Ground::Synchronous {
-            self.ask_for(ground)?;
+        self.workdir.write_inventory(&self.lab)?;
+        if state == StartState::Synchronous {
+            self.edit_replication_settings(state)?;
         }
-        self.applied = ground;
+        self.applied = state;
         self.boot()
     }
 
     fn boot(&mut self) -> Result {
-        self.lab.power(&["boot"])?;
+        self.lab.control(&["boot"])?;
         self.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
-        self.now = Now::Applied;
+        self.host_state = HostState::Applied;
         Ok(())
     }
 
     pub fn secrets(&self) -> Result<Secrets> {
-        self.folder.secrets()
+        self.workdir.secrets()
     }
 
-    pub fn cluster(&self) -> Result<Cluster> {
+    pub fn cluster(&self) -> Result<ClusterClient> {
         let secrets = self.secrets()?;
-        let ca = self.folder.write("ca.crt", &secrets.authority)?;
-        Ok(Cluster::new(self.lab.clone(), ca, secrets.value("etcd.root")?.to_owned()))
+        let ca = self.workdir.write("ca.crt", &secrets.ca_pem)?;
+        Ok(ClusterClient::new(self.lab.clone(), ca, secrets.value("etcd.root")?.to_owned()))
     }
 }
 
 /// Returns the name of the snapshot for a start state.
-fn snapshot(ground: Ground) -> &'static str {
-    if ground == Ground::Synchronous { "synchronous" } else { "applied" }
+fn snapshot_name(state: StartState) -> &'static str {
+    if state == StartState::Synchronous { "synchronous" } else { "applied" }
 }
 
-fn first_line(why: &str) -> String {
-    format!("no cluster: {}", why.lines().next().unwrap_or_default())
+fn summarize_setup_error(error: &str) -> String {
+    format!("no cluster: {}", error.lines().next().unwrap_or_default())
 }

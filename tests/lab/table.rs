@@ -1,60 +1,69 @@
 //! Prints the results tables at the end of a run: one for the drills and one for the cases of the
 //! fault matrix.
 
-use crate::matrix::{Case, MATRIX, Place};
-use crate::runner::{Row, Verdict};
+use crate::matrix::{Coverage, FaultCase, MATRIX};
+use crate::runner::{DrillResult, Verdict};
 
 /// Prints one row for each selected drill.
-pub fn drills(rows: &[Row]) {
+pub fn print_drills(rows: &[DrillResult]) {
     let lines = rows.iter().map(|row| {
-        let result = word(row.verdict).trim().to_owned();
-        [row.drill.name.to_owned(), row.drill.expected.to_owned(), row.seen.clone(), seconds(row), result]
+        let result = verdict_label(row.verdict).trim().to_owned();
+        [
+            row.drill.name.to_owned(),
+            row.drill.expected.to_owned(),
+            row.summary.clone(),
+            format_duration(row),
+            result,
+        ]
     });
-    print(["drill", "expected", "seen", "seconds", "result"], lines.collect());
+    print_table(["drill", "expected", "seen", "seconds", "result"], lines.collect());
 }
 
 /// Prints the fault matrix cases that the drills in `rows` cover, or every case if `show_all` is
 /// set.
-pub fn cases(rows: &[Row], all: bool) {
-    let shown = |case: &Case| rows.iter().find(|row| row.drill.cases.contains(&case.id));
-    let chosen: Vec<(Case, Option<&Row>)> =
-        MATRIX.into_iter().map(|case| (case, shown(&case))).filter(|(_, row)| all || row.is_some()).collect();
+pub fn print_cases(rows: &[DrillResult], show_all: bool) {
+    let covering_row = |case: &FaultCase| rows.iter().find(|row| row.drill.cases.contains(&case.id));
+    let chosen: Vec<(FaultCase, Option<&DrillResult>)> = MATRIX
+        .into_iter()
+        .map(|case| (case, covering_row(&case)))
+        .filter(|(_, row)| show_all || row.is_some())
+        .collect();
     if chosen.is_empty() {
         return;
     }
     let lines = chosen.iter().map(|(case, row)| {
-        let id = format!("{}{}", case.id, if case.first { " *" } else { "" });
-        let [seen, seconds, result] = match (row, case.place) {
+        let id = format!("{}{}", case.id, if case.is_release_blocker { " *" } else { "" });
+        let [summary, seconds, result] = match (row, case.coverage) {
             (Some(row), _) => [
-                format!("{}: {}", row.drill.name, row.seen),
-                seconds(row),
-                word(row.verdict).trim().to_owned(),
+                format!("{}: {}", row.drill.name, row.summary),
+                format_duration(row),
+                verdict_label(row.verdict).trim().to_owned(),
             ],
-            (None, Place::Drill) => [String::new(), String::new(), "not run".to_owned()],
-            (None, Place::Test(name)) => [format!("test {name}"), String::new(), "unit test".to_owned()],
-            (None, Place::Later(what)) => [what.to_owned(), String::new(), "later".to_owned()],
+            (None, Coverage::Drill) => [String::new(), String::new(), "not run".to_owned()],
+            (None, Coverage::Test(name)) => [format!("test {name}"), String::new(), "unit test".to_owned()],
+            (None, Coverage::Later(feature)) => [feature.to_owned(), String::new(), "later".to_owned()],
         };
-        [id, case.expected.to_owned(), seen, seconds, result]
+        [id, case.expected.to_owned(), summary, seconds, result]
     });
     let lines: Vec<[String; 5]> = lines.collect();
-    let of = |result: &str| lines.iter().filter(|line| line[4] == result).count();
+    let count_of = |result: &str| lines.iter().filter(|line| line[4] == result).count();
     let counted = ["passed", "FAILED", "skipped", "not run", "unit test", "later"]
-        .map(|result| (result, of(result)))
+        .map(|result| (result, count_of(result)))
         .iter()
         .filter(|(_, count)| *count > 0)
         .map(|(result, count)| format!("{count} {result}"))
         .collect::<Vec<_>>()
         .join(", ");
     let total = lines.len();
-    print(["case", "expected", "seen", "seconds", "result"], lines);
+    print_table(["case", "expected", "seen", "seconds", "result"], lines);
     println!("{total} of {} cases: {counted}", MATRIX.len());
 }
 
-fn seconds(row: &Row) -> String {
+fn format_duration(row: &DrillResult) -> String {
     format!("{:.1}", row.took.as_secs_f64())
 }
 
-pub fn word(verdict: Verdict) -> &'static str {
+pub fn verdict_label(verdict: Verdict) -> &'static str {
     match verdict {
         Verdict::Passed => "passed ",
         Verdict::Failed => "FAILED ",
@@ -64,12 +73,12 @@ pub fn word(verdict: Verdict) -> &'static str {
 
 /// Prints a table in which each column is as wide as its widest cell. The duration column is
 /// right-aligned.
-fn print(head: [&str; 5], lines: Vec<[String; 5]>) {
-    let lines = std::iter::once(head.map(str::to_owned)).chain(lines).collect::<Vec<_>>();
+fn print_table(header: [&str; 5], lines: Vec<[String; 5]>) {
+    let lines = std::iter::once(header.map(str::to_owned)).chain(lines).collect::<Vec<_>>();
     let width = |column: usize| lines.iter().map(|line| line[column].chars().count()).max().unwrap_or(0);
     let (first, second, third) = (width(0), width(1), width(2));
     println!();
-    for [one, two, three, number, result] in &lines {
-        println!("{one:first$} | {two:second$} | {three:third$} | {number:>7} | {result}");
+    for [name, expected, summary, number, result] in &lines {
+        println!("{name:first$} | {expected:second$} | {summary:third$} | {number:>7} | {result}");
     }
 }

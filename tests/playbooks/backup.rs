@@ -11,58 +11,62 @@ use super::{Cluster, lab_with};
 
 const CONF: &str = "file:/etc/pgbackrest/pgbackrest.conf";
 
-fn with(table: &str) -> Cluster {
+fn lab_with_backup(table: &str) -> Cluster {
     lab_with("[backup]\nenabled = false\n\n[s3]\nenabled  = false\n", table)
 }
 
-fn has(cluster: &Cluster, id: &str) -> bool {
+fn has_resource(cluster: &Cluster, id: &str) -> bool {
     cluster.resources.iter().any(|resource| resource.id == id)
 }
 
 #[test]
-fn a_host_keeps_them_and_asks_the_others() {
-    let cluster = with("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n");
-    let keeper = cluster.text(&format!("nas/{CONF}"));
+fn a_repository_host_takes_the_backups_of_all_members() {
+    let cluster = lab_with_backup("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n");
+    let repository_conf = cluster.file_text(&format!("nas/{CONF}"));
     for line in [
         "repo1-path=/srv/backups/postgres",
         "pg1-host=192.168.15.101",
         "tls-server-auth=node3=cold,cold-timescaledb",
     ] {
-        assert!(keeper.lines().any(|own| own == line), "{keeper}");
+        assert!(repository_conf.lines().any(|own| own == line), "{repository_conf}");
     }
-    let member = cluster.text(&format!("node1/{CONF}"));
+    let member = cluster.file_text(&format!("node1/{CONF}"));
     assert!(member.contains("repo1-host=192.168.15.50\n") && !member.contains("cipher"), "{member}");
-    let timer = |host| has(&cluster, &format!("{host}/unit:pgbackrest-full.timer"));
+    let timer = |host| has_resource(&cluster, &format!("{host}/unit:pgbackrest-full.timer"));
     assert!(timer("nas") && !timer("node1"));
 }
 
 #[test]
-fn with_a_bucket_whoever_leads_makes_them() {
-    let cluster = with("[backup]\nrepository = \"s3\"\n\n[s3]\n");
+fn with_a_bucket_the_primary_takes_the_backups() {
+    let cluster = lab_with_backup("[backup]\nrepository = \"s3\"\n\n[s3]\n");
     for host in ["node1", "nas"] {
-        let conf = cluster.text(&format!("{host}/{CONF}"));
+        let conf = cluster.file_text(&format!("{host}/{CONF}"));
         assert!(conf.contains("repo1-s3-key-secret=(s3-secret-key)\n") && !conf.contains("-host"), "{conf}");
-        let script = cluster.text(&format!("{host}/file:/etc/pgbackrest/backup"));
+        let script = cluster.file_text(&format!("{host}/file:/etc/pgbackrest/backup"));
         assert!(script.contains("! leads || echo cold\n"), "{script}");
-        let alone = script.contains(" || echo cold-timescaledb\n");
-        assert_eq!(alone, host == "node1", "{script}");
+        let has_timescaledb = script.contains(" || echo cold-timescaledb\n");
+        assert_eq!(has_timescaledb, host == "node1", "{script}");
         // The pgBackRest service is not needed with a bucket, so no step may manage or notify it.
         let service = "pgbackrest.service";
-        assert!(!has(&cluster, &format!("{host}/unit:{service}")));
+        assert!(!has_resource(&cluster, &format!("{host}/unit:{service}")));
     }
     let mut notified = cluster.resources.iter().flat_map(|resource| &resource.notifies);
     assert!(!notified.any(|(unit, _)| unit == "pgbackrest.service"));
 }
 
 #[test]
-fn a_machine_without_a_database_may_keep_them() {
+fn a_host_without_a_database_can_hold_the_repository() {
     let store = "[[node]]\nname = \"store\"\naddress = \"192.168.15.106\"\nroles = [\"-etcd\", \"-postgres\", \"-patroni\", \"-keepalived\"]\n";
-    let cluster = with(&format!("[backup]\nhost = \"store\"\n\n{store}\n[s3]\nenabled  = false\n"));
-    let conf = cluster.text(&format!("store/{CONF}"));
+    let cluster =
+        lab_with_backup(&format!("[backup]\nhost = \"store\"\n\n{store}\n[s3]\nenabled  = false\n"));
+    let conf = cluster.file_text(&format!("store/{CONF}"));
     assert!(conf.contains("pg4-host=192.168.15.50\n"), "{conf}");
-    assert!(has(&cluster, "store/command:repository") && !has(&cluster, "nas/command:repository"));
-    assert!(!has(&cluster, "store/file:/etc/pgbackrest/beside"));
-    let rules = cluster.text("node1/file:/etc/hacluster-firewall.nft");
+    assert!(
+        has_resource(&cluster, "store/command:repository")
+            && !has_resource(&cluster, "nas/command:repository")
+    );
+    assert!(!has_resource(&cluster, "store/file:/etc/pgbackrest/beside"));
+    let rules = cluster.file_text("node1/file:/etc/hacluster-firewall.nft");
     let rule = rules.lines().find(|line| line.contains("8432")).unwrap_or(&rules);
     assert!(rule.contains("192.168.15.106"), "{rule}");
 }
@@ -70,8 +74,8 @@ fn a_machine_without_a_database_may_keep_them() {
 /// The repository host connects to every member, so their pgBackRest services must be running
 /// first.
 #[test]
-fn the_first_backup_comes_after_what_all_members_need_for_it() {
-    let cluster = with("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n");
+fn the_first_backup_waits_for_the_backup_setup_of_all_members() {
+    let cluster = lab_with_backup("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n");
     let hosts = cluster.waits_for("nas/command:repository", "backup");
     let expected = [("nas", false), ("node1", true), ("node2", true), ("node3", true)];
     assert_eq!(hosts, expected.map(|(host, soft)| (host.to_owned(), soft)));
@@ -88,37 +92,41 @@ esac
 /// An empty disk or a new cluster must leave the off-site copy in the bucket unchanged.
 #[test]
 fn a_host_that_lost_its_backups_does_not_delete_their_copy() {
-    let folder = tempfile::tempdir().unwrap();
-    let at = |name: &str| folder.path().join(name);
-    let script = with("[backup]\nhost = \"nas\"\noffsite = \"daily\"\n\n[s3]\n")
-        .text("nas/file:/etc/pgbackrest/offsite");
+    let dir = tempfile::tempdir().unwrap();
+    let path_of = |name: &str| dir.path().join(name);
+    let script = lab_with_backup("[backup]\nhost = \"nas\"\noffsite = \"daily\"\n\n[s3]\n")
+        .file_text("nas/file:/etc/pgbackrest/offsite");
     assert!(script.starts_with("#!/bin/sh\n"), "{script}");
-    let script = script.replace("/srv/backups/postgres", &at("own").to_string_lossy());
-    fs::write(at("offsite"), script).unwrap();
+    let script = script.replace("/srv/backups/postgres", &path_of("own").to_string_lossy());
+    fs::write(path_of("offsite"), script).unwrap();
     for (name, text) in [("rclone", RCLONE), ("pgbackrest", PGBACKREST)] {
-        fs::write(at(name), text).unwrap();
-        fs::set_permissions(at(name), fs::Permissions::from_mode(0o755)).unwrap();
+        fs::write(path_of(name), text).unwrap();
+        fs::set_permissions(path_of(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
     let run = || {
-        let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
+        let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap());
         let mut command = Command::new("sh");
         let output =
-            command.arg(at("offsite")).env("PATH", path).env("HERE", folder.path()).output().unwrap();
+            command.arg(path_of("offsite")).env("PATH", path).env("HERE", dir.path()).output().unwrap();
         (output.status.success(), String::from_utf8(output.stderr).unwrap())
     };
     assert_eq!(run(), (true, String::new()), "the first copy");
     let newest = "backup/cold/20261220-1F/backup.manifest";
-    fs::write(at("there"), format!("backup/cold/20261213-1F/backup.manifest\n{newest}\n")).unwrap();
-    let (copied, said) = run();
+    fs::write(path_of("there"), format!("backup/cold/20261213-1F/backup.manifest\n{newest}\n")).unwrap();
+    let (copied, message) = run();
     assert!(
-        !copied && said.contains("the bucket has backup/cold/20261220-1F, and this host has lost it"),
-        "{said}"
+        !copied && message.contains("the bucket has backup/cold/20261220-1F, and this host has lost it"),
+        "{message}"
     );
-    assert_eq!(fs::read_to_string(at("log")).unwrap(), "copy\ncopy\n", "nothing was copied the second time");
-    fs::create_dir_all(at("own").join(newest).parent().unwrap()).unwrap();
-    fs::write(at("own").join(newest), "").unwrap();
+    assert_eq!(
+        fs::read_to_string(path_of("log")).unwrap(),
+        "copy\ncopy\n",
+        "nothing was copied the second time"
+    );
+    fs::create_dir_all(path_of("own").join(newest).parent().unwrap()).unwrap();
+    fs::write(path_of("own").join(newest), "").unwrap();
     assert_eq!(run(), (true, String::new()), "an older one may have gone");
-    let log = fs::read_to_string(at("log")).unwrap();
+    let log = fs::read_to_string(path_of("log")).unwrap();
     assert!(log.ends_with("offsite.conf --stanza=cold expire\n"), "{log}");
 }
 
@@ -133,16 +141,16 @@ case "$*" in
 esac
 "#;
 const INFO: &str = r#"[{"backup":[{"archive":{"start":"0000000100000000000000FE","stop":"0000000100000000000000FE"},"backrest":{"format":5,"version":"2.55.1"},"database":{"id":1,"repo-key":1},"label":"20200913-122640F","timestamp":{"start":1600000000,"stop":1600000004},"type":"full"}]}]"#;
-const GOOD: &str = "  archiveId: 17-1, total WAL checked: 4, total valid WAL: 4\n  backup: 20200913-122640F, status: valid, total files checked: 9, total valid files: 9\n";
+const VALID_VERIFY_OUTPUT: &str = "  archiveId: 17-1, total WAL checked: 4, total valid WAL: 4\n  backup: 20200913-122640F, status: valid, total files checked: 9, total valid files: 9\n";
 
 /// Runs the repository host's backup script with the given WAL segments and `pgbackrest verify`
 /// output. Returns whether it succeeded, its output and the pgBackRest calls.
-fn cares(word: &str, archive: &[&str], verify: &str) -> (bool, String, String) {
-    let folder = tempfile::tempdir().unwrap();
-    let at = |name: &str| folder.path().join(name);
+fn run_backup_script(action: &str, archive: &[&str], verify: &str) -> (bool, String, String) {
+    let dir = tempfile::tempdir().unwrap();
+    let path_of = |name: &str| dir.path().join(name);
     let row = |name: &&str| format!("17-1/{}/{name}-c348.gz\n", &name[..16]);
-    let script =
-        with("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n").text("nas/file:/etc/pgbackrest/backup");
+    let script = lab_with_backup("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n")
+        .file_text("nas/file:/etc/pgbackrest/backup");
     let files = [
         ("backup", script.as_str()),
         ("info", INFO),
@@ -153,20 +161,25 @@ fn cares(word: &str, archive: &[&str], verify: &str) -> (bool, String, String) {
         ("curl", "#!/bin/sh\n"),
     ];
     for (name, text) in files {
-        fs::write(at(name), text).unwrap();
-        fs::set_permissions(at(name), fs::Permissions::from_mode(0o755)).unwrap();
+        fs::write(path_of(name), text).unwrap();
+        fs::set_permissions(path_of(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
-    let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
+    let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap());
     let mut command = Command::new("sh");
-    let output =
-        command.arg(at("backup")).arg(word).env("PATH", path).env("HERE", folder.path()).output().unwrap();
-    let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    (output.status.success(), said, fs::read_to_string(at("log")).unwrap())
+    let output = command
+        .arg(path_of("backup"))
+        .arg(action)
+        .env("PATH", path)
+        .env("HERE", dir.path())
+        .output()
+        .unwrap();
+    let message = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    (output.status.success(), message, fs::read_to_string(path_of("log")).unwrap())
 }
 
 /// pgBackRest itself does not check for missing WAL segments.
 #[test]
-fn changes_that_the_archive_lacks_are_named() {
+fn missing_wal_segments_are_reported() {
     // The segments start before the first backup, cross a log file boundary and continue on another
     // timeline.
     let (old, first, last) =
@@ -184,72 +197,72 @@ fn changes_that_the_archive_lacks_are_named() {
         (&[old, last], "cold: the archive lacks 0000000100000000000000FE\n"),
         (&[old], "cold: the archive lacks 0000000100000000000000FE\n"),
     ];
-    for (archive, told) in cases {
-        let (good, said, _) = cares("verify", archive, GOOD);
-        assert_eq!((good, said), (told.is_empty(), format!("cold:\n{told}")), "{archive:?}");
+    for (archive, expected) in cases {
+        let (succeeded, message, _) = run_backup_script("verify", archive, VALID_VERIFY_OUTPUT);
+        assert_eq!((succeeded, message), (expected.is_empty(), format!("cold:\n{expected}")), "{archive:?}");
     }
 }
 
 #[test]
-fn old_backups_go_only_where_a_good_one_stays() {
-    let whole = ["0000000100000000000000FE", "0000000100000000000000FF"];
-    let spoiled = GOOD.replace("status: valid", "status: invalid");
-    let newer = format!("{spoiled}{}", GOOD.replace("20200913", "20200914"));
+fn old_backups_expire_only_if_a_valid_one_remains() {
+    let complete = ["0000000100000000000000FE", "0000000100000000000000FF"];
+    let corrupt = VALID_VERIFY_OUTPUT.replace("status: valid", "status: invalid");
+    let newer = format!("{corrupt}{}", VALID_VERIFY_OUTPUT.replace("20200913", "20200914"));
     let cases: [(&str, &[&str], &str, &str, bool); 7] = [
-        ("full", &whole, GOOD, "", true),
-        ("full", &whole, &spoiled, "the backup 20200913-122640F is not as it was written", false),
-        ("full", &whole[1..], GOOD, "the archive lacks 0000000100000000000000FE", false),
-        ("full", &whole, "No usable backup.info file", "no backup can be read", false),
-        ("expire", &whole, &spoiled, "nothing was removed", false),
-        ("expire", &whole[1..], GOOD, "nothing was removed", false),
-        ("expire", &whole, &newer, "", true),
+        ("full", &complete, VALID_VERIFY_OUTPUT, "", true),
+        ("full", &complete, &corrupt, "the backup 20200913-122640F is not as it was written", false),
+        ("full", &complete[1..], VALID_VERIFY_OUTPUT, "the archive lacks 0000000100000000000000FE", false),
+        ("full", &complete, "No usable backup.info file", "no backup can be read", false),
+        ("expire", &complete, &corrupt, "nothing was removed", false),
+        ("expire", &complete[1..], VALID_VERIFY_OUTPUT, "nothing was removed", false),
+        ("expire", &complete, &newer, "", true),
     ];
-    for (word, archive, verify, told, removes) in cases {
-        let (good, said, log) = cares(word, archive, verify);
-        assert!(good == removes && said.contains(told), "{word} {verify}: {said}");
-        assert_eq!(log.lines().any(|line| line.ends_with(" expire")), removes, "{word} {verify}: {log}");
-        let spoiled_goes = log.contains("expire --set=20200913-122640F");
-        assert_eq!(spoiled_goes, word == "expire" && removes, "{log}");
+    for (action, archive, verify, expected, removes) in cases {
+        let (succeeded, message, log) = run_backup_script(action, archive, verify);
+        assert!(succeeded == removes && message.contains(expected), "{action} {verify}: {message}");
+        assert_eq!(log.lines().any(|line| line.ends_with(" expire")), removes, "{action} {verify}: {log}");
+        let expires_corrupt = log.contains("expire --set=20200913-122640F");
+        assert_eq!(expires_corrupt, action == "expire" && removes, "{log}");
     }
 }
 
 /// The plan distinguishes backups of this cluster's data from backups of another cluster.
 #[test]
-fn backups_of_other_data_are_seen() {
-    let folder = tempfile::tempdir().unwrap();
-    let at = |name: &str| folder.path().join(name);
-    let cluster = with("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n");
+fn backups_of_another_cluster_are_detected() {
+    let dir = tempfile::tempdir().unwrap();
+    let path_of = |name: &str| dir.path().join(name);
+    let cluster = lab_with_backup("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n");
     let step = cluster.resources.iter().find(|one| one.id == "nas/assert:backups of this data").unwrap();
     let Kind::Assert(assert) = &step.kind else { panic!() };
-    let here = |path: &str| at(path).to_string_lossy().into_owned();
+    let here = |path: &str| path_of(path).to_string_lossy().into_owned();
     let check = assert.check.replace("/srv/backups", &here("srv")).replace("/var/lib/pgbackrest", &here(""));
-    for (name, says) in [("curl", "patroni"), ("runuser", "info")] {
-        let text = format!("#!/bin/sh\ncat {} 2>/dev/null", at(says).display());
-        fs::write(at(name), text).unwrap();
-        fs::set_permissions(at(name), fs::Permissions::from_mode(0o755)).unwrap();
+    for (name, response_file) in [("curl", "patroni"), ("runuser", "info")] {
+        let text = format!("#!/bin/sh\ncat {} 2>/dev/null", path_of(response_file).display());
+        fs::write(path_of(name), text).unwrap();
+        fs::set_permissions(path_of(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
-    let holds = || {
-        let path = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
+    let check_passes = || {
+        let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap());
         Command::new("sh").args(["-c", &check]).env("PATH", path).status().unwrap().success()
     };
-    assert!(holds(), "there are no backups yet");
-    fs::create_dir_all(at("srv/postgres/backup/cold")).unwrap();
-    fs::write(at("srv/postgres/backup/cold/backup.info"), "").unwrap();
-    assert!(!holds(), "nobody answers, and this host never made a backup");
-    fs::write(at("patroni"), r#"{"state": "running", "database_system_identifier": "7123"}"#).unwrap();
-    assert!(holds(), "nobody can read them here yet");
+    assert!(check_passes(), "there are no backups yet");
+    fs::create_dir_all(path_of("srv/postgres/backup/cold")).unwrap();
+    fs::write(path_of("srv/postgres/backup/cold/backup.info"), "").unwrap();
+    assert!(!check_passes(), "nobody answers, and this host never made a backup");
+    fs::write(path_of("patroni"), r#"{"state": "running", "database_system_identifier": "7123"}"#).unwrap();
+    assert!(check_passes(), "nobody can read them here yet");
     for (id, same) in [("7123", true), ("71234", false)] {
         fs::write(
-            at("info"),
+            path_of("info"),
             format!(r#"[{{"db":[{{"id":1,"repo-key":1,"system-id":{id},"version":"17"}}]}}]"#),
         )
         .unwrap();
-        assert_eq!(holds(), same, "{id}");
+        assert_eq!(check_passes(), same, "{id}");
     }
 }
 
 /// Runs the archive command in a data directory, with a stub for pgBackRest.
-fn archive(data: &std::path::Path, pgbackrest: &str, file: &str) -> Option<i32> {
+fn run_archive_command(data: &std::path::Path, pgbackrest: &str, file: &str) -> Option<i32> {
     fs::write(data.join("pgbackrest"), format!("#!/bin/sh\n{pgbackrest}")).unwrap();
     fs::set_permissions(data.join("pgbackrest"), fs::Permissions::from_mode(0o755)).unwrap();
     let path = format!("{}:{}", data.display(), std::env::var("PATH").unwrap());
@@ -269,10 +282,10 @@ fn archiving_gives_up_only_when_a_shutdown_is_overdue() {
     let data = tempfile::tempdir().unwrap();
     let hangs =
         |state: &str| format!("echo '{state}' >postmaster.pid; touch -d '-1 min' postmaster.pid; exec sleep");
-    assert_eq!(archive(data.path(), "exit 82", "pg_wal/A"), Some(82));
-    assert_eq!(archive(data.path(), &format!("{} 2", hangs("ready   ")), "pg_wal/A"), Some(0));
-    assert_eq!(archive(data.path(), &format!("{} 600", hangs("stopping")), "pg_wal/A"), Some(1));
-    assert_eq!(archive(data.path(), "exit 0", "pg_wal/A"), Some(1));
+    assert_eq!(run_archive_command(data.path(), "exit 82", "pg_wal/A"), Some(82));
+    assert_eq!(run_archive_command(data.path(), &format!("{} 2", hangs("ready   ")), "pg_wal/A"), Some(0));
+    assert_eq!(run_archive_command(data.path(), &format!("{} 600", hangs("stopping")), "pg_wal/A"), Some(1));
+    assert_eq!(run_archive_command(data.path(), "exit 0", "pg_wal/A"), Some(1));
 }
 
 #[test]
@@ -289,8 +302,8 @@ fn a_promotion_queues_the_segments_that_the_archive_lacks() {
     let pgbackrest = format!("echo 17-1/0000000100000000/{archived}-c348.gz");
     let queued =
         || [&archived, &missing, &incomplete].map(|segment| status.join(format!("{segment}.ready")).exists());
-    assert_eq!(archive(data.path(), &pgbackrest, "pg_wal/000000020000000000000005"), Some(0));
+    assert_eq!(run_archive_command(data.path(), &pgbackrest, "pg_wal/000000020000000000000005"), Some(0));
     assert_eq!(queued(), [false, false, false]);
-    assert_eq!(archive(data.path(), &pgbackrest, "pg_wal/00000002.history"), Some(0));
+    assert_eq!(run_archive_command(data.path(), &pgbackrest, "pg_wal/00000002.history"), Some(0));
     assert_eq!(queued(), [false, true, false]);
 }

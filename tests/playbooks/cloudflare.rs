@@ -6,8 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
-use super::stand_in::StandIn;
-use super::{Cluster, shipped};
+use super::mock_server::MockServer;
+use super::{Cluster, example_inventory};
 
 const KUBECTL: &str = r#"#!/bin/sh
 case "$*" in
@@ -18,39 +18,41 @@ case "$*" in
 esac
 "#;
 
-struct Api {
-    stand_in: StandIn,
-    folder: tempfile::TempDir,
+struct CloudflareFixture {
+    server: MockServer,
+    dir: tempfile::TempDir,
 }
 
-impl Api {
+impl CloudflareFixture {
     fn new(faults: &[&str]) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let script =
-            Cluster::of(shipped("cold-storage.toml")).text("node1/file:/usr/local/sbin/cloudflare-tunnel");
+        let dir = tempfile::tempdir().unwrap();
+        let script = Cluster::from_inventory(example_inventory("cold-storage.toml"))
+            .file_text("node1/file:/usr/local/sbin/cloudflare-tunnel");
         for (name, text) in [("cloudflare-tunnel", script.as_str()), ("kubectl", KUBECTL)] {
-            fs::write(folder.path().join(name), text).unwrap();
-            fs::set_permissions(folder.path().join(name), fs::Permissions::from_mode(0o755)).unwrap();
+            fs::write(dir.path().join(name), text).unwrap();
+            fs::set_permissions(dir.path().join(name), fs::Permissions::from_mode(0o755)).unwrap();
         }
-        Self { stand_in: StandIn::start("cloudflare.py", faults), folder }
+        Self { server: MockServer::start("cloudflare.py", faults), dir }
     }
 
     /// Runs the script, and returns whether it succeeded and its standard error.
-    fn run(&self, word: &str, token: &str) -> (bool, String) {
-        let at = |name: &str| self.folder.path().join(name);
-        fs::write(at("login"), format!("header = \"Authorization: Bearer {token}\"\n")).unwrap();
-        let path = format!("{}:{}", self.folder.path().display(), std::env::var("PATH").unwrap());
-        let mut command = Command::new(at("cloudflare-tunnel"));
-        command.arg(word).env("PATH", path).env("KEPT", at("kept")).env("CLOUDFLARE_LOGIN", at("login"));
-        let output = command
-            .env("CLOUDFLARE_API", format!("http://127.0.0.1:{}", self.stand_in.port))
-            .output()
-            .unwrap();
+    fn run(&self, action: &str, token: &str) -> (bool, String) {
+        let path_of = |name: &str| self.dir.path().join(name);
+        fs::write(path_of("login"), format!("header = \"Authorization: Bearer {token}\"\n")).unwrap();
+        let path = format!("{}:{}", self.dir.path().display(), std::env::var("PATH").unwrap());
+        let mut command = Command::new(path_of("cloudflare-tunnel"));
+        command
+            .arg(action)
+            .env("PATH", path)
+            .env("KEPT", path_of("kept"))
+            .env("CLOUDFLARE_LOGIN", path_of("login"));
+        let output =
+            command.env("CLOUDFLARE_API", format!("http://127.0.0.1:{}", self.server.port)).output().unwrap();
         (output.status.success(), String::from_utf8(output.stderr).unwrap())
     }
 
-    fn kept(&self) -> String {
-        read(&self.folder.path().join("kept.log"))
+    fn kubectl_log(&self) -> String {
+        read(&self.dir.path().join("kept.log"))
     }
 }
 
@@ -59,36 +61,40 @@ fn read(path: &Path) -> String {
 }
 
 #[test]
-fn a_tunnel_and_its_record_are_made_once() {
-    let mut api = Api::new(&[]);
+fn the_tunnel_and_its_record_are_created_once() {
+    let mut api = CloudflareFixture::new(&[]);
     assert!(!api.run("check", "right").0, "nothing is there yet");
     assert_eq!(api.run("make", "right"), (true, String::new()));
-    assert_eq!(api.stand_in.line(), "tunnel hacluster-cold-storage");
-    assert_eq!(api.stand_in.line(), "record CNAME app.ailakshya.in t1.cfargotunnel.com");
+    assert_eq!(api.server.read_line(), "tunnel hacluster-cold-storage");
+    assert_eq!(api.server.read_line(), "record CNAME app.ailakshya.in t1.cfargotunnel.com");
     assert_eq!(api.run("check", "right"), (true, String::new()));
-    assert_eq!((api.run("make", "right").0, api.kept().as_str()), (true, "kept\n"));
+    assert_eq!((api.run("make", "right").0, api.kubectl_log().as_str()), (true, "kept\n"));
     // The check passes while the API is unreachable.
-    api.stand_in.stop();
+    api.server.stop();
     assert!(api.run("check", "right").0);
-    fs::remove_file(api.folder.path().join("kept")).unwrap();
+    fs::remove_file(api.dir.path().join("kept")).unwrap();
     assert!(!api.run("check", "right").0, "nobody can tell, and the cluster has no token");
 }
 
 #[test]
-fn cloudflare_may_be_busy_and_may_say_no() {
+fn transient_api_errors_are_retried_and_a_bad_token_is_reported() {
     for fault in ["429", "500"] {
-        let busy = Api::new(&["--fault", fault]);
+        let busy = CloudflareFixture::new(&["--fault", fault]);
         assert!(busy.run("make", "right").0, "{fault}");
     }
-    let api = Api::new(&[]);
-    let (made, said) = api.run("make", "wrong");
-    assert!(!made && said.contains("Authentication error"), "{said}");
+    let api = CloudflareFixture::new(&[]);
+    let (succeeded, stderr) = api.run("make", "wrong");
+    assert!(!succeeded && stderr.contains("Authentication error"), "{stderr}");
 }
 
 #[test]
-fn a_record_of_somebody_else_stays() {
-    let api = Api::new(&["--record", "TXT=a", "--record", "TXT=b", "--record", "A=203.0.113.7"]);
-    let (made, said) = api.run("make", "right");
-    assert!(!made && said.contains("app.ailakshya.in has a record already: A 203.0.113.7"), "{said}");
-    assert_eq!(api.kept(), "");
+fn an_existing_foreign_record_is_not_replaced() {
+    let api =
+        CloudflareFixture::new(&["--record", "TXT=a", "--record", "TXT=b", "--record", "A=203.0.113.7"]);
+    let (succeeded, stderr) = api.run("make", "right");
+    assert!(
+        !succeeded && stderr.contains("app.ailakshya.in has a record already: A 203.0.113.7"),
+        "{stderr}"
+    );
+    assert_eq!(api.kubectl_log(), "");
 }

@@ -2,7 +2,7 @@
 //! and of their order.
 
 use hacluster::facts::Needs;
-use hacluster::graph::{Graph, Node};
+use hacluster::graph::{Graph, GraphNode};
 use hacluster::resource::Kind;
 
 use super::{Cluster, lab_with};
@@ -48,37 +48,37 @@ method = "peer"
 [timescaledb]
 "#;
 
-fn declared() -> Cluster {
+fn cluster_with_objects() -> Cluster {
     lab_with("[timescaledb]\n", TABLES)
 }
 
-fn inside(id: &str) -> bool {
+fn is_postgres_object(id: &str) -> bool {
     id.starts_with("cluster/postgres_")
 }
 
 #[test]
-fn each_comes_after_what_it_names_and_all_on_the_leader() {
-    let cluster = declared();
+fn objects_run_on_the_primary_after_their_dependencies() {
+    let cluster = cluster_with_objects();
     let graph = Graph::build(&cluster.resources, &cluster.playbooks).unwrap();
-    let mut said = String::new();
+    let mut summary = String::new();
     for node in &graph.order {
-        let Node::Resource(index) = graph.dag[*node] else { continue };
+        let GraphNode::Resource(index) = graph.dag[*node] else { continue };
         let resource = &cluster.resources[index];
-        if !inside(&resource.id) {
+        if !is_postgres_object(&resource.id) {
             continue;
         }
         assert_eq!(resource.hosts.len(), 4, "{}", resource.id);
-        let before = graph.predecessors(*node).filter(|(_, edge)| !edge.soft);
+        let before = graph.predecessors(*node).filter(|(_, edge)| !edge.is_soft);
         let mut before: Vec<String> = before.map(|(from, _)| graph.label(from, &cluster.resources)).collect();
         before.sort();
-        said.push_str(&format!(
+        summary.push_str(&format!(
             "{} ({:?}) after {}\n",
             resource.id,
             resource.once.unwrap(),
             before.join(", ")
         ));
     }
-    insta::assert_snapshot!(said, @r"
+    insta::assert_snapshot!(summary, @r"
     cluster/postgres_user:reader (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster
     cluster/postgres_user:readers (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster
     cluster/postgres_user:Shop.App (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster, cluster/postgres_user:readers
@@ -90,8 +90,8 @@ fn each_comes_after_what_it_names_and_all_on_the_leader() {
 }
 
 #[test]
-fn items_become_what_their_kinds_take() {
-    let cluster = declared();
+fn declarations_map_to_resource_fields() {
+    let cluster = cluster_with_objects();
     let find = |id: &str| cluster.resources.iter().find(|r| r.id == id).unwrap_or_else(|| panic!("no {id}"));
     let Kind::PostgresUser(app) = &find("cluster/postgres_user:Shop.App").kind else { panic!() };
     assert_eq!(
@@ -109,23 +109,23 @@ fn items_become_what_their_kinds_take() {
     assert_eq!(grant.privileges, "DELETE INSERT REFERENCES SELECT TRIGGER TRUNCATE UPDATE");
     assert_eq!(grant.owner, "Shop.App");
     // If nothing is declared, the probe queries only the effective settings.
-    let asked = |cluster: &Cluster| {
+    let queries_objects = |cluster: &Cluster| {
         let mut needs = Needs::default();
-        cluster.resources.iter().for_each(|resource| resource.kind.manage().needs(&mut needs));
+        cluster.resources.iter().for_each(|resource| resource.kind.manage().add_needs(&mut needs));
         // Ignore TimescaleDB, which has its own server and user.
-        let mut asked = needs.services.postgres.values().filter(|asked| asked.server.port == "5432");
-        asked.any(|asked| !asked.roles.is_empty() || !asked.grants.is_empty())
+        let mut queries = needs.services.postgres.values().filter(|asked| asked.server.port == "5432");
+        queries.any(|asked| !asked.roles.is_empty() || !asked.grants.is_empty())
     };
-    assert!(asked(&cluster) && !asked(&Cluster::lab()));
+    assert!(queries_objects(&cluster) && !queries_objects(&Cluster::lab()));
 }
 
 /// The first matching rule wins. The cluster's own logins come first so that they cannot be locked
 /// out, and the general rules come last so that they cannot override a declared rejection.
 #[test]
-fn rules_stand_between_the_clusters_own_and_the_general_ones() {
-    let cluster = declared();
+fn declared_hba_rules_come_between_internal_and_general_rules() {
+    let cluster = cluster_with_objects();
     let id = "cluster/patroni_config:settings of the whole cluster";
-    let Kind::PatroniConfig(config) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+    let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
     let rules: Vec<&str> = config.config["postgresql"]["pg_hba"]
         .as_array()
         .unwrap()

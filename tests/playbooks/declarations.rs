@@ -3,11 +3,11 @@
 
 use std::fmt::Write as _;
 
+use hacluster::builtin::SourceFiles;
 use hacluster::inventory::Catalog;
-use hacluster::shipped::Files;
 use hacluster::span::Source;
 
-const GOOD: &str = r#"[playbook]
+const VALID_PLAYBOOK: &str = r#"[playbook]
 name  = "copies"
 title = "a test"
 hosts = "first"
@@ -24,8 +24,8 @@ says = "it is low"
 help = "write port = 873"
 "#;
 
-fn said(text: String) -> String {
-    let files: Files = [("copies.toml".to_owned(), Source::new("copies.toml", text))].into();
+fn problems_text(text: String) -> String {
+    let files: SourceFiles = [("copies.toml".to_owned(), Source::new("copies.toml", text))].into();
     let (_, problems) = Catalog::of(&files);
     problems
         .iter()
@@ -36,21 +36,21 @@ fn said(text: String) -> String {
 
 /// Applies each `(from, to)` replacement to the valid playbook separately, and returns all
 /// resulting errors.
-fn all(wrong: &[(&str, &str)]) -> String {
+fn problems_after_edits(wrong: &[(&str, &str)]) -> String {
     let mut all = String::new();
     for (right, wrong) in wrong {
-        assert!(GOOD.contains(right), "{right}");
-        writeln!(all, "{}", said(GOOD.replacen(right, wrong, 1))).unwrap();
+        assert!(VALID_PLAYBOOK.contains(right), "{right}");
+        writeln!(all, "{}", problems_text(VALID_PLAYBOOK.replacen(right, wrong, 1))).unwrap();
     }
     all
 }
 
 #[test]
-fn a_right_declaration_has_no_problem() {
-    assert_eq!(said(GOOD.to_owned()), "");
+fn a_valid_declaration_has_no_problems() {
+    assert_eq!(problems_text(VALID_PLAYBOOK.to_owned()), "");
 }
 
-const HEAD: &[(&str, &str)] = &[
+const HEADER_EDITS: &[(&str, &str)] = &[
     ("\"copies\"", "\"redis server\""),
     ("\"copies\"", "\"Copies\""),
     ("\"copies\"", "\"etcd\""),
@@ -62,8 +62,8 @@ const HEAD: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn a_wrong_head_has_its_place_and_a_fix() {
-    insta::assert_snapshot!(all(HEAD), @r#"
+fn header_errors_have_a_location_and_a_hint() {
+    insta::assert_snapshot!(problems_after_edits(HEADER_EDITS), @r#"
     copies.toml:2:9: error[HAC-E097]: "redis server" cannot be the name of a table
       write a-z, 0-9 and _, with a letter first
     copies.toml:2:9: error[HAC-E097]: "Copies" cannot be the name of a table
@@ -83,7 +83,7 @@ fn a_wrong_head_has_its_place_and_a_fix() {
     "#);
 }
 
-const SETTINGS: &[(&str, &str)] = &[
+const SETTING_EDITS: &[(&str, &str)] = &[
     ("port  = {", "\"my port\" = {"),
     ("port  = {", "enabled = {"),
     ("type = \"port\", ", ""),
@@ -100,8 +100,8 @@ const SETTINGS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn a_wrong_setting_has_its_place_and_a_fix() {
-    insta::assert_snapshot!(all(SETTINGS), @r#"
+fn setting_errors_have_a_location_and_a_hint() {
+    insta::assert_snapshot!(problems_after_edits(SETTING_EDITS), @r#"
     copies.toml:6:13: error[HAC-E097]: `my port` cannot be the name of a setting
       write a-z, 0-9 and _, with a letter first; every table has `enabled` and `hosts`
     copies.toml:6:11: error[HAC-E097]: `enabled` cannot be the name of a setting
@@ -131,7 +131,7 @@ fn a_wrong_setting_has_its_place_and_a_fix() {
     "#);
 }
 
-const PORTS: &[(&str, &str)] = &[
+const PORT_EDITS: &[(&str, &str)] = &[
     ("number = \"port\"", "number = \"prot\""),
     ("number = \"port\"", "number = 70000"),
     ("number = \"port\"", "number = \"port\"\nprotocol = \"sctp\""),
@@ -141,8 +141,8 @@ const PORTS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn a_wrong_port_has_its_place_and_a_fix() {
-    insta::assert_snapshot!(all(PORTS), @r#"
+fn port_errors_have_a_location_and_a_hint() {
+    insta::assert_snapshot!(problems_after_edits(PORT_EDITS), @r#"
     copies.toml:8:10: error[HAC-E097]: "prot" is no setting of type "port"
       did you mean "port"?
     copies.toml:8:10: error[HAC-E097]: `number` is no port
@@ -158,7 +158,7 @@ fn a_wrong_port_has_its_place_and_a_fix() {
     "#);
 }
 
-const REFUSALS: &[(&str, &str)] = &[
+const REFUSAL_EDITS: &[(&str, &str)] = &[
     ("copies.port < 9", "copies.port <"),
     ("at   = \"port\"", "at   = \"prot\""),
     ("says = \"it is low\"", ""),
@@ -166,8 +166,8 @@ const REFUSALS: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn a_wrong_refusal_has_its_place_and_a_fix() {
-    insta::assert_snapshot!(all(REFUSALS), @r#"
+fn refusal_errors_have_a_location_and_a_hint() {
+    insta::assert_snapshot!(problems_after_edits(REFUSAL_EDITS), @r#"
     copies.toml:12:8: error[HAC-E097]: `when` is no question: syntax error: unexpected end of input, expected expression
       write for example when = "hosts|length > 3"
     copies.toml:13:8: error[HAC-E097]: "prot" is no setting

@@ -3,52 +3,52 @@
 mod keeper;
 mod leader;
 
-use hacluster::facts::{Facts, Needs, View, parse};
+use hacluster::facts::{Facts, Needs, View, parse_facts};
 use hacluster::resource::{Change, Kind};
 
 use super::Cluster;
 
 /// Returns the facts of `node1`, given the responses of its etcd member.
-fn facts(cluster: &Cluster, answers: &str) -> Facts {
+fn member_facts(cluster: &Cluster, responses: &str) -> Facts {
     let mut needs = Needs::default();
     let member = cluster.resources.iter().find(|r| r.id == "node1/etcd_member:node1").unwrap();
-    member.kind.manage().needs(&mut needs);
+    member.kind.manage().add_needs(&mut needs);
     let section = |name: &str, body: &str| format!("n begin {name}\n{body}\nn end {name} 0\n");
-    let sections = [("identity", "os=debian"), ("debts", ""), ("ledger", ""), ("etcd:node1", answers)];
+    let sections = [("identity", "os=debian"), ("debts", ""), ("ledger", ""), ("etcd:node1", responses)];
     let text: String = sections.iter().map(|(name, body)| section(name, body)).collect();
-    parse(&text, &needs, "n").unwrap()
+    parse_facts(&text, &needs, "n").unwrap()
 }
 
 /// The first response comes from etcd 3.5.16 on Debian 13. Upstream builds add an `error` field.
 #[test]
-fn a_gateway_that_wants_a_login_has_authentication_on() {
+fn a_gateway_that_requires_a_login_has_authentication_enabled() {
     let cluster = Cluster::lab();
-    let answer = r#"{"code":3, "message":"etcdserver: user name is empty"}"#;
+    let debian = r#"{"code":3, "message":"etcdserver: user name is empty"}"#;
     let upstream =
         r#"{"error":"etcdserver: user name is empty","code":3,"message":"etcdserver: user name is empty"}"#;
-    for says in [answer, upstream] {
-        let facts = facts(&cluster, says);
-        let view = View::fold(&[("node1".to_owned(), facts)].into(), Vec::new(), 0);
-        assert_eq!(view.services.etcd.auth, Some(true), "{says}");
+    for response in [debian, upstream] {
+        let facts = member_facts(&cluster, response);
+        let view = View::from_facts(&[("node1".to_owned(), facts)].into(), Vec::new(), 0);
+        assert_eq!(view.services.etcd.is_auth_enabled, Some(true), "{response}");
     }
 }
 
 #[test]
-fn a_learner_whose_join_was_cut_off_is_promoted_and_not_joined_anew() {
+fn a_learner_whose_join_was_interrupted_is_promoted_without_rejoining() {
     let cluster = Cluster::lab();
     let members = r#"{"header":{}, "members":[{"ID":"7", "name":"node1", "peerURLs":["https://192.168.15.101:2480"], "isLearner":true}]}"#;
-    let facts = facts(&cluster, &format!("data\n{members}"));
-    let view = View::fold(&[("node1".to_owned(), facts.clone())].into(), Vec::new(), 0);
-    let kind = cluster.kind("node1/etcd_member:node1", |_| ());
+    let facts = member_facts(&cluster, &format!("data\n{members}"));
+    let view = View::from_facts(&[("node1".to_owned(), facts.clone())].into(), Vec::new(), 0);
+    let kind = cluster.resolved_kind("node1/etcd_member:node1", |_| ());
     let change = kind.manage().diff(&facts, &view);
     assert!(matches!(change, Change::Update(_)), "{change:?}");
-    let script = kind.manage().apply(&change);
+    let script = kind.manage().apply_script(&change);
     assert!(script.expose().contains("etcd_promote 7 https://192.168.15.102:2479"));
     assert!(!script.expose().contains("rm -rf"));
 }
 
 #[test]
-fn no_identity_that_etcd_would_take_for_a_user() {
+fn only_the_etcd_certificate_has_a_common_name() {
     let cluster = Cluster::lab();
     for resource in &cluster.resources {
         if let Kind::Certificate(certificate) = &resource.kind {
@@ -59,8 +59,8 @@ fn no_identity_that_etcd_would_take_for_a_user() {
 }
 
 #[test]
-fn etcd_settings_say_nothing_about_the_first_start() {
-    let text = Cluster::lab().text("nas/file:/etc/hacluster/etcd-nas-b.env");
+fn etcd_settings_contain_no_initial_cluster_options() {
+    let text = Cluster::lab().file_text("nas/file:/etc/hacluster/etcd-nas-b.env");
     assert!(!text.contains("INITIAL"));
     insta::assert_snapshot!(text, @r#"
     # Managed by hacluster. How a member first meets the others is not here: that

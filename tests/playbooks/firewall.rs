@@ -7,11 +7,11 @@ use super::{Cluster, lab_with};
 const RULES: &str = "file:/etc/hacluster-firewall.nft";
 
 fn rules(cluster: &Cluster, host: &str) -> String {
-    cluster.text(&format!("{host}/{RULES}"))
+    cluster.file_text(&format!("{host}/{RULES}"))
 }
 
 #[test]
-fn the_rules_of_a_node() {
+fn node_rules_match_the_snapshot() {
     insta::assert_snapshot!(rules(&Cluster::lab(), "node2"), @r#"
     # Managed by hacluster: who may reach this host; everything else is dropped. One table
     # of its own: Docker, K3s and others keep theirs. What is forwarded is not judged here.
@@ -48,7 +48,7 @@ fn the_rules_of_a_node() {
 
 /// The NAS has two etcd members and none of the K3s ports.
 #[test]
-fn the_nas_opens_what_it_has() {
+fn the_nas_opens_only_the_ports_of_its_services() {
     let nas = rules(&Cluster::lab(), "nas");
     let ports = nas.lines().filter_map(|line| line.split(" dport ").nth(1)?.split(' ').next()?.parse().ok());
     let ports: Vec<u16> = ports.collect();
@@ -56,7 +56,7 @@ fn the_nas_opens_what_it_has() {
 }
 
 #[test]
-fn ports_of_ones_own_are_open_where_they_are_wanted() {
+fn custom_ports_are_opened_on_the_selected_hosts() {
     let with = "[firewall]\ntrust = [\"10.9.0.0/24\"]\nallow = [{ port = 8080, from = \"192.0.2.0/24\", hosts = [\"node1\"] }, \
                 { port = 51820, protocol = \"udp\" }]\n";
     let cluster = lab_with("[firewall]\nssh_from = [\"192.168.15.0/24\"]\n", with);
@@ -91,20 +91,20 @@ fn truenas_itself_is_left_alone() {
 
 /// The linter must notice if a template drops the rule for hacluster's own SSH connection.
 #[test]
-fn a_template_that_shuts_us_out_is_refused() {
+fn rules_that_block_the_ssh_port_are_rejected() {
     let text = rules(&Cluster::lab(), "node1");
     let reach = |port| Reach { address: "192.168.15.101".to_owned(), user: "root".to_owned(), port };
-    let what = |port| -> Vec<String> {
+    let findings = |port| -> Vec<String> {
         Lint::Nftables.check(&text, &reach(port)).into_iter().map(|finding| finding.what).collect()
     };
-    assert_eq!(what(22), Vec::<String>::new());
-    insta::assert_snapshot!(what(2222).join("\n"), @"chain input drops by default, and port 2222, where hacluster connects to, is not accepted");
+    assert_eq!(findings(22), Vec::<String>::new());
+    insta::assert_snapshot!(findings(2222).join("\n"), @"chain input drops by default, and port 2222, where hacluster connects to, is not accepted");
 }
 
 /// The other hosts must admit a joining member first, but an unreachable host does not block the
 /// join.
 #[test]
-fn members_meet_once_all_hosts_have_their_rules() {
+fn etcd_members_wait_for_the_firewall_of_all_hosts() {
     let hosts = Cluster::lab().waits_for("node1/etcd_member:node1", "firewall");
     let expected = [("nas", true), ("node1", false), ("node2", true), ("node3", true)];
     assert_eq!(hosts, expected.map(|(host, soft)| (host.to_owned(), soft)));

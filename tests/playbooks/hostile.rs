@@ -26,55 +26,55 @@ const VALUES: [&str; 8] = [
 ];
 
 /// Runs the script of a step with its helper commands replaced by the shell `functions`.
-fn run(folder: &Path, functions: &str, kind: &Kind, change: &Change) {
-    let text = format!("{functions}\n{}", kind.manage().apply(change).expose());
-    Command::new("dash").args(["-c", &text]).current_dir(folder).output().unwrap();
+fn run_step(dir: &Path, functions: &str, kind: &Kind, change: &Change) {
+    let text = format!("{functions}\n{}", kind.manage().apply_script(change).expose());
+    Command::new("dash").args(["-c", &text]).current_dir(dir).output().unwrap();
 }
 
 /// Passes the values through templates and scripts, both from the inventory and from a host's
 /// facts.
 #[test]
-fn hostile_values_arrive_as_they_are_and_run_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let trace = folder.path().join("ran");
+fn hostile_values_arrive_unchanged_and_are_not_executed() {
+    let dir = tempfile::tempdir().unwrap();
+    let trace = dir.path().join("ran");
     let values = VALUES.map(|value| value.replace("HERE", trace.to_str().unwrap()));
-    parameters(folder.path(), &values);
-    facts(folder.path(), &values);
+    check_parameters(dir.path(), &values);
+    check_facts(dir.path(), &values);
     assert!(!trace.exists(), "a value was run");
 }
 
-fn parameters(folder: &Path, values: &[String]) {
+fn check_parameters(dir: &Path, values: &[String]) {
     let rows = values.iter().enumerate().map(|(at, value)| format!("\"extra.a{at}\" = '''{value}'''\n"));
     let table = format!("[postgres.parameters]\n{}\n[timescaledb]", rows.collect::<String>());
     let cluster = lab_with("[timescaledb]", &table);
-    let kind = cluster.kind("cluster/patroni_config:settings of the whole cluster", |_| ());
-    let yaml = cluster.text("node1/file:/etc/patroni/config.yml");
+    let kind = cluster.resolved_kind("cluster/patroni_config:settings of the whole cluster", |_| ());
+    let yaml = cluster.file_text("node1/file:/etc/patroni/config.yml");
 
     let mut view = View::default();
     view.services.patroni.config = Some(json!({}));
     let change = kind.manage().diff(&Facts::default(), &view);
     let curl = "curl() { for word; do case $word in @*) cat \"${word#@}\" >>sent ;; esac; done; }";
-    run(folder, curl, &kind, &change);
-    let sent = fs::read(folder.join("sent")).unwrap();
+    run_step(dir, curl, &kind, &change);
+    let sent = fs::read(dir.join("sent")).unwrap();
     // Parse only the first request. The second one marks the change as verified.
     let sent: Value = serde_json::Deserializer::from_slice(&sent).into_iter().next().unwrap().unwrap();
 
-    let mut meant = BTreeMap::new();
+    let mut expected = BTreeMap::new();
     for (at, value) in values.iter().enumerate() {
         let name = format!("extra.a{at}");
         assert_eq!(sent["postgresql"]["parameters"][&name], **value);
-        meant.insert(format!("bootstrap.dcs.postgresql.parameters.{name}"), value.clone());
+        expected.insert(format!("bootstrap.dcs.postgresql.parameters.{name}"), value.clone());
     }
-    assert_eq!(Lint::Patroni.compare(&yaml, &meant), Vec::new());
+    assert_eq!(Lint::Patroni.compare(&yaml, &expected), Vec::new());
 }
 
-fn facts(folder: &Path, values: &[String]) {
+fn check_facts(dir: &Path, values: &[String]) {
     let cluster = lab_with("version = 17", "version = 17\npackages = \"pgdg\"");
     for value in values {
         let id = "node1/file:/etc/apt/sources.list.d/pgdg.sources";
-        let kind = cluster.kind(id, |facts| facts.identity.codename.clone_from(value));
-        run(folder, "hac_put() { cat >put; }", &kind, &Change::Create(Vec::new()));
-        let put = fs::read_to_string(folder.join("put")).unwrap();
+        let kind = cluster.resolved_kind(id, |facts| facts.identity.codename.clone_from(value));
+        run_step(dir, "hac_put() { cat >put; }", &kind, &Change::Create(Vec::new()));
+        let put = fs::read_to_string(dir.join("put")).unwrap();
         assert!(put.contains(&format!("\nSuites: {value}-pgdg\n")), "{put}");
     }
 }

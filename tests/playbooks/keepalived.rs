@@ -3,13 +3,13 @@
 use hacluster::facts::Facts;
 use hacluster::inventory::parse;
 
-use super::{Cluster, NOW, shipped};
+use super::{Cluster, NOW, example_inventory};
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "one file, shown whole")]
 fn keepalived_finds_the_interface_that_carries_the_address() {
     let cluster = Cluster::lab();
-    insta::assert_snapshot!(cluster.text("node1/file:/etc/keepalived/keepalived.conf"), @r#"
+    insta::assert_snapshot!(cluster.file_text("node1/file:/etc/keepalived/keepalived.conf"), @r#"
     # Managed by hacluster. Nobody holds the address while nobody leads.
     global_defs {
         router_id node1
@@ -60,7 +60,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
 #[test]
 fn no_host_is_a_peer_of_itself() {
     let cluster = Cluster::lab();
-    let nas = cluster.text("nas/file:/etc/keepalived/keepalived.conf");
+    let nas = cluster.file_text("nas/file:/etc/keepalived/keepalived.conf");
     assert!(
         nas.contains("unicast_src_ip 192.168.15.50\n") && !nas.contains("        192.168.15.50\n"),
         "{nas}"
@@ -69,15 +69,16 @@ fn no_host_is_a_peer_of_itself() {
 
 /// `keepalived -t` refuses an empty list of peers.
 #[test]
-fn a_host_that_is_alone_names_no_peers() {
+fn a_single_host_has_no_unicast_peers() {
     let agent = |text: String, node| {
         let name = format!("name    = \"{node}\"\n");
         text.replace(&name, &format!("{name}roles   = [\"k3s_agent\"]\n"))
     };
-    let text = ["node2", "node3"].into_iter().fold(shipped("lab-k3s.toml").source().text.clone(), agent);
+    let text =
+        ["node2", "node3"].into_iter().fold(example_inventory("lab-k3s.toml").source().text.clone(), agent);
     let parsed = parse("kube.toml", text.as_bytes()).unwrap_or_else(|problems| panic!("{problems}"));
-    let cluster = Cluster::of(parsed);
-    let file = cluster.text("node1/file:/etc/keepalived/keepalived.conf");
+    let cluster = Cluster::from_inventory(parsed);
+    let file = cluster.file_text("node1/file:/etc/keepalived/keepalived.conf");
     assert!(file.contains("192.168.15.99/24") && !file.contains("unicast_peer"), "{file}");
 }
 
@@ -92,9 +93,9 @@ fn a_host_without_its_own_address_gets_no_keepalived_settings() {
 }
 
 #[test]
-fn the_kubernetes_api_has_an_address_of_its_own() {
-    let cluster = Cluster::of(super::shipped("lab-k3s.toml"));
-    let text = cluster.text("node2/file:/etc/keepalived/keepalived.conf");
+fn the_kubernetes_api_has_its_own_vip() {
+    let cluster = Cluster::from_inventory(super::example_inventory("lab-k3s.toml"));
+    let text = cluster.file_text("node2/file:/etc/keepalived/keepalived.conf");
     let script = text.find("vrrp_script").unwrap();
     insta::assert_snapshot!(&text[script..], @r#"
     vrrp_script k3s_ready {

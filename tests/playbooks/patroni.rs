@@ -12,8 +12,8 @@ use super::{Cluster, lab_with};
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "one file, shown whole")]
-fn patroni_settings_of_a_node() {
-    let text = Cluster::lab().text("node1/file:/etc/patroni/config.yml");
+fn patroni_settings_of_a_node_match_the_snapshot() {
+    let text = Cluster::lab().file_text("node1/file:/etc/patroni/config.yml");
     // The digest depends on the CA, which each test generates again.
     let digest = text.lines().find_map(|line| line.strip_prefix("  keyfile_password: ")).unwrap();
     insta::assert_snapshot!(text.replace(digest, "(digest)"), @r#"
@@ -155,7 +155,7 @@ fn patroni_settings_of_a_node() {
 fn patroni_settings_of_the_nas_differ_by_name_address_and_tags() {
     let cluster = Cluster::lab();
     let [node, nas] =
-        ["node1", "nas"].map(|host| cluster.text(&format!("{host}/file:/etc/patroni/config.yml")));
+        ["node1", "nas"].map(|host| cluster.file_text(&format!("{host}/file:/etc/patroni/config.yml")));
     let only: Vec<&str> = nas.lines().filter(|line| !node.lines().any(|other| other == *line)).collect();
     insta::assert_snapshot!(only.join("\n"), @r#"
     name: "nas"
@@ -169,7 +169,7 @@ fn patroni_settings_of_the_nas_differ_by_name_address_and_tags() {
 #[test]
 fn a_database_with_timescaledb_has_it_on_every_member() {
     let installed = |cluster: &Cluster| {
-        let config = cluster.text("nas/file:/etc/patroni/config.yml");
+        let config = cluster.file_text("nas/file:/etc/patroni/config.yml");
         let line = config.lines().find(|line| line.contains("shared_preload_libraries")).unwrap();
         let package = |r: &&Resource| r.id.ends_with("/package:postgresql-17-timescaledb");
         let on: Vec<&str> = cluster.resources.iter().filter(package).filter_map(Resource::host).collect();
@@ -184,10 +184,10 @@ fn a_database_with_timescaledb_has_it_on_every_member() {
 }
 
 #[test]
-fn the_time_zone_is_that_of_hosts_and_of_postgresql() {
-    let config = |cluster: &Cluster| cluster.text("node1/file:/etc/patroni/config.yml");
+fn the_time_zone_applies_to_hosts_and_postgresql() {
+    let config = |cluster: &Cluster| cluster.file_text("node1/file:/etc/patroni/config.yml");
     let zoned = lab_with("name = \"cold\"", "name = \"cold\"\ntimezone = \"Asia/Kolkata\"");
-    assert_eq!(zoned.text("node1/file:/etc/timezone"), "Asia/Kolkata\n");
+    assert_eq!(zoned.file_text("node1/file:/etc/timezone"), "Asia/Kolkata\n");
     assert!(zoned.resources.iter().any(|r| r.id == "nas/link:/etc/localtime"));
     assert!(
         config(&zoned).contains("\"log_timezone\": \"Asia/Kolkata\"")
@@ -199,12 +199,12 @@ fn the_time_zone_is_that_of_hosts_and_of_postgresql() {
 }
 
 #[test]
-fn the_leader_is_never_restarted_by_a_setting() {
+fn patroni_settings_trigger_only_reloads() {
     let cluster = Cluster::lab();
     for resource in cluster.resources.iter().filter(|r| r.playbook == "patroni") {
         for (unit, action) in &resource.notifies {
-            let said = (unit.as_str(), action.word());
-            assert_eq!(said, ("patroni.service", Some("reload")), "{}", resource.id);
+            let notification = (unit.as_str(), action.action_name());
+            assert_eq!(notification, ("patroni.service", Some("reload")), "{}", resource.id);
         }
     }
 }

@@ -3,7 +3,7 @@
 
 use hacluster::playbook::Phase;
 
-use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, run};
+use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, set_os};
 
 const FILES: [&str; 3] = [
     "/etc/apt/keyrings/pgdg.asc",
@@ -11,27 +11,29 @@ const FILES: [&str; 3] = [
     "/etc/apt/sources.list.d/pgdg.sources",
 ];
 
-fn pgdg() -> Cluster {
+fn pgdg_cluster() -> Cluster {
     lab_with("version = 17", "version = 17\npackages = \"pgdg\"")
 }
 
 #[test]
-fn the_repository_is_there_before_packages_and_only_when_asked_for() {
-    let of = |cluster: &Cluster| -> Vec<(String, Phase)> {
+fn the_repository_is_added_before_packages_and_only_on_request() {
+    let apt_files = |cluster: &Cluster| -> Vec<(String, Phase)> {
         let apt = cluster.resources.iter().filter(|r| r.id.starts_with("nas/file:/etc/apt/"));
         apt.map(|r| (r.id.trim_start_matches("nas/file:").to_owned(), r.phase)).collect()
     };
-    assert_eq!(of(&Cluster::lab()), []);
-    let mut found = of(&pgdg());
+    assert_eq!(apt_files(&Cluster::lab()), []);
+    let mut found = apt_files(&pgdg_cluster());
     found.sort_by(|a, b| a.0.cmp(&b.0));
     assert_eq!(found, FILES.map(|path| (path.to_owned(), Phase::Prepare)));
 }
 
 #[test]
 fn the_suite_follows_the_release() {
-    let cluster = pgdg();
+    let cluster = pgdg_cluster();
     let text = |system| {
-        cluster.text_on(&format!("node1/file:{}", FILES[2]), |facts| run(&mut facts.identity, system))
+        cluster.file_text_with_facts(&format!("node1/file:{}", FILES[2]), |facts| {
+            set_os(&mut facts.identity, system)
+        })
     };
     insta::assert_snapshot!(text(DEBIAN_12), @"
     # Managed by hacluster. Plain HTTP, as Debian's own: the key protects what comes, and
@@ -48,8 +50,8 @@ fn the_suite_follows_the_release() {
 }
 
 #[test]
-fn what_the_stack_needs_is_pinned() {
-    insta::assert_snapshot!(pgdg().text(&format!("node1/file:{}", FILES[1])), @"
+fn the_database_packages_are_pinned_to_the_repository() {
+    insta::assert_snapshot!(pgdg_cluster().file_text(&format!("node1/file:{}", FILES[1])), @"
     # Managed by hacluster: these come from the PostgreSQL project's repository, also
     # where the distribution has a newer build; everything else as apt chooses.
     Package: postgresql postgresql-* libpq* patroni python3-etcd
@@ -61,8 +63,8 @@ fn what_the_stack_needs_is_pinned() {
 /// The key must be identical to the one (ACCC4CF8) that Debian's `postgresql-common` installs in
 /// `/usr/share/postgresql-common/pgdg`.
 #[test]
-fn the_key_is_the_projects_own() {
-    let key = pgdg().text(&format!("node1/file:{}", FILES[0]));
+fn the_signing_key_is_the_official_one() {
+    let key = pgdg_cluster().file_text(&format!("node1/file:{}", FILES[0]));
     let hash = data_encoding::HEXLOWER.encode(&<sha2::Sha256 as sha2::Digest>::digest(key.as_bytes()));
     assert_eq!(hash, "0144068502a1eddd2a0280ede10ef607d1ec592ce819940991203941564e8e76");
 }

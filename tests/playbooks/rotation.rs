@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use hacluster::expand::{Resource, expand};
-use hacluster::graph::{Graph, Node};
+use hacluster::graph::{Graph, GraphNode};
 use hacluster::resource::Kind;
 
 use super::Cluster;
 
-fn rotating(cluster: &Cluster) -> Vec<Resource> {
+fn rotation_resources(cluster: &Cluster) -> Vec<Resource> {
     let mut context = cluster.inventory.context();
     assert_eq!(context["computed"]["rotating"], false);
     context["computed"]["rotating"] = true.into();
@@ -16,13 +16,14 @@ fn rotating(cluster: &Cluster) -> Vec<Resource> {
 }
 
 /// Returns the labels of all direct and indirect hard dependencies of the resource `id`.
-fn before(id: &str, resources: &[Resource], graph: &Graph) -> BTreeSet<String> {
-    let is = |node: &Node| matches!(node, Node::Resource(index) if resources[*index].id == id);
-    let mut open: Vec<_> = graph.order.iter().copied().filter(|node| is(&graph.dag[*node])).collect();
+fn prerequisites(id: &str, resources: &[Resource], graph: &Graph) -> BTreeSet<String> {
+    let is_target =
+        |node: &GraphNode| matches!(node, GraphNode::Resource(index) if resources[*index].id == id);
+    let mut open: Vec<_> = graph.order.iter().copied().filter(|node| is_target(&graph.dag[*node])).collect();
     assert_eq!(open.len(), 1, "{id}");
     let mut found = BTreeSet::new();
     while let Some(node) = open.pop() {
-        for (from, _) in graph.predecessors(node).filter(|(_, edge)| !edge.soft) {
+        for (from, _) in graph.predecessors(node).filter(|(_, edge)| !edge.is_soft) {
             if found.insert(graph.label(from, resources)) {
                 open.push(from);
             }
@@ -32,18 +33,18 @@ fn before(id: &str, resources: &[Resource], graph: &Graph) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_patroni_knows_its_password_before_etcd_does() {
+fn patroni_gets_its_new_password_before_etcd_does() {
     let cluster = Cluster::lab();
-    let resources = rotating(&cluster);
+    let resources = rotation_resources(&cluster);
     let graph = Graph::build(&resources, &cluster.playbooks).unwrap();
-    let first = before("cluster/etcd_password:patroni", &resources, &graph);
+    let first = prerequisites("cluster/etcd_password:patroni", &resources, &graph);
     for host in ["node1", "node2", "node3", "nas"] {
         for step in ["file:/etc/patroni/config.yml", "unit:patroni.service"] {
             assert!(first.contains(&format!("{host}/{step}")), "{host}/{step}: {first:?}");
         }
     }
     assert!(first.contains("cluster/etcd_password:root"));
-    let root = before("cluster/etcd_password:root", &resources, &graph);
+    let root = prerequisites("cluster/etcd_password:root", &resources, &graph);
     assert!(root.contains("cluster/etcd_auth:accounts"));
     assert!(!root.iter().any(|label| label.contains("patroni.service")), "{root:?}");
     let settles = |r: &Resource| match &r.kind {
@@ -56,27 +57,27 @@ fn every_patroni_knows_its_password_before_etcd_does() {
 
 /// Otherwise every plan would read the password markers and query PostgreSQL.
 #[test]
-fn nothing_of_it_is_asked_otherwise() {
+fn password_steps_exist_only_during_a_rotation() {
     let cluster = Cluster::lab();
     let kinds = |r: &&Resource| matches!(r.kind, Kind::EtcdPassword(_) | Kind::PostgresPassword(_));
     assert_eq!(cluster.resources.iter().filter(kinds).count(), 0);
-    assert_eq!(rotating(&cluster).iter().filter(kinds).count(), 5);
+    assert_eq!(rotation_resources(&cluster).iter().filter(kinds).count(), 5);
 }
 
 /// etcd reads its trusted CAs only at startup, and Patroni's REST API rereads them only if a TLS
 /// setting changes.
 #[test]
-fn whoever_trusts_others_learns_of_another_authority() {
+fn services_pick_up_a_new_ca() {
     let cluster = Cluster::lab();
     let graph = Graph::build(&cluster.resources, &cluster.playbooks).unwrap();
-    for (service, authority) in [
+    for (service, ca_file) in [
         ("nas/unit:etcd-patroni@nas-b.service", "nas/file:/etc/hacluster/pki/etcd-ca.crt"),
         ("nas/unit:patroni.service", "nas/file:/etc/patroni/tls/ca.crt"),
     ] {
-        let first = before(service, &cluster.resources, &graph);
-        assert!(first.contains(authority), "{service}: {first:?}");
+        let first = prerequisites(service, &cluster.resources, &graph);
+        assert!(first.contains(ca_file), "{service}: {first:?}");
     }
-    let text = cluster.text("nas/file:/etc/patroni/config.yml");
+    let text = cluster.file_text("nas/file:/etc/patroni/config.yml");
     let line = text.lines().find_map(|line| line.strip_prefix("  keyfile_password: "));
     assert_eq!(line.map(str::len), Some(66), "{text}");
 }

@@ -8,12 +8,12 @@ use hacluster::inventory;
 use hacluster::resource::Kind;
 
 use super::Cluster;
-use super::stand_in::python_with;
+use super::mock_server::python_with;
 
 const PACKAGE: &str = "kubernetes-validate==1.37.0";
 
 /// An application that uses every option, added to the one in `cold-storage.toml`.
-const MORE: &str = r#"
+const EXTRA_APP: &str = r#"
 [[app]]
 name         = "shop"
 image        = "ghcr.io/example/shop:1.4"
@@ -28,7 +28,7 @@ volumes      = { "/uploads" = "nas:/mnt/tank/uploads" }
 "#;
 
 /// Returns the objects of all rendered manifests as one YAML stream.
-pub(super) fn objects(cluster: &Cluster) -> String {
+pub(super) fn rendered_objects(cluster: &Cluster) -> String {
     let text = |resource| {
         let Kind::Manifest(manifest) = cluster.resolve(resource, &cluster.facts(&resource.hosts[0])) else {
             return None;
@@ -38,7 +38,7 @@ pub(super) fn objects(cluster: &Cluster) -> String {
     cluster.resources.iter().filter_map(text).collect::<Vec<_>>().join("\n---\n")
 }
 
-fn said(objects: &str) -> String {
+fn validate_objects(objects: &str) -> String {
     let mut check = Command::new(python_with(&[PACKAGE]))
         .args([concat!(env!("CARGO_MANIFEST_DIR"), "/tests/playbooks/schemas.py"), "1.35", "1.36", "1.37"])
         .stdin(Stdio::piped())
@@ -52,17 +52,18 @@ fn said(objects: &str) -> String {
 }
 
 #[test]
-fn kubernetes_knows_every_field() {
+fn every_rendered_field_is_in_the_kubernetes_schema() {
     let text = include_str!("../../inventories/cold-storage.toml");
     let text = text.replace("[app]\n", "[[app]]\nnames = [\"app.ailakshya.in\"]\n").replace(
         "hostnames   = [\"app.ailakshya.in\"]",
         "hostnames   = [\"app.ailakshya.in\", \"shop.example.org\"]",
     );
-    let inventory = inventory::parse("cluster.toml", format!("{text}{MORE}").as_bytes());
-    let objects = objects(&Cluster::of(inventory.unwrap_or_else(|problems| panic!("{problems}"))));
-    insta::assert_snapshot!(said(&objects), @"31 objects; all known");
+    let inventory = inventory::parse("cluster.toml", format!("{text}{EXTRA_APP}").as_bytes());
+    let objects =
+        rendered_objects(&Cluster::from_inventory(inventory.unwrap_or_else(|problems| panic!("{problems}"))));
+    insta::assert_snapshot!(validate_objects(&objects), @"31 objects; all known");
     for (right, wrong) in [("replicas", "replica"), ("addresses", "address"), ("dnsNames", "names")] {
-        let said = said(&objects.replacen(&format!("{right}:"), &format!("{wrong}:"), 1));
-        assert!(said.contains(&format!("'{wrong}' was unexpected")), "{said}");
+        let report = validate_objects(&objects.replacen(&format!("{right}:"), &format!("{wrong}:"), 1));
+        assert!(report.contains(&format!("'{wrong}' was unexpected")), "{report}");
     }
 }

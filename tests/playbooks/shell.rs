@@ -5,10 +5,10 @@ use std::process::Command;
 
 use hacluster::resource::Kind;
 
-use super::{Cluster, shipped};
+use super::{Cluster, example_inventory};
 
 /// Returns the commands, checks and script files of all resources of a cluster.
-fn texts(cluster: &Cluster) -> Vec<String> {
+fn shell_snippets(cluster: &Cluster) -> Vec<String> {
     let mut texts: Vec<String> = Vec::new();
     for resource in &cluster.resources {
         match cluster.resolve(resource, &cluster.facts(&resource.hosts[0])) {
@@ -34,20 +34,22 @@ fn texts(cluster: &Cluster) -> Vec<String> {
 
 #[test]
 fn shellcheck_finds_nothing() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut texts = texts(&Cluster::lab());
+    let dir = tempfile::tempdir().unwrap();
+    let mut texts = shell_snippets(&Cluster::lab());
     for loss in ["cache", "1s"] {
-        let text = shipped("lab.toml").source().text.replace("[sentinel]\nenabled = false", "[sentinel]");
+        let text =
+            example_inventory("lab.toml").source().text.replace("[sentinel]\nenabled = false", "[sentinel]");
         let redis = format!("[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\nloss = \"{loss}\"");
         let text = text.replace("[redis]\nhosts = [\"node1\"]", &redis);
-        let cluster = Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
-        texts.push(cluster.text("node1/file:/usr/local/sbin/redis-hand-over"));
+        let cluster =
+            Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
+        texts.push(cluster.file_text("node1/file:/usr/local/sbin/redis-hand-over"));
     }
     assert!(texts.len() > 15 && texts.iter().any(|text| text.starts_with("#!/bin/sh")), "{texts:#?}");
     let mut check = Command::new("shellcheck");
     check.args(["-s", "sh", "-f", "gcc", "-S", "style"]);
     for (at, text) in texts.iter().enumerate() {
-        let path = folder.path().join(format!("{at}.sh"));
+        let path = dir.path().join(format!("{at}.sh"));
         // Wrap fragments in a subshell, because `shellcheck` takes a leading `!` for a broken
         // shebang.
         let text = if text.starts_with("#!") { text.clone() } else { format!("(\n{text}\n)\n") };

@@ -1,6 +1,6 @@
 //! Tests of the algorithms and host keys that a hardened sshd offers.
 
-use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, run};
+use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, set_os};
 
 const FILE: &str = "node1/file:/etc/ssh/sshd_config.d/00-hacluster.conf";
 
@@ -30,13 +30,13 @@ const POLICIES: [((&str, &str, &str), &str, &str); 3] = [
 ];
 
 #[test]
-fn it_offers_what_the_policy_of_its_system_lists() {
+fn sshd_offers_the_algorithms_of_the_policy_for_its_os() {
     let cluster = Cluster::lab();
     for (system, exchanges, macs) in POLICIES {
-        let text = cluster.text_on(FILE, |facts| run(&mut facts.identity, system));
-        let of = |key: &str| text.lines().find_map(|line| line.strip_prefix(key)).unwrap().trim();
+        let text = cluster.file_text_with_facts(FILE, |facts| set_os(&mut facts.identity, system));
+        let value_of = |key: &str| text.lines().find_map(|line| line.strip_prefix(key)).unwrap().trim();
         assert_eq!(
-            (of("Ciphers"), of("KexAlgorithms"), of("MACs")),
+            (value_of("Ciphers"), value_of("KexAlgorithms"), value_of("MACs")),
             (CIPHERS, exchanges, macs),
             "{system:?}"
         );
@@ -48,7 +48,7 @@ fn it_offers_what_the_policy_of_its_system_lists() {
 }
 
 #[test]
-fn nothing_is_done_to_it_unless_asked_for() {
+fn sshd_is_hardened_only_on_request() {
     let cluster = lab_with("hardened    = true", "hardened    = false");
     assert!(!cluster.resources.iter().any(|resource| resource.playbook == "sshd"));
     assert!(Cluster::lab().resources.iter().any(|resource| resource.id == FILE && resource.confirm));

@@ -5,58 +5,58 @@ use std::collections::BTreeMap;
 
 use hacluster::expand::{Resource, expand};
 use hacluster::facts::{Fact, Facts, PackageFact};
-use hacluster::plan::Systems;
+use hacluster::plan::SystemCompatibility;
 use hacluster::playbook;
 use hacluster::problem::Problem;
 use hacluster::span::Source;
 
-use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, run};
+use super::{Cluster, DEBIAN_12, DEBIAN_13, UBUNTU_2404, lab_with, set_os};
 
 type System = (&'static str, &'static str, &'static str);
 
 /// Returns facts for each host of the cluster, with the operating system that `system` selects.
-fn hosts(cluster: &Cluster, system: impl Fn(&str) -> System) -> BTreeMap<String, Facts> {
+fn host_facts(cluster: &Cluster, system: impl Fn(&str) -> System) -> BTreeMap<String, Facts> {
     let facts = cluster.inventory.hosts().into_iter().map(|host| {
         let mut facts = Facts::default();
-        run(&mut facts.identity, system(&host.name));
+        set_os(&mut facts.identity, system(&host.name));
         (host.name, facts)
     });
     facts.collect()
 }
 
 /// Returns the errors and warnings about the hosts' operating systems as text.
-fn said(cluster: &Cluster, facts: &BTreeMap<String, Facts>) -> String {
+fn diagnostics(cluster: &Cluster, facts: &BTreeMap<String, Facts>) -> String {
     let hosts = cluster.inventory.hosts();
-    let systems = Systems { inventory: &cluster.inventory, hosts: &hosts, facts };
+    let systems = SystemCompatibility { inventory: &cluster.inventory, hosts: &hosts, facts };
     let help = |problem: &Problem| {
         let text = problem.to_string();
         let (_, shown) = text.split_once("lab.toml").unwrap();
         format!("lab.toml{shown}\n  {}", problem.help.as_deref().unwrap())
     };
-    let problems: Vec<String> = systems.refused().iter().map(help).collect();
-    problems.into_iter().chain(systems.remarks()).collect::<Vec<_>>().join("\n")
+    let problems: Vec<String> = systems.errors().iter().map(help).collect();
+    problems.into_iter().chain(systems.warnings()).collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the lab's cluster, adjusted so that Debian 12's own packages are sufficient.
-fn fifteen() -> Cluster {
+fn postgres_15_cluster() -> Cluster {
     lab_with("version = 17\npreset  = \"fast\"\n\n[timescaledb]\nhosts = [\"node1\"]\n", "version = 15\n")
 }
 
 #[test]
-fn debian_13_has_all_of_it() {
+fn debian_13_supports_the_whole_lab_inventory() {
     let cluster = Cluster::lab();
-    assert_eq!(said(&cluster, &hosts(&cluster, |_| DEBIAN_13)), "");
+    assert_eq!(diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_13)), "");
 }
 
 #[test]
-fn what_a_system_does_not_have_is_refused_with_the_way_out() {
+fn unavailable_packages_are_rejected_with_a_hint() {
     let cluster = Cluster::lab();
-    let mixed = hosts(&cluster, |host| match host {
+    let mixed = host_facts(&cluster, |host| match host {
         "node1" | "node2" => DEBIAN_12,
         "node3" => UBUNTU_2404,
         _ => DEBIAN_13,
     });
-    insta::assert_snapshot!(said(&cluster, &mixed), @r#"
+    insta::assert_snapshot!(diagnostics(&cluster, &mixed), @r#"
     lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, and the packages of Debian 12 (node1, node2) are of PostgreSQL 15
       write version = 15, or packages = "pgdg" for those of the PostgreSQL project's repository
     lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, and the packages of Ubuntu 24.04 (node3) are of PostgreSQL 16
@@ -69,43 +69,44 @@ fn what_a_system_does_not_have_is_refused_with_the_way_out() {
 }
 
 #[test]
-fn a_major_version_that_is_installed_already_is_no_question_of_archives() {
-    let cluster = fifteen();
-    let mut facts = hosts(&cluster, |_| UBUNTU_2404);
-    assert!(said(&cluster, &facts).contains("HAC-E056"));
+fn an_installed_major_version_need_not_be_in_the_archive() {
+    let cluster = postgres_15_cluster();
+    let mut facts = host_facts(&cluster, |_| UBUNTU_2404);
+    assert!(diagnostics(&cluster, &facts).contains("HAC-E056"));
     for host in facts.values_mut() {
-        let row = PackageFact { version: "15.8-1.pgdg24.04+1".into(), status: "ii".into(), unpacked: None };
+        let row =
+            PackageFact { version: "15.8-1.pgdg24.04+1".into(), status: "ii".into(), unpacked_at: None };
         host.packages.insert("postgresql-15".to_owned(), Fact::Present(row));
     }
-    assert!(!said(&cluster, &facts).contains("HAC-E056"));
+    assert!(!diagnostics(&cluster, &facts).contains("HAC-E056"));
 }
 
 #[test]
-fn what_an_old_patroni_lacks_is_said() {
-    let cluster = fifteen();
-    insta::assert_snapshot!(said(&cluster, &hosts(&cluster, |_| DEBIAN_12)), @"
+fn features_missing_from_an_old_patroni_are_reported() {
+    let cluster = postgres_15_cluster();
+    insta::assert_snapshot!(diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_12)), @"
     Patroni 3.0 (node1, node2, node3, nas) has no failover_priority, which came with 3.2: at equal data any member may lead, the NAS as well as a node
     Patroni 3.0 (node1, node2, node3, nas) has no member_slots_ttl, which came with 4.0: the slot of a member that is away is dropped, so one that missed more than wal_keep_size is copied anew
     ");
 }
 
 #[test]
-fn members_of_several_systems_are_worth_a_word_before_17() {
+fn mixed_systems_cause_a_warning_before_postgresql_17() {
     let text = |version: &str| {
         let cluster = lab_with("version = 17", &format!("version = {version}\npackages = \"pgdg\""));
-        said(&cluster, &hosts(&cluster, |host| if host == "nas" { DEBIAN_13 } else { DEBIAN_12 }))
+        diagnostics(&cluster, &host_facts(&cluster, |host| if host == "nas" { DEBIAN_13 } else { DEBIAN_12 }))
     };
     insta::assert_snapshot!(text("16"), @"the members run different systems (Debian 12, Debian 13), and PostgreSQL 16 takes the order of texts from theirs: indexes may be wrong after a failover; use one system, or version 17 or later");
     assert_eq!(text("17"), "");
 }
 
 #[test]
-fn a_system_nobody_knows_here_is_named_and_not_refused() {
+fn an_unknown_system_is_reported_but_not_rejected() {
     let cluster = Cluster::lab();
-    let strange = hosts(&cluster, |host| if host == "nas" { ("devuan", "6", "") } else { DEBIAN_13 });
-    insta::assert_snapshot!(said(&cluster, &strange), @"what the packages of these systems have is not known before they are installed: nas (Devuan 6)");
+    let unknown_os = host_facts(&cluster, |host| if host == "nas" { ("devuan", "6", "") } else { DEBIAN_13 });
+    insta::assert_snapshot!(diagnostics(&cluster, &unknown_os), @"what the packages of these systems have is not known before they are installed: nas (Devuan 6)");
     let cluster = lab_with("version = 17", "version = 17\npackages = \"pgdg\"");
-    insta::assert_snapshot!(said(&cluster, &strange), @r#"
+    insta::assert_snapshot!(diagnostics(&cluster, &unknown_os), @r#"
     lab.toml:45:12: error[HAC-E056]: `postgres.packages` is "pgdg", and nas does not say which release of devuan it runs
       the PostgreSQL project has packages for Debian and Ubuntu, by the VERSION_CODENAME in /etc/os-release
     "#);
@@ -115,7 +116,7 @@ fn a_system_nobody_knows_here_is_named_and_not_refused() {
 fn an_old_patroni_gets_no_tag_it_does_not_know() {
     let tags = |cluster: &Cluster, host: &str, system| {
         let id = format!("{host}/file:/etc/patroni/config.yml");
-        let text = cluster.text_on(&id, |facts| run(&mut facts.identity, system));
+        let text = cluster.file_text_with_facts(&id, |facts| set_os(&mut facts.identity, system));
         text.split_once("tags:\n").unwrap().1.to_owned()
     };
     let never = lab_with("etcd_members = 2", "etcd_members = 2\nfailover_priority = 0");
@@ -134,8 +135,8 @@ fn an_old_patroni_gets_no_tag_it_does_not_know() {
     clonefrom: true
     noloadbalance: true
     ");
-    let before_17 =
-        fifteen().text_on("node1/file:/etc/patroni/config.yml", |f| run(&mut f.identity, DEBIAN_12));
+    let before_17 = postgres_15_cluster()
+        .file_text_with_facts("node1/file:/etc/patroni/config.yml", |f| set_os(&mut f.identity, DEBIAN_12));
     assert!(
         !before_17.contains("locale-provider") && before_17.contains("bin_dir: /usr/lib/postgresql/15/bin\n")
     );
@@ -168,8 +169,8 @@ fn packages_by_system_are_one_list_until_the_system_is_known() {
     assert_eq!(of_node1(&|_| true), ["ntp", "tool-cold", "ntpsec"]);
     let on = |system| {
         let mut facts = Facts::default();
-        run(&mut facts.identity, system);
-        of_node1(&|r| r.kind.manage().concerns(&facts))
+        set_os(&mut facts.identity, system);
+        of_node1(&|r| r.kind.manage().applies_to_host(&facts))
     };
     assert_eq!(on(DEBIAN_12), ["ntp", "tool-cold"]);
     assert_eq!(on(DEBIAN_13), ["ntp", "tool-cold", "ntpsec"]);
@@ -178,7 +179,7 @@ fn packages_by_system_are_one_list_until_the_system_is_known() {
 }
 
 #[test]
-fn a_system_that_is_misspelt_is_named() {
+fn a_misspelled_system_is_reported() {
     let text = BY_SYSTEM.replace("ubuntu2404", "ubuntu24");
     let problems = playbook::parse(&Source::new("time.toml", &text)).unwrap_err();
     insta::assert_snapshot!(problems.to_string(), @r#"time.toml:7:1: error[HAC-E091]: packages of "packages" are listed for "ubuntu24", which is no system known here"#);
@@ -190,11 +191,15 @@ fn a_system_that_is_misspelt_is_named() {
 
 #[test]
 fn quorum_mode_is_refused_before_patroni_4() {
-    let text = fifteen().inventory.source().text.replace("[truenas]", "[truenas]\nfailover_priority = 0");
+    let text = postgres_15_cluster()
+        .inventory
+        .source()
+        .text
+        .replace("[truenas]", "[truenas]\nfailover_priority = 0");
     let text =
         text.replace("version = 15", "version = 15\nsynchronous = true\nsynchronous_mode = \"quorum\"");
-    let cluster = Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
+    let cluster = Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
     let refusal = "quorum mode requires Patroni 4.0";
-    assert!(said(&cluster, &hosts(&cluster, |_| DEBIAN_12)).contains(refusal));
-    assert!(!said(&cluster, &hosts(&cluster, |_| DEBIAN_13)).contains(refusal));
+    assert!(diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_12)).contains(refusal));
+    assert!(!diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_13)).contains(refusal));
 }

@@ -6,9 +6,9 @@ use std::process::Command;
 
 use hacluster::inventory;
 
-use super::schemas::objects;
-use super::stand_in::{StandIn, program, python_with};
-use super::{Cluster, shipped};
+use super::mock_server::{MockServer, conda_program, python_with};
+use super::schemas::rendered_objects;
+use super::{Cluster, example_inventory};
 
 /// The latest release on conda-forge of the 3.7 series that hacluster deploys.
 const VERSION: &str = "3.7.1";
@@ -16,28 +16,28 @@ const SHA256: &str = "3b807f754028a8c3df7e3f3abc88c441b33dc6d85601ec14faaca91b10
 const CERTIFICATE: &str = r"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 \
     -subj /CN=app -addext subjectAltName=DNS:*.ailakshya.in -keyout tls.key -out tls.crt";
 
-struct Ingress {
-    _traefik: StandIn,
+struct IngressFixture {
+    _traefik: MockServer,
     settings: tempfile::TempDir,
     https: String,
     http: String,
 }
 
-impl Ingress {
+impl IngressFixture {
     /// Starts Traefik with the objects and files of `cold-storage.toml`.
     fn start() -> Self {
-        Self::of(&Cluster::of(shipped("cold-storage.toml")), "")
+        Self::start_with(&Cluster::from_inventory(example_inventory("cold-storage.toml")), "")
     }
 
     /// Starts Traefik with the objects of `cluster` and the additional YAML in `extra_objects`.
-    fn of(cluster: &Cluster, more: &str) -> Self {
+    fn start_with(cluster: &Cluster, extra_objects: &str) -> Self {
         let settings = tempfile::tempdir().unwrap();
-        let made = Command::new("sh").args(["-c", CERTIFICATE]).current_dir(&settings).output().unwrap();
-        assert!(made.status.success(), "{made:?}");
-        fs::write(settings.path().join("objects"), objects(cluster) + more).unwrap();
-        let folder = settings.path().to_string_lossy();
-        let (python, traefik) = (python_with(&["PyYAML==6.0.3"]), program("traefik", VERSION, SHA256));
-        let traefik = StandIn::start_with(&python, "traefik.py", &[&folder, &traefik]);
+        let output = Command::new("sh").args(["-c", CERTIFICATE]).current_dir(&settings).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        fs::write(settings.path().join("objects"), rendered_objects(cluster) + extra_objects).unwrap();
+        let dir = settings.path().to_string_lossy();
+        let (python, traefik) = (python_with(&["PyYAML==6.0.3"]), conda_program("traefik", VERSION, SHA256));
+        let traefik = MockServer::start_with(&python, "traefik.py", &[&dir, &traefik]);
         let (https, http) =
             traefik.port.split_once(' ').unwrap_or_else(|| panic!("Traefik ended at its start"));
         let (https, http) = (https.to_owned(), http.to_owned());
@@ -46,7 +46,7 @@ impl Ingress {
 
     /// Requests a URL as a client that trusts the certificate, and returns the body, the status and
     /// the redirect target.
-    fn ask(&self, url: &str) -> String {
+    fn get(&self, url: &str) -> String {
         let ports = [(443, &self.https), (80, &self.http)];
         let to = ports.map(|(known, real)| ["--connect-to".to_owned(), format!(":{known}:127.0.0.1:{real}")]);
         let mut curl = Command::new("curl");
@@ -58,16 +58,16 @@ impl Ingress {
 
 #[test]
 fn traefik_serves_an_application_although_one_of_its_pods_died() {
-    let ingress = Ingress::start();
+    let ingress = IngressFixture::start();
     for _ in 0..6 {
-        assert_eq!(ingress.ask("https://app.ailakshya.in/"), "app 200 ");
+        assert_eq!(ingress.get("https://app.ailakshya.in/"), "app 200 ");
     }
-    assert_eq!(ingress.ask("http://app.ailakshya.in/a"), "Moved Permanently 301 https://app.ailakshya.in/a");
-    assert_eq!(ingress.ask("https://other.ailakshya.in/"), "404 page not found\n 404 ");
+    assert_eq!(ingress.get("http://app.ailakshya.in/a"), "Moved Permanently 301 https://app.ailakshya.in/a");
+    assert_eq!(ingress.get("https://other.ailakshya.in/"), "404 page not found\n 404 ");
 }
 
 /// An Ingress written for ingress-nginx, which redirects `/` to `/shop`.
-const OLD: &str = "
+const NGINX_INGRESS: &str = "
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress
@@ -86,12 +86,14 @@ spec:
 ";
 
 #[test]
-fn traefik_serves_what_was_written_for_nginx() {
-    let text =
-        shipped("cold-storage.toml").source().text.replace("\n[ingress]\n", "\n[ingress]\nnginx = true\n");
+fn traefik_serves_an_ingress_written_for_nginx() {
+    let text = example_inventory("cold-storage.toml")
+        .source()
+        .text
+        .replace("\n[ingress]\n", "\n[ingress]\nnginx = true\n");
     let inventory = inventory::parse("old.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}"));
-    let ingress = Ingress::of(&Cluster::of(inventory), OLD);
-    assert_eq!(ingress.ask("https://old.ailakshya.in/shop"), "app 200 ");
-    let moved = ingress.ask("https://old.ailakshya.in/");
+    let ingress = IngressFixture::start_with(&Cluster::from_inventory(inventory), NGINX_INGRESS);
+    assert_eq!(ingress.get("https://old.ailakshya.in/shop"), "app 200 ");
+    let moved = ingress.get("https://old.ailakshya.in/");
     assert!(moved.ends_with(" 302 https://old.ailakshya.in/shop"), "{moved}");
 }

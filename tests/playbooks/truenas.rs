@@ -11,7 +11,7 @@ use hacluster::resource::Kind;
 use super::{Cluster, lab_with};
 
 /// Stubs for the programs of the NAS. They model one container, which is either running or stopped.
-const PROGRAMS: [(&str, &str); 3] = [
+const STUBS: [(&str, &str); 3] = [
     (
         "docker",
         "#!/bin/sh
@@ -26,35 +26,35 @@ esac",
     ("getent", "#!/bin/sh\necho \"root:x:0:0:root:$HERE:/bin/sh\""),
 ];
 
-fn nas(here: &Path, cluster: &Cluster) {
-    for (name, text) in PROGRAMS {
-        fs::write(here.join(name), text).unwrap();
+fn set_up_nas(dir: &Path, cluster: &Cluster) {
+    for (name, text) in STUBS {
+        fs::write(dir.join(name), text).unwrap();
     }
-    symlink(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/truenas/midclt"), here.join("midclt")).unwrap();
-    fs::create_dir(here.join(".ssh")).unwrap();
-    fs::write(here.join(".ssh/authorized_keys"), "ssh-ed25519 AAAA").unwrap();
+    symlink(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/truenas/midclt"), dir.join("midclt")).unwrap();
+    fs::create_dir(dir.join(".ssh")).unwrap();
+    fs::write(dir.join(".ssh/authorized_keys"), "ssh-ed25519 AAAA").unwrap();
     for name in ["app", "compose.json"] {
-        let text = cluster.text(&format!("truenas/file:/mnt/tank/hacluster/{name}"));
-        fs::write(here.join(name), text).unwrap();
+        let text = cluster.file_text(&format!("truenas/file:/mnt/tank/hacluster/{name}"));
+        fs::write(dir.join(name), text).unwrap();
     }
-    for name in PROGRAMS.map(|(name, _)| name).into_iter().chain(["app"]) {
-        fs::set_permissions(here.join(name), fs::Permissions::from_mode(0o755)).unwrap();
+    for name in STUBS.map(|(name, _)| name).into_iter().chain(["app"]) {
+        fs::set_permissions(dir.join(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
 }
 
 /// Runs the app script, and returns whether it succeeded and its standard error.
-fn app(here: &Path, version: &str, word: &str) -> (bool, String) {
-    let path = format!("{}:{}", here.display(), std::env::var("PATH").unwrap());
-    let mut app = Command::new(here.join("app"));
-    let done = app
-        .arg(word)
+fn run_app_script(dir: &Path, version: &str, action: &str) -> (bool, String) {
+    let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
+    let mut app = Command::new(dir.join("app"));
+    let output = app
+        .arg(action)
         .env("PATH", path)
-        .env("HERE", here)
-        .env("MIDCLT", here)
+        .env("HERE", dir)
+        .env("MIDCLT", dir)
         .env("TRUENAS", version)
         .output()
         .unwrap();
-    (done.status.success(), String::from_utf8(done.stderr).unwrap())
+    (output.status.success(), String::from_utf8(output.stderr).unwrap())
 }
 
 /// TrueNAS versions as `midclt call system.version` prints them.
@@ -67,52 +67,61 @@ fn with_truenas() -> Cluster {
 }
 
 #[test]
-fn truenas_runs_the_app_that_is_asked_for() {
+fn the_app_script_converges_on_every_supported_version() {
     let cluster = with_truenas();
     for version in VERSIONS {
-        let folder = tempfile::tempdir().unwrap();
-        let here = folder.path();
-        nas(here, &cluster);
-        let app = |word: &str| app(here, version, word);
-        let (well, different) = ((true, String::new()), (false, String::new()));
+        let temp_dir = tempfile::tempdir().unwrap();
+        let dir = temp_dir.path();
+        set_up_nas(dir, &cluster);
+        let app = |action: &str| run_app_script(dir, version, action);
+        let (success, different) = ((true, String::new()), (false, String::new()));
         assert_eq!(app("same"), different, "{version}");
-        assert_eq!((app("make"), app("same")), (well.clone(), well.clone()), "{version}");
-        let kept = fs::read_to_string(here.join("apps/hacluster/compose.json")).unwrap();
+        assert_eq!((app("make"), app("same")), (success.clone(), success.clone()), "{version}");
+        let kept = fs::read_to_string(dir.join("apps/hacluster/compose.json")).unwrap();
         assert!(kept.contains("\"parent\": \"eno1\"") && kept.contains("192.168.15.51"), "{kept}");
 
-        let compose = fs::read_to_string(here.join("compose.json")).unwrap();
-        fs::write(here.join("compose.json"), compose.replace("debian:13", "debian:14")).unwrap();
+        let compose = fs::read_to_string(dir.join("compose.json")).unwrap();
+        fs::write(dir.join("compose.json"), compose.replace("debian:13", "debian:14")).unwrap();
         let seen = (app("same"), app("make"), app("same"));
-        assert_eq!(seen, (different.clone(), well.clone(), well.clone()), "{version}");
+        assert_eq!(seen, (different.clone(), success.clone(), success.clone()), "{version}");
         // The container was stopped manually.
-        fs::remove_file(here.join("runs")).unwrap();
-        assert_eq!((app("same"), app("make"), app("same")), (different, well.clone(), well), "{version}");
+        fs::remove_file(dir.join("runs")).unwrap();
+        assert_eq!(
+            (app("same"), app("make"), app("same")),
+            (different, success.clone(), success),
+            "{version}"
+        );
 
         // After a boot, the middleware takes a minute to start, and Docker takes longer.
-        fs::write(here.join("starts"), "").unwrap();
-        let (done, said) = app("make");
-        assert!(!done && said.contains("Daemon not running?") && !said.contains("Traceback"), "{said}");
-        fs::remove_file(here.join("starts")).unwrap();
-        fs::write(here.join("docker.status"), "PENDING").unwrap();
-        assert!(!holds(&cluster, here, version, "truenas/assert:apps of TrueNAS"), "{version}");
-        fs::remove_file(here.join("docker.status")).unwrap();
-        assert!(holds(&cluster, here, version, "truenas/assert:apps of TrueNAS"), "{version}");
+        fs::write(dir.join("starts"), "").unwrap();
+        let (succeeded, stderr) = app("make");
+        assert!(
+            !succeeded && stderr.contains("Daemon not running?") && !stderr.contains("Traceback"),
+            "{stderr}"
+        );
+        fs::remove_file(dir.join("starts")).unwrap();
+        fs::write(dir.join("docker.status"), "PENDING").unwrap();
+        assert!(!assertion_passes(&cluster, dir, version, "truenas/assert:apps of TrueNAS"), "{version}");
+        fs::remove_file(dir.join("docker.status")).unwrap();
+        assert!(assertion_passes(&cluster, dir, version, "truenas/assert:apps of TrueNAS"), "{version}");
     }
 }
 
 /// Returns whether the assertion `step` passes on a NAS with the given TrueNAS version.
-fn holds(cluster: &Cluster, here: &Path, version: &str, step: &str) -> bool {
-    let Kind::Assert(assert) = cluster.kind(step, |_| {}) else { panic!("no assert") };
+fn assertion_passes(cluster: &Cluster, dir: &Path, version: &str, step: &str) -> bool {
+    let Kind::Assert(assert) = cluster.resolved_kind(step, |_| {}) else { panic!("no assert") };
     let midclt = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/lab/truenas/midclt");
     let mut check = Command::new("sh");
     check.args(["-c", &assert.check.replace("midclt", midclt)]);
-    check.env("TRUENAS", version).env("MIDCLT", here).status().unwrap().success()
+    check.env("TRUENAS", version).env("MIDCLT", dir).status().unwrap().success()
 }
 
 #[test]
-fn an_older_truenas_has_no_apps_of_docker() {
-    let (cluster, folder) = (with_truenas(), tempfile::tempdir().unwrap());
-    let fits = |version: &str| holds(&cluster, folder.path(), version, "truenas/assert:version of TrueNAS");
-    assert_eq!(VERSIONS.map(fits), [true; 4]);
-    assert_eq!(["TrueNAS-SCALE-24.04.2.5", "TrueNAS-13.0-U6", "TrueNAS-25"].map(fits), [false; 3]);
+fn truenas_versions_without_docker_apps_are_rejected() {
+    let (cluster, temp_dir) = (with_truenas(), tempfile::tempdir().unwrap());
+    let is_supported = |version: &str| {
+        assertion_passes(&cluster, temp_dir.path(), version, "truenas/assert:version of TrueNAS")
+    };
+    assert_eq!(VERSIONS.map(is_supported), [true; 4]);
+    assert_eq!(["TrueNAS-SCALE-24.04.2.5", "TrueNAS-13.0-U6", "TrueNAS-25"].map(is_supported), [false; 3]);
 }

@@ -7,7 +7,7 @@ use hacluster::exec::replay;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::hold;
+use super::check_property;
 
 /// Generates the records of a run in which steps start in batches and only some of them finish.
 fn records() -> impl Strategy<Value = Vec<Value>> {
@@ -29,12 +29,12 @@ fn records() -> impl Strategy<Value = Vec<Value>> {
     })
 }
 
-fn bytes(records: &[Value]) -> Vec<u8> {
+fn serialize(records: &[Value]) -> Vec<u8> {
     records.iter().flat_map(|record| format!("{record}\n").into_bytes()).collect()
 }
 
 /// Returns the steps that started but did not finish according to `records`.
-fn open(records: &[Value]) -> BTreeSet<String> {
+fn unfinished_steps(records: &[Value]) -> BTreeSet<String> {
     let mut open = BTreeSet::new();
     for record in records {
         let steps = record["steps"].as_array().into_iter().flatten();
@@ -44,31 +44,31 @@ fn open(records: &[Value]) -> BTreeSet<String> {
     open
 }
 
-fn seen(bytes: &[u8]) -> Option<BTreeSet<String>> {
+fn replayed_steps(bytes: &[u8]) -> Option<BTreeSet<String>> {
     replay(bytes).map(|cut| cut.steps.into_iter().collect())
 }
 
 #[test]
-fn torn_anywhere_it_says_what_its_whole_lines_say() {
-    hold(64, (records(), any::<prop::sample::Index>()), |(records, at)| {
-        let text = bytes(&records);
-        let torn = &text[..at.index(text.len() + 1)];
-        let whole = torn.split(|byte| *byte == b'\n').count() - 1;
+fn a_truncated_journal_replays_its_complete_lines() {
+    check_property(64, (records(), any::<prop::sample::Index>()), |(records, at)| {
+        let text = serialize(&records);
+        let truncated = &text[..at.index(text.len() + 1)];
+        let whole = truncated.split(|byte| *byte == b'\n').count() - 1;
         // The last line is complete if only its newline is missing.
-        let complete = text.get(torn.len()) == Some(&b'\n');
+        let complete = text.get(truncated.len()) == Some(&b'\n');
         let whole = &records[..whole + usize::from(complete)];
-        prop_assert_eq!(seen(torn), (!whole.is_empty()).then(|| open(whole)));
+        prop_assert_eq!(replayed_steps(truncated), (!whole.is_empty()).then(|| unfinished_steps(whole)));
         Ok(())
     });
 }
 
 /// A block that never reached the disk reads as zeros.
 #[test]
-fn only_whole_lines_say_that_a_step_ended() {
+fn only_intact_lines_mark_a_step_as_finished() {
     let damage = prop::collection::vec((any::<prop::sample::Index>(), 1_usize..200), 1..4);
-    hold(64, (records(), damage), |(records, damage)| {
-        let first = bytes(&records[..1]).len();
-        let mut text = bytes(&records);
+    check_property(64, (records(), damage), |(records, damage)| {
+        let first = serialize(&records[..1]).len();
+        let mut text = serialize(&records);
         for (at, length) in damage {
             let start = first + at.index(text.len() - first + 1);
             let end = (start + length).min(text.len());
@@ -76,19 +76,19 @@ fn only_whole_lines_say_that_a_step_ended() {
         }
         let lines = text.split(|byte| *byte == b'\n');
         let left: Vec<Value> = lines.filter_map(|line| serde_json::from_slice(line).ok()).collect();
-        prop_assert_eq!(seen(&text), Some(open(&left)));
+        prop_assert_eq!(replayed_steps(&text), Some(unfinished_steps(&left)));
         Ok(())
     });
 }
 
 #[test]
-fn any_bytes_are_read() {
+fn replay_never_panics() {
     let line = prop_oneof![
         prop::collection::vec(any::<u8>(), 0..60),
         r#"\{"record":"(run_started|step_ended|run_ended|x)","(id|run|time)":("r"|1|null|\[\])\}"#
             .prop_map(String::into_bytes),
     ];
-    hold(256, prop::collection::vec(line, 0..10), |lines| {
+    check_property(256, prop::collection::vec(line, 0..10), |lines| {
         let _ = replay(&lines.join(&b'\n'));
         Ok(())
     });

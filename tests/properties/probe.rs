@@ -3,55 +3,55 @@
 
 use std::collections::BTreeMap;
 
-use hacluster::facts::{Fact, Needs, PackageFact, PathFact, PathType, UserFact, parse};
+use hacluster::facts::{Fact, Needs, PackageFact, PathFact, PathType, UserFact, parse_facts};
 use proptest::collection::btree_map;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use toml::Table;
 
-use super::{hold, text};
-use crate::cases::answer::{NONCE, answer};
+use super::{arbitrary_text, check_property};
 use crate::cases::everything::everything;
-use crate::cases::hostile::{no_more_than, whole};
+use crate::cases::hostile::{assert_subset_of, complete_response};
+use crate::cases::probe_response::{NONCE, probe_response};
 
 #[test]
 fn any_bytes_give_facts_or_an_error() {
-    let word = r"(b7c1e0 (begin|end|item|done) (identity|paths|checks|etcd:one|0|1) ?[01]?\n|disk=/ 1 2 3 4\n|\{}|:|\||=)";
+    let token = r"(b7c1e0 (begin|end|item|done) (identity|paths|checks|etcd:one|0|1) ?[01]?\n|disk=/ 1 2 3 4\n|\{}|:|\||=)";
     let piece = prop_oneof![
         prop::collection::vec(any::<u8>(), 0..40),
-        word.prop_map(String::into_bytes),
-        text().prop_map(String::into_bytes),
+        token.prop_map(String::into_bytes),
+        arbitrary_text().prop_map(String::into_bytes),
     ];
-    hold(64, prop::collection::vec(piece, 0..40), |pieces| {
-        let _ = parse(&String::from_utf8_lossy(&pieces.concat()), &everything(), NONCE);
+    check_property(64, prop::collection::vec(piece, 0..40), |pieces| {
+        let _ = parse_facts(&String::from_utf8_lossy(&pieces.concat()), &everything(), NONCE);
         Ok(())
     });
 }
 
 #[test]
-fn an_answer_damaged_anywhere_gives_facts_or_an_error() {
-    let whole = whole().into_bytes();
-    let edits = prop::collection::vec((any::<Index>(), 0_usize..30, text()), 1..6);
-    hold(64, edits, |edits| {
-        let mut bytes = whole.clone();
+fn a_corrupt_response_gives_facts_or_an_error() {
+    let response = complete_response().into_bytes();
+    let edits = prop::collection::vec((any::<Index>(), 0_usize..30, arbitrary_text()), 1..6);
+    check_property(64, edits, |edits| {
+        let mut bytes = response.clone();
         for (at, length, piece) in edits {
             let start = at.index(bytes.len());
             let end = (start + length).min(bytes.len());
             bytes.splice(start..end, piece.into_bytes());
         }
-        let _ = parse(&String::from_utf8_lossy(&bytes), &everything(), NONCE);
+        let _ = parse_facts(&String::from_utf8_lossy(&bytes), &everything(), NONCE);
         Ok(())
     });
 }
 
 #[test]
-fn any_text_in_a_section_is_read() {
-    let whole = whole();
+fn noise_in_a_section_never_panics() {
+    let response = complete_response();
     let lines: Vec<&str> =
-        whole.lines().filter(|line| !line.is_empty() && !line.starts_with(NONCE)).collect();
-    hold(64, (any::<Index>(), text()), |(at, noise)| {
+        response.lines().filter(|line| !line.is_empty() && !line.starts_with(NONCE)).collect();
+    check_property(64, (any::<Index>(), arbitrary_text()), |(at, noise)| {
         let line = lines[at.index(lines.len())];
-        let _ = parse(&whole.replace(line, &noise), &everything(), NONCE);
+        let _ = parse_facts(&response.replace(line, &noise), &everything(), NONCE);
         Ok(())
     });
 }
@@ -60,13 +60,13 @@ fn any_text_in_a_section_is_read() {
 #[test]
 fn without_the_nonce_no_other_section_can_be_faked() {
     let needs = everything();
-    let full = parse(&whole(), &needs, NONCE).unwrap();
+    let full = parse_facts(&complete_response(), &needs, NONCE).unwrap();
     let line = "(b7c1e1|b7c1e|B7C1E0|0) (begin|end|item|done) (paths|ledger|0) ?[01]?";
-    hold(64, prop::collection::vec(line, 1..6), |forged| {
+    check_property(64, prop::collection::vec(line, 1..6), |forged| {
         let forged = format!("\n{}\n\u{1b}[1A", forged.join("\nregular file|0777|evil|evil|/etc/it's\n"));
         prop_assume!(!forged.contains(NONCE));
-        let text = whole().replace("text\n", &format!("text{forged}\n"));
-        let mut facts = parse(&text, &needs, NONCE).unwrap();
+        let text = complete_response().replace("text\n", &format!("text{forged}\n"));
+        let mut facts = parse_facts(&text, &needs, NONCE).unwrap();
         prop_assert_eq!(&facts.contents["/etc/a b"], &Fact::Present(format!("text{forged}")));
         facts.contents.clone_from(&full.contents);
         prop_assert_eq!(facts, full.clone());
@@ -75,35 +75,35 @@ fn without_the_nonce_no_other_section_can_be_faked() {
 }
 
 #[test]
-fn a_cut_answer_never_makes_anything_absent() {
-    let (text, needs) = (whole(), everything());
-    let full = parse(&text, &needs, NONCE).unwrap();
-    hold(64, any::<Index>(), |at| {
+fn a_truncated_response_never_makes_a_fact_absent() {
+    let (text, needs) = (complete_response(), everything());
+    let full = parse_facts(&text, &needs, NONCE).unwrap();
+    check_property(64, any::<Index>(), |at| {
         let cut = String::from_utf8_lossy(&text.as_bytes()[..at.index(text.len())]).into_owned();
-        if let Ok(facts) = parse(&cut, &needs, NONCE) {
-            no_more_than(&facts, &full);
+        if let Ok(facts) = parse_facts(&cut, &needs, NONCE) {
+            assert_subset_of(&facts, &full);
         }
         Ok(())
     });
 }
 
 /// Generates a valid file path that fits on one line.
-fn path() -> impl Strategy<Value = String> {
+fn arbitrary_path() -> impl Strategy<Value = String> {
     "/[ -~é]{1,20}".prop_filter("a link's arrow ends a name", |path| !path.contains(" -> "))
 }
 
 /// Generated items by name. A `HostRows` has the mode, owner and hash of each path, the version of
 /// each package, the UID, GID and home of each user, and the content of each file.
 type Rows<T> = BTreeMap<String, T>;
-type Host = (Rows<(String, String, String)>, Rows<String>, Rows<(u32, u32, String)>, Rows<String>);
+type HostRows = (Rows<(String, String, String)>, Rows<String>, Rows<(u32, u32, String)>, Rows<String>);
 
-fn host() -> impl Strategy<Value = Host> {
+fn arbitrary_host() -> impl Strategy<Value = HostRows> {
     let name = "[a-z_][a-z0-9_-]{0,8}";
     (
-        btree_map(path(), ("0[0-7]{3}", name, "[0-9a-f]{64}"), 0..5),
+        btree_map(arbitrary_path(), ("0[0-7]{3}", name, "[0-9a-f]{64}"), 0..5),
         btree_map("[a-z][a-z0-9+.-]{1,9}", "[0-9][0-9a-z.+~:-]{0,9}", 0..4),
         btree_map(name, (any::<u32>(), any::<u32>(), "/[a-z/]{0,9}"), 0..4),
-        btree_map(path(), text(), 0..4),
+        btree_map(arbitrary_path(), arbitrary_text(), 0..4),
     )
 }
 
@@ -115,7 +115,7 @@ fn hash_row(path: &str, hash: &str) -> String {
 }
 
 /// Returns the probe response of a host with these rows, and the request that it answers.
-fn told((paths, packages, users, contents): &Host) -> (String, Needs) {
+fn response_and_needs((paths, packages, users, contents): &HostRows) -> (String, Needs) {
     let mut sections = Table::new();
     let mut put = |name: &str, rows: Vec<String>| sections.insert(name.to_owned(), rows.join("\n").into());
     let path_row = |(path, (mode, owner, _)): (&String, &(String, String, String))| {
@@ -136,14 +136,14 @@ fn told((paths, packages, users, contents): &Host) -> (String, Needs) {
     needs.packages.extend(packages.keys().cloned());
     needs.users.extend(users.keys().cloned());
     needs.contents.extend(contents.keys().cloned());
-    (answer(&sections, &needs), needs)
+    (probe_response(&sections, &needs), needs)
 }
 
 #[test]
-fn what_a_host_has_is_what_is_read() {
-    hold(64, host(), |host| {
-        let (text, needs) = told(&host);
-        let facts = parse(&text, &needs, NONCE).unwrap();
+fn generated_host_state_is_parsed_exactly() {
+    check_property(64, arbitrary_host(), |host| {
+        let (text, needs) = response_and_needs(&host);
+        let facts = parse_facts(&text, &needs, NONCE).unwrap();
         let (paths, packages, users, contents) = host;
         for (path, (mode, owner, hash)) in paths {
             let (kind, group) = (PathType::File, "g".to_owned());
@@ -152,7 +152,7 @@ fn what_a_host_has_is_what_is_read() {
             prop_assert_eq!(&facts.hashes[&*path], &Fact::Present(hash));
         }
         for (name, version) in packages {
-            let expected = PackageFact { version, status: "ii".to_owned(), unpacked: None };
+            let expected = PackageFact { version, status: "ii".to_owned(), unpacked_at: None };
             prop_assert_eq!(&facts.packages[&name], &Fact::Present(expected));
         }
         for (name, (uid, gid, home)) in users {

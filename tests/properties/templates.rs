@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 
 use hacluster::lint::{Lint, Reach};
 use hacluster::render::Renderer;
-use hacluster::span::{Place, Source};
+use hacluster::span::{Source, SourceLocation};
 use proptest::prelude::*;
 
-use super::{hold, text};
+use super::{arbitrary_text, check_property};
 
-fn rendered(template: &str, value: &str) -> String {
+fn render_with_value(template: &str, value: &str) -> String {
     let context = minijinja::context! { value };
-    let place = Place { source: Source::new("p.toml", "x"), span: 0..1 };
+    let place = SourceLocation { source: Source::new("p.toml", "x"), span: 0..1 };
     Renderer::new(None, None).line(template, &place, &context).unwrap()
 }
 
@@ -23,15 +23,15 @@ fn reach() -> Reach {
 /// Templates insert values into YAML and JSON with the `tojson` filter.
 #[test]
 fn yaml_reads_back_what_a_template_wrote() {
-    hold(256, (text(), text()), |(value, other)| {
-        let file = rendered("a: {{ value|tojson }}\nlist:\n  - {{ value|tojson }}\n", &value);
-        let meant = |value: &str| {
+    check_property(256, (arbitrary_text(), arbitrary_text()), |(value, other)| {
+        let file = render_with_value("a: {{ value|tojson }}\nlist:\n  - {{ value|tojson }}\n", &value);
+        let expected = |value: &str| {
             BTreeMap::from([("a".to_owned(), value.to_owned()), ("list.0".to_owned(), value.to_owned())])
         };
-        prop_assert_eq!(Lint::Patroni.compare(&file, &meant(&value)), Vec::new());
-        prop_assert!(other == value || Lint::Patroni.compare(&file, &meant(&other)).len() == 2);
+        prop_assert_eq!(Lint::Patroni.compare(&file, &expected(&value)), Vec::new());
+        prop_assert!(other == value || Lint::Patroni.compare(&file, &expected(&other)).len() == 2);
         let json: serde_json::Value =
-            serde_json::from_str(&rendered("[{{ value|tojson }}]", &value)).unwrap();
+            serde_json::from_str(&render_with_value("[{{ value|tojson }}]", &value)).unwrap();
         prop_assert_eq!(json[0].as_str(), Some(value.as_str()));
         Ok(())
     });
@@ -40,18 +40,22 @@ fn yaml_reads_back_what_a_template_wrote() {
 /// Readers of environment files do not agree on quoting, so a value that would need quoting must be
 /// rejected.
 #[test]
-fn an_environment_file_holds_its_values_as_they_are_or_is_refused() {
-    hold(256, text(), |value| {
-        let file = rendered("ETCD_NAME={{ value }}\nETCD_DATA_DIR=/d\n", &value);
-        let meant = BTreeMap::from([
+fn an_environment_file_keeps_values_verbatim_or_is_rejected() {
+    check_property(256, arbitrary_text(), |value| {
+        let file = render_with_value("ETCD_NAME={{ value }}\nETCD_DATA_DIR=/d\n", &value);
+        let expected = BTreeMap::from([
             ("ETCD_NAME".to_owned(), value.clone()),
             ("ETCD_DATA_DIR".to_owned(), "/d".to_owned()),
         ]);
         let mut found = Lint::Etcd.check(&file, &reach());
         found.retain(|finding| !finding.what.ends_with("is missing"));
-        found.extend(Lint::Etcd.compare(&file, &meant));
-        let odd = |c: char| (c.is_control() && c != '\t') || "\"'\\$`".contains(c);
-        prop_assert!(!found.is_empty() || (!value.contains(odd) && value.trim() == value), "{:?}", file);
+        found.extend(Lint::Etcd.compare(&file, &expected));
+        let needs_quoting = |c: char| (c.is_control() && c != '\t') || "\"'\\$`".contains(c);
+        prop_assert!(
+            !found.is_empty() || (!value.contains(needs_quoting) && value.trim() == value),
+            "{:?}",
+            file
+        );
         prop_assert!(found.is_empty() || !value.chars().all(|c| c.is_ascii_alphanumeric()), "{:?}", found);
         Ok(())
     });
@@ -59,10 +63,10 @@ fn an_environment_file_holds_its_values_as_they_are_or_is_refused() {
 
 /// Every linter terminates on any input and reports only line numbers that can exist.
 #[test]
-fn any_file_is_checked_to_its_end() {
-    let words = "(vrrp_instance|table|server|bind|\\[Service\\]|ExecStart=|ETCD_NAME=|- a: |port|save|Match|\\{|\\}|;|\n| |\\\\|\"|#|!)";
-    let piece = prop_oneof![text(), words.prop_map(String::from)];
-    hold(64, prop::collection::vec(piece, 0..30), |pieces| {
+fn linters_handle_any_input() {
+    let keywords = "(vrrp_instance|table|server|bind|\\[Service\\]|ExecStart=|ETCD_NAME=|- a: |port|save|Match|\\{|\\}|;|\n| |\\\\|\"|#|!)";
+    let piece = prop_oneof![arbitrary_text(), keywords.prop_map(String::from)];
+    check_property(64, prop::collection::vec(piece, 0..30), |pieces| {
         let file = pieces.concat();
         for lint in [
             Lint::Etcd,

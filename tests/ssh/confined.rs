@@ -5,32 +5,32 @@ use std::net::TcpListener;
 use std::os::unix::net::UnixListener;
 use std::sync::Arc;
 
-use hacluster::facts::{Fact, Facts, Needs, parse, probe_body};
-use hacluster::transport::local::Local;
-use hacluster::transport::{Connection, ProbeText, Prober, Protection};
+use hacluster::facts::{Fact, Facts, Needs, parse_facts, probe_body};
+use hacluster::transport::local::LocalConnection;
+use hacluster::transport::{Connection, ProbeScript, Prober, WriteProtection};
 
-use super::daemon::SECONDS;
+use super::sshd::SECONDS;
 
 const NONCE: &str = "b7c1e0";
 
-async fn probed(needs: &Needs) -> Facts {
-    let prober = Prober::new(Arc::new(Connection::Local(Local::new("control"))));
-    let text = ProbeText::read_only(probe_body(needs, NONCE));
-    let answer = prober.probe(&text, SECONDS(60)).await.unwrap();
-    assert_eq!(answer.protection, Protection::ReadOnly, "run as root");
-    parse(&answer.output.stdout_text(), needs, NONCE).unwrap()
+async fn probe_locally(needs: &Needs) -> Facts {
+    let prober = Prober::new(Arc::new(Connection::Local(LocalConnection::new("control"))));
+    let text = ProbeScript::read_only(probe_body(needs, NONCE));
+    let response = prober.probe(&text, SECONDS(60)).await.unwrap();
+    assert_eq!(response.protection, WriteProtection::ReadOnly, "run as root");
+    parse_facts(&response.output.stdout_text(), needs, NONCE).unwrap()
 }
 
 /// Returns the result of each guard, first without and then with confinement.
-async fn both(guards: &[String]) -> Vec<(Fact<i32>, Fact<i32>)> {
-    let free = Needs { checks: guards.iter().cloned().collect(), ..Needs::default() };
+async fn run_unconfined_and_confined(guards: &[String]) -> Vec<(Fact<i32>, Fact<i32>)> {
+    let unconfined = Needs { checks: guards.iter().cloned().collect(), ..Needs::default() };
     let confined = Needs { confined: guards.iter().map(|g| (g.clone(), true)).collect(), ..Needs::default() };
-    let (free, confined) = (probed(&free).await, probed(&confined).await);
-    guards.iter().map(|g| (free.checks[g].clone(), confined.checks[g].clone())).collect()
+    let (unconfined, confined) = (probe_locally(&unconfined).await, probe_locally(&confined).await);
+    guards.iter().map(|g| (unconfined.checks[g].clone(), confined.checks[g].clone())).collect()
 }
 
 #[tokio::test]
-async fn a_confined_guard_reads_files_as_any_other() {
+async fn confined_guard_can_read_files() {
     let guards = [
         "test -e /etc/passwd",
         "grep -q ^root: /etc/shadow",
@@ -40,18 +40,18 @@ async fn a_confined_guard_reads_files_as_any_other() {
         "head -c 1 /dev/urandom | grep -q . || echo x >/dev/null",
         "test \"$(id -u)\" = 0",
     ];
-    for (guard, answers) in guards.iter().zip(both(&guards.map(str::to_owned)).await) {
-        assert_eq!(answers, (Fact::Present(0), Fact::Present(0)), "{guard}");
+    for (guard, results) in guards.iter().zip(run_unconfined_and_confined(&guards.map(str::to_owned)).await) {
+        assert_eq!(results, (Fact::Present(0), Fact::Present(0)), "{guard}");
     }
 }
 
 /// Each guard also runs unconfined and must succeed there, which shows that the sandbox causes the
 /// failure.
 #[tokio::test]
-async fn a_confined_guard_reaches_nobody() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("a socket");
-    let _listens = UnixListener::bind(&path).unwrap();
+async fn confined_guard_cannot_reach_processes_sockets_or_devices() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("a socket");
+    let _listener = UnixListener::bind(&path).unwrap();
     let port = TcpListener::bind("127.0.0.1:0").unwrap();
     let tcp = port.local_addr().unwrap().port();
     let guards = [
@@ -65,14 +65,14 @@ async fn a_confined_guard_reaches_nobody() {
         "test -e /dev/tty".to_owned(),
         "test \"$(ulimit -v)\" = unlimited".to_owned(),
     ];
-    for (guard, (free, confined)) in guards.iter().zip(both(&guards).await) {
-        assert_eq!(free, Fact::Present(0), "{guard}");
+    for (guard, (unconfined, confined)) in guards.iter().zip(run_unconfined_and_confined(&guards).await) {
+        assert_eq!(unconfined, Fact::Present(0), "{guard}");
         assert!(matches!(confined, Fact::Present(status) if status != 0), "{guard}: {confined:?}");
     }
 }
 
 #[tokio::test]
-async fn a_confined_guard_gets_nothing_back() {
+async fn confined_guard_cannot_undo_its_confinement() {
     let guards = [
         "! umount /run",
         "! umount /dev",
@@ -88,21 +88,21 @@ async fn a_confined_guard_gets_nothing_back() {
     ];
     for guard in guards {
         let needs = Needs { confined: [(guard.to_owned(), true)].into(), ..Needs::default() };
-        assert_eq!(probed(&needs).await.checks[guard], Fact::Present(0), "{guard}");
+        assert_eq!(probe_locally(&needs).await.checks[guard], Fact::Present(0), "{guard}");
     }
 }
 
 #[tokio::test]
-async fn one_that_does_not_end_is_out_of_time_and_one_that_could_not_begin_is_unknown() {
+async fn confined_guard_times_out_or_is_unreadable_without_sandbox_tools() {
     let needs = Needs { confined: [("sleep 60".to_owned(), true)].into(), ..Needs::default() };
-    assert_eq!(probed(&needs).await.checks["sleep 60"], Fact::Present(124));
+    assert_eq!(probe_locally(&needs).await.checks["sleep 60"], Fact::Present(124));
     let body = probe_body(&needs, NONCE);
     for tool in ["lsns -n", "exec setpriv", "unshare --mount"] {
         assert!(body.contains(tool));
-        let text = ProbeText::read_only(body.replace(tool, "no-such-tool"));
-        let prober = Prober::new(Arc::new(Connection::Local(Local::new("control"))));
-        let answer = prober.probe(&text, SECONDS(60)).await.unwrap();
-        let facts = parse(&answer.output.stdout_text(), &needs, NONCE).unwrap();
+        let text = ProbeScript::read_only(body.replace(tool, "no-such-tool"));
+        let prober = Prober::new(Arc::new(Connection::Local(LocalConnection::new("control"))));
+        let response = prober.probe(&text, SECONDS(60)).await.unwrap();
+        let facts = parse_facts(&response.output.stdout_text(), &needs, NONCE).unwrap();
         let Fact::Unreadable(why) = &facts.checks["sleep 60"] else { panic!("{tool}: {:?}", facts.checks) };
         assert!(why.contains("cannot run the guard in a sandbox"), "{why}");
     }

@@ -4,20 +4,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::PermissionsExt as _;
 use std::sync::Mutex;
 
-use hacluster::exec::{Event, Sink, connect, probe_all};
+use hacluster::exec::{Event, EventSink, connect, probe_all};
 use hacluster::facts::Needs;
-use hacluster::transport::{OUTPUT_LIMIT, Prober, Target, TransportError};
+use hacluster::transport::{OUTPUT_LIMIT, Prober, SshTarget, TransportError};
 
-use super::daemon::{Daemon, SECONDS};
+use super::sshd::{SECONDS, TestSshd};
 use crate::alone::alone;
 
 /// The limit on the peak memory of a process that reads from hostile hosts.
-const MOST_KIB: u64 = 200 << 10;
+const MAX_PEAK_KIB: u64 = 200 << 10;
 
 /// Starts an sshd that runs `script` instead of every command. The script can run the requested
 /// command with `sh -c "$asked"`.
-fn host(script: &'static str) -> Daemon {
-    Daemon::start_with(|dir| {
+fn sshd_with_forced_command(script: &'static str) -> TestSshd {
+    TestSshd::start_with(|dir| {
         let path = dir.join("forced");
         let text = format!("#!/bin/sh\nasked=$SSH_ORIGINAL_COMMAND\n{script}\n");
         std::fs::write(&path, text).unwrap();
@@ -35,9 +35,9 @@ fn peak_kib() -> u64 {
 }
 
 #[derive(Default)]
-struct Heard(Mutex<Vec<Event>>);
+struct RecordedEvents(Mutex<Vec<Event>>);
 
-impl Sink for Heard {
+impl EventSink for RecordedEvents {
     fn event(&self, event: Event) {
         self.0.lock().unwrap().push(event);
     }
@@ -45,20 +45,20 @@ impl Sink for Heard {
 
 /// Probes four hosts that all point to `daemon`, asserts that every probe fails, and returns the
 /// error messages.
-async fn left_out(daemon: &Daemon) -> BTreeSet<String> {
-    let heard = Heard::default();
+async fn probe_errors(daemon: &TestSshd) -> BTreeSet<String> {
+    let events = RecordedEvents::default();
     let names = ["n1", "n2", "n3", "n4"];
-    let targets = names.map(|name| Target { name: name.to_owned(), ..daemon.target() });
-    let connected = connect(&targets, &heard).await;
+    let targets = names.map(|name| SshTarget { name: name.to_owned(), ..daemon.target() });
+    let connected = connect(&targets, &events).await;
     let probers: BTreeMap<String, Prober> =
         connected.ok.into_iter().map(|(name, connection)| (name, Prober::new(connection))).collect();
     let mut needs = Needs::default();
-    needs.file("/etc/passwd");
+    needs.add_file("/etc/passwd");
     let needs = names.map(|name| (name.to_owned(), needs.clone())).into();
-    let read = probe_all(&probers, &needs, &heard).await;
+    let read = probe_all(&probers, &needs, &events).await;
     assert!(read.ok.is_empty(), "{:?}", read.ok);
     assert_eq!(probers.len() + connected.failed.len(), 4);
-    connected.failed.into_values().chain(read.failed.into_values()).map(|away| away.why).collect()
+    connected.failed.into_values().chain(read.failed.into_values()).map(|failure| failure.why).collect()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -72,11 +72,11 @@ async fn a_hundred_megabytes_cost_no_memory() {
         ("yes | head -c 100000000 >&2", "standard error"),
     ];
     for (script, stream) in cases {
-        let daemon = host(script);
-        let said = left_out(&daemon).await;
+        let daemon = sshd_with_forced_command(script);
+        let errors = probe_errors(&daemon).await;
         let limit = format!("wrote more than {OUTPUT_LIMIT} bytes to {stream}");
-        assert!(said.iter().all(|why| why.contains(&limit)), "{script}: {said:?}");
-        assert!(peak_kib() < MOST_KIB, "{script}: {} KiB", peak_kib());
+        assert!(errors.iter().all(|why| why.contains(&limit)), "{script}: {errors:?}");
+        assert!(peak_kib() < MAX_PEAK_KIB, "{script}: {} KiB", peak_kib());
     }
     println!("peak: {} KiB", peak_kib());
 }
@@ -87,19 +87,21 @@ async fn what_is_just_below_the_limit_costs_little_too() {
         return;
     }
     // Each of these bytes expands to three in a lossy UTF-8 conversion, and none is a newline.
-    let daemon = host(
+    let daemon = sshd_with_forced_command(
         "tr '\\0' '\\377' </dev/zero | head -c 8000000; tr '\\0' '\\377' </dev/zero | head -c 8000000 >&2",
     );
-    let said = left_out(&daemon).await;
-    assert!(said.iter().all(|why| why.contains("no identity section") && why.len() < 2000), "{said:?}");
-    assert!(peak_kib() < MOST_KIB, "{} KiB", peak_kib());
+    let errors = probe_errors(&daemon).await;
+    assert!(errors.iter().all(|why| why.contains("no identity section") && why.len() < 2000), "{errors:?}");
+    assert!(peak_kib() < MAX_PEAK_KIB, "{} KiB", peak_kib());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn escapes_nul_and_bytes_that_are_no_text_make_no_host() {
-    let daemon = host("printf '\\033]0;owned\\007\\033[2J\\000\\377\\376 begin identity\\n'; exit 3");
-    let said = left_out(&daemon).await;
-    assert!(said.iter().all(|why| why.contains("no identity section")), "{said:?}");
+async fn escape_sequences_and_binary_output_are_not_parsed_as_facts() {
+    let daemon = sshd_with_forced_command(
+        "printf '\\033]0;owned\\007\\033[2J\\000\\377\\376 begin identity\\n'; exit 3",
+    );
+    let errors = probe_errors(&daemon).await;
+    assert!(errors.iter().all(|why| why.contains("no identity section")), "{errors:?}");
 }
 
 /// The held process prints endlessly, either one unterminated line or many lines.
@@ -109,13 +111,14 @@ async fn a_holder_that_never_stops_talking_is_given_up() {
         return;
     }
     for script in ["tr '\\0' y </dev/zero", "yes", "yes ''"] {
-        let daemon = host("sh -c \"$asked\"");
+        let daemon = sshd_with_forced_command("sh -c \"$asked\"");
         let connection = daemon.connect().await;
         let mut held = connection.hold(script).await.unwrap();
-        let ended = tokio::time::timeout(SECONDS(60), async { while held.line().await.is_some() {} }).await;
+        let ended =
+            tokio::time::timeout(SECONDS(60), async { while held.next_line().await.is_some() {} }).await;
         assert!(ended.is_ok(), "{script}: it went on");
         let ended = held.close().await;
         assert!(matches!(ended, Err(TransportError::TooMuchOutput { .. })), "{script}: {ended:?}");
     }
-    assert!(peak_kib() < MOST_KIB, "{} KiB", peak_kib());
+    assert!(peak_kib() < MAX_PEAK_KIB, "{} KiB", peak_kib());
 }

@@ -6,28 +6,28 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
 use hacluster::transport::identity::{self, KeyError, KeyFile};
-use hacluster::transport::{Connection, Dialer, Keyring, Target, TransportError, agent_keys};
+use hacluster::transport::{Connection, Dialer, Keyring, SshTarget, TransportError, agent_keys};
 
-use super::daemon::{Daemon, agent, eventually, keygen, keyring};
+use super::sshd::{TestSshd, agent_keyring, eventually, keygen, keyring};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_refused_login_lists_what_was_tried() {
-    let daemon = Daemon::start();
-    keygen(&daemon.at("stranger"), &["-t", "ed25519"]);
-    let error = daemon.refusal(|target| target.keyring = keyring(&[daemon.at("stranger")])).await;
+    let daemon = TestSshd::start();
+    keygen(&daemon.path("stranger"), &["-t", "ed25519"]);
+    let error = daemon.connect_error(|target| target.keyring = keyring(&[daemon.path("stranger")])).await;
     let TransportError::AuthFailed { tried, .. } = &error else { panic!("{error}") };
     assert!(tried[0].contains("stranger (SHA256:"), "{tried:?}");
-    let error = daemon.refusal(|target| target.keyring = Arc::default()).await;
+    let error = daemon.connect_error(|target| target.keyring = Arc::default()).await;
     assert!(error.to_string().contains("keys tried: none"), "{error}");
     let skipped = Keyring { skipped: vec!["absent (no such file)".into()], ..Keyring::default() };
-    let error = daemon.refusal(|target| target.keyring = Arc::new(skipped)).await;
+    let error = daemon.connect_error(|target| target.keyring = Arc::new(skipped)).await;
     assert!(error.to_string().contains("keys tried: absent (no such file)"), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_type_of_key_logs_in_and_they_are_tried_in_order() {
-    let daemon = Daemon::start();
-    keygen(&daemon.at("stranger"), &["-t", "ed25519"]);
+    let daemon = TestSshd::start();
+    keygen(&daemon.path("stranger"), &["-t", "ed25519"]);
     // The second RSA key uses the PEM format of old OpenSSH versions.
     let types = [
         ("rsa", &["-t", "rsa", "-b", "2048"][..]),
@@ -36,11 +36,11 @@ async fn every_type_of_key_logs_in_and_they_are_tried_in_order() {
         ("p384", &["-t", "ecdsa", "-b", "384"]),
         ("p521", &["-t", "ecdsa", "-b", "521"]),
     ];
-    for (name, words) in types {
-        keygen(&daemon.at(name), words);
-        std::fs::copy(daemon.at(&format!("{name}.pub")), daemon.at("authorized_keys")).unwrap();
+    for (name, options) in types {
+        keygen(&daemon.path(name), options);
+        std::fs::copy(daemon.path(&format!("{name}.pub")), daemon.path("authorized_keys")).unwrap();
         let mut target = daemon.target();
-        target.keyring = keyring(&[daemon.at("stranger"), daemon.at(name)]);
+        target.keyring = keyring(&[daemon.path("stranger"), daemon.path(name)]);
         if let Err(error) = Connection::open(&target, &Dialer::default()).await {
             panic!("{name}: {error}");
         }
@@ -49,35 +49,35 @@ async fn every_type_of_key_logs_in_and_they_are_tried_in_order() {
 
 /// The test lowers `MaxAuthTries` from its default of six.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_host_that_hangs_up_after_too_many_keys_says_so() {
-    let daemon = Daemon::start_with(|_| "MaxAuthTries 2\n".to_owned());
-    let strangers = ["a", "b", "c"].map(|name| daemon.at(name));
+async fn disconnect_after_too_many_keys_is_explained() {
+    let daemon = TestSshd::start_with(|_| "MaxAuthTries 2\n".to_owned());
+    let strangers = ["a", "b", "c"].map(|name| daemon.path(name));
     for key in &strangers {
         keygen(key, &["-t", "ed25519"]);
     }
     for count in [2, 3] {
-        let error = daemon.refusal(|target| target.keyring = keyring(&strangers[..count])).await;
+        let error = daemon.connect_error(|target| target.keyring = keyring(&strangers[..count])).await;
         assert!(error.to_string().contains("too many attempts (MaxAuthTries)"), "{count}: {error}");
     }
 }
 
 /// Signs `name.pub` with the CA in `ca`, passing `options` to `ssh-keygen`.
-fn sign(daemon: &Daemon, name: &str, words: &[&str]) {
+fn sign(daemon: &TestSshd, name: &str, options: &[&str]) {
     let mut signing = Command::new("ssh-keygen");
-    signing.args(["-q", "-I", "me", "-s"]).arg(daemon.at("ca")).args(words);
-    assert!(signing.arg(daemon.at(&format!("{name}.pub"))).status().unwrap().success());
+    signing.args(["-q", "-I", "me", "-s"]).arg(daemon.path("ca")).args(options);
+    assert!(signing.arg(daemon.path(&format!("{name}.pub"))).status().unwrap().success());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_certificate_beside_a_key_is_shown_first() {
-    let daemon = Daemon::start_with(|dir| {
+async fn certificate_next_to_a_key_is_offered_if_valid() {
+    let daemon = TestSshd::start_with(|dir| {
         keygen(&dir.join("ca"), &["-t", "ed25519"]);
         format!("TrustedUserCAKeys {}/ca.pub\n", dir.display())
     });
-    std::fs::write(daemon.at("authorized_keys"), "").unwrap();
-    for (name, words) in [("mine", &["-t", "ed25519"][..]), ("mine_rsa", &["-t", "rsa", "-b", "2048"])] {
-        keygen(&daemon.at(name), words);
-        let login = || daemon.refusal(|target| target.keyring = keyring(&[daemon.at(name)]));
+    std::fs::write(daemon.path("authorized_keys"), "").unwrap();
+    for (name, options) in [("mine", &["-t", "ed25519"][..]), ("mine_rsa", &["-t", "rsa", "-b", "2048"])] {
+        keygen(&daemon.path(name), options);
+        let login = || daemon.connect_error(|target| target.keyring = keyring(&[daemon.path(name)]));
         let error = login().await;
         assert!(!error.to_string().contains("cert"), "{error}");
         sign(&daemon, name, &["-n", "nobody"]);
@@ -88,20 +88,20 @@ async fn the_certificate_beside_a_key_is_shown_first() {
         assert!(error.to_string().contains("-cert.pub (not offered: it expired on 2020-01-0"), "{error}");
         sign(&daemon, name, &["-n", "root", "-V", "-1d:+1d"]);
         let mut target = daemon.target();
-        target.keyring = keyring(&[daemon.at(name)]);
+        target.keyring = keyring(&[daemon.path(name)]);
         Connection::open(&target, &Dialer::default()).await.unwrap();
     }
 }
 
 fn key_error(path: &std::path::Path) -> KeyError {
-    match identity::read(path) {
+    match identity::read_key_file(path) {
         Err(error) => error,
         Ok(read) => panic!("it can be used: {read:?}"),
     }
 }
 
 #[test]
-fn an_unusable_key_file_says_why() {
+fn unusable_key_file_reports_the_reason() {
     let dir = tempfile::tempdir().unwrap();
     let key = dir.path().join("key");
     keygen(&key, &["-t", "ed25519"]);
@@ -110,7 +110,7 @@ fn an_unusable_key_file_says_why() {
         mode(others);
         let error = key_error(&key);
         assert!(matches!(error, KeyError::Permissions { mode, .. } if mode == others), "{error}");
-        assert_eq!(error.fix(), format!("chmod 600 {}", key.display()));
+        assert_eq!(error.hint(), format!("chmod 600 {}", key.display()));
     }
     mode(0o600);
     for (text, why) in [
@@ -120,7 +120,7 @@ fn an_unusable_key_file_says_why() {
         std::fs::write(&key, text).unwrap();
         assert!(key_error(&key).to_string().contains(why), "{}", key_error(&key));
     }
-    assert!(matches!(identity::read(&dir.path().join("absent")), Ok(KeyFile::Absent)));
+    assert!(matches!(identity::read_key_file(&dir.path().join("absent")), Ok(KeyFile::Absent)));
 }
 
 struct Agent(Child);
@@ -134,9 +134,9 @@ impl Drop for Agent {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_agent_logs_in_for_a_locked_key_file() {
-    let daemon = Daemon::start();
-    let socket = daemon.at("agent");
-    let missing = daemon.refusal(|target| target.keyring = agent(&socket)).await;
+    let daemon = TestSshd::start();
+    let socket = daemon.path("agent");
+    let missing = daemon.connect_error(|target| target.keyring = agent_keyring(&socket)).await;
     assert!(matches!(missing, TransportError::AuthFailed { .. }), "{missing}");
     let child =
         Command::new("ssh-agent").args(["-D", "-a"]).arg(&socket).stdout(Stdio::null()).spawn().unwrap();
@@ -144,10 +144,10 @@ async fn an_agent_logs_in_for_a_locked_key_file() {
     eventually("the agent's socket", || socket.exists()).await;
     let add = |key: &str| {
         let mut add = Command::new("ssh-add");
-        add.arg("-q").arg(daemon.at(key)).env("SSH_AUTH_SOCK", &socket).stdin(Stdio::null());
+        add.arg("-q").arg(daemon.path(key)).env("SSH_AUTH_SOCK", &socket).stdin(Stdio::null());
         assert!(add.status().unwrap().success());
     };
-    keygen(&daemon.at("rsa"), &["-t", "rsa", "-b", "2048"]);
+    keygen(&daemon.path("rsa"), &["-t", "rsa", "-b", "2048"]);
     add("rsa");
     add("key");
     assert_eq!(agent_keys(&socket).await.len(), 2);
@@ -155,33 +155,40 @@ async fn an_agent_logs_in_for_a_locked_key_file() {
     // Encrypt the key file with a passphrase. The agent still holds the same key.
     let mut lock = Command::new("ssh-keygen");
     assert!(
-        lock.args(["-q", "-p", "-N", "secret words", "-f"]).arg(daemon.at("key")).status().unwrap().success()
+        lock.args(["-q", "-p", "-N", "secret words", "-f"])
+            .arg(daemon.path("key"))
+            .status()
+            .unwrap()
+            .success()
     );
-    let Ok(KeyFile::Locked(locked)) = identity::read(&daemon.at("key")) else { panic!("not locked") };
+    let Ok(KeyFile::Locked(locked)) = identity::read_key_file(&daemon.path("key")) else {
+        panic!("not locked")
+    };
     let locked: Vec<_> = locked.public.into_iter().collect();
-    target.keyring = Arc::new(Keyring { locked, ..Keyring::clone(&agent(&socket)) });
+    target.keyring = Arc::new(Keyring { locked, ..Keyring::clone(&agent_keyring(&socket)) });
     Connection::open(&target, &Dialer::default()).await.unwrap();
-    std::fs::copy(daemon.at("rsa.pub"), daemon.at("authorized_keys")).unwrap();
+    std::fs::copy(daemon.path("rsa.pub"), daemon.path("authorized_keys")).unwrap();
     Connection::open(&target, &Dialer::default()).await.unwrap();
     // The agent key that matches the encrypted file is offered first. A key that was already
     // rejected as a file is not offered again through the agent.
-    std::fs::write(daemon.at("authorized_keys"), "").unwrap();
-    let plain = tried(&target).await;
-    assert!(plain.len() == 2 && plain[0].contains(&fingerprint(&daemon, "key")), "{plain:?}");
-    let files = Keyring { agent: Some(socket), ..Keyring::clone(&keyring(&[daemon.at("rsa")])) };
-    let beside = tried(&Target { keyring: Arc::new(files), ..target }).await;
-    assert!(beside.len() == 2 && beside[1].contains(&fingerprint(&daemon, "key")), "{beside:?}");
+    std::fs::write(daemon.path("authorized_keys"), "").unwrap();
+    let agent_only = tried_keys(&target).await;
+    assert!(agent_only.len() == 2 && agent_only[0].contains(&fingerprint(&daemon, "key")), "{agent_only:?}");
+    let files = Keyring { agent: Some(socket), ..Keyring::clone(&keyring(&[daemon.path("rsa")])) };
+    let with_file = tried_keys(&SshTarget { keyring: Arc::new(files), ..target }).await;
+    assert!(with_file.len() == 2 && with_file[1].contains(&fingerprint(&daemon, "key")), "{with_file:?}");
 }
 
 /// Returns the keys that a failed login tried.
-async fn tried(target: &Target) -> Vec<String> {
+async fn tried_keys(target: &SshTarget) -> Vec<String> {
     match Connection::open(target, &Dialer::default()).await {
         Err(TransportError::AuthFailed { tried, .. }) => tried,
         other => panic!("{other:?}"),
     }
 }
 
-fn fingerprint(daemon: &Daemon, key: &str) -> String {
-    let shown = Command::new("ssh-keygen").arg("-lf").arg(daemon.at(&format!("{key}.pub"))).output().unwrap();
-    String::from_utf8(shown.stdout).unwrap().split(' ').nth(1).unwrap().to_owned()
+fn fingerprint(daemon: &TestSshd, key: &str) -> String {
+    let listing =
+        Command::new("ssh-keygen").arg("-lf").arg(daemon.path(&format!("{key}.pub"))).output().unwrap();
+    String::from_utf8(listing.stdout).unwrap().split(' ').nth(1).unwrap().to_owned()
 }

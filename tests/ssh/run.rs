@@ -6,16 +6,16 @@ use std::time::{Duration, Instant};
 use hacluster::transport::{OUTPUT_LIMIT, TransportError};
 use tokio::task::JoinSet;
 
-use super::daemon::{Daemon, SECONDS, eventually, is_running};
+use super::sshd::{SECONDS, TestSshd, eventually, is_running};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn status_streams_and_lines_come_back() {
-    let daemon = Daemon::start();
+async fn run_returns_status_streams_and_lines() {
+    let daemon = TestSshd::start();
     let connection = daemon.connect().await;
     let script = "echo one; echo bad >&2; cat; printf 'tw\\303\\244\\n'; printf last; exit 7";
     let mut lines = Vec::new();
-    let mut see = |line: &str| lines.push(line.to_owned());
-    let output = connection.run(script, SECONDS(5), Some(&mut see)).await.unwrap();
+    let mut on_line = |line: &str| lines.push(line.to_owned());
+    let output = connection.run(script, SECONDS(5), Some(&mut on_line)).await.unwrap();
     assert_eq!(output.status, 7);
     assert_eq!(output.stdout_text(), "one\ntwä\nlast");
     assert_eq!(output.stderr_text(), "bad\n");
@@ -29,19 +29,19 @@ async fn status_streams_and_lines_come_back() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lines_are_shown_while_the_script_still_runs() {
-    let daemon = Daemon::start();
+async fn lines_are_delivered_while_the_script_runs() {
+    let daemon = TestSshd::start();
     let connection = daemon.connect().await;
     let start = Instant::now();
     let mut first = None;
-    let mut see = |_: &str| first = first.or_else(|| Some(start.elapsed()));
-    connection.run("echo early; sleep 0.4; echo late", SECONDS(5), Some(&mut see)).await.unwrap();
+    let mut on_line = |_: &str| first = first.or_else(|| Some(start.elapsed()));
+    connection.run("echo early; sleep 0.4; echo late", SECONDS(5), Some(&mut on_line)).await.unwrap();
     assert!(first.unwrap() < Duration::from_millis(300), "{first:?}");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn size_is_no_matter_until_the_limit() {
-    let daemon = Daemon::start();
+async fn large_scripts_and_outputs_work_up_to_the_limit() {
+    let daemon = TestSshd::start();
     let connection = daemon.connect().await;
     let body = "0123456789abcdef\n".repeat(130_000);
     let script = format!("cksum <<'END'\n{body}END\n");
@@ -58,11 +58,11 @@ async fn size_is_no_matter_until_the_limit() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_timeout_says_so_and_the_connection_lives() {
-    let daemon = Daemon::start();
+async fn timeout_is_reported_and_the_connection_stays_usable() {
+    let daemon = TestSshd::start();
     let connection = daemon.connect().await;
     let error = connection.run("sleep 2", Duration::from_millis(100), None).await.unwrap_err();
-    assert!(error.outcome_unknown());
+    assert!(error.is_outcome_unknown());
     assert_eq!(
         error.to_string(),
         "n1: timed out after 0.1 s waiting for a script; it may still be running on the host"
@@ -72,7 +72,7 @@ async fn a_timeout_says_so_and_the_connection_lives() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_connection_killed_mid_run_is_an_unknown_outcome() {
-    let daemon = Daemon::start();
+    let daemon = TestSshd::start();
     let connection = daemon.connect().await;
     let error = connection.run("echo started; kill -9 $PPID; sleep 1", SECONDS(5), None).await.unwrap_err();
     assert_eq!(error, TransportError::Disconnected { node: "n1".into(), sent: true });
@@ -82,7 +82,7 @@ async fn a_connection_killed_mid_run_is_an_unknown_outcome() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn fifty_scripts_at_once_share_one_connection() {
-    let daemon = Daemon::start();
+    let daemon = TestSshd::start();
     let connection = daemon.connect().await;
     let mut running = JoinSet::new();
     for number in 0..50 {
@@ -96,8 +96,8 @@ async fn fifty_scripts_at_once_share_one_connection() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn cancelled_runs_use_up_no_channels() {
-    let daemon = Daemon::start();
+async fn cancelled_runs_do_not_leak_channels() {
+    let daemon = TestSshd::start();
     let connection = daemon.connect().await;
     for wait in 0..30 {
         let run = connection.run("sleep 0.2", SECONDS(5), None);
@@ -108,15 +108,15 @@ async fn cancelled_runs_use_up_no_channels() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_cancelled_run_closes_its_channel() {
-    let daemon = Daemon::start();
+    let daemon = TestSshd::start();
     let connection = daemon.connect().await;
     // The script loops until the channel closes and its next write raises SIGPIPE.
-    let mark = format!("timeout 60.{}", daemon.port);
-    let script = format!("{mark} sh -c 'while echo x; do sleep 0.02; done'");
+    let marker = format!("timeout 60.{}", daemon.port);
+    let script = format!("{marker} sh -c 'while echo x; do sleep 0.02; done'");
     let run = connection.run(&script, SECONDS(30), None);
     tokio::select! {
         end = run => panic!("it ended: {end:?}"),
-        () = eventually("started", || is_running(&mark)) => {}
+        () = eventually("started", || is_running(&marker)) => {}
     }
-    eventually("stopped", || !is_running(&mark)).await;
+    eventually("stopped", || !is_running(&marker)).await;
 }

@@ -31,12 +31,15 @@ fn absent_warnings(session: &Session<'_>) -> String {
 
 pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Result<Exit, Failure> {
     let newest = kept_directories(session).pop().ok_or_else(|| {
-        Failure::new(Reason::Usage, "nothing to undo: no reachable node has a data directory kept by a restore")
-            .hint("restore to a time just before that restore instead; `hacluster history` shows when it ran")
+        Failure::new(
+            Reason::Usage,
+            "nothing to undo: no reachable node has a data directory kept by a restore",
+        )
+        .hint("restore to a time just before that restore instead; `hacluster history` shows when it ran")
     })?;
     let (slot, member, ttl) = (&newest.0, newest.1, session.setting("ttl"));
     session.members.check_switchable(member, ttl).await?;
-    session.ui.say(&format!(
+    session.ui.print(&format!(
         "Switch {title} of {} back to {}.\n\n\
          Commits since that restore are removed. The current data is kept, so you can switch back.\n\
          {title} stops briefly for the switch.\n{}\n",
@@ -45,9 +48,10 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
         absent_warnings(session),
         title = session.instance.title(),
     ))?;
-    consent::name(session.ui, session.world.name(), args.confirm.as_deref())?;
+    consent::confirm_cluster_name(session.ui, session.world.name(), args.confirm.as_deref())?;
     let mut stops = session.begin("--undo").await?;
-    let reopened = session.work::<Value>(&mut stops, member, "reopen", json!({ "slot": slot })).await;
+    let reopened =
+        session.run_interruptible::<Value>(&mut stops, member, "reopen", json!({ "slot": slot })).await;
     if reopened.map_err(|failure| failure.hint("nothing was changed"))?.is_none() {
         return Ok(Exit::Interrupted);
     }
@@ -59,18 +63,22 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
 pub(super) async fn discard(session: &mut Session<'_>, args: &RestoreArgs) -> Result<Exit, Failure> {
     let (all, warnings) = (kept_directories(session), absent_warnings(session));
     if all.is_empty() {
-        session.ui.done(&format!("There are no data directories kept by restores.\n{warnings}"))?;
+        session.ui.print_success(&format!("There are no data directories kept by restores.\n{warnings}"))?;
         return Ok(Exit::Clean);
     }
     let paths: Vec<String> = all.iter().map(|kept| path(session, kept)).collect();
     let lines: String = paths.iter().map(|path| format!("  {path}\n")).collect();
-    session.ui.say(&format!(
+    session.ui.print(&format!(
         "Delete these directories. The restores that kept them can then no longer be undone:\n{lines}{warnings}\n"
     ))?;
-    consent::name(session.ui, session.world.name(), args.confirm.as_deref())?;
+    consent::confirm_cluster_name(session.ui, session.world.name(), args.confirm.as_deref())?;
     let mut stops = session.begin("--discard").await?;
     for ((slot, member), path) in all.iter().zip(paths) {
-        if session.work::<()>(&mut stops, *member, "discard_kept", json!({ "slot": slot })).await?.is_none() {
+        if session
+            .run_interruptible::<()>(&mut stops, *member, "discard_kept", json!({ "slot": slot }))
+            .await?
+            .is_none()
+        {
             return Ok(Exit::Interrupted);
         }
         session.ui.json(&json!({ "type": "discarded", "directory": path }))?;

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::cmd::recovery_agent::Agent;
+use crate::cmd::recovery_agent::RecoveryAgent;
 use crate::error::{Failure, Reason};
 
 /// The state of the instance on one host.
@@ -41,7 +41,7 @@ struct PatroniCluster {
 /// into both.
 #[derive(Default)]
 pub(super) struct Members {
-    pub agents: Vec<Agent>,
+    pub agents: Vec<RecoveryAgent>,
     pub states: Vec<MemberState>,
     /// Members that cannot be used, each with the cause.
     pub absent: Vec<(String, String)>,
@@ -69,9 +69,8 @@ impl Members {
             if Instant::now() > deadline {
                 let message =
                     format!("cannot stop Patroni on {running}: it is running, but unreachable over SSH");
-                return Err(
-                    Failure::new(Reason::Unsafe, message).hint("repair the connection, or shut the node down")
-                );
+                return Err(Failure::new(Reason::Unsafe, message)
+                    .hint("repair the connection, or shut the node down"));
             }
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
@@ -82,11 +81,13 @@ impl Members {
     /// The replicas stop first, so that none takes over. `last` stops after the leader, so that the
     /// data directory it keeps has every commit.
     pub(super) async fn stop(&mut self, leader: Option<&str>, last: usize) -> Result<u32, Failure> {
-        let turn =
-            |at: usize, agent: &Agent| if at == last { 2 } else { u8::from(Some(&*agent.host) == leader) };
+        let stop_order = |at: usize, agent: &RecoveryAgent| {
+            if at == last { 2 } else { u8::from(Some(&*agent.host) == leader) }
+        };
         let mut highest = 1;
-        for now in 0..=2 {
-            let agents = self.agents.iter_mut().enumerate().filter(|(at, agent)| turn(*at, agent) == now);
+        for round in 0..=2 {
+            let agents =
+                self.agents.iter_mut().enumerate().filter(|(at, agent)| stop_order(*at, agent) == round);
             for timeline in join_all(agents.map(|(_, agent)| agent.call("stop_service", json!({})))).await {
                 highest = highest.max(timeline?);
             }
@@ -94,7 +95,7 @@ impl Members {
         Ok(highest)
     }
 
-    pub(super) fn others(&mut self, except: usize) -> impl Iterator<Item = &mut Agent> {
+    pub(super) fn others(&mut self, except: usize) -> impl Iterator<Item = &mut RecoveryAgent> {
         self.agents.iter_mut().enumerate().filter(move |(at, _)| *at != except).map(|(_, agent)| agent)
     }
 }

@@ -10,7 +10,7 @@
 //! Nothing stops before the fourth phase, unless no node has room for a second copy. The work on
 //! the hosts is done by recovery agents (`members`), which clean up when their session ends.
 
-mod beside;
+mod temporary_instance;
 mod kept;
 mod members;
 mod placement;
@@ -20,9 +20,9 @@ mod session;
 mod switch;
 
 use self::session::Session;
-use super::backup::with_backups;
+use super::backup::require_backup_hosts;
 use super::block_on;
-use super::unlock::Vault;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use crate::cli::{Globals, RestoreArgs};
 use crate::component::pgbackrest::Instance;
@@ -30,15 +30,15 @@ use crate::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
-    with_backups(&world, globals)?;
+    let world = World::load(globals, SecretsAccess::Skip)?;
+    require_backup_hosts(&world, globals)?;
     let instance = instance(&world, args)?;
     let request =
         args.to.as_ref().map(|target| resolve::Request::new(&world, target, args.timeline)).transpose()?;
     block_on(async {
         let mut session = Session::open(ui, &world, instance).await?;
         let outcome = match &request {
-            Some(request) if args.beside => beside::restore(&mut session, request, args).await,
+            Some(request) if args.beside => temporary_instance::restore(&mut session, request, args).await,
             Some(request) => replace::restore(&mut session, request, args).await,
             None if args.undo => kept::undo(&mut session, args).await,
             None => kept::discard(&mut session, args).await,

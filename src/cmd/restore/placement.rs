@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use super::members::MemberState;
 use crate::component::pgbackrest::Lsn;
 use crate::error::{Failure, Reason};
-use crate::report::size::bytes;
+use crate::report::size::format_bytes;
 
 /// Extra space for the replayed WAL, and for the live server to keep writing.
 const HEADROOM: u64 = 512 << 20;
@@ -23,8 +23,9 @@ fn required_bytes(backup_size: u64) -> u64 {
 
 fn shortage(state: &MemberState, free: u64, backup_size: u64) -> Option<String> {
     let required = required_bytes(backup_size);
-    (free < required)
-        .then(|| format!("{} has {} free, and a copy needs {}", state.host, bytes(free), bytes(required)))
+    (free < required).then(|| {
+        format!("{} has {} free, and a copy needs {}", state.host, format_bytes(free), format_bytes(required))
+    })
 }
 
 /// Returns the members that `--on` allows, the one with the newest data first.
@@ -78,12 +79,13 @@ pub(super) fn for_side_restore(
     on: Option<&str>,
     size: u64,
 ) -> Result<usize, Failure> {
-    let lack = |state: &MemberState| shortage(state, state.free_bytes_beside, size);
+    let space_problem = |state: &MemberState| shortage(state, state.free_bytes_beside, size);
     let candidates = candidates(states, on)?;
-    let best =
-        candidates.iter().min_by_key(|(member, state)| (lack(state).is_some(), state.is_primary, *member));
+    let best = candidates
+        .iter()
+        .min_by_key(|(member, state)| (space_problem(state).is_some(), state.is_primary, *member));
     let member = best.map_or(0, |(member, _)| *member);
-    lack(&states[member])
+    space_problem(&states[member])
         .map_or(Ok(member), |cause| Err(Failure::new(Reason::Host, cause).hint("nothing was changed")))
 }
 

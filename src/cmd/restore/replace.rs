@@ -32,10 +32,10 @@ impl Recovered {
             .and_then(|time| Timestamp::from_duration(time).ok()?.round(jiff::Unit::Millisecond).ok());
         let commit =
             time.map(|time| format!(", last commit at {}", format_time(time, zone))).unwrap_or_default();
-        let place =
+        let position =
             if self.is_reached { "the target" } else { "the end of the archive, which has no later commit" };
         let plural = if self.databases == 1 { "" } else { "s" };
-        format!("recovered to {place}: {} database{plural}, LSN {}{commit}", self.databases, self.lsn)
+        format!("recovered to {position}: {} database{plural}, LSN {}{commit}", self.databases, self.lsn)
     }
 }
 
@@ -53,7 +53,7 @@ pub(super) async fn restore(
         .await
         .map_err(|failure| failure.hint("nothing was changed"))?;
     show_plan(session, &resolved, &placement)?;
-    consent::name(session.ui, session.world.name(), args.confirm.as_deref())?;
+    consent::confirm_cluster_name(session.ui, session.world.name(), args.confirm.as_deref())?;
 
     let mut stops = session.begin(&resolved.argument).await?;
     let mut fields = resolved.plan.request();
@@ -66,9 +66,9 @@ pub(super) async fn restore(
             session.members.states[member].host
         ),
     };
-    let recovered = session.work::<Recovered>(&mut stops, member, "recover", fields).await;
+    let recovered = session.run_interruptible::<Recovered>(&mut stops, member, "recover", fields).await;
     let Some(recovered) = recovered.map_err(|failure| failure.hint(&aftermath))? else {
-        session.ui.complain(&format!("interrupted: {aftermath}"));
+        session.ui.print_error(&format!("interrupted: {aftermath}"));
         return Ok(Exit::Interrupted);
     };
     session.report(&recovered.describe(&request.zone));
@@ -100,7 +100,7 @@ fn show_plan(session: &Session<'_>, resolved: &Resolved, placement: &Placement) 
     let absent = session.members.absent.iter().map(|(_, cause)| cause);
     let warnings: String =
         warnings.iter().chain(absent).map(|warning| format!("warning: {warning}\n")).collect();
-    Ok(session.ui.say(&format!(
+    Ok(session.ui.print(&format!(
         "Restore {title} of {}:\n  target    {description}\n  timeline  {}\n  backup    {}\n  node      {host}\n\n\
          Commits after the target are removed, including those made during recovery.\n{method}\n{warnings}\n",
         session.world.name(),

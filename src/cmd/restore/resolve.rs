@@ -7,13 +7,13 @@ use jiff::{Timestamp, ToSpan as _};
 use serde_json::json;
 
 use super::session::Session;
-use crate::cmd::recovery_agent::Agent;
+use crate::cmd::recovery_agent::RecoveryAgent;
 use crate::cmd::world::World;
 use crate::component::pgbackrest::{
-    Catalog, History, Lsn, RecoveryPlan, Stop, Target, Unresolvable, cluster_zone, format_time,
+    Catalog, History, Lsn, RecoveryPlan, RecoveryStop, Target, Unresolvable, cluster_zone, format_time,
 };
 use crate::error::{Failure, Reason};
-use crate::exec::{Event, Sink as _};
+use crate::exec::{Event, EventSink as _};
 use crate::report::Reporter;
 use crate::shell::quote;
 
@@ -71,7 +71,7 @@ impl<'a> Request<'a> {
         let catalog = agent.catalog(self.time.unwrap_or(Timestamp::MAX)).await;
         let catalog = catalog.map_err(|failure| failure.hint("nothing was changed"))?;
         check_restorable(&catalog, session.instance.version)?;
-        let reporter = Reporter::reading(session.ui);
+        let reporter = Reporter::for_read_only(session.ui);
         let mut search = Search { agent, catalog: &catalog, reporter: &reporter, found: BTreeMap::new() };
         let plan = self.plan(&mut search).await;
         reporter.finish();
@@ -123,9 +123,9 @@ impl<'a> Request<'a> {
     }
 
     fn describe(&self, plan: &RecoveryPlan) -> (String, String) {
-        let at = if let Stop::Lsn(lsn) = plan.stop { format!("LSN {lsn}") } else { String::new() };
+        let at = if let RecoveryStop::Lsn(lsn) = plan.stop { format!("LSN {lsn}") } else { String::new() };
         let (argument, description) = match (self.target, plan.stop) {
-            (_, Stop::Time(time)) => {
+            (_, RecoveryStop::Time(time)) => {
                 let local = format_time(time, &self.zone);
                 let utc = time.strftime(" (%F %T%.f UTC)").to_string();
                 (local.clone(), if local.ends_with("+00:00") { local } else { local + &utc })
@@ -169,7 +169,7 @@ fn chosen_history(catalog: &Catalog, timeline: u32) -> Result<History, Unresolva
 
 /// A search for one kind of record in the archived WAL.
 struct Search<'a> {
-    agent: &'a mut Agent,
+    agent: &'a mut RecoveryAgent,
     catalog: &'a Catalog,
     reporter: &'a Reporter,
     /// The results by batch. Histories share their older WAL, which is therefore read once.

@@ -7,13 +7,16 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::members::{MemberState, Members};
-use crate::cmd::recovery_agent::Agent;
-use crate::cmd::state::state_of;
+use crate::cmd::recovery_agent::RecoveryAgent;
+use crate::cmd::state::inventory_state_dir;
 use crate::cmd::world::World;
 use crate::cmd::{apply, no_host, reach};
 use crate::component::pgbackrest::Instance;
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::{Event, LockedHosts, Operation, OperationOutcome, Sink as _, Stops, interrupts, presses};
+use crate::exec::{
+    Event, EventSink as _, LockedHosts, Operation, OperationOutcome, StopSignals, listen_for_stop_signals,
+    wait_for_signals,
+};
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 
@@ -22,7 +25,7 @@ pub(super) struct Session<'a> {
     pub world: &'a World,
     pub instance: Instance,
     pub members: Members,
-    reached: reach::Links,
+    reached: reach::HostConnections,
     /// The lock on the hosts, which `begin` acquires.
     pub locked: Option<LockedHosts>,
     operation: Option<Operation>,
@@ -35,18 +38,18 @@ impl<'a> Session<'a> {
         let is_involved = |host: &&crate::inventory::Host| host.has("backup");
         let names: Vec<&str> =
             world.hosts.iter().filter(is_involved).map(|host| host.name.as_str()).collect();
-        let reporter = Reporter::reading(ui);
-        let reached = reach::connections(world, &names, &reporter).await;
+        let reporter = Reporter::for_read_only(ui);
+        let reached = reach::connect_hosts(world, &names, &reporter).await;
         reporter.finish();
         let reached = reached?;
         if reached.ok.is_empty() {
-            return Err(no_host::failure(world, &reached.failed));
+            return Err(no_host::no_usable_host_error(world, &reached.failed));
         }
         let hosts: Vec<_> = world.hosts.iter().filter(|host| instance.runs_on(host)).collect();
         let inspections = hosts.iter().map(|host| async {
             let unreachable = || Failure::new(Reason::Unreachable, format!("{} is unreachable", host.name));
             let link = reached.ok.get(&host.name).ok_or_else(unreachable)?;
-            let mut agent = Agent::start(&host.name, link, &instance).await?;
+            let mut agent = RecoveryAgent::start(&host.name, link, &instance).await?;
             let state: MemberState = agent.call("inspect", json!({})).await?;
             let can_lead = host.failover_priority > 0 || instance.component().is_some();
             Ok::<_, Failure>((agent, MemberState { host: host.name.clone(), can_lead, ..state }))
@@ -72,7 +75,7 @@ impl<'a> Session<'a> {
 
     /// Takes the lock and records the run. From here on, Ctrl-C is delivered through the returned
     /// signals.
-    pub(super) async fn begin(&mut self, arguments: &str) -> Result<Stops, Failure> {
+    pub(super) async fn begin(&mut self, arguments: &str) -> Result<StopSignals, Failure> {
         self.locked = Some(LockedHosts::lock(&self.reached, "restore").await.map_err(apply::failure)?);
         for begun in
             join_all(self.members.agents.iter_mut().map(|agent| agent.call::<()>("begin", json!({})))).await
@@ -80,14 +83,14 @@ impl<'a> Session<'a> {
             begun?;
         }
         let command = format!("restore {arguments}{}", self.instance.flag());
-        match Operation::start(&state_of(&self.world.file), self.world.name(), command) {
+        match Operation::start(&inventory_state_dir(&self.world.file), self.world.name(), command) {
             Ok(operation) => self.operation = Some(operation),
             Err(error) => {
-                self.ui.complain(&format!("warning: cannot record this run in the history: {error}"));
+                self.ui.print_error(&format!("warning: cannot record this run in the history: {error}"));
             }
         }
         self.started = Instant::now();
-        Ok(interrupts())
+        Ok(listen_for_stop_signals())
     }
 
     pub(super) fn run_id(&self) -> String {
@@ -96,18 +99,18 @@ impl<'a> Session<'a> {
     }
 
     /// Runs a long request on a member and shows its progress. Returns `None` after Ctrl-C.
-    pub(super) async fn work<T: DeserializeOwned>(
+    pub(super) async fn run_interruptible<T: DeserializeOwned>(
         &mut self,
-        stops: &mut Stops,
+        stops: &mut StopSignals,
         member: usize,
         method: &str,
         fields: Value,
     ) -> Result<Option<T>, Failure> {
-        let (agent, reporter) = (&mut self.members.agents[member], Reporter::reading(self.ui));
+        let (agent, reporter) = (&mut self.members.agents[member], Reporter::for_read_only(self.ui));
         reporter.event(Event::BatchStarted { host: agent.host.clone(), steps: vec!["restore".to_owned()] });
         let result = tokio::select! {
             result = agent.call_with_progress(method, fields, &reporter) => result.map(Some),
-            () = presses(stops, 1) => Ok(None),
+            () = wait_for_signals(stops, 1) => Ok(None),
         };
         reporter.finish();
         result
@@ -115,7 +118,7 @@ impl<'a> Session<'a> {
 
     /// Prints a finished phase. A closed output must not interrupt a restore, so errors are ignored.
     pub(super) fn report(&self, text: &str) {
-        let _ = self.ui.done(&format!("{text} ({:.1} s)\n", self.started.elapsed().as_secs_f64()));
+        let _ = self.ui.print_success(&format!("{text} ({:.1} s)\n", self.started.elapsed().as_secs_f64()));
     }
 
     pub(super) fn setting(&self, name: &str) -> Duration {
@@ -125,12 +128,12 @@ impl<'a> Session<'a> {
     /// Waits until the agents have cleaned up, then records the outcome and releases the lock.
     pub(super) async fn close(mut self, outcome: Result<Exit, Failure>) -> Result<Exit, Failure> {
         if self.locked.is_some() && !matches!(outcome, Ok(Exit::Aborted)) {
-            let mut stops = interrupts();
+            let mut stops = listen_for_stop_signals();
             tokio::select! {
-                warnings = join_all(self.members.agents.iter_mut().map(Agent::end)) => {
-                    warnings.iter().flatten().for_each(|warning| self.ui.complain(&format!("warning: {warning}")));
+                warnings = join_all(self.members.agents.iter_mut().map(RecoveryAgent::end)) => {
+                    warnings.iter().flatten().for_each(|warning| self.ui.print_error(&format!("warning: {warning}")));
                 }
-                () = presses(&mut stops, 1) => return Ok(Exit::Aborted),
+                () = wait_for_signals(&mut stops, 1) => return Ok(Exit::Aborted),
             }
         }
         let recorded = match outcome {
@@ -139,7 +142,7 @@ impl<'a> Session<'a> {
             Err(_) => OperationOutcome::Failed,
         };
         if let Some(Err(error)) = self.operation.take().map(|operation| operation.finish(recorded)) {
-            self.ui.complain(&format!("warning: cannot record this run in the history: {error}"));
+            self.ui.print_error(&format!("warning: cannot record this run in the history: {error}"));
         }
         outcome
     }

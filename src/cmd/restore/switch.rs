@@ -10,7 +10,7 @@ use serde_json::json;
 use super::session::Session;
 use crate::cmd::backup_care::repository_host;
 use crate::error::{Exit, Failure};
-use crate::exec::{Stops, presses};
+use crate::exec::{StopSignals, wait_for_signals};
 use crate::shell::quote;
 
 /// The timeout of the new backup, which allows for terabytes over a slow link.
@@ -33,19 +33,23 @@ struct Replaced {
 }
 
 impl Switch {
-    pub(super) async fn run(&self, session: &mut Session<'_>, stops: &mut Stops) -> Result<Exit, Failure> {
+    pub(super) async fn run(
+        &self,
+        session: &mut Session<'_>,
+        stops: &mut StopSignals,
+    ) -> Result<Exit, Failure> {
         let ttl = session.setting("ttl");
         let leader = tokio::select! {
             leader = session.members.check_switchable(self.member, ttl) => leader?,
-            () = presses(stops, 1) => return Ok(Exit::Interrupted),
+            () = wait_for_signals(stops, 1) => return Ok(Exit::Interrupted),
         };
         let ui = session.ui;
         let second_press = async {
-            presses(stops, 1).await;
-            ui.complain(
+            wait_for_signals(stops, 1).await;
+            ui.print_error(
                 "finishing the switch; press Ctrl-C again to exit and let the nodes finish or revert it",
             );
-            presses(stops, 1).await;
+            wait_for_signals(stops, 1).await;
         };
         let (replaced, timeline) = tokio::select! {
             result = self.replace_data(session, leader.as_deref()) => result?,
@@ -54,8 +58,8 @@ impl Switch {
         let exit = match timeline {
             Some(timeline) => tokio::select! {
                 () = self.rejoin_and_back_up(session, timeline) => Exit::Clean,
-                () = presses(stops, 1) => {
-                    ui.complain("the data is restored; check `hacluster status`, and `reinit` a replica that does not stream");
+                () = wait_for_signals(stops, 1) => {
+                    ui.print_error("the data is restored; check `hacluster status`, and `reinit` a replica that does not stream");
                     Exit::Interrupted
                 }
             },
@@ -102,7 +106,7 @@ impl Switch {
             .others(self.member)
             .map(|agent| agent.call::<()>("start_replica", fields.clone()));
         for failure in join_all(starts).await.into_iter().filter_map(Result::err) {
-            session.ui.complain(&format!("warning: {}", failure.message));
+            session.ui.print_error(&format!("warning: {}", failure.message));
         }
         Ok((replaced, Some(timeline)))
     }
@@ -133,7 +137,7 @@ impl Switch {
             session.members.others(self.member).map(|agent| agent.call::<()>("follow", fields.clone()));
         let backup = async {
             let output = session.locked.as_ref()?.run(&backup_host, &script, BACKUP_TIMEOUT).await;
-            output.map_or_else(Some, |output| (!output.success()).then(|| output.complaint()))
+            output.map_or_else(Some, |output| (!output.success()).then(|| output.redacted_stderr()))
         };
         let (replicas, backup_error) = join(join_all(replicas), backup).await;
         let rejoined = replicas.iter().filter(|result| result.is_ok()).count();
@@ -142,12 +146,12 @@ impl Switch {
             session.report(&format!("{rejoined} of {all} replicas are streaming"));
         }
         for failure in replicas.into_iter().filter_map(Result::err) {
-            session.ui.complain(&format!("warning: {}", failure.message));
+            session.ui.print_error(&format!("warning: {}", failure.message));
         }
         match backup_error {
             None => session.report("took a new backup"),
             Some(cause) => {
-                session.ui.complain(&format!(
+                session.ui.print_error(&format!(
                     "warning: the new backup failed; run `hacluster backup now`: {cause}"
                 ));
             }
@@ -182,7 +186,7 @@ impl Switch {
                  `{discard}` deletes it.\n"
             );
         }
-        Ok(session.ui.done(&text)?)
+        Ok(session.ui.print_success(&text)?)
     }
 }
 
@@ -192,6 +196,7 @@ impl Switch {
 /// session is dropped waits for a leader first.
 fn leave_to_the_nodes(session: &mut Session<'_>, failure: Failure) -> Failure {
     session.members.agents.clear();
-    failure
-        .hint("the nodes either finish the switch or start with their previous data; check `hacluster status`")
+    failure.hint(
+        "the nodes either finish the switch or start with their previous data; check `hacluster status`",
+    )
 }

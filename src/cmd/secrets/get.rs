@@ -2,18 +2,18 @@
 
 use serde_json::json;
 
-use super::Safe;
+use super::LoadedSecrets;
 use crate::error::{Failure, Reason};
 use crate::report::ui::Ui;
 
-pub(super) fn run(ui: &Ui, safe: &Safe, name: &str) -> Result<(), Failure> {
-    let Some(value) = safe.secrets.get(name) else {
-        if safe.names().iter().any(|known| known == name) {
+pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets, name: &str) -> Result<(), Failure> {
+    let Some(value) = loaded.secrets.get(name) else {
+        if loaded.known_names().iter().any(|known| known == name) {
             let failure = Failure::new(Reason::Secrets, format!("{name} has no value yet"));
             return Err(failure.hint("the next `hacluster plan` generates it"));
         }
-        return Err(safe.unknown(name));
+        return Err(loaded.unknown_secret_error(name));
     };
     ui.json(&json!({ "type": "secret", "name": name, "value": value.expose() }))?;
-    Ok(ui.say(value.expose())?)
+    Ok(ui.print(value.expose())?)
 }

@@ -22,7 +22,7 @@ use crate::cli::{Globals, SecretsCommand};
 use crate::error::{Exit, Failure, Reason};
 use crate::inventory::{Inventory, nearest};
 use crate::report::ui::Ui;
-use crate::secrets::{GENERATED, RECOVER_HINT, Secrets, Store};
+use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsStore};
 
 use super::{beside, unlock};
 
@@ -32,55 +32,58 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
         SecretsCommand::Recover { allow_missing } => return recover::run(ui, globals, *allow_missing),
         _ => {}
     }
-    let safe = Safe::open(globals, !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. }))?;
+    let loaded =
+        LoadedSecrets::open(globals, !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. }))?;
     match command {
-        SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => list::run(ui, &safe)?,
-        SecretsCommand::Get { name } => get::run(ui, &safe, name)?,
-        SecretsCommand::Set { name } => change::set(ui, &safe, name)?,
-        SecretsCommand::Edit => edit::run(ui, &safe)?,
-        SecretsCommand::Rotate { names } => change::rotate(ui, &safe, names)?,
-        SecretsCommand::Rekey => change::rekey(ui, &safe)?,
+        SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => {
+            list::run(ui, &loaded)?
+        }
+        SecretsCommand::Get { name } => get::run(ui, &loaded, name)?,
+        SecretsCommand::Set { name } => change::set(ui, &loaded, name)?,
+        SecretsCommand::Edit => edit::run(ui, &loaded)?,
+        SecretsCommand::Rotate { names } => change::rotate(ui, &loaded, names)?,
+        SecretsCommand::Rekey => change::rekey(ui, &loaded)?,
     }
     Ok(Exit::Clean)
 }
 
 /// The decrypted secrets of an inventory, with the store's lock if they are to be changed.
-struct Safe {
+struct LoadedSecrets {
     inventory: Inventory,
-    store: Store,
+    store: SecretsStore,
     secrets: Secrets,
-    _held: Option<File>,
+    _lock: Option<File>,
 }
 
-impl Safe {
-    fn open(globals: &Globals, changes: bool) -> Result<Self, Failure> {
+impl LoadedSecrets {
+    fn open(globals: &Globals, is_for_writing: bool) -> Result<Self, Failure> {
         let inventory = beside::inventory(globals)?;
-        let store = unlock::store(globals, &inventory);
-        let held = if changes { Some(store.lock()?) } else { None };
+        let store = unlock::secrets_store(globals, &inventory);
+        let guard = if is_for_writing { Some(store.lock()?) } else { None };
         let Some(secrets) = store.load()? else {
             let message = format!("{} does not exist", store.path().display());
             return Err(Failure::new(Reason::Secrets, message)
                 .hint("copy it from the machine that set up this cluster; for a new cluster, `hacluster secrets init` or the first `plan` creates it")
 .hint(RECOVER_HINT));
         };
-        Ok(Self { inventory, store, secrets, _held: held })
+        Ok(Self { inventory, store, secrets, _lock: guard })
     }
 
-    fn shown(&self) -> String {
+    fn display_path(&self) -> String {
         self.store.path().display().to_string()
     }
 
     /// Writes the new secrets, and reports the changed `names` in the JSON output.
-    fn keep(&self, ui: &Ui, after: &Secrets, names: &[&str]) -> Result<(), Failure> {
+    fn save(&self, ui: &Ui, after: &Secrets, names: &[&str]) -> Result<(), Failure> {
         self.store.replace(after)?;
-        ui.json(&json!({ "type": "secrets", "file": self.shown(), "changed": names }))?;
+        ui.json(&json!({ "type": "secrets", "file": self.display_path(), "changed": names }))?;
         Ok(())
     }
 
     /// Returns every known secret name: stored, built in, or referred to by the inventory.
-    fn names(&self) -> Vec<String> {
-        let kept = self.secrets.iter().map(|(name, _)| name.to_owned());
-        let mut names: Vec<String> = kept.chain(GENERATED.map(str::to_owned)).collect();
+    fn known_names(&self) -> Vec<String> {
+        let stored = self.secrets.iter().map(|(name, _)| name.to_owned());
+        let mut names: Vec<String> = stored.chain(BUILTIN_SECRETS.map(str::to_owned)).collect();
         names.extend(self.inventory.secrets_referred().into_iter().map(|one| one.name));
         names.sort();
         names.dedup();
@@ -88,13 +91,11 @@ impl Safe {
     }
 
     /// Returns the error for an unknown secret name, with a suggestion.
-    fn unknown(&self, name: &str) -> Failure {
-        let names = self.names();
+    fn unknown_secret_error(&self, name: &str) -> Failure {
+        let names = self.known_names();
         let near = nearest(name, names.iter().map(String::as_str));
-        let message = format!(
-            "unknown secret {name}: it is neither in {} nor in the inventory",
-            self.shown()
-        );
+        let message =
+            format!("unknown secret {name}: it is neither in {} nor in the inventory", self.display_path());
         Failure::new(Reason::Usage, message).hint(match near {
             Some(near) => format!("did you mean {near}?"),
             None => format!("known secrets: {}", names.join(", ")),
@@ -103,8 +104,8 @@ impl Safe {
 }
 
 /// Prints a warning to stderr for each short or reused secret.
-fn warn(ui: &Ui, secrets: &Secrets) {
-    for weak in secrets.weak() {
+fn warn_about_weak_secrets(ui: &Ui, secrets: &Secrets) {
+    for weak in secrets.weakness_warnings() {
         ui.note(&format!("warning: {weak}"));
     }
 }

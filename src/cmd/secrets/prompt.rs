@@ -8,30 +8,34 @@ use crate::error::{Failure, Reason};
 use crate::secret::Secret;
 
 /// The maximum length of a value in bytes.
-const LIMIT: u64 = 64 * 1024;
+const MAX_VALUE_BYTES: u64 = 64 * 1024;
 
-pub(super) fn value(name: &str) -> Result<Secret, Failure> {
+pub(super) fn read_secret(name: &str) -> Result<Secret, Failure> {
     let terminal = Term::stderr();
     // If stderr is not a terminal, the prompt reads an empty value. Falling back to stdin would
     // echo the secret.
-    let read = if io::stdin().is_terminal() { typed(&terminal, name) } else { piped() };
+    let read = if io::stdin().is_terminal() { read_from_terminal(&terminal, name) } else { read_from_pipe() };
     let value = read.map_err(|error| Failure::new(Reason::Usage, format!("cannot read a value: {error}")))?;
-    check(value)
+    validate_value(value)
 }
 
-fn typed(terminal: &Term, name: &str) -> io::Result<Secret> {
-    let ask = |what: &str| -> io::Result<Secret> {
-        terminal.write_str(what)?;
+fn read_from_terminal(terminal: &Term, name: &str) -> io::Result<Secret> {
+    let prompt = |label: &str| -> io::Result<Secret> {
+        terminal.write_str(label)?;
         terminal.read_secure_line().map(Secret::new)
     };
-    let first = ask(&format!("Value of {name}: "))?;
-    if first == ask("Repeat the value: ")? { Ok(first) } else { Err(io::Error::other("the entries do not match")) }
+    let first = prompt(&format!("Value of {name}: "))?;
+    if first == prompt("Repeat the value: ")? {
+        Ok(first)
+    } else {
+        Err(io::Error::other("the entries do not match"))
+    }
 }
 
 /// Reads stdin to its end, dropping a byte order mark and the trailing newline that `echo` adds.
-fn piped() -> io::Result<Secret> {
+fn read_from_pipe() -> io::Result<Secret> {
     let mut text = String::new();
-    io::stdin().lock().take(LIMIT + 1).read_to_string(&mut text)?;
+    io::stdin().lock().take(MAX_VALUE_BYTES + 1).read_to_string(&mut text)?;
     if text.starts_with('\u{feff}') {
         text.remove(0);
     }
@@ -44,16 +48,16 @@ fn piped() -> io::Result<Secret> {
     Ok(Secret::new(text))
 }
 
-fn check(value: Secret) -> Result<Secret, Failure> {
+fn validate_value(value: Secret) -> Result<Secret, Failure> {
     let text = value.expose();
-    let wrong = if text.is_empty() {
+    let problem = if text.is_empty() {
         "the value is empty"
-    } else if text.len() as u64 > LIMIT {
+    } else if text.len() as u64 > MAX_VALUE_BYTES {
         "the value is larger than 64 KiB"
     } else if text.contains('\0') {
         "the value contains a NUL character"
     } else {
         return Ok(value);
     };
-    Err(Failure::new(Reason::Usage, format!("{wrong}; nothing was changed")))
+    Err(Failure::new(Reason::Usage, format!("{problem}; nothing was changed")))
 }

@@ -2,25 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use super::{Folder, but, converged, reached};
-use crate::cmd::drift_check::{exit, judge};
+use super::{TestProject, converged_sections, fake_host_with, fake_probers};
+use crate::cmd::drift_check::{assess_drift, exit_status};
 use crate::cmd::guards::observe;
-use crate::cmd::lock::under_way;
+use crate::cmd::lock::run_in_progress;
 use crate::error::Exit;
-use crate::exec::Gathered;
+use crate::exec::HostResults;
 use crate::plan::Selection;
 use crate::report::drift::DriftReport;
 use crate::transport::Prober;
 
-async fn check(folder: &Folder, reached: &Gathered<Prober>, trusted: bool) -> DriftReport {
-    let world = folder.world();
+async fn check(project: &TestProject, reached: &HostResults<Prober>, trusted: bool) -> DriftReport {
+    let world = project.workspace();
     let observed = observe(&world, reached, trusted, &()).await.unwrap();
     let plan = world.planner().plan(&observed).unwrap();
-    judge(&world, &plan, &observed, &BTreeMap::new(), &Selection::default())
+    assess_drift(&world, &plan, &observed, &BTreeMap::new(), &Selection::default())
 }
 
 fn lines(report: &DriftReport) -> Vec<String> {
-    let list = |word: &'static str, list: &[crate::report::drift::Finding]| -> Vec<String> {
+    let list = |word: &'static str, list: &[crate::report::drift::DriftFinding]| -> Vec<String> {
         list.iter().map(|f| format!("{word} {} {} ({})", f.id, f.what.join("; "), f.why)).collect()
     };
     let lists = [
@@ -34,56 +34,63 @@ fn lines(report: &DriftReport) -> Vec<String> {
 
 /// A manual edit on a host and an edit of the inventory must be reported differently.
 #[tokio::test]
-async fn drift_and_pending_are_told_apart() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
-    let same = converged(&world, "n2");
+async fn drift_and_pending_changes_are_distinguished() {
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
+    let same = converged_sections(&world, "n2");
     let mode = [("paths", "regular file|0600|root|root|/etc/route"), ("debts", "router.service=restart")];
-    let hosts = [("n1", but(&converged(&world, "n1"), &mode)), ("n2", but(&same, &[]))];
-    let report = check(&folder, &reached(&hosts), false).await;
-    assert_eq!(exit(&report), Exit::Differs);
+    let hosts = [
+        ("n1", fake_host_with(&converged_sections(&world, "n1"), &mode)),
+        ("n2", fake_host_with(&same, &[])),
+    ];
+    let report = check(&project, &fake_probers(&hosts), false).await;
+    assert_eq!(exit_status(&report), Exit::Differs);
     insta::assert_snapshot!(lines(&report).join("\n"), @"
     drift n1/file:/etc/route mode is 0600, but was applied as 0640 ()
     pending n1/unit:router.service pending restart (its configuration changed after it started)
     ");
 
-    let hosts = [("n1", but(&converged(&world, "n1"), &[])), ("n2", but(&same, &[]))];
-    assert_eq!(exit(&check(&folder, &reached(&hosts), false).await), Exit::Clean);
-    folder.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
-    let report = check(&folder, &reached(&hosts), false).await;
-    assert_eq!(exit(&report), Exit::Pending);
-    insta::assert_snapshot!(folder.shown(&lines(&report).join("\n")), @"
+    let hosts =
+        [("n1", fake_host_with(&converged_sections(&world, "n1"), &[])), ("n2", fake_host_with(&same, &[]))];
+    assert_eq!(exit_status(&check(&project, &fake_probers(&hosts), false).await), Exit::Clean);
+    project.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
+    let report = check(&project, &fake_probers(&hosts), false).await;
+    assert_eq!(exit_status(&report), Exit::Pending);
+    insta::assert_snapshot!(project.strip_dir(&lines(&report).join("\n")), @"
     pending n2/file:/etc/route content would change (because network.gateway changed (cluster.toml:6))
     pending n1/file:/etc/route content would change (because network.gateway changed (cluster.toml:6))
     ");
 }
 
 #[tokio::test]
-async fn known_drift_is_quiet_until_its_day() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
+async fn known_drift_is_accepted_until_it_expires() {
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
     let mode = [("paths", "regular file|0600|root|root|/etc/route")];
-    let hosts = [("n1", but(&converged(&world, "n1"), &mode)), ("n2", but(&converged(&world, "n2"), &[]))];
+    let hosts = [
+        ("n1", fake_host_with(&converged_sections(&world, "n1"), &mode)),
+        ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+    ];
     let entry = |what: &str, until: &str| {
         format!("[[drift.known]]\nwhat = \"{what}\"\nreason = \"a trial\"\nuntil = {until}\n\n[etcd]")
     };
     let mut before = "[etcd]".to_owned();
-    let mut said = async |what: &str, until: &str| {
+    let mut check_with_entry = async |what: &str, until: &str| {
         let entry = entry(what, until);
-        folder.edit(&before, &entry);
+        project.edit(&before, &entry);
         before = entry;
-        let report = check(&folder, &reached(&hosts), false).await;
+        let report = check(&project, &fake_probers(&hosts), false).await;
         let remarks = report.remarks.iter().filter(|remark| remark.contains("known"));
-        let remarks = remarks.map(|remark| folder.shown(remark)).collect::<Vec<_>>();
-        (exit(&report), lines(&report).into_iter().chain(remarks).collect::<Vec<_>>().join("\n"))
+        let remarks = remarks.map(|remark| project.strip_dir(remark)).collect::<Vec<_>>();
+        (exit_status(&report), lines(&report).into_iter().chain(remarks).collect::<Vec<_>>().join("\n"))
     };
-    let (clean, known) = said("/etc/rou*", "2999-12-31").await;
+    let (clean, known) = check_with_entry("/etc/rou*", "2999-12-31").await;
     assert_eq!(clean, Exit::Clean);
     insta::assert_snapshot!(known, @"known n1/file:/etc/route mode is 0600, but was applied as 0640 (until 2999-12-31: a trial)");
-    let (counts, over) = said("n1/file:/etc/route", "2026-09-20").await;
+    let (counts, over) = check_with_entry("n1/file:/etc/route", "2026-09-20").await;
     assert_eq!(counts, Exit::Differs);
     insta::assert_snapshot!(over, @"drift n1/file:/etc/route mode is 0600, but was applied as 0640 (its drift.known entry expired after 2026-09-20: a trial)");
-    let (counts, other) = said("n2/file:/etc/route", "2999-12-31").await;
+    let (counts, other) = check_with_entry("n2/file:/etc/route", "2999-12-31").await;
     assert_eq!(counts, Exit::Differs);
     insta::assert_snapshot!(other, @r"
     drift n1/file:/etc/route mode is 0600, but was applied as 0640 ()
@@ -92,14 +99,17 @@ async fn known_drift_is_quiet_until_its_day() {
 }
 
 #[tokio::test]
-async fn it_needs_no_secrets_and_makes_none() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
-    let path = folder.store().path().to_owned();
+async fn check_neither_needs_nor_generates_secrets() {
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
+    let path = project.store().path().to_owned();
     std::fs::remove_file(&path).unwrap();
     let edited = [("hashes", &*format!("{}  /etc/route", "0".repeat(64)))];
-    let hosts = [("n1", but(&converged(&world, "n1"), &edited)), ("n2", but(&converged(&world, "n2"), &[]))];
-    let report = check(&folder, &reached(&hosts), false).await;
+    let hosts = [
+        ("n1", fake_host_with(&converged_sections(&world, "n1"), &edited)),
+        ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+    ];
+    let report = check(&project, &fake_probers(&hosts), false).await;
     insta::assert_snapshot!(lines(&report).join("\n"), @"drift n1/file:/etc/route content was modified ()");
     assert!(report.remarks[0].contains("2 resources could only be compared"), "{:?}", report.remarks);
     assert!(!path.exists());
@@ -108,77 +118,82 @@ async fn it_needs_no_secrets_and_makes_none() {
 /// Guards are arbitrary shell commands, so they only run on hosts that can prevent writes.
 #[tokio::test]
 async fn guards_run_only_where_a_probe_cannot_write() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
-    let open = || but(&converged(&world, "n1"), &[]).unprotected();
-    let two = but(&converged(&world, "n2"), &[]);
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
+    let open = || fake_host_with(&converged_sections(&world, "n1"), &[]).unprotected();
+    let two = fake_host_with(&converged_sections(&world, "n2"), &[]);
     let one = open();
-    let report = check(&folder, &reached(&[("n1", one.clone()), ("n2", two.clone())]), false).await;
-    assert_eq!(exit(&report), Exit::Unreachable);
+    let report = check(&project, &fake_probers(&[("n1", one.clone()), ("n2", two.clone())]), false).await;
+    assert_eq!(exit_status(&report), Exit::Unreachable);
     assert!(!one.calls().iter().any(|script| script.contains("test -e /x")));
     assert!(two.calls().iter().any(|script| script.contains("test -e /x")));
     assert_eq!(lines(&report).len(), 1, "{:?}", lines(&report));
-    let trusted = check(&folder, &reached(&[("n1", open()), ("n2", two)]), true).await;
-    assert_eq!(exit(&trusted), Exit::Clean);
+    let trusted = check(&project, &fake_probers(&[("n1", open()), ("n2", two)]), true).await;
+    assert_eq!(exit_status(&trusted), Exit::Clean);
 }
 
 /// A confined guard cannot reach any service, so its failure is inconclusive. Its success is still
 /// reliable.
 #[tokio::test]
-async fn what_a_confined_guard_could_not_ask_is_unknown() {
-    let folder = Folder::new().with_secrets();
-    let says = async |confined: &str, declared: &str| {
+async fn failure_of_a_confined_guard_is_inconclusive() {
+    let project = TestProject::new().with_secrets();
+    let findings_for = async |confined: &str, declared: &str| {
         let text = "unless = \"test -e /x\"";
-        folder.edit_playbook(text, &format!("{text}{declared}"));
-        let world = folder.world();
+        project.edit_playbook(text, &format!("{text}{declared}"));
+        let world = project.workspace();
         let hosts = [
-            ("n1", but(&converged(&world, "n1"), &[("confined", confined), ("checks", "")])),
-            ("n2", but(&converged(&world, "n2"), &[])),
+            (
+                "n1",
+                fake_host_with(&converged_sections(&world, "n1"), &[("confined", confined), ("checks", "")]),
+            ),
+            ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
         ];
-        let report = check(&folder, &reached(&hosts), false).await;
-        folder.edit_playbook(&format!("{text}{declared}"), text);
+        let report = check(&project, &fake_probers(&hosts), false).await;
+        project.edit_playbook(&format!("{text}{declared}"), text);
         lines(&report).join("\n")
     };
     let no = "NONCE item 0\nready\nNONCE done 1";
-    insta::assert_snapshot!(says(no, "").await, @"unreadable n1/command:guarded  (its guard says no where it can ask no service: it may need one. --trust-guards lets it; `confined = true` in the step says that it needs none)");
-    insta::assert_snapshot!(says(no, ", confined = true").await, @"drift n1/command:guarded is missing ()");
-    insta::assert_snapshot!(says("NONCE item 0\n\nNONCE done 1", ", confined = true").await, @"unreadable n1/command:guarded  (this host cannot keep its guard from changing anything (that takes unshare, setpriv and lsns); --trust-guards runs it all the same)");
+    insta::assert_snapshot!(findings_for(no, "").await, @"unreadable n1/command:guarded  (its guard says no where it can ask no service: it may need one. --trust-guards lets it; `confined = true` in the step says that it needs none)");
+    insta::assert_snapshot!(findings_for(no, ", confined = true").await, @"drift n1/command:guarded is missing ()");
+    insta::assert_snapshot!(findings_for("NONCE item 0\n\nNONCE done 1", ", confined = true").await, @"unreadable n1/command:guarded  (this host cannot keep its guard from changing anything (that takes unshare, setpriv and lsns); --trust-guards runs it all the same)");
     // `confined = false` is not trusted in a user's playbook, so the guard does not run.
-    insta::assert_snapshot!(says("", ", confined = false").await, @"
+    insta::assert_snapshot!(findings_for("", ", confined = false").await, @"
     unreadable n2/command:guarded  (its guard was not run: --trust-guards runs it)
     unreadable n1/command:guarded  (its guard was not run: --trust-guards runs it)
     ");
-    assert_eq!(says("NONCE item 0\nready\nNONCE done 0", "").await, "");
+    assert_eq!(findings_for("NONCE item 0\nready\nNONCE done 0", "").await, "");
 }
 
 /// This also holds if the ledger is from an older release that did not record runtime settings.
 #[tokio::test]
-async fn a_unit_that_runs_otherwise_is_drift() {
-    let folder = Folder::new().with_secrets();
+async fn unit_running_with_other_settings_is_drift() {
+    let project = TestProject::new().with_secrets();
     let asks = "live = [{ ask = \"router show\", holds = { port = \"1\" } }]";
-    folder.edit_playbook("on_change = ", &format!("reads = [\"/etc/router\"], {asks}, on_change = "));
-    let world = folder.world();
+    project.edit_playbook("on_change = ", &format!("reads = [\"/etc/router\"], {asks}, on_change = "));
+    let world = project.workspace();
     let unit = "Id=router.service\nNames=router.service\nLoadState=loaded\nActiveState=active\nSubState=running\n\
                 UnitFileState=enabled\nNeedDaemonReload=no\nStateChangeTimestamp=Mon 2026-09-21 15:00:00 UTC\n\
                 DropInPaths=/etc/systemd/system/router.service.d/x.conf\n";
-    let moved = [
+    let drifted = [
         ("asks", "NONCE item 0\nport 2\nNONCE done 0"),
         ("units", unit),
         ("changed", "1790003000.1 /etc/router"),
         ("identity", "os=debian\ntime=1790100000"),
     ];
     let unknown = [("asks", "NONCE item 0\n\nNONCE done 1")];
-    let hosts =
-        [("n1", but(&converged(&world, "n1"), &moved)), ("n2", but(&converged(&world, "n2"), &unknown))];
-    let report = check(&folder, &reached(&hosts), true).await;
+    let hosts = [
+        ("n1", fake_host_with(&converged_sections(&world, "n1"), &drifted)),
+        ("n2", fake_host_with(&converged_sections(&world, "n2"), &unknown)),
+    ];
+    let report = check(&project, &fake_probers(&hosts), true).await;
     insta::assert_snapshot!(lines(&report).join("\n"), @"
     drift n1/unit:router has read nothing since /etc/router changed; port is 2, not 1 ()
     drift n1/unit:router overridden by /etc/systemd/system/router.service.d/x.conf, which hacluster does not manage (`apply --adopt /etc/systemd/system/router.service.d/x.conf` removes it; a step `file` of your own keeps it)
     unreadable n2/unit:router  (what it uses is not known: the question failed with status 1)
     ");
     // Queries from a user's playbook do not run without --trust-guards.
-    let quiet = but(&converged(&world, "n1"), &[]);
-    let report = check(&folder, &reached(&[("n1", quiet.clone()), hosts[1].clone()]), false).await;
+    let quiet = fake_host_with(&converged_sections(&world, "n1"), &[]);
+    let report = check(&project, &fake_probers(&[("n1", quiet.clone()), hosts[1].clone()]), false).await;
     assert!(!quiet.calls().iter().any(|script| script.contains("router show")));
     assert!(
         lines(&report)[0].contains("runs those of your playbooks with --trust-guards"),
@@ -188,11 +203,14 @@ async fn a_unit_that_runs_otherwise_is_drift() {
 }
 
 #[tokio::test]
-async fn a_run_under_way_is_named() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
+async fn run_in_progress_is_reported() {
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
     let busy = [("identity", "os=debian\nholder=me on laptop, run r1, process 7")];
-    let hosts = [("n1", but(&converged(&world, "n1"), &[])), ("n2", but(&converged(&world, "n2"), &busy))];
-    let observed = observe(&world, &reached(&hosts), false, &()).await.unwrap();
-    assert_eq!(under_way(&observed), Some("n2 (me on laptop, run r1, process 7, for 0 s)".to_owned()));
+    let hosts = [
+        ("n1", fake_host_with(&converged_sections(&world, "n1"), &[])),
+        ("n2", fake_host_with(&converged_sections(&world, "n2"), &busy)),
+    ];
+    let observed = observe(&world, &fake_probers(&hosts), false, &()).await.unwrap();
+    assert_eq!(run_in_progress(&observed), Some("n2 (me on laptop, run r1, process 7, for 0 s)".to_owned()));
 }

@@ -4,19 +4,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Folder, but, converged, reached, silent};
-use crate::cmd::describe::Describe;
-use crate::cmd::drift_check::judge;
+use super::{TestProject, converged_sections, fake_host_with, fake_probers, quiet_ui};
+use crate::cmd::describe::PlanReportBuilder;
+use crate::cmd::drift_check::assess_drift;
 use crate::cmd::guards::observe;
-use crate::cmd::reading::{Asked, read};
-use crate::cmd::status::status;
+use crate::cmd::reading::{SnapshotOptions, take_snapshot};
+use crate::cmd::status::build_status;
 use crate::component::etcd::facts::EtcdEndpoint;
 use crate::component::patroni::facts::PatroniEndpoint;
 use crate::component::services::ServiceNeeds;
-use crate::facts::{Fact, Needs, parse};
-use crate::plan::{Observed, Selection};
+use crate::facts::{Fact, Needs, parse_facts};
+use crate::plan::{ObservedState, Selection};
 use crate::report::lock;
-use crate::report::ui::Paint;
+use crate::report::ui::OutputStyle;
 
 const HOSTILE: &str = "\u{1b}]0;owned\u{7}\u{1b}[2J$(reboot)\u{9b}31m\u{202e}'; rm -rf /;'</script><img src=x onerror=alert(1)>";
 
@@ -56,56 +56,62 @@ const SECTIONS: [(&str, &str); 17] = [
     ("ledger", "X"),
 ];
 
-fn hostile(body: &str) -> String {
+fn expand_placeholders(body: &str) -> String {
     // JSON requires control characters to be escaped.
     let json = serde_json::to_string(HOSTILE).unwrap();
     body.replace('X', HOSTILE).replace('Y', json.trim_matches('"'))
 }
 
 /// Asserts that `text` contains no character that a terminal would interpret.
-fn harmless(text: &str, section: &str) {
-    let obeyed = |c: char| (c.is_control() && c != '\n' && c != '\t') || c == '\u{202e}';
-    assert!(!text.contains(obeyed), "{section}: {text:?}");
+fn assert_harmless(text: &str, section: &str) {
+    let is_interpreted = |c: char| (c.is_control() && c != '\n' && c != '\t') || c == '\u{202e}';
+    assert!(!text.contains(is_interpreted), "{section}: {text:?}");
 }
 
 #[tokio::test]
-async fn a_hostile_answer_is_told_as_text() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
-    let other = converged(&world, "n2");
+async fn malicious_probe_output_is_shown_as_plain_text() {
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
+    let other = converged_sections(&world, "n2");
     for (section, body) in SECTIONS {
-        let body = hostile(body);
-        let hosts = [("n1", but(&converged(&world, "n1"), &[(section, &body)])), ("n2", but(&other, &[]))];
-        let reached = reached(&hosts);
-        let asked = Asked { diff: true, ..Asked::default() };
-        let reading = read(&mut folder.world(), &silent(), &reached, &asked, &()).await;
-        let told = match &reading {
-            Ok(reading) => {
-                let report = Describe::new(&world, reading, true).report(Duration::from_millis(1));
-                let page = report.page("now", true).unwrap();
+        let body = expand_placeholders(body);
+        let hosts = [
+            ("n1", fake_host_with(&converged_sections(&world, "n1"), &[(section, &body)])),
+            ("n2", fake_host_with(&other, &[])),
+        ];
+        let reached = fake_probers(&hosts);
+        let options = SnapshotOptions { diff: true, ..SnapshotOptions::default() };
+        let snapshot = take_snapshot(&mut project.workspace(), &quiet_ui(), &reached, &options, &()).await;
+        let output = match &snapshot {
+            Ok(snapshot) => {
+                let report = PlanReportBuilder::new(&world, snapshot, true).report(Duration::from_millis(1));
+                let page = report.html("now", true).unwrap();
                 assert!(!page.contains("<img"), "{section}: {page}");
-                harmless(&page, section);
-                report.text(Paint::default(), true)
+                assert_harmless(&page, section);
+                report.text(OutputStyle::default(), true)
             }
-            Err(failure) => failure.text(Paint::default()),
+            Err(failure) => failure.text(OutputStyle::default()),
         };
-        harmless(&told, section);
+        assert_harmless(&output, section);
         let observed = observe(&world, &reached, true, &()).await.unwrap();
         if let Ok(plan) = world.planner().plan(&observed) {
-            let report = judge(&world, &plan, &observed, &BTreeMap::new(), &Selection::default());
-            harmless(&report.text(Paint::default()), section);
+            let report = assess_drift(&world, &plan, &observed, &BTreeMap::new(), &Selection::default());
+            assert_harmless(&report.text(OutputStyle::default()), section);
         }
         for (name, facts) in &observed.facts {
-            harmless(&lock::text(name, Some(&facts.identity), crate::plan::UnreachableKind::Silent), section);
+            assert_harmless(
+                &lock::text(name, Some(&facts.identity), crate::plan::UnreachableKind::Silent),
+                section,
+            );
         }
     }
 }
 
 /// The responses of Patroni and etcd have values of the wrong type and malicious names.
 #[test]
-fn hostile_services_are_told_as_text() {
-    let folder = Folder::new();
-    let world = folder.world();
+fn malicious_service_responses_are_shown_as_plain_text() {
+    let project = TestProject::new();
+    let world = project.workspace();
     let json = serde_json::to_string(HOSTILE).unwrap();
     let none = || String::new();
     let patroni = PatroniEndpoint { url: none(), ca: none(), data: none() };
@@ -134,14 +140,14 @@ fn hostile_services_are_told_as_text() {
         let line = answer.replace('X', &json);
         let section = |name: &str| format!("N begin {name}\ndata\n{line}\nN end {name} 0\n");
         let text = ["identity", "debts", "ledger", "etcd:n1", "patroni"].map(section).concat();
-        let facts = parse(&text, &needs, "N").unwrap();
+        let facts = parse_facts(&text, &needs, "N").unwrap();
         assert!(matches!(facts.services.patroni, Some(Fact::Present(_))), "{line}");
         if let Fact::Present(etcd) = &facts.services.etcd["n1"] {
             let ids = etcd.members.iter().map(|row| &row.id).chain(&etcd.member_id).chain(&etcd.leader_id);
             assert!(ids.into_iter().all(|id| id.parse::<u64>().is_ok()), "{etcd:?}");
         }
-        let observed = Observed::new([("n1".to_owned(), facts)].into(), BTreeMap::new(), 1);
-        let status = status(&world, &observed);
-        harmless(&status.text(Paint::default()), answer);
+        let observed = ObservedState::new([("n1".to_owned(), facts)].into(), BTreeMap::new(), 1);
+        let status = build_status(&world, &observed);
+        assert_harmless(&status.text(OutputStyle::default()), answer);
     }
 }

@@ -7,7 +7,7 @@ use tempfile::TempDir;
 use super::*;
 
 /// A test-only key from `ssh-keygen -a 1`, with the passphrase "secret words".
-const LOCKED: &str = "-----BEGIN OPENSSH PRIVATE KEY-----\n\
+const ENCRYPTED_KEY: &str = "-----BEGIN OPENSSH PRIVATE KEY-----\n\
     b3BlbnNzaC1rZXktdjEAAAAACmFlczI1Ni1jdHIAAAAGYmNyeXB0AAAAGAAAABCnIse6w/\n\
     fg42wtsI2y42IVAAAAAQAAAAEAAAAzAAAAC3NzaC1lZDI1NTE5AAAAILMbsqmvX8kBZhj0\n\
     jVa7a+EnnOjqG/xn2hMe5ZasjdUpAAAAkBw/2DybHEHlT/knc5r0rXdL+aLIVdr+EGCjU2\n\
@@ -15,7 +15,7 @@ const LOCKED: &str = "-----BEGIN OPENSSH PRIVATE KEY-----\n\
     csapfdmlE3gZh9I/SQkeals0AJs4KHb039yLHGFaFWmqr0yGm7LnpAi1PDmxEU3dsYKi65\n\
     +/QidVQ9zUYPp73A==\n\
     -----END OPENSSH PRIVATE KEY-----\n";
-const OPEN: &str = "-----BEGIN OPENSSH PRIVATE KEY-----\n\
+const PLAIN_KEY: &str = "-----BEGIN OPENSSH PRIVATE KEY-----\n\
     b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQAAAAAAAAABAAAAMwAAAAtzc2gtZW\n\
     QyNTUxOQAAACCkKMPA0eKRuF3iFw8T7Zu3U2ysI7dNpV83FtqlP7RCNwAAAIhZs8WsWbPF\n\
     rAAAAAtzc2gtZWQyNTUxOQAAACCkKMPA0eKRuF3iFw8T7Zu3U2ysI7dNpV83FtqlP7RCNw\n\
@@ -24,7 +24,7 @@ const OPEN: &str = "-----BEGIN OPENSSH PRIVATE KEY-----\n\
     -----END OPENSSH PRIVATE KEY-----\n";
 
 /// Creates a temporary directory with key files, each given as name, content and mode.
-fn folder(files: &[(&str, &str, u32)]) -> TempDir {
+fn key_dir(files: &[(&str, &str, u32)]) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     for (name, text, mode) in files {
         let path = dir.path().join(name);
@@ -35,21 +35,26 @@ fn folder(files: &[(&str, &str, u32)]) -> TempDir {
 }
 
 /// Loads the key files, and returns the result and the number of passphrase prompts.
-fn gather(dir: &TempDir, files: &[&str], named: bool, answers: &[&str]) -> (Result<Keyring, Failure>, usize) {
-    let files = Files { paths: files.iter().map(|name| dir.path().join(name)).collect(), named };
-    let mut asked = 0;
+fn load_keys(
+    dir: &TempDir,
+    files: &[&str],
+    is_explicit: bool,
+    answers: &[&str],
+) -> (Result<Keyring, Failure>, usize) {
+    let files = SshKeyFiles { paths: files.iter().map(|name| dir.path().join(name)).collect(), is_explicit };
+    let mut prompts = 0;
     let mut ask = |_: &Path, again: bool| {
-        assert_eq!(again, asked > 0);
-        let answer = answers.get(asked).map(|answer| Secret::new(*answer));
-        asked += 1;
+        assert_eq!(again, prompts > 0);
+        let answer = answers.get(prompts).map(|answer| Secret::new(*answer));
+        prompts += 1;
         Ok(answer)
     };
-    let keyring =
-        read(&files, false).and_then(|(keyring, locked)| choose(keyring, &locked, &[], named, &mut ask));
-    (keyring, asked)
+    let keyring = read_key_files(&files, false)
+        .and_then(|(keyring, locked)| resolve_encrypted_keys(keyring, &locked, &[], is_explicit, &mut ask));
+    (keyring, prompts)
 }
 
-fn shown(keyring: Result<Keyring, Failure>, dir: &TempDir) -> String {
+fn summarize(keyring: Result<Keyring, Failure>, dir: &TempDir) -> String {
     let text = match keyring {
         Ok(keyring) => format!("{} usable; {}", keyring.identities.len(), keyring.skipped.join(", ")),
         Err(failure) => format!("{} | {}", failure.message, failure.hints.join(" ")),
@@ -59,14 +64,15 @@ fn shown(keyring: Result<Keyring, Failure>, dir: &TempDir) -> String {
 
 /// A test case: the files, whether the inventory names them, the passphrases entered, the expected
 /// result and the expected number of prompts.
-type Case = (&'static [&'static str], bool, &'static [&'static str], &'static str, usize);
+type KeyCase = (&'static [&'static str], bool, &'static [&'static str], &'static str, usize);
 
 const ABSENT: &str = "SSH key file absent does not exist | set `key` in [ssh] to an authorized private key, or omit it to use ~/.ssh/id_ed25519";
 
 #[test]
-fn keys_are_used_asked_for_or_left_out() {
-    let dir = folder(&[("locked", LOCKED, 0o600), ("open", OPEN, 0o600), ("wide", OPEN, 0o644)]);
-    let cases: &[Case] = &[
+fn keys_are_used_prompted_for_or_skipped() {
+    let dir =
+        key_dir(&[("locked", ENCRYPTED_KEY, 0o600), ("open", PLAIN_KEY, 0o600), ("wide", PLAIN_KEY, 0o644)]);
+    let cases: &[KeyCase] = &[
         (&["open"], true, &[], "1 usable; ", 0),
         (&["absent"], true, &[], ABSENT, 0),
         (&["absent", "open"], false, &[], "1 usable; ", 0),
@@ -100,37 +106,49 @@ fn keys_are_used_asked_for_or_left_out() {
             0,
         ),
     ];
-    for (names, named, answers, wanted, asked) in cases {
-        let (keyring, questions) = gather(&dir, names, *named, answers);
-        assert_eq!((shown(keyring, &dir).as_str(), questions), (*wanted, *asked), "{names:?} {named}");
+    for (names, is_explicit, answers, wanted, expected_prompts) in cases {
+        let (keyring, prompts) = load_keys(&dir, names, *is_explicit, answers);
+        assert_eq!(
+            (summarize(keyring, &dir).as_str(), prompts),
+            (*wanted, *expected_prompts),
+            "{names:?} {is_explicit}"
+        );
     }
 }
 
 #[tokio::test]
-async fn with_no_key_at_all_it_is_this_machine_that_lacks_one() {
-    let dir = folder(&[("wide", OPEN, 0o644)]);
-    let files = Files { paths: ["id", "wide"].map(|name| dir.path().join(name)).into(), named: false };
-    let said = async |agent| {
-        let failure = keyring(&files, agent).await.unwrap_err();
-        failure.text(crate::report::ui::Paint::default()).replace(&format!("{}/", dir.path().display()), "")
+async fn missing_key_is_reported_as_a_local_error() {
+    let dir = key_dir(&[("wide", PLAIN_KEY, 0o644)]);
+    let files =
+        SshKeyFiles { paths: ["id", "wide"].map(|name| dir.path().join(name)).into(), is_explicit: false };
+    let error_text = async |agent| {
+        let failure = load_keyring(&files, agent).await.unwrap_err();
+        failure
+            .text(crate::report::ui::OutputStyle::default())
+            .replace(&format!("{}/", dir.path().display()), "")
     };
     assert_eq!(
-        said(None).await,
+        error_text(None).await,
         "error: no usable SSH private key was found on this machine\n\
          hint: looked for id, wide; no SSH agent is in use\n\
          hint: skipped wide (the key wide has mode 0644: others can read it: chmod 600 wide)\n\
          hint: create a key with `ssh-keygen -t ed25519`, or set `key` in [ssh] to an existing key\n"
     );
-    let silent = said(Some(dir.path().join("agent"))).await;
-    assert!(silent.contains("looked for id, wide; the SSH agent at agent has no keys\n"), "{silent}");
+    let with_dead_agent = error_text(Some(dir.path().join("agent"))).await;
+    assert!(
+        with_dead_agent.contains("looked for id, wide; the SSH agent at agent has no keys\n"),
+        "{with_dead_agent}"
+    );
 }
 
 #[test]
-fn a_key_that_the_agent_holds_is_not_asked_for() {
-    let dir = folder(&[("locked", LOCKED, 0o600)]);
-    let files = Files { paths: vec![dir.path().join("locked")], named: true };
-    let (keyring, locked) = read(&files, false).unwrap();
+fn key_held_by_the_agent_needs_no_passphrase() {
+    let dir = key_dir(&[("locked", ENCRYPTED_KEY, 0o600)]);
+    let files = SshKeyFiles { paths: vec![dir.path().join("locked")], is_explicit: true };
+    let (keyring, locked) = read_key_files(&files, false).unwrap();
     let held: Vec<_> = locked[0].public.clone().into_iter().collect();
-    let keyring = choose(keyring, &locked, &held, true, &mut |_, _| panic!("somebody was asked")).unwrap();
+    let keyring =
+        resolve_encrypted_keys(keyring, &locked, &held, true, &mut |_, _| panic!("somebody was asked"))
+            .unwrap();
     assert_eq!((keyring.locked, keyring.skipped.len()), (held, 0));
 }

@@ -29,14 +29,14 @@ use std::sync::Arc;
 use tempfile::TempDir;
 
 use super::reach;
-use super::unlock::Vault;
+use super::unlock::SecretsAccess;
 use super::world::World;
 use crate::cli::{Color, Globals};
-use crate::exec::Gathered;
+use crate::exec::HostResults;
 use crate::ledger::Ledger;
-use crate::report::ui::{Ui, Wishes};
-use crate::secrets::{Keys, Secrets, Store};
-use crate::transport::fake::Fake;
+use crate::report::ui::{Ui, UiOptions};
+use crate::secrets::{DecryptionPaths, Secrets, SecretsStore};
+use crate::transport::fake::FakeConnection;
 use crate::transport::{Connection, Output, Prober};
 
 const INVENTORY: &str = r#"[cluster]
@@ -89,11 +89,11 @@ unit  = { name = "router", state = "started", enabled = true, on_change = "resta
 const ROUTE: &str = "via {{ network.gateway }}\npassword {{ secret('patroni.rest') }}\n";
 
 /// A temporary directory with an inventory, playbooks and templates, which is removed on drop.
-pub(super) struct Folder {
+pub(super) struct TestProject {
     dir: TempDir,
 }
 
-impl Folder {
+impl TestProject {
     pub(super) fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let put = |name: &str, text: &str| {
@@ -127,16 +127,16 @@ impl Folder {
         self
     }
 
-    pub(super) fn store(&self) -> Store {
-        Store::beside(&self.file(), Vec::new(), Keys::default())
+    pub(super) fn store(&self) -> SecretsStore {
+        SecretsStore::for_inventory(&self.file(), Vec::new(), DecryptionPaths::default())
     }
 
-    pub(super) fn world(&self) -> World {
-        load(self.file())
+    pub(super) fn workspace(&self) -> World {
+        load_workspace(self.file())
     }
 
     /// Removes the path of the temporary directory from `text`.
-    pub(super) fn shown(&self, text: &str) -> String {
+    pub(super) fn strip_dir(&self, text: &str) -> String {
         text.replace(&format!("{}/", self.dir.path().display()), "")
     }
 }
@@ -147,7 +147,7 @@ fn edit(file: &Path, from: &str, to: &str) {
     fs::write(file, text.replace(from, to)).unwrap();
 }
 
-pub(super) fn load(file: PathBuf) -> World {
+pub(super) fn load_workspace(file: PathBuf) -> World {
     let globals = Globals {
         file,
         templates: None,
@@ -158,30 +158,33 @@ pub(super) fn load(file: PathBuf) -> World {
         verbose: false,
         quiet: true,
     };
-    World::load(&globals, Vault::Open).unwrap()
+    World::load(&globals, SecretsAccess::Required).unwrap()
 }
 
-pub(super) fn silent() -> Ui {
-    Ui::new(Wishes { color: Some(false), quiet: true, ..Wishes::default() })
+pub(super) fn quiet_ui() -> Ui {
+    Ui::new(UiOptions { color: Some(false), quiet: true, ..UiOptions::default() })
 }
 
 /// The sections that a fake host includes in every probe response, requested or not.
-const READ: [&str; 12] = [
+const STANDARD_SECTIONS: [&str; 12] = [
     "identity", "debts", "ledger", "packages", "units", "sysctls", "users", "groups", "paths", "contents",
     "entries", "hashes",
 ];
 
 /// Returns a fake host that responds to probes with the given section bodies. Other sections are
 /// empty.
-pub(super) fn host(sections: &[(&str, &str)]) -> Fake {
+pub(super) fn fake_host(sections: &[(&str, &str)]) -> FakeConnection {
     let mut all: Vec<(String, String)> = vec![("identity".to_owned(), "os=debian\nhostname=h".to_owned())];
     all.retain(|(name, _)| !sections.iter().any(|(other, _)| other == name));
     all.extend(sections.iter().map(|(name, body)| ((*name).to_owned(), (*body).to_owned())));
-    Fake::new("fake").on_script(move |script| {
+    FakeConnection::new("fake").on_script(move |script| {
         let mut text = String::new();
         let nonce = script.split_once(", 10, 66, ")?.0.rsplit('\'').find(|word| word.starts_with("hac-"))?;
         let more = script.split("begin %s\\n' ").skip(1);
-        for name in READ.into_iter().chain(more.filter_map(|asked| asked.lines().next()?.split(' ').nth(1))) {
+        for name in STANDARD_SECTIONS
+            .into_iter()
+            .chain(more.filter_map(|request| request.lines().next()?.split(' ').nth(1)))
+        {
             let body = all.iter().find(|(known, _)| known == name).map_or("", |(_, body)| body);
             let body = body.replace("NONCE", nonce);
             text.push_str(&format!("{nonce} begin {name}\n{body}\n{nonce} end {name} 0\n"));
@@ -191,19 +194,20 @@ pub(super) fn host(sections: &[(&str, &str)]) -> Fake {
 }
 
 /// Returns a fake host whose connection drops during the first script.
-pub(super) fn lost() -> Fake {
-    Fake::new("n2").cut_at(0)
+pub(super) fn disconnecting_host() -> FakeConnection {
+    FakeConnection::new("n2").disconnect_at(0)
 }
 
-pub(super) fn reached(hosts: &[(&str, Fake)]) -> Gathered<Prober> {
-    let connection =
-        |(name, fake): &(&str, Fake)| ((*name).to_owned(), Arc::new(Connection::Fake(fake.clone())));
-    let connections = Gathered { ok: hosts.iter().map(connection).collect(), failed: BTreeMap::new() };
-    reach::handles(&connections)
+pub(super) fn fake_probers(hosts: &[(&str, FakeConnection)]) -> HostResults<Prober> {
+    let connection = |(name, fake): &(&str, FakeConnection)| {
+        ((*name).to_owned(), Arc::new(Connection::Fake(fake.clone())))
+    };
+    let connections = HostResults { ok: hosts.iter().map(connection).collect(), failed: BTreeMap::new() };
+    reach::probers_for(&connections)
 }
 
 /// Returns the probe sections, including the ledger, of a host that matches the configuration.
-pub(super) fn converged(world: &World, name: &str) -> Vec<(&'static str, String)> {
+pub(super) fn converged_sections(world: &World, name: &str) -> Vec<(&'static str, String)> {
     let secret = world.secrets.as_ref().unwrap().get("patroni.rest").unwrap().expose().to_owned();
     let text = format!("via 10.0.0.1\npassword {secret}\n");
     let hash = data_encoding::HEXLOWER.encode(&<sha2::Sha256 as sha2::Digest>::digest(text.as_bytes()));
@@ -214,7 +218,7 @@ pub(super) fn converged(world: &World, name: &str) -> Vec<(&'static str, String)
     let file =
         [("content", &*hash), ("group", "root"), ("mode", "0640"), ("owner", "root"), ("type", "file")];
     let unit = [("configuration", "current"), ("enabled", "yes"), ("masked", "no"), ("state", "active")];
-    let file = ledger.protect(&fields(&file));
+    let file = ledger.protect_hashes(&fields(&file));
     for (label, kept) in [
         ("package:curl", fields(&[("installed", "yes")])),
         ("file:/etc/route", file),
@@ -236,12 +240,16 @@ pub(super) fn converged(world: &World, name: &str) -> Vec<(&'static str, String)
 }
 
 /// Returns a fake host that responds with `sections`, replaced or extended by `overrides`.
-pub(super) fn but(sections: &[(&'static str, String)], other: &[(&str, &str)]) -> Fake {
-    let replaced = |name: &str| other.iter().find(|(n, _)| *n == name).map(|(_, body)| (*body).to_owned());
+pub(super) fn fake_host_with(
+    sections: &[(&'static str, String)],
+    overrides: &[(&str, &str)],
+) -> FakeConnection {
+    let replaced =
+        |name: &str| overrides.iter().find(|(n, _)| *n == name).map(|(_, body)| (*body).to_owned());
     let mut all: Vec<(&str, String)> =
         sections.iter().map(|(name, body)| (*name, replaced(name).unwrap_or_else(|| body.clone()))).collect();
-    let more = other.iter().filter(|(name, _)| !sections.iter().any(|(n, _)| n == name));
+    let more = overrides.iter().filter(|(name, _)| !sections.iter().any(|(n, _)| n == name));
     all.extend(more.map(|(name, body)| (*name, (*body).to_owned())));
     let all: Vec<(&str, &str)> = all.iter().map(|(name, body)| (*name, body.as_str())).collect();
-    host(&all)
+    fake_host(&all)
 }

@@ -3,60 +3,60 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::cmd::tests::{Folder, but, converged, silent};
+use crate::cmd::tests::{TestProject, converged_sections, fake_host_with, quiet_ui};
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
 use crate::component::services::ServiceFacts;
-use crate::exec::Gathered;
+use crate::exec::HostResults;
 use crate::facts::{Fact, Facts};
-use crate::plan::Observed;
+use crate::plan::ObservedState;
 use crate::transport::Connection;
-use crate::transport::fake::Fake;
+use crate::transport::fake::FakeConnection;
 
 #[test]
-fn what_else_is_applied_is_named() {
+fn other_pending_changes_are_listed() {
     let ids: Vec<String> = (1..=10).map(|number| format!("node1/file:/etc/{number}")).collect();
-    assert_eq!(also(&[]), "");
-    let said = also(&ids);
+    assert_eq!(describe_pending_changes(&[]), "");
+    let text = describe_pending_changes(&ids);
     assert!(
-        said.starts_with(
+        text.starts_with(
             "The apply that follows also does what is pending without it:\n  node1/file:/etc/1\n"
         )
     );
-    assert!(said.ends_with("  node1/file:/etc/8\n  and 2 more\n"), "{said}");
+    assert!(text.ends_with("  node1/file:/etc/8\n  and 2 more\n"), "{text}");
 }
 
 #[tokio::test]
-async fn changes_of_other_hosts_come_along_and_its_own_do_not() {
-    let folder = Folder::new().with_secrets();
-    let mut world = folder.world();
-    let lacks = [("packages", "")];
+async fn pending_changes_exclude_the_removed_node() {
+    let project = TestProject::new().with_secrets();
+    let mut world = project.workspace();
+    let no_packages = [("packages", "")];
     let host = |name: &str| {
-        let fake = but(&converged(&world, name), &lacks);
+        let fake = fake_host_with(&converged_sections(&world, name), &no_packages);
         (name.to_owned(), Arc::new(Connection::Fake(fake)))
     };
-    let reached = Gathered { ok: ["n1", "n2"].map(host).into(), failed: BTreeMap::new() };
-    let leaving = Leaving {
+    let reached = HostResults { ok: ["n1", "n2"].map(host).into(), failed: BTreeMap::new() };
+    let leaving = LeavingNode {
         name: "n1",
         members: Vec::new(),
         units: Vec::new(),
         reached,
         needs: BTreeMap::new(),
-        observed: Observed::new(BTreeMap::new(), BTreeMap::new(), 1),
+        observed: ObservedState::new(BTreeMap::new(), BTreeMap::new(), 1),
     };
     assert_eq!(
-        pending(&silent(), &mut world, &leaving).await.unwrap(),
+        unrelated_pending_changes(&quiet_ui(), &mut world, &leaving).await.unwrap(),
         ["n2/package:curl", "n2/command:guarded"]
     );
 }
 
 /// If only two of three servers are healthy, removing one of them would cost K3s its quorum.
 #[test]
-fn a_server_that_k3s_needs_stays() {
+fn server_needed_for_k3s_quorum_cannot_be_removed() {
     let row =
-        |name: &str| EtcdRow { id: name.into(), name: name.into(), peer_urls: Vec::new(), learner: false };
+        |name: &str| EtcdRow { id: name.into(), name: name.into(), peer_urls: Vec::new(), is_learner: false };
     let server = |healthy| EtcdFact {
-        data: true,
-        healthy,
+        has_data: true,
+        is_healthy: healthy,
         leader_id: Some("n1".to_owned()),
         members: ["n1", "n2", "n3"].map(row).into(),
         ..EtcdFact::default()
@@ -65,23 +65,23 @@ fn a_server_that_k3s_needs_stays() {
         let services = ServiceFacts { k3s: Some(Fact::Present(server(healthy))), ..ServiceFacts::default() };
         (name.to_owned(), Facts { services, ..Facts::default() })
     };
-    let leaving = |third| Leaving {
+    let leaving = |third| LeavingNode {
         name: "n1",
         members: Vec::new(),
         units: Vec::new(),
-        reached: Gathered {
-            ok: [("n1".to_owned(), Arc::new(Connection::Fake(Fake::new("n1"))))].into(),
+        reached: HostResults {
+            ok: [("n1".to_owned(), Arc::new(Connection::Fake(FakeConnection::new("n1"))))].into(),
             failed: BTreeMap::new(),
         },
         needs: BTreeMap::new(),
-        observed: Observed::new(
+        observed: ObservedState::new(
             [("n1", true), ("n2", true), ("n3", third)].map(host).into(),
             BTreeMap::new(),
             1,
         ),
     };
-    leaving(true).allowed().unwrap();
-    let refused = leaving(false).allowed().unwrap_err();
+    leaving(true).check_can_stop().unwrap();
+    let refused = leaving(false).check_can_stop().unwrap_err();
     assert_eq!(
         refused.message,
         "n1 cannot be stopped now: K3s's etcd would lose its majority: 2 of 3 members are healthy, 2 must stay up"

@@ -3,69 +3,72 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Folder, but, converged, lost, reached, silent};
+use super::{TestProject, converged_sections, disconnecting_host, fake_host_with, fake_probers, quiet_ui};
 use crate::cli::SelectArgs;
-use crate::cmd::describe::Describe;
-use crate::cmd::reach::one_cluster;
-use crate::cmd::reading::{Asked, Reading, reached_all, read};
+use crate::cmd::describe::PlanReportBuilder;
+use crate::cmd::reach::check_single_cluster;
+use crate::cmd::reading::{PlanSnapshot, SnapshotOptions, reachability_exit, take_snapshot};
 use crate::component::etcd::facts::EtcdFact;
 use crate::component::services::ServiceFacts;
 use crate::compressed::Compressed;
 use crate::error::{Exit, Reason};
-use crate::exec::Gathered;
+use crate::exec::HostResults;
 use crate::facts::{Fact, Facts};
-use crate::plan::{Observed, Unreachable, UnreachableKind};
+use crate::plan::{ObservedState, Unreachable, UnreachableKind};
 use crate::report::plan::PlanReport;
-use crate::report::ui::Paint;
+use crate::report::ui::OutputStyle;
 use crate::transport::Prober;
 
-fn with_diff() -> Asked {
-    Asked { diff: true, ..Asked::default() }
+fn with_diff() -> SnapshotOptions {
+    SnapshotOptions { diff: true, ..SnapshotOptions::default() }
 }
 
-pub(super) async fn plan(folder: &Folder, reached: &Gathered<Prober>) -> (Reading, PlanReport) {
-    let mut world = folder.world();
-    let reading = read(&mut world, &silent(), reached, &with_diff(), &()).await.unwrap();
-    let report = Describe::new(&world, &reading, false).report(Duration::from_millis(400));
-    (reading, report)
+pub(super) async fn plan(project: &TestProject, reached: &HostResults<Prober>) -> (PlanSnapshot, PlanReport) {
+    let mut world = project.workspace();
+    let snapshot = take_snapshot(&mut world, &quiet_ui(), reached, &with_diff(), &()).await.unwrap();
+    let report = PlanReportBuilder::new(&world, &snapshot, false).report(Duration::from_millis(400));
+    (snapshot, report)
 }
 
-fn text(folder: &Folder, report: &PlanReport) -> String {
-    folder.shown(&report.text(Paint::default(), false))
+fn text(project: &TestProject, report: &PlanReport) -> String {
+    project.strip_dir(&report.text(OutputStyle::default(), false))
 }
 
 #[tokio::test]
 async fn a_converged_cluster_has_no_changes() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
-    let hosts = ["n1", "n2"].map(|name| (name, but(&converged(&world, name), &[])));
-    let (reading, report) = plan(&folder, &reached(&hosts)).await;
-    assert!(reading.plan.is_empty(), "{report:#?}");
-    insta::assert_snapshot!(text(&folder, &report), @"
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
+    let hosts = ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&world, name), &[])));
+    let (snapshot, report) = plan(&project, &fake_probers(&hosts)).await;
+    assert!(snapshot.plan.is_empty(), "{report:#?}");
+    insta::assert_snapshot!(text(&project, &report), @"
     playbook base comes from playbooks/base.toml.
 
     No changes. The cluster matches the configuration. (0.4 s, 2 hosts)
     ");
-    assert_eq!(reached_all(&reading.observed), Exit::Clean);
+    assert_eq!(reachability_exit(&snapshot.observed), Exit::Clean);
 }
 
 #[tokio::test]
-async fn each_change_says_why_and_shows_no_secret() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
-    let old = converged(&world, "n1");
+async fn each_change_has_a_reason_and_shows_no_secret() {
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
+    let old = converged_sections(&world, "n1");
     let edited = [
         ("paths", "regular file|0600|root|root|/etc/route"),
         ("packages", ""),
         ("hashes", &*format!("{}  /etc/route", "0".repeat(64))),
         ("contents", "NONCE item 0\nvia 10.0.0.1\npassword older\u{1b}[2J\nNONCE done 0"),
     ];
-    let hosts = [("n1", but(&old, &edited)), ("n2", but(&converged(&world, "n2"), &[]))];
-    folder.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
-    let (_, report) = plan(&folder, &reached(&hosts)).await;
-    let text = text(&folder, &report);
-    let said: String = report.json().iter().map(ToString::to_string).chain([text.clone()]).collect();
-    assert_eq!((world.masked(&said) == said, said.contains("older")), (true, false), "{said}");
+    let hosts = [
+        ("n1", fake_host_with(&old, &edited)),
+        ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+    ];
+    project.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
+    let (_, report) = plan(&project, &fake_probers(&hosts)).await;
+    let text = text(&project, &report);
+    let output: String = report.json().iter().map(ToString::to_string).chain([text.clone()]).collect();
+    assert_eq!((world.masked(&output) == output, output.contains("older")), (true, false), "{output}");
     insta::assert_snapshot!(text, @r"
     base: what every host has
       ~ file:/etc/route, on n2 (because network.gateway changed (cluster.toml:6))
@@ -92,12 +95,13 @@ async fn each_change_says_why_and_shows_no_secret() {
 }
 
 #[tokio::test]
-async fn a_host_that_is_away_defers_its_steps_only() {
-    let folder = Folder::new().with_secrets();
-    let bare = but(&converged(&folder.world(), "n1"), &[("packages", "")]);
-    let (reading, report) = plan(&folder, &reached(&[("n1", bare), ("n2", lost())])).await;
-    assert_eq!(reached_all(&reading.observed), Exit::Unreachable);
-    insta::assert_snapshot!(text(&folder, &report), @r#"
+async fn unreachable_host_defers_only_its_own_steps() {
+    let project = TestProject::new().with_secrets();
+    let bare = fake_host_with(&converged_sections(&project.workspace(), "n1"), &[("packages", "")]);
+    let (snapshot, report) =
+        plan(&project, &fake_probers(&[("n1", bare), ("n2", disconnecting_host())])).await;
+    assert_eq!(reachability_exit(&snapshot.observed), Exit::Unreachable);
+    insta::assert_snapshot!(text(&project, &report), @r#"
     base: what every host has
       + package:curl, on n1 (the host moved away from what was last applied)
       ? command:guarded, on n1 (known after n1/phase:packages)
@@ -114,21 +118,22 @@ async fn a_host_that_is_away_defers_its_steps_only() {
 
 #[tokio::test]
 async fn a_selection_is_counted_and_the_rest_is_deferred() {
-    let folder = Folder::new().with_secrets();
-    let mut world = folder.world();
-    let bare = |name: &str| but(&converged(&folder.world(), name), &[("packages", "")]);
-    let hosts = reached(&[("n1", bare("n1")), ("n2", bare("n2"))]);
-    let mut say = async |target: &str, on: &str, verbose: bool| {
+    let project = TestProject::new().with_secrets();
+    let mut world = project.workspace();
+    let bare =
+        |name: &str| fake_host_with(&converged_sections(&project.workspace(), name), &[("packages", "")]);
+    let hosts = fake_probers(&[("n1", bare("n1")), ("n2", bare("n2"))]);
+    let mut plan_selection = async |target: &str, on: &str, verbose: bool| {
         let words = |word: &str| vec![word.to_owned()];
         let args = SelectArgs { target: words(target), exclude: Vec::new(), on: words(on) };
         let selection = world.select(&args).unwrap();
-        let asked = Asked { selection, ..with_diff() };
-        let reading = read(&mut world, &silent(), &hosts, &asked, &()).await.unwrap();
-        let report = Describe::new(&world, &reading, verbose).report(Duration::from_millis(400));
-        let text = folder.shown(&report.text(Paint::default(), verbose));
+        let options = SnapshotOptions { selection, ..with_diff() };
+        let snapshot = take_snapshot(&mut world, &quiet_ui(), &hosts, &options, &()).await.unwrap();
+        let report = PlanReportBuilder::new(&world, &snapshot, verbose).report(Duration::from_millis(400));
+        let text = project.strip_dir(&report.text(OutputStyle::default(), verbose));
         (text, report.json().pop().unwrap())
     };
-    let (text, summary) = say("package:curl", "n1", true).await;
+    let (text, summary) = plan_selection("package:curl", "n1", true).await;
     insta::assert_snapshot!(text, @"
     base: what every host has
       + package:curl, on n1 (the host moved away from what was last applied)
@@ -145,58 +150,63 @@ async fn a_selection_is_counted_and_the_rest_is_deferred() {
     Plan: 1 to add, 0 to change, 0 to remove. (0.4 s, 2 hosts)
     ");
     assert_eq!((&summary["selected"], &summary["left_out"]), (&1.into(), &3.into()));
-    insta::assert_snapshot!(say("unit:router", "", false).await.0, @"
+    insta::assert_snapshot!(plan_selection("unit:router", "", false).await.0, @"
     playbook base comes from playbooks/base.toml.
 
     0 of 4 changes selected (--target unit:router), 4 deferred.
     No changes. Nothing to do in what was selected. (0.4 s, 2 hosts)
     ");
-    assert!(say("", "", true).await.0.contains("\nPlan: 2 to add"), "empty variables select nothing");
+    assert!(
+        plan_selection("", "", true).await.0.contains("\nPlan: 2 to add"),
+        "empty variables select nothing"
+    );
 }
 
 #[tokio::test]
-async fn a_quiet_plan_says_how_much_and_last_why_apply_will_refuse() {
-    let folder = Folder::new().with_secrets();
-    let converged = converged(&folder.world(), "n1");
-    let told = async |other: &[(&str, &str)]| {
-        let hosts = [("n1", but(&converged, other))];
-        let (_, report) = plan(&folder, &reached(&hosts)).await;
-        (crate::cmd::plan::text(&silent(), &report), text(&folder, &report))
+async fn quiet_plan_prints_the_summary_and_ends_with_refusals() {
+    let project = TestProject::new().with_secrets();
+    let converged = converged_sections(&project.workspace(), "n1");
+    let outputs = async |other: &[(&str, &str)]| {
+        let hosts = [("n1", fake_host_with(&converged, other))];
+        let (_, report) = plan(&project, &fake_probers(&hosts)).await;
+        (crate::cmd::plan::text(&quiet_ui(), &report), text(&project, &report))
     };
-    assert_eq!(told(&[]).await.0, "");
-    let (quiet, whole) = told(&[("packages", ""), ("identity", "os=debian\nhostname=h\ntime=1000")]).await;
-    for (said, lines) in [(&quiet, 2..3), (&whole, 5..99)] {
-        let last = said.lines().last().unwrap();
-        assert!(last.starts_with("Apply will refuse: n1: its clock is "), "{said}");
-        assert!(lines.contains(&said.lines().count()), "{said}");
+    assert_eq!(outputs(&[]).await.0, "");
+    let (quiet, full) = outputs(&[("packages", ""), ("identity", "os=debian\nhostname=h\ntime=1000")]).await;
+    for (output, lines) in [(&quiet, 2..3), (&full, 5..99)] {
+        let last = output.lines().last().unwrap();
+        assert!(last.starts_with("Apply will refuse: n1: its clock is "), "{output}");
+        assert!(lines.contains(&output.lines().count()), "{output}");
     }
     assert!(quiet.starts_with("Plan: 1 to add, 0 to change, 0 to remove."), "{quiet}");
 }
 
 #[tokio::test]
-async fn when_nobody_answers_there_is_no_plan() {
-    let folder = Folder::new().with_secrets();
-    let mut world = folder.world();
-    let away = reached(&[("n1", lost()), ("n2", lost())]);
-    let failure = read(&mut world, &silent(), &away, &with_diff(), &()).await.unwrap_err();
+async fn plan_fails_if_all_hosts_are_unreachable() {
+    let project = TestProject::new().with_secrets();
+    let mut world = project.workspace();
+    let unreachable = fake_probers(&[("n1", disconnecting_host()), ("n2", disconnecting_host())]);
+    let failure = take_snapshot(&mut world, &quiet_ui(), &unreachable, &with_diff(), &()).await.unwrap_err();
     assert_eq!((failure.exit(), failure.hints.len()), (Exit::Unreachable, 1));
     let lines = ["cluster.toml:10: address", "cluster.toml:14: address"];
     assert!(lines.iter().all(|line| failure.hints[0].contains(line)), "{failure:?}");
 }
 
 #[tokio::test]
-async fn a_host_with_another_key_is_told_from_a_silent_one() {
-    let folder = Folder::new().with_secrets();
-    let away =
+async fn untrusted_host_is_distinguished_from_an_unreachable_one() {
+    let project = TestProject::new().with_secrets();
+    let changed_key =
         Unreachable { kind: UnreachableKind::Untrusted, why: "n2: its key has changed\ntrust it".to_owned() };
-    let strange = |ok: Gathered<Prober>, names: &[&str]| Gathered {
-        failed: names.iter().map(|name| ((*name).to_owned(), away.clone())).collect(),
+    let with_untrusted = |ok: HostResults<Prober>, names: &[&str]| HostResults {
+        failed: names.iter().map(|name| ((*name).to_owned(), changed_key.clone())).collect(),
         ..ok
     };
-    let converged = converged(&folder.world(), "n1");
-    let (reading, report) = plan(&folder, &strange(reached(&[("n1", but(&converged, &[]))]), &["n2"])).await;
-    assert_eq!(reached_all(&reading.observed), Exit::Unreachable);
-    insta::assert_snapshot!(text(&folder, &report), @"
+    let converged = converged_sections(&project.workspace(), "n1");
+    let (snapshot, report) =
+        plan(&project, &with_untrusted(fake_probers(&[("n1", fake_host_with(&converged, &[]))]), &["n2"]))
+            .await;
+    assert_eq!(reachability_exit(&snapshot.observed), Exit::Unreachable);
+    insta::assert_snapshot!(text(&project, &report), @"
     ! n2 shows a host key that is not trusted: 4 steps deferred
         n2: its key has changed
         trust it
@@ -205,9 +215,9 @@ async fn a_host_with_another_key_is_told_from_a_silent_one() {
 
     No changes. Nothing to do on the hosts that answered. (0.4 s, 1 host)
     ");
-    let mut world = folder.world();
-    let none = strange(reached(&[]), &["n1", "n2"]);
-    let failure = read(&mut world, &silent(), &none, &with_diff(), &()).await.unwrap_err();
+    let mut world = project.workspace();
+    let none = with_untrusted(fake_probers(&[]), &["n1", "n2"]);
+    let failure = take_snapshot(&mut world, &quiet_ui(), &none, &with_diff(), &()).await.unwrap_err();
     assert_eq!((failure.exit(), failure.reason), (Exit::Unreachable, Reason::HostKey));
     assert_eq!(failure.message, "no host can be used: 2 of 2 show a host key that is not trusted");
 }
@@ -216,16 +226,16 @@ async fn a_host_with_another_key_is_told_from_a_silent_one() {
 fn a_ledger_of_a_later_release_is_refused() {
     let observed = |ledger: &str| {
         let facts = Facts { ledger: Some(Compressed::new(ledger)), ..Facts::default() };
-        Observed::new([("n1".to_owned(), facts)].into(), BTreeMap::new(), 1)
+        ObservedState::new([("n1".to_owned(), facts)].into(), BTreeMap::new(), 1)
     };
-    one_cluster(&observed(r#"{"version":3,"cluster":"cold"}"#)).unwrap();
-    let failure = one_cluster(&observed(r#"{"version":4,"layout":"unknown"}"#)).unwrap_err();
+    check_single_cluster(&observed(r#"{"version":3,"cluster":"cold"}"#)).unwrap();
+    let failure = check_single_cluster(&observed(r#"{"version":4,"layout":"unknown"}"#)).unwrap_err();
     assert_eq!(failure.reason, Reason::NewerFormat);
 }
 
 /// In a split brain, any change would lose the data of one side.
 #[test]
-fn two_clusters_are_nothing_to_plan_for() {
+fn split_brain_is_refused() {
     let member = |id: &str| EtcdFact { cluster_id: Some(id.to_owned()), ..EtcdFact::default() };
     let host = |name: &str, id| {
         let etcd = [(name.to_owned(), Fact::Present(member(id)))].into();
@@ -234,9 +244,9 @@ fn two_clusters_are_nothing_to_plan_for() {
             Facts { services: ServiceFacts { etcd, ..ServiceFacts::default() }, ..Facts::default() },
         )
     };
-    let view = |other| Observed::new([host("n1", "171"), host("n2", other)].into(), BTreeMap::new(), 1);
-    one_cluster(&view("171")).unwrap();
-    let failure = one_cluster(&view("9")).unwrap_err();
-    assert_eq!((failure.exit(), failure.reason), (Exit::Error, Reason::Divided));
+    let view = |other| ObservedState::new([host("n1", "171"), host("n2", other)].into(), BTreeMap::new(), 1);
+    check_single_cluster(&view("171")).unwrap();
+    let failure = check_single_cluster(&view("9")).unwrap_err();
+    assert_eq!((failure.exit(), failure.reason), (Exit::Error, Reason::SplitBrain));
     assert_eq!(failure.hints[0], "2 disjoint etcd clusters answer, by id: 9 on n2; ab on n1");
 }

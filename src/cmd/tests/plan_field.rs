@@ -1,19 +1,19 @@
 //! Tests of the diff of a single field in a plan.
 
-use super::Folder;
-use crate::cmd::describe::changed_field;
-use crate::resource::Field;
+use super::TestProject;
+use crate::cmd::describe::field_diff;
+use crate::resource::FieldChange;
 
 /// Fields are redacted like files: current secrets, earlier secrets and values that look like
 /// secrets are all hidden.
 #[test]
 fn a_changed_field_shows_no_secret() {
-    let world = Folder::new().with_secrets().world();
+    let world = TestProject::new().with_secrets().workspace();
     let secret = world.secrets.as_ref().unwrap().get("patroni.rest").unwrap().expose();
     let texts = (format!("a\nuser x:{secret}\n"), format!("a\nb\nuser x:{secret}\n"));
-    let say = |(name, from, to): (&str, &str, &str)| {
+    let diff_of = |(name, from, to): (&str, &str, &str)| {
         let [name, from, to] = [name, from, to].map(str::to_owned);
-        changed_field(&world, &Field { name, from, to })
+        field_diff(&world, &FieldChange { name, from, to })
     };
     let all = [
         ("spec.replicas", "2", "3"),
@@ -22,7 +22,7 @@ fn a_changed_field_shows_no_secret() {
         ("spec.containers.app.env.PASSWORD.value", "hunter2", "hunter3"),
         ("data.conf", &texts.0, &texts.1),
     ];
-    insta::assert_snapshot!(all.map(say).join("\n"), @"
+    insta::assert_snapshot!(all.map(diff_of).join("\n"), @"
     -spec.replicas: 2
     +spec.replicas: 3
     +data.shape: round

@@ -1,34 +1,38 @@
 //! Tests of the short plan format against fake hosts.
 
 use super::plan::plan;
-use super::{Folder, but, converged, lost, reached};
-use crate::report::ui::Paint;
+use super::{TestProject, converged_sections, disconnecting_host, fake_host_with, fake_probers};
+use crate::report::ui::OutputStyle;
 
 #[tokio::test]
-async fn a_short_plan_has_a_line_for_hosts_that_get_the_same() {
-    let folder = Folder::new().with_secrets();
-    let world = folder.world();
+async fn short_plan_groups_hosts_with_the_same_changes() {
+    let project = TestProject::new().with_secrets();
+    let world = project.workspace();
     let bare = [("packages", ""), ("paths", "regular file|0600|root|root|/etc/route")];
-    folder.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
-    let hosts = ["n1", "n2"].map(|name| (name, but(&converged(&world, name), &[])));
-    let (_, alike) = plan(&folder, &reached(&hosts)).await;
-    insta::assert_snapshot!(alike.short(Paint::default()), @"
+    project.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
+    let hosts = ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&world, name), &[])));
+    let (_, alike) = plan(&project, &fake_probers(&hosts)).await;
+    insta::assert_snapshot!(alike.short_text(OutputStyle::default()), @"
     COMPONENT  HOSTS   SERVICES         CHANGES
     base       n1, n2  router restarts  ~ file:/etc/route
 
     Plan: 0 to add, 4 to change, 0 to remove. (0.4 s, 2 hosts)
     ");
-    let hosts = [("n1", but(&converged(&world, "n1"), &bare)), ("n2", but(&converged(&world, "n2"), &[]))];
-    let (_, other) = plan(&folder, &reached(&hosts)).await;
-    insta::assert_snapshot!(other.short(Paint::default()), @"
+    let hosts = [
+        ("n1", fake_host_with(&converged_sections(&world, "n1"), &bare)),
+        ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+    ];
+    let (_, other) = plan(&project, &fake_probers(&hosts)).await;
+    insta::assert_snapshot!(other.short_text(OutputStyle::default()), @"
     COMPONENT  HOSTS  SERVICES         CHANGES
     base       n2     router restarts  ~ file:/etc/route
     base       n1     router restarts  1 to add, 2 to change, 1 known only later
 
     Plan: 1 to add, 4 to change, 0 to remove. 1 known only later. (0.4 s, 2 hosts)
     ");
-    let (_, away) = plan(&folder, &reached(&[hosts[0].clone(), ("n2", lost())])).await;
-    insta::assert_snapshot!(away.short(Paint::default()), @"
+    let (_, with_unreachable) =
+        plan(&project, &fake_probers(&[hosts[0].clone(), ("n2", disconnecting_host())])).await;
+    insta::assert_snapshot!(with_unreachable.short_text(OutputStyle::default()), @"
     COMPONENT  HOSTS  SERVICES         CHANGES
     base       n1     router restarts  1 to add, 2 to change, 1 known only later
 

@@ -1,17 +1,17 @@
 //! Tests of the hosts and resources that a selection covers.
 
-use super::Folder;
+use super::TestProject;
 use crate::cli::SelectArgs;
 
 #[test]
-fn a_selection_concerns_hosts_where_something_of_it_may_be() {
-    let world = Folder::new().world();
+fn selection_concerns_hosts_with_matching_resources() {
+    let world = TestProject::new().workspace();
     let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
     let concerned = |target: &[&str], exclude: &[&str], on: &[&str]| {
         let args = SelectArgs { target: words(target), exclude: words(exclude), on: words(on) };
         let selection = world.select(&args).unwrap();
-        assert_eq!(selection.includes("n2"), on.is_empty());
-        ["n1", "n2"].map(|host| selection.concerns(host, &world.resources))
+        assert_eq!(selection.includes_host("n2"), on.is_empty());
+        ["n1", "n2"].map(|host| selection.affects_host(host, &world.resources))
     };
     assert_eq!(concerned(&[], &[], &[]), [true, true]);
     assert_eq!(concerned(&["unit:*"], &[], &["n1"]), [true, false]);

@@ -5,21 +5,21 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{load, silent};
-use crate::cmd::reading::reached_all;
-use crate::cmd::status::{status, told};
+use super::{load_workspace, quiet_ui};
+use crate::cmd::reading::reachability_exit;
+use crate::cmd::status::{build_status, exit_and_text};
 use crate::cmd::world::World;
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
 use crate::component::patroni::facts::PatroniFact;
 use crate::component::services::ServiceFacts;
 use crate::error::Exit;
 use crate::facts::{Fact, Facts, Interface, UnitFact};
-use crate::plan::{self, Observed};
-use crate::report::ui::Paint;
+use crate::plan::{self, ObservedState};
+use crate::report::ui::OutputStyle;
 
-pub(super) type Hosts = BTreeMap<String, Facts>;
+pub(super) type FactsByHost = BTreeMap<String, Facts>;
 /// The unreachable hosts, each with its cause.
-pub(super) type Lost = BTreeMap<String, plan::Unreachable>;
+pub(super) type UnreachableHosts = BTreeMap<String, plan::Unreachable>;
 
 const INVENTORY: &str = r#"[cluster]
 name = "cold"
@@ -47,30 +47,30 @@ database = "10.0.0.200"
 version = 17
 "#;
 
-pub(super) fn world() -> World {
+pub(super) fn three_node_workspace() -> World {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cluster.toml");
     fs::write(&file, INVENTORY).unwrap();
-    load(file)
+    load_workspace(file)
 }
 
 /// Returns the status that a Patroni member reports for itself.
-pub(super) fn own(name: &str, leads: bool) -> Value {
-    let role = if leads { "primary" } else { "replica" };
+pub(super) fn member_status(name: &str, is_primary: bool) -> Value {
+    let role = if is_primary { "primary" } else { "replica" };
     json!({ "state": "running", "role": role, "timeline": 3, "replication_state": "streaming",
         "patroni": { "name": name } })
 }
 
-fn facts(member: &str, vip: bool) -> Facts {
+fn healthy_facts(member: &str, has_vip: bool) -> Facts {
     let row = |name: &str| EtcdRow {
         id: name.to_owned(),
         name: name.to_owned(),
         peer_urls: Vec::new(),
-        learner: false,
+        is_learner: false,
     };
     let etcd = EtcdFact {
-        data: true,
-        healthy: true,
+        has_data: true,
+        is_healthy: true,
         leader_id: Some("n3".to_owned()),
         members: ["n1", "n2", "n3"].map(row).into(),
         ..EtcdFact::default()
@@ -82,12 +82,12 @@ fn facts(member: &str, vip: bool) -> Facts {
         patroni("n3", "replica", "streaming", 3 << 20),
     ]});
     let patroni = PatroniFact {
-        data: true,
-        member: Some(own(member, member == "n1")),
+        has_data: true,
+        member: Some(member_status(member, member == "n1")),
         cluster: Some(members),
         ..PatroniFact::default()
     };
-    let addresses = if vip { vec!["10.0.0.200".to_owned()] } else { Vec::new() };
+    let addresses = if has_vip { vec!["10.0.0.200".to_owned()] } else { Vec::new() };
     let mut facts = Facts {
         services: ServiceFacts {
             etcd: [(member.to_owned(), Fact::Present(etcd))].into(),
@@ -101,21 +101,21 @@ fn facts(member: &str, vip: bool) -> Facts {
 }
 
 /// Returns the observation of three healthy hosts, after `change` has modified it.
-pub(super) fn observed(change: impl Fn(&mut Hosts, &mut Lost)) -> Observed {
+pub(super) fn observed(change: impl Fn(&mut FactsByHost, &mut UnreachableHosts)) -> ObservedState {
     let mut all: BTreeMap<String, Facts> =
-        ["n1", "n2", "n3"].map(|name| (name.to_owned(), facts(name, name == "n1"))).into();
-    let mut away = BTreeMap::new();
-    change(&mut all, &mut away);
-    Observed::new(all, away, 1)
+        ["n1", "n2", "n3"].map(|name| (name.to_owned(), healthy_facts(name, name == "n1"))).into();
+    let mut unreachable = BTreeMap::new();
+    change(&mut all, &mut unreachable);
+    ObservedState::new(all, unreachable, 1)
 }
 
 #[test]
-fn a_healthy_cluster() {
+fn healthy_cluster_is_reported_as_healthy() {
     let found = observed(|all, _| {
-        all.get_mut("n2").unwrap().debts.insert("keepalived.service".into(), "reload".into());
+        all.get_mut("n2").unwrap().pending_restarts.insert("keepalived.service".into(), "reload".into());
     });
-    let status = status(&world(), &found);
-    insta::assert_snapshot!(status.text(Paint::default()), @"
+    let status = build_status(&three_node_workspace(), &found);
+    insta::assert_snapshot!(status.text(OutputStyle::default()), @"
     HOST  ETCD     PATRONI  STATE      TIMELINE  LAG      VIP
     n1    healthy  leader   running    3         -        holds
     n2    healthy  replica  streaming  3         0 B      -
@@ -134,78 +134,85 @@ fn a_healthy_cluster() {
 
 /// A NAS can run two etcd members. They are only listed by name if their states differ.
 #[test]
-fn members_of_one_host_that_are_alike_are_counted() {
-    let world = load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
+fn members_of_one_host_in_the_same_state_are_counted() {
+    let world = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
     let row = |name: &str| EtcdRow { id: name.into(), name: name.into(), ..EtcdRow::default() };
     let cell = |second: bool| {
         let members = ["nas-a", "nas-b"].map(row).to_vec();
-        let member =
-            |healthy| EtcdFact { data: true, healthy, members: members.clone(), ..EtcdFact::default() };
+        let member = |healthy| EtcdFact {
+            has_data: true,
+            is_healthy: healthy,
+            members: members.clone(),
+            ..EtcdFact::default()
+        };
         let etcd = [("nas-a", true), ("nas-b", second)]
-            .map(|(name, well)| (name.into(), Fact::Present(member(well))));
+            .map(|(name, is_healthy)| (name.into(), Fact::Present(member(is_healthy))));
         let services = ServiceFacts { etcd: etcd.into(), ..ServiceFacts::default() };
         let nas = [("nas".to_owned(), Facts { services, ..Facts::default() })];
-        status(&world, &Observed::new(nas.into(), [].into(), 1)).json()["members"][0]["etcd"].clone()
+        build_status(&world, &ObservedState::new(nas.into(), [].into(), 1)).json()["members"][0]["etcd"]
+            .clone()
     };
     assert_eq!([cell(true), cell(false)], ["2 healthy", "nas-a healthy; nas-b DOWN"]);
 }
 
 #[test]
-fn a_quiet_status_speaks_of_troubles_only() {
-    let told = |change: fn(&mut Hosts, &mut Lost)| {
+fn quiet_status_prints_only_problems() {
+    let quiet_output = |change: fn(&mut FactsByHost, &mut UnreachableHosts)| {
         let found = observed(change);
-        told(&silent(), &status(&world(), &found), reached_all(&found))
+        exit_and_text(&quiet_ui(), &build_status(&three_node_workspace(), &found), reachability_exit(&found))
     };
-    assert_eq!(told(|_, _| ()), (Exit::Clean, String::new()));
-    let (exit, text) = told(|all, _| drop(all.insert("n2".into(), facts("n2", true))));
+    assert_eq!(quiet_output(|_, _| ()), (Exit::Clean, String::new()));
+    let (exit, text) = quiet_output(|all, _| drop(all.insert("n2".into(), healthy_facts("n2", true))));
     assert!(exit == Exit::Differs && text.ends_with("is on n1 and n2 at once\n"), "{text}");
-    let (exit, text) = told(|all, away| {
+    let (exit, text) = quiet_output(|all, unreachable| {
         all.remove("n2");
-        away.insert("n2".into(), "n2: no answer".to_owned().into());
+        unreachable.insert("n2".into(), "n2: no answer".to_owned().into());
     });
     assert!(exit == Exit::Unreachable && text.contains("! n2 does not answer"), "{text}");
 }
 
 #[test]
-fn each_trouble_is_named() {
-    let world = world();
-    let troubles = |change: fn(&mut Hosts, &mut Lost)| status(&world, &observed(change)).troubles.join("; ");
-    let both = |all: &mut Hosts, _: &mut Lost| {
-        all.insert("n2".into(), facts("n2", true));
+fn each_problem_is_reported() {
+    let world = three_node_workspace();
+    let problems = |change: fn(&mut FactsByHost, &mut UnreachableHosts)| {
+        build_status(&world, &observed(change)).troubles.join("; ")
     };
-    assert_eq!(troubles(both), "the VIP 10.0.0.200 is on n1 and n2 at once");
-    let astray = |all: &mut Hosts, _: &mut Lost| {
-        all.insert("n1".into(), facts("n1", false));
-        all.insert("n3".into(), facts("n3", true));
+    let both = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
+        all.insert("n2".into(), healthy_facts("n2", true));
     };
-    assert_eq!(troubles(astray), "the VIP 10.0.0.200 is on n3, and the leader is n1");
-    let full = |all: &mut Hosts, _: &mut Lost| {
+    assert_eq!(problems(both), "the VIP 10.0.0.200 is on n1 and n2 at once");
+    let vip_on_replica = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
+        all.insert("n1".into(), healthy_facts("n1", false));
+        all.insert("n3".into(), healthy_facts("n3", true));
+    };
+    assert_eq!(problems(vip_on_replica), "the VIP 10.0.0.200 is on n3, and the leader is n1");
+    let full = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
         for member in all.values_mut().flat_map(|facts| facts.services.etcd.values_mut()) {
             let Fact::Present(fact) = member else { continue };
             fact.alarms = vec!["NOSPACE".to_owned()];
         }
     };
     assert!(
-        troubles(full).starts_with("etcd takes no writes, its alarm is NOSPACE: make room with `etcdctl")
+        problems(full).starts_with("etcd takes no writes, its alarm is NOSPACE: make room with `etcdctl")
     );
-    let fresh = |all: &mut Hosts, _: &mut Lost| {
+    let fresh = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
         for facts in all.values_mut() {
             *facts = Facts::default();
         }
     };
-    let said = troubles(fresh);
-    assert_eq!(said, "etcd is not formed; PostgreSQL is not formed; nobody carries the VIP 10.0.0.200");
+    let reported = problems(fresh);
+    assert_eq!(reported, "etcd is not formed; PostgreSQL is not formed; nobody carries the VIP 10.0.0.200");
 }
 
 /// Covers the services of a component that has no group.
 #[test]
-fn a_service_is_well_that_runs_and_passes_its_check() {
+fn service_is_healthy_if_it_runs_and_passes_its_check() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cluster.toml");
     fs::write(&file, format!("{INVENTORY}[redis]\nhosts = [\"n1\", \"n2\"]\n")).unwrap();
-    let world = load(file);
-    let said = |active: &str, check: i32| {
-        let found = observed(|all, away| {
+    let world = load_workspace(file);
+    let redis_status = |active: &str, check: i32| {
+        let found = observed(|all, unreachable| {
             let mut needs = crate::facts::Needs::default();
             crate::cmd::services::ask(&world, "n1", &mut needs, &|_| true);
             let unit = UnitFact { active: active.to_owned(), ..UnitFact::default() };
@@ -213,16 +220,20 @@ fn a_service_is_well_that_runs_and_passes_its_check() {
             facts.units.extend(needs.units.into_iter().map(|name| (name, Fact::Present(unit.clone()))));
             facts.checks.extend(needs.checks.into_iter().map(|text| (text, Fact::Present(check))));
             all.remove("n2");
-            away.insert("n2".to_owned(), plan::Unreachable::from("no answer".to_owned()));
+            unreachable.insert("n2".to_owned(), plan::Unreachable::from("no answer".to_owned()));
         });
-        let status = status(&world, &found);
-        let line =
-            status.text(Paint::default()).lines().find(|line| line.starts_with("redis")).unwrap().to_owned();
+        let status = build_status(&world, &found);
+        let line = status
+            .text(OutputStyle::default())
+            .lines()
+            .find(|line| line.starts_with("redis"))
+            .unwrap()
+            .to_owned();
         let troubles: Vec<String> = status.troubles.into_iter().filter(|t| t.contains("redis")).collect();
         assert!(!status.unknown.iter().any(|unknown| unknown.contains("redis")), "{:?}", status.unknown);
         format!("{line} | {}", troubles.join("; "))
     };
-    insta::assert_snapshot!(said("active", 0), @"redis           1 of 2 well: n2 could not be looked at |");
-    insta::assert_snapshot!(said("active", 1), @"redis           0 of 2 well | redis-server.service on n1 runs and fails its check");
-    insta::assert_snapshot!(said("failed", 0), @"redis           0 of 2 well: n1 is failed, n2 could not be looked at | redis-server.service on n1 is failed");
+    insta::assert_snapshot!(redis_status("active", 0), @"redis           1 of 2 well: n2 could not be looked at |");
+    insta::assert_snapshot!(redis_status("active", 1), @"redis           0 of 2 well | redis-server.service on n1 runs and fails its check");
+    insta::assert_snapshot!(redis_status("failed", 0), @"redis           0 of 2 well: n1 is failed, n2 could not be looked at | redis-server.service on n1 is failed");
 }

@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use super::load;
-use crate::cmd::status::status;
+use super::load_workspace;
+use crate::cmd::status::build_status;
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
-use crate::component::k3s::facts::kubernetes::{Issued, KubernetesFact};
+use crate::component::k3s::facts::kubernetes::{CertificateTimes, KubernetesFact};
 use crate::component::services::ServiceFacts;
 use crate::facts::{Fact, Facts, Health};
-use crate::pki::{Authority, LeafSpec};
-use crate::plan::{Observed, Unreachable};
-use crate::report::status::Status;
-use crate::report::ui::Paint;
+use crate::pki::{CertificateAuthority, LeafSpec};
+use crate::plan::{ObservedState, Unreachable};
+use crate::report::status::ClusterStatus;
+use crate::report::ui::OutputStyle;
 
 const DAY: u64 = 86_400;
 /// 2026-12-21
@@ -33,15 +33,19 @@ fn inventory(certificate: &str) -> String {
 }
 
 /// Returns the status of three servers and an agent, after `change` has modified each host's facts.
-fn seen(certificate: &str, away: &[&str], change: impl Fn(&mut KubernetesFact, &mut Facts)) -> Status {
+fn cluster_status(
+    certificate: &str,
+    unreachable: &[&str],
+    change: impl Fn(&mut KubernetesFact, &mut Facts),
+) -> ClusterStatus {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cluster.toml");
     fs::write(&file, inventory(certificate)).unwrap();
     let row = |name: &str| EtcdRow { id: name.into(), name: name.into(), ..EtcdRow::default() };
     let host = |name: &str| {
         let server = EtcdFact {
-            data: true,
-            healthy: true,
+            has_data: true,
+            is_healthy: true,
             leader_id: Some("n1".to_owned()),
             members: ["n1", "n2", "n3"].map(row).into(),
             ..EtcdFact::default()
@@ -60,28 +64,32 @@ fn seen(certificate: &str, away: &[&str], change: impl Fn(&mut KubernetesFact, &
         }
         (name.to_owned(), facts)
     };
-    let answer = ["n1", "n2", "n3", "n4"].into_iter().filter(|name| !away.contains(name)).map(host);
+    let reachable = ["n1", "n2", "n3", "n4"].into_iter().filter(|name| !unreachable.contains(name)).map(host);
     let lost = |name: &&str| ((*name).to_owned(), Unreachable::from("no answer".to_owned()));
-    let observed = Observed::new(answer.collect(), away.iter().map(lost).collect::<BTreeMap<_, _>>(), NOW);
-    let mut status = status(&load(file), &observed);
+    let observed = ObservedState::new(
+        reachable.collect(),
+        unreachable.iter().map(lost).collect::<BTreeMap<_, _>>(),
+        NOW,
+    );
+    let mut status = build_status(&load_workspace(file), &observed);
     // Pod health is covered by other tests.
     status.services.clear();
-    status.unknown.retain(|said| !said.contains("on Kubernetes"));
+    status.unknown.retain(|message| !message.contains("on Kubernetes"));
     status
 }
 
-fn ends_in(days: u64) -> impl Fn(&mut KubernetesFact, &mut Facts) {
+fn certificate_expiring_in(days: u64) -> impl Fn(&mut KubernetesFact, &mut Facts) {
     let start = NOW + days * DAY - 90 * DAY;
     let leaf =
         LeafSpec { common_name: None, names: vec!["shop.example.org".into()], usages: vec![], days: 90 };
-    let (pem, _) = Authority::generate("tests", start).unwrap().issue(&leaf, start).unwrap();
+    let (pem, _) = CertificateAuthority::generate("tests", start).unwrap().issue(&leaf, start).unwrap();
     move |_, facts| drop(facts.contents.insert(FILE.to_owned(), Fact::Present(pem.clone())))
 }
 
 #[test]
-fn all_is_well() {
-    let status = seen("self-signed", &[], ends_in(60));
-    insta::assert_snapshot!(status.text(Paint::default()), @"
+fn healthy_cluster_shows_nodes_vip_and_certificate() {
+    let status = cluster_status("self-signed", &[], certificate_expiring_in(60));
+    insta::assert_snapshot!(status.text(OutputStyle::default()), @"
     HOST  K3S
     n1    leader
     n2    healthy
@@ -100,21 +108,21 @@ fn all_is_well() {
 }
 
 /// Returns the problems and the unknowns of a status, each joined into one string.
-fn found(status: &Status) -> [String; 2] {
+fn problems_and_unknowns(status: &ClusterStatus) -> [String; 2] {
     [status.troubles.join("; "), status.unknown.join("; ")]
 }
 
 #[test]
 fn nodes_that_are_not_ready_are_named() {
-    let status = seen("self-signed", &[], |kubernetes, facts| {
-        ends_in(60)(kubernetes, facts);
+    let status = cluster_status("self-signed", &[], |kubernetes, facts| {
+        certificate_expiring_in(60)(kubernetes, facts);
         let nodes = kubernetes.nodes.as_mut().unwrap();
         nodes.insert("n2".into(), Health::Broken);
         nodes.insert("n3".into(), Health::Unknown);
         nodes.remove("n4");
         nodes.insert("n9".into(), Health::Broken);
     });
-    insta::assert_snapshot!(status.text(Paint::default()), @"
+    insta::assert_snapshot!(status.text(OutputStyle::default()), @"
     HOST  K3S
     n1    leader
     n2    healthy
@@ -136,8 +144,8 @@ fn nodes_that_are_not_ready_are_named() {
 }
 
 #[test]
-fn what_nobody_said_is_neither_well_nor_broken() {
-    let status = seen("dns01", &[], |kubernetes, _| *kubernetes = KubernetesFact::default());
+fn missing_facts_are_reported_as_unknown() {
+    let status = cluster_status("dns01", &[], |kubernetes, _| *kubernetes = KubernetesFact::default());
     assert_eq!(status.troubles, [""; 0]);
     insta::assert_snapshot!(status.unknown.join("\n"), @"
     whether n4 is ready for pods is not known
@@ -145,8 +153,8 @@ fn what_nobody_said_is_neither_well_nor_broken() {
     how long the certificate of the ingress is good is not known
     ");
     // Kubernetes takes almost a minute to notice that a node is down.
-    let status = seen("self-signed", &["n2", "n4"], ends_in(60));
-    insta::assert_snapshot!(status.text(Paint::default()), @"
+    let status = cluster_status("self-signed", &["n2", "n4"], certificate_expiring_in(60));
+    insta::assert_snapshot!(status.text(OutputStyle::default()), @"
     HOST       K3S
     n1         leader
     n2 (away)  not known
@@ -172,26 +180,26 @@ fn what_nobody_said_is_neither_well_nor_broken() {
 }
 
 #[test]
-fn an_address_that_nobody_answers_for_is_a_trouble() {
-    let status = seen("self-signed", &[], |kubernetes, facts| {
-        ends_in(60)(kubernetes, facts);
+fn unannounced_vip_is_a_problem() {
+    let status = cluster_status("self-signed", &[], |kubernetes, facts| {
+        certificate_expiring_in(60)(kubernetes, facts);
         kubernetes.announcers = Some(Vec::new());
     });
-    assert_eq!(found(&status), ["nobody carries the VIP 10.0.0.100", ""]);
+    assert_eq!(problems_and_unknowns(&status), ["nobody carries the VIP 10.0.0.100", ""]);
 }
 
 #[test]
-fn a_certificate_warns_before_its_end_and_is_a_trouble_after_it() {
-    let line = |status: &Status| {
+fn certificate_is_a_warning_before_expiry_and_a_problem_after() {
+    let line = |status: &ClusterStatus| {
         let line = status.lines.iter().find(|(title, ..)| *title == "its certificate");
-        let (said, tone) = line.map_or((String::new(), None), |(_, said, tone)| (said.clone(), Some(*tone)));
-        format!("{said} | {tone:?} | {}", found(status).concat())
+        let (text, tone) = line.map_or((String::new(), None), |(_, said, tone)| (said.clone(), Some(*tone)));
+        format!("{text} | {tone:?} | {}", problems_and_unknowns(status).concat())
     };
-    let file = |kind: &str, days: u64| line(&seen(kind, &[], ends_in(days)));
+    let file = |kind: &str, days: u64| line(&cluster_status(kind, &[], certificate_expiring_in(days)));
     let issued = |ends: Option<u64>, renewal: u64| {
         let day = |day: u64| NOW + day * DAY - 60 * DAY;
-        let known = Issued { ends: ends.map(day), renewal: Some(day(renewal)) };
-        line(&seen("dns01", &[], |kubernetes, _| kubernetes.certificate = Some(known)))
+        let known = CertificateTimes { expires: ends.map(day), renewal: Some(day(renewal)) };
+        line(&cluster_status("dns01", &[], |kubernetes, _| kubernetes.certificate = Some(known)))
     };
     let all = [
         file("self-signed", 31),
@@ -202,7 +210,9 @@ fn a_certificate_warns_before_its_end_and_is_a_trouble_after_it() {
         issued(Some(88), 58),
         issued(Some(59), 29),
         issued(None, 0),
-        line(&seen("provided", &[], |_, facts| drop(facts.contents.insert(FILE.to_owned(), Fact::Absent)))),
+        line(&cluster_status("provided", &[], |_, facts| {
+            drop(facts.contents.insert(FILE.to_owned(), Fact::Absent))
+        })),
     ];
     insta::assert_snapshot!(all.join("\n"), @"
     until 2027-01-21 | Some(Calm) | 

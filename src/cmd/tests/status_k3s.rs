@@ -1,27 +1,27 @@
 //! Tests of `status` for K3s servers.
 
-use super::load;
-use crate::cmd::status::status;
+use super::load_workspace;
+use crate::cmd::status::build_status;
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
 use crate::component::services::ServiceFacts;
 use crate::facts::{Fact, Facts, Interface};
-use crate::plan::Observed;
-use crate::report::ui::Paint;
+use crate::plan::ObservedState;
+use crate::report::ui::OutputStyle;
 
 /// Returns the status text for the lab's three servers, after `change` has modified each.
-fn told(change: impl Fn(&str, &mut EtcdFact)) -> String {
-    let world = load(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab-k3s.toml").into());
+fn status_text(change: impl Fn(&str, &mut EtcdFact)) -> String {
+    let world = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab-k3s.toml").into());
     let row = |name: &str| EtcdRow { id: name.into(), name: name.into(), ..EtcdRow::default() };
     let host = |name: &str| {
         let mut server = EtcdFact {
-            data: true,
-            healthy: true,
+            has_data: true,
+            is_healthy: true,
             leader_id: Some("node1".to_owned()),
             members: ["node1", "node2", "node3"].map(row).into(),
             ..EtcdFact::default()
         };
         change(name, &mut server);
-        let formed = server.data;
+        let formed = server.has_data;
         let services = ServiceFacts { k3s: Some(Fact::Present(server)), ..ServiceFacts::default() };
         let mut facts = Facts { services, ..Facts::default() };
         if formed && name == "node2" {
@@ -30,13 +30,13 @@ fn told(change: impl Fn(&str, &mut EtcdFact)) -> String {
         }
         (name.to_owned(), facts)
     };
-    let observed = Observed::new(["node1", "node2", "node3"].map(host).into(), [].into(), 1);
-    status(&world, &observed).text(Paint::default())
+    let observed = ObservedState::new(["node1", "node2", "node3"].map(host).into(), [].into(), 1);
+    build_status(&world, &observed).text(OutputStyle::default())
 }
 
 #[test]
-fn all_is_well() {
-    insta::assert_snapshot!(told(|_, _| ()), @"
+fn healthy_servers_are_reported_as_healthy() {
+    insta::assert_snapshot!(status_text(|_, _| ()), @"
     HOST   K3S
     node1  leader
     node2  healthy
@@ -50,13 +50,13 @@ fn all_is_well() {
 }
 
 #[test]
-fn one_is_down_another_left_the_file_and_there_is_no_room() {
-    let said = told(|name, server| {
-        server.healthy = name != "node2";
+fn down_server_orphaned_member_and_alarm_are_all_reported() {
+    let text = status_text(|name, server| {
+        server.is_healthy = name != "node2";
         server.alarms = vec!["NOSPACE".to_owned()];
         server.members.push(EtcdRow { id: "9".into(), name: "node9".into(), ..EtcdRow::default() });
     });
-    insta::assert_snapshot!(said, @"
+    insta::assert_snapshot!(text, @"
     HOST   K3S
     node1  leader
     node2  DOWN
@@ -73,8 +73,8 @@ fn one_is_down_another_left_the_file_and_there_is_no_room() {
 }
 
 #[test]
-fn none_was_formed() {
-    insta::assert_snapshot!(told(|_, server| *server = EtcdFact::default()), @"
+fn unformed_cluster_is_unhealthy() {
+    insta::assert_snapshot!(status_text(|_, server| *server = EtcdFact::default()), @"
     HOST   K3S
     node1  DOWN
     node2  DOWN

@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::status::{observed, world};
-use crate::cmd::status::status;
+use super::status::{observed, three_node_workspace};
+use crate::cmd::status::build_status;
 use crate::facts::Fact;
 
 /// Returns the problem about synchronous standbys for a cluster with exactly these members.
-fn trouble(config: &Value, roles: &[&str]) -> Option<String> {
+fn synchronous_problem(config: &Value, roles: &[&str]) -> Option<String> {
     let found = observed(|all, _| {
         for facts in all.values_mut() {
             let Some(Fact::Present(patroni)) = &mut facts.services.patroni else { continue };
@@ -19,29 +19,36 @@ fn trouble(config: &Value, roles: &[&str]) -> Option<String> {
             }
         }
     });
-    status(&world(), &found).troubles.into_iter().find(|trouble| trouble.contains("synchronous"))
+    build_status(&three_node_workspace(), &found)
+        .troubles
+        .into_iter()
+        .find(|trouble| trouble.contains("synchronous"))
 }
 
 #[test]
 fn a_cluster_without_a_synchronous_standby_is_not_healthy() {
     let config = json!({ "synchronous_mode": true });
-    assert_eq!(trouble(&config, &["leader", "sync_standby"]), None);
-    assert!(trouble(&config, &["leader", "replica"]).unwrap().contains("commits exist only on the leader"));
-    assert!(trouble(&config, &["leader"]).unwrap().contains("commits exist only on the leader"));
-    assert!(trouble(&config, &["replica", "replica"]).unwrap().ends_with("bring it back"));
-    assert_eq!(trouble(&json!({ "synchronous_mode": false }), &["leader"]), None);
+    assert_eq!(synchronous_problem(&config, &["leader", "sync_standby"]), None);
+    assert!(
+        synchronous_problem(&config, &["leader", "replica"])
+            .unwrap()
+            .contains("commits exist only on the leader")
+    );
+    assert!(synchronous_problem(&config, &["leader"]).unwrap().contains("commits exist only on the leader"));
+    assert!(synchronous_problem(&config, &["replica", "replica"]).unwrap().ends_with("bring it back"));
+    assert_eq!(synchronous_problem(&json!({ "synchronous_mode": false }), &["leader"]), None);
 }
 
 #[test]
 fn strict_mode_without_a_standby_reports_blocked_commits() {
     let config = json!({ "synchronous_mode": "on", "synchronous_mode_strict": true });
-    assert!(trouble(&config, &["leader"]).unwrap().contains("strict mode blocks commits"));
+    assert!(synchronous_problem(&config, &["leader"]).unwrap().contains("strict mode blocks commits"));
 }
 
 #[test]
 fn quorum_standbys_count_toward_the_required_number() {
     let config = json!({ "synchronous_mode": "quorum", "synchronous_node_count": 2 });
-    assert_eq!(trouble(&config, &["leader", "quorum_standby", "quorum_standby"]), None);
-    let shortage = trouble(&config, &["leader", "quorum_standby", "replica"]).unwrap();
+    assert_eq!(synchronous_problem(&config, &["leader", "quorum_standby", "quorum_standby"]), None);
+    let shortage = synchronous_problem(&config, &["leader", "quorum_standby", "replica"]).unwrap();
     assert!(shortage.ends_with("commits wait for 1 instead of 2"), "{shortage}");
 }

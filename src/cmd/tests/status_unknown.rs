@@ -4,32 +4,36 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::status::{observed, own, world};
-use crate::cmd::status::status;
+use super::status::{member_status, observed, three_node_workspace};
+use crate::cmd::status::build_status;
 use crate::component::etcd::facts::{EtcdEndpoint, EtcdFact};
-use crate::component::hearsay;
 use crate::component::patroni::facts::{PatroniEndpoint, PatroniFact};
+use crate::component::peer_probe;
 use crate::component::peers::PeerFact;
 use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
-use crate::plan::Observed;
-use crate::report::ui::Paint;
+use crate::plan::ObservedState;
+use crate::report::ui::OutputStyle;
 
 /// Returns an observation in which the leader, n1, is unreachable. The arguments are n2's peer
 /// probes of n1, of the VIP and of the leader lock.
-fn without_first(heard: Option<&PeerFact>, address: Option<&PeerFact>, locks: &[u64]) -> Observed {
-    observed(|all, away| {
+fn with_unreachable_leader(
+    leader_probe: Option<&PeerFact>,
+    vip_probe: Option<&PeerFact>,
+    locks: &[u64],
+) -> ObservedState {
+    observed(|all, unreachable| {
         all.remove("n1");
-        away.insert("n1".into(), "no route".to_owned().into());
-        let said = &mut all.get_mut("n2").unwrap().services.peers;
-        said.peers.extend(heard.map(|fact| ("n1".to_owned(), fact.clone())));
-        said.peers.extend(address.map(|fact| ("10.0.0.200".to_owned(), fact.clone())));
-        said.locks = locks.to_vec();
+        unreachable.insert("n1".into(), "no route".to_owned().into());
+        let peer_facts = &mut all.get_mut("n2").unwrap().services.peers;
+        peer_facts.peers.extend(leader_probe.map(|fact| ("n1".to_owned(), fact.clone())));
+        peer_facts.peers.extend(vip_probe.map(|fact| ("10.0.0.200".to_owned(), fact.clone())));
+        peer_facts.lease_ages = locks.to_vec();
     })
 }
 
 fn peer(etcd: Option<bool>, patroni: Option<Value>) -> PeerFact {
-    let member = |healthy| ("n1".to_owned(), EtcdFact { healthy, ..EtcdFact::default() });
+    let member = |healthy| ("n1".to_owned(), EtcdFact { is_healthy: healthy, ..EtcdFact::default() });
     PeerFact {
         etcd: etcd.map(member).into_iter().collect(),
         patroni: Some(PatroniFact { member: patroni, ..PatroniFact::default() }),
@@ -37,11 +41,12 @@ fn peer(etcd: Option<bool>, patroni: Option<Value>) -> PeerFact {
 }
 
 #[test]
-fn a_host_that_others_reach_is_well_by_their_word() {
-    let leads = peer(None, Some(own("n1", true)));
-    let found = without_first(Some(&peer(Some(true), Some(own("n1", true)))), Some(&leads), &[]);
-    let status = status(&world(), &found);
-    insta::assert_snapshot!(status.text(Paint::default()), @"
+fn unreachable_host_is_healthy_if_a_peer_reports_so() {
+    let leads = peer(None, Some(member_status("n1", true)));
+    let found =
+        with_unreachable_leader(Some(&peer(Some(true), Some(member_status("n1", true)))), Some(&leads), &[]);
+    let status = build_status(&three_node_workspace(), &found);
+    insta::assert_snapshot!(status.text(OutputStyle::default()), @"
     HOST               ETCD     PATRONI  STATE      TIMELINE  LAG      VIP
     n1 (by n2's word)  healthy  leader   streaming  3         -        holds
     n2                 healthy  replica  streaming  3         0 B      -
@@ -62,9 +67,9 @@ fn a_host_that_others_reach_is_well_by_their_word() {
 }
 
 #[test]
-fn a_host_that_nobody_could_look_at_is_not_known() {
-    let status = status(&world(), &without_first(None, None, &[]));
-    insta::assert_snapshot!(status.text(Paint::default()), @"
+fn host_without_a_peer_report_is_unknown() {
+    let status = build_status(&three_node_workspace(), &with_unreachable_leader(None, None, &[]));
+    insta::assert_snapshot!(status.text(OutputStyle::default()), @"
     HOST       ETCD       PATRONI  STATE      TIMELINE  LAG      VIP
     n1 (away)  not known  leader   not known  -         -        -
     n2         healthy    replica  streaming  3         0 B      -
@@ -88,10 +93,10 @@ fn a_host_that_nobody_could_look_at_is_not_known() {
 }
 
 #[test]
-fn a_leader_that_answers_nobody_is_one_no_more() {
-    let found = without_first(Some(&peer(Some(false), None)), Some(&peer(None, None)), &[8, 2, 1]);
-    let status = status(&world(), &found);
-    insta::assert_snapshot!(status.text(Paint::default()), @"
+fn leader_that_peers_cannot_reach_is_unhealthy() {
+    let found = with_unreachable_leader(Some(&peer(Some(false), None)), Some(&peer(None, None)), &[8, 2, 1]);
+    let status = build_status(&three_node_workspace(), &found);
+    insta::assert_snapshot!(status.text(OutputStyle::default()), @"
     HOST               ETCD     PATRONI         STATE      TIMELINE  LAG      VIP
     n1 (by n2's word)  DOWN     leader 8 s ago  no answer  -         -        -
     n2                 healthy  replica         streaming  3         0 B      -
@@ -116,8 +121,8 @@ fn a_leader_that_answers_nobody_is_one_no_more() {
 
 /// The two reachable hosts probe the third host, the VIP and the leader lock.
 #[test]
-fn hosts_that_answer_are_asked_about_the_one_that_does_not() {
-    let world = world();
+fn reachable_hosts_probe_the_unreachable_one() {
+    let world = three_node_workspace();
     let needs = |host: &Host| {
         let url = format!("https://{}:2379", host.address);
         let mut needs = Needs::default();
@@ -130,25 +135,29 @@ fn hosts_that_answer_are_asked_about_the_one_that_does_not() {
         (host.name.clone(), needs)
     };
     let needs = world.hosts.iter().map(needs).collect();
-    assert_eq!(hearsay::questions(&world.hosts, world.vip(), &needs, &observed(|_, _| ())), BTreeMap::new());
-    let asked = hearsay::questions(&world.hosts, world.vip(), &needs, &without_first(None, None, &[]));
-    assert_eq!(asked.keys().collect::<Vec<_>>(), ["n2", "n3"]);
-    let about = &asked["n2"].services.peers;
+    assert_eq!(
+        peer_probe::peer_probes(&world.hosts, world.vip(), &needs, &observed(|_, _| ())),
+        BTreeMap::new()
+    );
+    let probes =
+        peer_probe::peer_probes(&world.hosts, world.vip(), &needs, &with_unreachable_leader(None, None, &[]));
+    assert_eq!(probes.keys().collect::<Vec<_>>(), ["n2", "n3"]);
+    let about = &probes["n2"].services.peers;
     let url = |name: &str| about.peers[name].patroni.as_ref().unwrap().url.clone();
     assert_eq!(about.peers["n1"].etcd["n1"].client_url, "https://10.0.0.11:2379");
     assert_eq!([url("n1"), url("10.0.0.200")], ["https://10.0.0.11:8008", "https://10.0.0.200:8008"]);
-    assert_eq!(about.locks.as_ref().unwrap().client_url, "https://10.0.0.12:2379");
+    assert_eq!(about.lease_endpoint.as_ref().unwrap().client_url, "https://10.0.0.12:2379");
 }
 
 #[test]
-fn what_could_not_be_read_in_time_is_not_known() {
+fn timed_out_facts_are_unknown() {
     let found = observed(|all, _| {
         let facts = all.get_mut("n2").unwrap();
         let unread = "reading ran out of time".to_owned();
         facts.services.patroni = Some(Fact::Unreadable(unread.clone()));
         facts.services.etcd.insert("n2".into(), Fact::Unreadable(unread));
     });
-    let status = status(&world(), &found);
+    let status = build_status(&three_node_workspace(), &found);
     assert_eq!(status.troubles, Vec::<String>::new());
     assert_eq!(
         status.unknown.join("; "),

@@ -4,10 +4,12 @@ use data_encoding::BASE64;
 use serde::{Deserialize, Serialize};
 
 use crate::component::etcd::api::{ETCD_API, json_quoted};
-use crate::component::etcd::password::{etcd_mark_path, mark, put_mark};
+use crate::component::etcd::password::{
+    etcd_fingerprint_path, password_fingerprint, write_fingerprint_command,
+};
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{Change, Fields, Have, fields};
-use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
+use crate::resource::change::{ActualState, Change, Fields, fields};
+use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::secret::Secret;
 use crate::shell::quote;
 
@@ -43,12 +45,12 @@ fn range_end(prefix: &str) -> Vec<u8> {
     vec![0]
 }
 
-impl Manage for EtcdAuth {
+impl ResourceKind for EtcdAuth {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -57,23 +59,23 @@ impl Manage for EtcdAuth {
     }
 
     /// Requests the password fingerprints, which show whether the local secrets are up to date.
-    fn needs(&self, needs: &mut Needs) {
-        needs.hashes.extend(["root", self.user.as_str()].map(etcd_mark_path));
+    fn add_needs(&self, needs: &mut Needs) {
+        needs.hashes.extend(["root", self.user.as_str()].map(etcd_fingerprint_path));
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([("authentication", "on")]))
     }
 
-    fn have(&self, _host: &Facts, cluster: &View) -> Have {
-        match cluster.services.etcd.auth {
-            Some(true) => Have::Fields(fields([("authentication", "on")])),
-            Some(false) => Have::Fields(fields([("authentication", "off")])),
-            None => Have::Late("no etcd member is responding yet".to_owned()),
+    fn actual_state(&self, _host: &Facts, cluster: &View) -> ActualState {
+        match cluster.services.etcd.is_auth_enabled {
+            Some(true) => ActualState::Fields(fields([("authentication", "on")])),
+            Some(false) => ActualState::Fields(fields([("authentication", "off")])),
+            None => ActualState::Deferred("no etcd member is responding yet".to_owned()),
         }
     }
 
-    fn apply(&self, _change: &Change) -> Script {
+    fn apply_script(&self, _change: &Change) -> Script {
         let password = |secret: &Option<Secret>| quote(&json_quoted(secret.as_ref()));
         let permission = format!(
             "{{\"name\":\"{}\",\"perm\":{{\"permType\":\"READWRITE\",\"key\":\"{}\",\"range_end\":\"{}\"}}}}",
@@ -89,7 +91,11 @@ impl Manage for EtcdAuth {
              etcd_ensure /v3/auth/role/add {role}\netcd_ensure /v3/auth/role/grant {permission}\n\
              etcd_ensure /v3/auth/user/add \"{{\\\"name\\\":\\\"{name}\\\",\\\"password\\\":\\\"$user\\\"}}\"\n\
              etcd_ensure /v3/auth/user/grant {grant}\netcd_ensure /v3/auth/enable '{{}}'\n{marks}",
-            marks = self.marks.iter().map(|(user, mark)| put_mark(user, mark)).collect::<String>(),
+            marks = self
+                .marks
+                .iter()
+                .map(|(user, mark)| write_fingerprint_command(user, mark))
+                .collect::<String>(),
             root = password(&self.root_password),
             user = password(&self.user_password),
             ca = quote(&self.ca),
@@ -102,26 +108,28 @@ impl Manage for EtcdAuth {
         ))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        let secrets = resolver.secrets().ok_or(ResolveError::NoSecrets)?;
         self.root_password = secrets.get("etcd.root").cloned();
         self.user_password = secrets.get(&format!("etcd.{}", self.user)).cloned();
-        let both = [("root", &self.root_password), (self.user.as_str(), &self.user_password)];
-        let marked = both.into_iter().filter_map(|(user, password)| {
-            password.as_ref().map(|password| (user.to_owned(), mark(&secrets.authority, user, password)))
+        let accounts = [("root", &self.root_password), (self.user.as_str(), &self.user_password)];
+        let fingerprints = accounts.into_iter().filter_map(|(user, password)| {
+            password
+                .as_ref()
+                .map(|password| (user.to_owned(), password_fingerprint(&secrets.authority, user, password)))
         });
-        self.marks = marked.collect();
+        self.marks = fingerprints.collect();
         Ok(())
     }
 
-    fn is_late(&self) -> bool {
+    fn is_diff_deferred(&self) -> bool {
         true
     }
 }
 
-impl Retire for EtcdAuth {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for EtcdAuth {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }
 

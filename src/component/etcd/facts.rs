@@ -1,12 +1,12 @@
 //! The probe of an etcd member, and the facts that it yields. The probe uses only curl, so it does
 //! not require etcdctl.
 
-mod answer;
+mod response;
 mod view;
 
 pub use view::EtcdView;
 
-pub(crate) use answer::read;
+pub(crate) use response::parse_fact;
 
 use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS};
 use crate::shell::quote;
@@ -28,18 +28,18 @@ pub struct EtcdEndpoint {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EtcdFact {
     /// Whether the data directory contains a WAL. A failed start leaves only `member/snap`.
-    pub data: bool,
+    pub has_data: bool,
     /// Whether `/health` on the metrics port returns true.
-    pub healthy: bool,
+    pub is_healthy: bool,
     pub member_id: Option<String>,
     pub leader_id: Option<String>,
     pub cluster_id: Option<String>,
     /// The index of the last Raft log entry that the member applied.
-    pub applied: u64,
+    pub applied_index: u64,
     /// The member list according to this member, or empty if it does not respond.
     pub members: Vec<EtcdRow>,
     /// Whether authentication is enabled, or `None` if the member does not respond.
-    pub auth: Option<bool>,
+    pub is_auth_enabled: Option<bool>,
     /// The names of the alarms that block writes. Every member reports the alarms of the whole
     /// cluster.
     pub alarms: Vec<String>,
@@ -51,30 +51,30 @@ pub struct EtcdRow {
     pub id: String,
     pub name: String,
     pub peer_urls: Vec<String>,
-    pub learner: bool,
+    pub is_learner: bool,
 }
 
 /// Returns the script that probes a local member and prints one response per line. An
 /// unauthenticated read shows whether authentication is enabled, without needing a password.
-pub(crate) fn question(endpoint: &EtcdEndpoint) -> String {
+pub(crate) fn probe_script(endpoint: &EtcdEndpoint) -> String {
     let EtcdEndpoint { client_url, metrics_url, data, .. } = endpoint;
-    let tls = tls(endpoint);
-    let ask = |path: &str, body: &str| {
+    let tls = curl_options(endpoint);
+    let request = |path: &str, body: &str| {
         format!("{tls} -d {} {}", quote(body), quote(&format!("{client_url}{path}")))
     };
     format!(
         "{{\nif [ -d {}/member/wal ]; then echo data; fi\ncurl -qs -m {REST_SECONDS} -w '\\n' {} --next {} --next {} --next {}\n}}",
         quote(data),
         quote(&format!("{metrics_url}/health")),
-        ask("/v3/maintenance/status", "{}"),
-        ask("/v3/cluster/member/list", "{}"),
-        ask("/v3/kv/range", r#"{"key":"AA=="}"#),
+        request("/v3/maintenance/status", "{}"),
+        request("/v3/cluster/member/list", "{}"),
+        request("/v3/kv/range", r#"{"key":"AA=="}"#),
     )
 }
 
 /// Returns the curl options for a member: the timeout, the certificates, and a newline after each
 /// response.
-pub(crate) fn tls(endpoint: &EtcdEndpoint) -> String {
+pub(crate) fn curl_options(endpoint: &EtcdEndpoint) -> String {
     let EtcdEndpoint { identity, ca, .. } = endpoint;
     format!(
         "-s -m {REST_SECONDS} --cacert {} --cert {} --key {} -w '\\n'",
@@ -86,9 +86,9 @@ pub(crate) fn tls(endpoint: &EtcdEndpoint) -> String {
 
 /// Returns the script that checks the health of a member on another host. It gives up quickly if
 /// the connection is not accepted.
-pub(crate) fn from_outside(endpoint: &EtcdEndpoint) -> String {
+pub(crate) fn remote_probe_script(endpoint: &EtcdEndpoint) -> String {
     let health = quote(&format!("{}/health", endpoint.client_url));
-    format!("curl -q --connect-timeout {CONNECT_SECONDS} {} {health}", tls(endpoint))
+    format!("curl -q --connect-timeout {CONNECT_SECONDS} {} {health}", curl_options(endpoint))
 }
 
 #[cfg(test)]
@@ -98,14 +98,14 @@ mod tests {
     /// Otherwise the member would be mistaken for a learner with data, and the run would wait for a
     /// promotion that cannot happen.
     #[test]
-    fn what_a_failed_start_leaves_is_no_data() {
-        let folder = tempfile::tempdir().unwrap();
-        let endpoint = EtcdEndpoint { data: folder.path().display().to_string(), ..EtcdEndpoint::default() };
-        for (made, data) in [("member/snap", false), ("member/wal", true)] {
-            std::fs::create_dir_all(folder.path().join(made)).unwrap();
-            let script = format!("curl() {{ :; }}\n{}", question(&endpoint));
-            let said = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
-            assert_eq!(read(&String::from_utf8_lossy(&said.stdout)).data, data, "{made}");
+    fn files_left_by_a_failed_start_do_not_count_as_data() {
+        let dir = tempfile::tempdir().unwrap();
+        let endpoint = EtcdEndpoint { data: dir.path().display().to_string(), ..EtcdEndpoint::default() };
+        for (subdir, data) in [("member/snap", false), ("member/wal", true)] {
+            std::fs::create_dir_all(dir.path().join(subdir)).unwrap();
+            let script = format!("curl() {{ :; }}\n{}", probe_script(&endpoint));
+            let process = std::process::Command::new("sh").args(["-c", &script]).output().unwrap();
+            assert_eq!(parse_fact(&String::from_utf8_lossy(&process.stdout)).has_data, data, "{subdir}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Logs in to etcd as root, and resets the root password if it was lost with the secrets file.
 
 use crate::component::etcd::api::{ETCD_API, json_lines};
-use crate::pki::{Authority, LeafSpec};
+use crate::pki::{CertificateAuthority, LeafSpec};
 use crate::resource::{ResolveError, Resolver};
 use crate::secret::Secret;
 use crate::shell::{quote, words};
@@ -13,14 +13,14 @@ pub struct RootLogin {
     /// The passwords that etcd may have, the newest first.
     passwords: Vec<Secret>,
     /// After `secrets recover`: the CA that issues a certificate for root, and the current time.
-    issuer: Option<(Authority, u64)>,
+    issuer: Option<(CertificateAuthority, u64)>,
 }
 
 impl RootLogin {
-    pub(crate) fn resolve(with: &dyn Resolver) -> Result<Self, ResolveError> {
-        let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
-        let issuer = secrets.is_recovered().then(|| (secrets.authority.clone(), with.now()));
-        Ok(Self { passwords: secrets.known("etcd.root"), issuer })
+    pub(crate) fn resolve(resolver: &dyn Resolver) -> Result<Self, ResolveError> {
+        let secrets = resolver.secrets().ok_or(ResolveError::NoSecrets)?;
+        let issuer = secrets.is_recovered().then(|| (secrets.authority.clone(), resolver.now()));
+        Ok(Self { passwords: secrets.current_and_previous("etcd.root"), issuer })
     }
 
     /// Returns the shell code that defines the etcd functions and logs in at one of `endpoints`.

@@ -8,8 +8,8 @@ use crate::component::etcd::facts::{EtcdRow, EtcdView};
 use crate::component::etcd::login::RootLogin;
 use crate::facts::{Facts, Needs, View};
 use crate::quorum::{majority, margin};
-use crate::resource::change::{self, Change, Field, Fields, Have, fields};
-use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
+use crate::resource::change::{self, ActualState, Change, FieldChange, Fields, fields};
+use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::shell::words;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -29,32 +29,34 @@ pub struct EtcdMembers {
 }
 
 /// Returns a member's name, or its peer URL or id if it has never started and so has no name.
-fn called(row: &EtcdRow) -> &str {
+fn display_name(row: &EtcdRow) -> &str {
     if row.name.is_empty() { row.peer_urls.first().map_or(&row.id, |url| url) } else { &row.name }
 }
 
-fn list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+fn comma_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     names.into_iter().collect::<Vec<_>>().join(", ")
 }
 
 /// Returns the number of healthy voters and the number of all voters in `rows`.
-fn votes(rows: &[&EtcdRow], etcd: &EtcdView) -> (usize, usize) {
-    let voters = rows.iter().filter(|row| !row.learner);
+fn count_votes(rows: &[&EtcdRow], etcd: &EtcdView) -> (usize, usize) {
+    let voters = rows.iter().filter(|row| !row.is_learner);
     let healthy = voters.clone().filter(|row| etcd.healthy.contains(&row.name)).count();
     (healthy, voters.count())
 }
 
-fn spare((healthy, voters): (usize, usize)) -> isize {
+fn spare_votes((healthy, voters): (usize, usize)) -> isize {
     margin(healthy, voters)
 }
 
 /// Returns the reason why the departing members cannot be removed now, if there is one.
-fn refuses(etcd: &EtcdView, left: &[&EtcdRow], stay: &[&EtcdRow]) -> Option<String> {
-    let names = list(left.iter().map(|row| called(row)));
-    if etcd.split() {
-        return Some("cannot remove etcd members: two separate clusters are running (split brain)".to_owned());
+fn removal_refusal(etcd: &EtcdView, departing: &[&EtcdRow], remaining: &[&EtcdRow]) -> Option<String> {
+    let names = comma_list(departing.iter().map(|row| display_name(row)));
+    if etcd.has_split_brain() {
+        return Some(
+            "cannot remove etcd members: two separate clusters are running (split brain)".to_owned(),
+        );
     }
-    if stay.is_empty() {
+    if remaining.is_empty() {
         return Some(format!(
             "none of the etcd members ({names}) is in the inventory: check that it is the right inventory"
         ));
@@ -62,8 +64,8 @@ fn refuses(etcd: &EtcdView, left: &[&EtcdRow], stay: &[&EtcdRow]) -> Option<Stri
     if etcd.leader.is_none() {
         return Some(format!("cannot remove {names}: etcd has no leader"));
     }
-    let (healthy, voters) = votes(stay, etcd);
-    (spare((healthy, voters)) < 0).then(|| {
+    let (healthy, voters) = count_votes(remaining, etcd);
+    (spare_votes((healthy, voters)) < 0).then(|| {
         format!(
             "cannot remove {names}: only {healthy} of {voters} remaining etcd members are healthy, \
              and quorum requires {}; restore the unhealthy members first",
@@ -73,28 +75,28 @@ fn refuses(etcd: &EtcdView, left: &[&EtcdRow], stay: &[&EtcdRow]) -> Option<Stri
 }
 
 /// Parses `name=address,...` into pairs of name and address.
-pub(crate) fn members(cluster: &str) -> impl Iterator<Item = (&str, &str)> {
+pub(crate) fn parse_members(cluster: &str) -> impl Iterator<Item = (&str, &str)> {
     cluster.split(',').filter_map(|pair| pair.split_once('='))
 }
 
 impl EtcdMembers {
     fn planned(&self) -> impl Iterator<Item = (&str, &str)> {
-        members(&self.cluster)
+        parse_members(&self.cluster)
     }
 
     /// Returns whether the member's name or peer URL is in the inventory. An entry that matches
     /// only by URL is replaced when the new member joins.
-    fn stays(&self, row: &EtcdRow) -> bool {
+    fn is_planned(&self, row: &EtcdRow) -> bool {
         self.planned().any(|(name, peer)| row.name == name || row.peer_urls.iter().any(|url| url == peer))
     }
 }
 
-impl Manage for EtcdMembers {
+impl ResourceKind for EtcdMembers {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -103,64 +105,72 @@ impl Manage for EtcdMembers {
     }
 
     /// Requests nothing, because the `etcd_member` resources already probe the members.
-    fn needs(&self, _needs: &mut Needs) {}
+    fn add_needs(&self, _needs: &mut Needs) {}
 
-    fn want(&self) -> Option<Fields> {
-        Some(fields([("members", &list(self.planned().map(|(name, _)| name)))]))
+    fn desired_state(&self) -> Option<Fields> {
+        Some(fields([("members", &comma_list(self.planned().map(|(name, _)| name)))]))
     }
 
-    fn have(&self, _host: &Facts, cluster: &View) -> Have {
-        let mut others: Vec<&str> =
-            cluster.services.etcd.members.iter().filter(|row| !self.stays(row)).map(called).collect();
+    fn actual_state(&self, _host: &Facts, cluster: &View) -> ActualState {
+        let mut others: Vec<&str> = cluster
+            .services
+            .etcd
+            .members
+            .iter()
+            .filter(|row| !self.is_planned(row))
+            .map(display_name)
+            .collect();
         others.sort_unstable();
         let names = self.planned().map(|(name, _)| name).chain(others);
-        Have::Fields(fields([("members", &list(names))]))
+        ActualState::Fields(fields([("members", &comma_list(names))]))
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         let etcd = &cluster.services.etcd;
-        let (stay, left): (Vec<&EtcdRow>, Vec<&EtcdRow>) =
-            etcd.members.iter().partition(|row| self.stays(row));
-        if left.is_empty() {
+        let (remaining, departing): (Vec<&EtcdRow>, Vec<&EtcdRow>) =
+            etcd.members.iter().partition(|row| self.is_planned(row));
+        if departing.is_empty() {
             return Change::None;
         }
-        if let Some(why) = refuses(etcd, &left, &stay) {
-            return Change::Refused(why);
+        if let Some(reason) = removal_refusal(etcd, &departing, &remaining) {
+            return Change::Refused(reason);
         }
-        let Change::Update(mut rows) = change::compare(self.want(), self.have(host, cluster)) else {
+        let Change::Update(mut rows) =
+            change::compare(self.desired_state(), self.actual_state(host, cluster))
+        else {
             return Change::None;
         };
         let all: Vec<&EtcdRow> = etcd.members.iter().collect();
-        let shown = |votes: (usize, usize)| {
-            format!("{} of {} healthy, {} may be lost", votes.0, votes.1, spare(votes).max(0))
+        let describe = |votes: (usize, usize)| {
+            format!("{} of {} healthy, {} may be lost", votes.0, votes.1, spare_votes(votes).max(0))
         };
-        let field = |name: &str, from: String, to: String| Field { name: name.to_owned(), from, to };
-        rows.push(field("votes", shown(votes(&all, etcd)), shown(votes(&stay, etcd))));
-        let ids = left.iter().map(|row| row.id.as_str()).collect::<Vec<_>>().join(" ");
+        let field = |name: &str, from: String, to: String| FieldChange { name: name.to_owned(), from, to };
+        rows.push(field("votes", describe(count_votes(&all, etcd)), describe(count_votes(&remaining, etcd))));
+        let ids = departing.iter().map(|row| row.id.as_str()).collect::<Vec<_>>().join(" ");
         rows.push(field("removes", String::new(), ids));
         Change::Update(rows)
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         Script::new(format!(
             "{login}etcd_remove {ids}\n",
             login = self.root.script(&self.ca, &self.identity, &self.endpoints, &self.endpoints),
-            ids = words(change.to("removes").unwrap_or_default().split_whitespace()),
+            ids = words(change.new_value("removes").unwrap_or_default().split_whitespace()),
         ))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        self.root = RootLogin::resolve(with)?;
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        self.root = RootLogin::resolve(resolver)?;
         Ok(())
     }
 }
 
-impl Retire for EtcdMembers {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for EtcdMembers {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 
-    fn takes_members_out(&self) -> bool {
+    fn evicts_members(&self) -> bool {
         true
     }
 }

@@ -16,7 +16,7 @@ pub mod facts;
 pub(crate) mod api;
 pub(crate) mod auth;
 pub(crate) mod group;
-pub(crate) mod leave;
+pub(crate) mod removal;
 pub(crate) mod login;
 pub(crate) mod member;
 pub(crate) mod members;

@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 
 use crate::component::etcd::api::json_quoted;
 use crate::component::etcd::login::RootLogin;
-use crate::facts::{Fact, Facts, Needs, STATE, View};
-use crate::pki::Authority;
-use crate::resource::change::{self, Change, Fields, Have, fields};
+use crate::facts::{Fact, Facts, HOST_STATE_DIR, Needs, View};
+use crate::pki::CertificateAuthority;
+use crate::resource::change::{self, ActualState, Change, Fields, fields};
 use crate::resource::file::sha256;
-use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
-use crate::scram::keyed;
+use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
+use crate::scram::hmac_hex;
 use crate::secret::Secret;
 use crate::shell::quote;
 
@@ -37,37 +37,45 @@ pub struct EtcdPassword {
 }
 
 /// Returns the path of the file that holds a user's password fingerprint.
-pub(crate) fn etcd_mark_path(user: &str) -> String {
-    format!("{STATE}/etcd-password-{user}")
+pub(crate) fn etcd_fingerprint_path(user: &str) -> String {
+    format!("{HOST_STATE_DIR}/etcd-password-{user}")
 }
 
 /// Returns the fingerprint of a user's password. It can be verified only with the CA's private key.
-pub(crate) fn mark(authority: &Authority, user: &str, password: &Secret) -> String {
+pub(crate) fn password_fingerprint(
+    authority: &CertificateAuthority,
+    user: &str,
+    password: &Secret,
+) -> String {
     let message = format!("hacluster etcd password\0{user}\0{}", password.expose());
-    keyed(&authority.key_pem, &message)
+    hmac_hex(&authority.key_pem, &message)
 }
 
 /// Returns the hash that a probe reports for a file containing the fingerprint.
-fn hash(mark: &str) -> String {
-    sha256(&format!("{mark}\n"))
+fn fingerprint_file_hash(fingerprint: &str) -> String {
+    sha256(&format!("{fingerprint}\n"))
 }
 
 /// Returns the command that writes a user's fingerprint file.
-pub(crate) fn put_mark(user: &str, mark: &str) -> String {
-    format!("printf '%s\\n' {} | hac_put {} 0600 root root\n", quote(mark), quote(&etcd_mark_path(user)))
+pub(crate) fn write_fingerprint_command(user: &str, fingerprint: &str) -> String {
+    format!(
+        "printf '%s\\n' {} | hac_put {} 0600 root root\n",
+        quote(fingerprint),
+        quote(&etcd_fingerprint_path(user))
+    )
 }
 
 impl EtcdPassword {
     fn path(&self) -> String {
-        etcd_mark_path(&self.user)
+        etcd_fingerprint_path(&self.user)
     }
 
-    fn hash(&self) -> Option<String> {
-        self.mark.as_deref().map(hash)
+    fn wanted_hash(&self) -> Option<String> {
+        self.mark.as_deref().map(fingerprint_file_hash)
     }
 }
 
-impl Manage for EtcdPassword {
+impl ResourceKind for EtcdPassword {
     fn name(&self) -> String {
         self.user.clone()
     }
@@ -76,43 +84,43 @@ impl Manage for EtcdPassword {
         vec![&self.ca]
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.hashes.insert(self.path());
     }
 
-    fn want(&self) -> Option<Fields> {
-        Some(self.hash().map(|hash| fields([("password", &hash)])).unwrap_or_default())
+    fn desired_state(&self) -> Option<Fields> {
+        Some(self.wanted_hash().map(|hash| fields([("password", &hash)])).unwrap_or_default())
     }
 
-    fn have(&self, host: &Facts, cluster: &View) -> Have {
-        if cluster.services.etcd.auth != Some(true) {
-            return Have::Late("etcd authentication is not enabled yet".to_owned());
+    fn actual_state(&self, host: &Facts, cluster: &View) -> ActualState {
+        if cluster.services.etcd.is_auth_enabled != Some(true) {
+            return ActualState::Deferred("etcd authentication is not enabled yet".to_owned());
         }
-        let known = cluster.marks.get(&self.path());
-        let set = |hash: &&String| known.is_some_and(|known| known.contains(*hash));
+        let recorded = cluster.state_file_hashes.get(&self.path());
+        let is_recorded = |hash: &&String| recorded.is_some_and(|known| known.contains(*hash));
         // The host that set the password last may be the unreachable one.
-        let nobody_knows = known.is_none() && !cluster.unreachable.is_empty();
-        let wanted = self.hash();
-        let here = host.hashes.get(&*self.path()).and_then(Fact::present).cloned();
-        let found = wanted.filter(|hash| nobody_knows || set(&hash)).or(here);
-        Have::Fields(found.map(|hash| fields([("password", &hash)])).unwrap_or_default())
+        let is_unknown = recorded.is_none() && !cluster.unreachable.is_empty();
+        let wanted = self.wanted_hash();
+        let local = host.hashes.get(&*self.path()).and_then(Fact::present).cloned();
+        let found = wanted.filter(|hash| is_unknown || is_recorded(&hash)).or(local);
+        ActualState::Fields(found.map(|hash| fields([("password", &hash)])).unwrap_or_default())
     }
 
     /// Defers the change while a host is unreachable, because its Patroni would return with the old
     /// password and be locked out.
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
-        let change = change::compare(self.want(), self.have(host, cluster));
-        let away = cluster.unreachable.join(", ");
-        if self.settle.is_empty() || away.is_empty() || !matches!(change, Change::Update(_)) {
+        let change = change::compare(self.desired_state(), self.actual_state(host, cluster));
+        let unreachable = cluster.unreachable.join(", ");
+        if self.settle.is_empty() || unreachable.is_empty() || !matches!(change, Change::Update(_)) {
             return change;
         }
         Change::Unreadable(format!(
-            "cannot change the password of etcd user {} until all nodes are reachable: {away} would be locked out",
+            "cannot change the password of etcd user {} until all nodes are reachable: {unreachable} would be locked out",
             self.user
         ))
     }
 
-    fn apply(&self, _change: &Change) -> Script {
+    fn apply_script(&self, _change: &Change) -> Script {
         let settle = if self.settle.is_empty() { "0" } else { &self.settle };
         Script::new(format!(
             "{login}etcd_password {user} {password} {settle}\n{put}",
@@ -120,27 +128,27 @@ impl Manage for EtcdPassword {
             user = quote(&self.user),
             password = quote(&json_quoted(self.password.as_ref())),
             settle = quote(settle),
-            put = put_mark(&self.user, self.mark.as_deref().unwrap_or_default()),
+            put = write_fingerprint_command(&self.user, self.mark.as_deref().unwrap_or_default()),
         ))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        let secrets = resolver.secrets().ok_or(ResolveError::NoSecrets)?;
         let password = secrets.get(&format!("etcd.{}", self.user)).ok_or(ResolveError::NoSecrets)?;
-        self.mark = Some(mark(&secrets.authority, &self.user, password));
+        self.mark = Some(password_fingerprint(&secrets.authority, &self.user, password));
         self.password = Some(password.clone());
-        self.root = RootLogin::resolve(with)?;
+        self.root = RootLogin::resolve(resolver)?;
         Ok(())
     }
 
-    fn is_late(&self) -> bool {
+    fn is_diff_deferred(&self) -> bool {
         true
     }
 }
 
-impl Retire for EtcdPassword {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for EtcdPassword {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }
 
@@ -163,23 +171,27 @@ mod tests {
 
     /// Returns a view in which one host has the given fingerprint and the given hosts are
     /// unreachable.
-    fn view(mark: Option<&str>, away: &[&str]) -> View {
-        let mut view =
-            View { unreachable: away.iter().map(|h| (*h).to_owned()).collect(), ..View::default() };
-        view.services.etcd.auth = Some(true);
-        let marks = mark.map(|mark| (etcd_mark_path("patroni"), [hash(mark)].into()));
-        view.marks.extend(marks);
+    fn view(mark: Option<&str>, unreachable_hosts: &[&str]) -> View {
+        let mut view = View {
+            unreachable: unreachable_hosts.iter().map(|h| (*h).to_owned()).collect(),
+            ..View::default()
+        };
+        view.services.etcd.is_auth_enabled = Some(true);
+        let marks = mark.map(|mark| (etcd_fingerprint_path("patroni"), [fingerprint_file_hash(mark)].into()));
+        view.state_file_hashes.extend(marks);
         view
     }
 
     fn host(mark: Option<&str>) -> Facts {
-        let hash = mark.map_or(Fact::Absent, |mark| Fact::Present(hash(mark)));
-        Facts { hashes: [(etcd_mark_path("patroni").into(), hash)].into(), ..Facts::default() }
+        let hash = mark.map_or(Fact::Absent, |mark| Fact::Present(fingerprint_file_hash(mark)));
+        Facts { hashes: [(etcd_fingerprint_path("patroni").into(), hash)].into(), ..Facts::default() }
     }
 
     #[test]
-    fn any_host_may_know_that_it_was_set() {
-        let diff = |here, known, away: &[&str]| password("10").diff(&host(here), &view(known, away));
+    fn a_fingerprint_on_any_host_shows_that_the_password_was_set() {
+        let diff = |local, recorded, unreachable: &[&str]| {
+            password("10").diff(&host(local), &view(recorded, unreachable))
+        };
         assert_eq!(diff(Some("new"), Some("new"), &[]), Change::None);
         // Another host set the password.
         assert_eq!(diff(None, Some("new"), &[]), Change::None);
@@ -191,10 +203,10 @@ mod tests {
     }
 
     #[test]
-    fn nobody_is_locked_out_who_is_away() {
+    fn the_change_waits_for_unreachable_hosts_that_it_would_lock_out() {
         let diff = |settle| password(settle).diff(&host(Some("old")), &view(Some("old"), &["nas"]));
-        let Change::Unreadable(why) = diff("10") else { panic!("{:?}", diff("10")) };
-        assert!(why.ends_with("until all nodes are reachable: nas would be locked out"), "{why}");
+        let Change::Unreadable(reason) = diff("10") else { panic!("{:?}", diff("10")) };
+        assert!(reason.ends_with("until all nodes are reachable: nas would be locked out"), "{reason}");
         // The user has no other clients.
         assert!(matches!(diff(""), Change::Update(_)));
     }

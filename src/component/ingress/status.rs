@@ -6,43 +6,43 @@ mod certificate;
 use serde_json::json;
 
 use crate::component::k3s::facts::kubernetes::{ANNOUNCERS, CERTIFICATE};
-use crate::component::keepalived::status::Vip;
+use crate::component::keepalived::status::VipStatus;
 use crate::facts::{Health, Needs};
 use crate::inventory::{Host, Inventory};
-use crate::report::section::{Cluster, Section};
-use certificate::Expiry;
+use crate::report::section::{StatusContext, StatusSection};
+use certificate::CertificateExpiry;
 
 /// Adds the probes that this section needs beyond those that the steps request.
-pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if !inventory.ingress.enabled.on() {
         return;
     }
-    let renewed = certificate::by_cert_manager(inventory);
+    let is_auto_renewed = certificate::is_managed_by_cert_manager(inventory);
     if let Some(k3s) = &mut needs.services.k3s {
-        k3s.more.push(ANNOUNCERS);
-        k3s.more.extend(renewed.then_some(CERTIFICATE));
+        k3s.extra_paths.push(ANNOUNCERS);
+        k3s.extra_paths.extend(is_auto_renewed.then_some(CERTIFICATE));
     }
-    if host.has("ingress") && !renewed {
-        needs.contents.insert(certificate::FILE.to_owned());
+    if host.has("ingress") && !is_auto_renewed {
+        needs.contents.insert(certificate::CERTIFICATE_PATH.to_owned());
     }
 }
 
 /// Builds the section, which is empty until the K3s cluster has formed.
-pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
-    let mut section = Section::default();
+pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
+    let mut section = StatusSection::default();
     let ingress = &cluster.inventory.ingress;
     let address = cluster.inventory.vip.ingress.filter(|_| ingress.enabled.on());
-    let Some(address) = address.filter(|_| cluster.view.services.k3s.formed) else { return section };
-    let vip = carried(cluster, address.to_string());
-    let (words, tone) = vip.words();
-    section.lines.push(("ingress VIP", words, tone));
-    section.condition = vip.condition(None);
-    let (expiry, found) = Expiry::read(cluster);
-    section.condition.extend(found);
+    let Some(address) = address.filter(|_| cluster.view.services.k3s.is_formed) else { return section };
+    let vip = locate_vip(cluster, address.to_string());
+    let (text, tone) = vip.summary();
+    section.lines.push(("ingress VIP", text, tone));
+    section.findings = vip.condition(None);
+    let (expiry, problems) = CertificateExpiry::assess(cluster);
+    section.findings.extend(problems);
     if let Some(expiry) = &expiry {
-        let (words, tone) = expiry.words();
-        section.lines.push(("ingress cert", words, tone));
-        section.condition.extend(expiry.condition());
+        let (text, tone) = expiry.summary();
+        section.lines.push(("ingress cert", text, tone));
+        section.findings.extend(expiry.condition());
     }
     section.values = [("ingress_vip", json!(vip)), ("ingress_certificate", json!(expiry))].into();
     section
@@ -52,14 +52,14 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
 ///
 /// MetalLB lists a dead node as the announcer until another node takes over. An announcer therefore
 /// counts only if it is ready and reachable. Otherwise the holder is unknown.
-fn carried(cluster: &Cluster<'_>, address: String) -> Vip {
-    let (kubernetes, away) = (&cluster.view.services.kubernetes, &cluster.view.unreachable);
-    let ready = |node: &String| {
+fn locate_vip(cluster: &StatusContext<'_>, address: String) -> VipStatus {
+    let (kubernetes, unreachable_hosts) = (&cluster.view.services.kubernetes, &cluster.view.unreachable);
+    let is_ready = |node: &String| {
         let health = kubernetes.nodes.as_ref().and_then(|nodes| nodes.get(node));
-        health == Some(&Health::Well) && !away.contains(node)
+        health == Some(&Health::Well) && !unreachable_hosts.contains(node)
     };
     let announcers = kubernetes.announcers.iter().flatten().cloned();
-    let (holders, silent): (Vec<String>, Vec<String>) = announcers.partition(ready);
-    let known = kubernetes.announcers.is_some() && silent.is_empty();
-    Vip { address, holders, by: None, known }
+    let (holders, unconfirmed): (Vec<String>, Vec<String>) = announcers.partition(is_ready);
+    let known = kubernetes.announcers.is_some() && unconfirmed.is_empty();
+    VipStatus { address, holders, by: None, known }
 }

@@ -17,7 +17,7 @@ pub struct K3sEndpoint {
     /// The port of the Kubernetes API.
     pub port: String,
     /// Additional API paths to query for reports.
-    pub more: Vec<&'static str>,
+    pub extra_paths: Vec<&'static str>,
 }
 
 impl K3sEndpoint {
@@ -35,17 +35,17 @@ impl K3sEndpoint {
 }
 
 /// Returns the script that probes etcd and then the API's `/readyz`, which responds with `ok`.
-pub(crate) fn question(endpoint: &K3sEndpoint) -> String {
-    let K3sEndpoint { data, port, more } = endpoint;
+pub(crate) fn probe_script(endpoint: &K3sEndpoint) -> String {
+    let K3sEndpoint { data, port, extra_paths } = endpoint;
     let tls = |name: &str| quote(&format!("{data}/server/tls/{name}"));
     let url = |path: &str| quote(&format!("https://127.0.0.1:{port}{path}"));
     // The API pretty-prints over many lines for user agents such as curl, so set a different one.
-    let tables = format!(" --fail-early -A hacluster -H {}", quote(kubernetes::AS_TABLE));
-    let urls: Vec<String> = std::iter::once(&"/readyz").chain(more).map(|path| url(path)).collect();
+    let table_options = format!(" --fail-early -A hacluster -H {}", quote(kubernetes::AS_TABLE));
+    let urls: Vec<String> = std::iter::once(&"/readyz").chain(extra_paths).map(|path| url(path)).collect();
     format!(
         "{{\n{}\ncurl -qs -m {REST_SECONDS}{} --cacert {} --cert {} --key {} -w '\\n' {}\n}}",
-        etcd::question(&endpoint.etcd()),
-        if more.is_empty() { "" } else { &tables },
+        etcd::probe_script(&endpoint.etcd()),
+        if extra_paths.is_empty() { "" } else { &table_options },
         tls("server-ca.crt"),
         tls("client-admin.crt"),
         tls("client-admin.key"),
@@ -55,9 +55,9 @@ pub(crate) fn question(endpoint: &K3sEndpoint) -> String {
 
 /// Parses the probe's output. K3s appends eight characters to a node's name to form its member
 /// name, and this suffix is removed.
-pub(crate) fn read(body: &str) -> EtcdFact {
-    let mut fact = etcd::read(body);
-    fact.healthy &= body.lines().any(|line| line == "ok");
+pub(crate) fn parse_fact(body: &str) -> EtcdFact {
+    let mut fact = etcd::parse_fact(body);
+    fact.is_healthy &= body.lines().any(|line| line == "ok");
     for row in &mut fact.members {
         if let Some((node, _)) = row.name.rsplit_once('-') {
             row.name = node.to_owned();

@@ -5,13 +5,13 @@ pub(crate) const PATH: &str = "/etc/rancher/k3s/k3s.yaml";
 
 /// Rewrites a server's kubeconfig to use the API at `url`, and the cluster's name in place of
 /// "default".
-pub(crate) fn for_others(own: &str, cluster: &str, url: &str) -> String {
+pub(crate) fn for_remote_use(local: &str, cluster: &str, url: &str) -> String {
     let line = |line: &str| match line.rsplit_once(": ") {
         Some((key, "default")) => format!("{key}: {cluster}\n"),
         Some((key, _)) if key.trim_start() == "server" => format!("{key}: {url}\n"),
         _ => format!("{line}\n"),
     };
-    own.lines().map(line).collect()
+    local.lines().map(line).collect()
 }
 
 #[cfg(test)]
@@ -19,7 +19,7 @@ mod tests {
     use super::*;
 
     /// The kubeconfig that K3s 1.35.5 writes, with the keys truncated.
-    const OWN: &str = "apiVersion: v1
+    const LOCAL_KUBECONFIG: &str = "apiVersion: v1
 clusters:
 - cluster:
     certificate-authority-data: LS0t
@@ -40,8 +40,8 @@ users:
 ";
 
     #[test]
-    fn it_names_the_cluster_and_an_address_that_others_reach() {
-        insta::assert_snapshot!(for_others(OWN, "shop", "https://192.168.15.99:6443"), @"
+    fn the_exported_kubeconfig_has_the_cluster_name_and_a_reachable_address() {
+        insta::assert_snapshot!(for_remote_use(LOCAL_KUBECONFIG, "shop", "https://192.168.15.99:6443"), @"
         apiVersion: v1
         clusters:
         - cluster:

@@ -4,8 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use super::objects;
 use crate::facts::{Fact, Facts, Health, Needs, View};
-use crate::resource::change::{Change, Fields, Have, fields};
-use crate::resource::{Manage, Part, Removal, ResolveError, Resolver, Retire, Script, Turn, sha256};
+use crate::resource::change::{ActualState, Change, Fields, fields};
+use crate::resource::{
+    DiffPart, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script, sha256,
+};
 use crate::secret::Secret;
 use crate::shell::quote;
 
@@ -13,7 +15,7 @@ const FUNCTIONS: &str = include_str!("manifest.sh");
 /// The value of the `objects` field if no object was modified since it was applied.
 const APPLIED: &str = "as applied";
 /// The maximum length of a name that is valid for every kind of object.
-const LONGEST: usize = 63;
+const MAX_NAME_LENGTH: usize = 63;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -51,7 +53,7 @@ fn waits() -> bool {
 
 /// The state of a manifest according to the Kubernetes API.
 #[derive(Default)]
-struct Seen<'s> {
+struct ManifestState<'s> {
     /// The digest of the applied manifest, or empty if it was never applied.
     digest: &'s str,
     /// The objects that were modified outside hacluster.
@@ -60,15 +62,15 @@ struct Seen<'s> {
     unready: Vec<&'s str>,
 }
 
-impl<'s> Seen<'s> {
+impl<'s> ManifestState<'s> {
     /// Extracts one manifest's state from the probe's output. Returns `None` if the API did not
     /// respond or this host is not the leader.
-    fn read(said: &'s str, name: &str) -> Option<Self> {
-        let all = said.trim().strip_prefix("known")?;
-        let head = format!("\n= hacluster-{name} ");
-        let Some((_, own)) = all.split_once(&head) else { return Some(Self::default()) };
-        let own = own.split_once("\n= ").map_or(own, |(own, _)| own);
-        let mut lines = own.lines();
+    fn parse(output: &'s str, name: &str) -> Option<Self> {
+        let all = output.trim().strip_prefix("known")?;
+        let header = format!("\n= hacluster-{name} ");
+        let Some((_, section)) = all.split_once(&header) else { return Some(Self::default()) };
+        let section = section.split_once("\n= ").map_or(section, |(own, _)| own);
+        let mut lines = section.lines();
         let digest = lines.next().unwrap_or_default();
         let (unready, changed): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with("pods "));
         let unready = unready.iter().map(|line| line.trim_start_matches("pods ")).collect();
@@ -80,44 +82,45 @@ impl Manifest {
     /// Returns the health of the manifest's pods, with a phrase such as `runs` that completes a
     /// sentence about the manifest.
     pub fn health(&self, host: &Facts) -> (Health, String) {
-        match self.seen(host) {
+        match self.observed_state(host) {
             None => (Health::Unknown, "could not be looked at".to_owned()),
-            Some(seen) if seen.digest.is_empty() => (Health::Broken, "is not there".to_owned()),
-            Some(seen) if seen.unready.is_empty() => (Health::Well, "runs".to_owned()),
-            Some(seen) => {
-                (Health::Broken, format!("has pods that are not ready: {}", seen.unready.join(", ")))
+            Some(state) if state.digest.is_empty() => (Health::Broken, "is not there".to_owned()),
+            Some(state) if state.unready.is_empty() => (Health::Well, "runs".to_owned()),
+            Some(state) => {
+                (Health::Broken, format!("has pods that are not ready: {}", state.unready.join(", ")))
             }
         }
     }
 
     /// Returns an error message and a hint if the declaration is invalid.
-    pub fn fault(&self) -> Option<(String, &'static str)> {
+    pub fn validation_error(&self) -> Option<(String, &'static str)> {
         let name = &self.name;
         let sources = [&self.template, &self.content, &self.path].into_iter().flatten().count();
         if sources != 1 {
-            let fault = format!("manifest {name:?} must have one source, but has {sources}");
-            return Some((fault, "set exactly one of: template, content, path"));
+            let message = format!("manifest {name:?} must have one source, but has {sources}");
+            return Some((message, "set exactly one of: template, content, path"));
         }
-        let letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
-        let fits = name.starts_with(letter) && name.ends_with(letter);
-        let fits = fits && name.len() <= LONGEST && name.chars().all(|c| letter(c) || c == '-');
-        (!fits && !name.contains("{{")).then(|| {
-            let fault = format!("manifest name {name:?} is not valid in Kubernetes");
-            (fault, "use at most 63 lower-case letters, digits and dashes, with no dash at either end")
+        let is_alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
+        let is_valid = name.starts_with(is_alphanumeric) && name.ends_with(is_alphanumeric);
+        let is_valid =
+            is_valid && name.len() <= MAX_NAME_LENGTH && name.chars().all(|c| is_alphanumeric(c) || c == '-');
+        (!is_valid && !name.contains("{{")).then(|| {
+            let message = format!("manifest name {name:?} is not valid in Kubernetes");
+            (message, "use at most 63 lower-case letters, digits and dashes, with no dash at either end")
         })
     }
 
     /// Returns the probe script. All manifests share one probe, because the API is slow.
-    fn question() -> String {
+    fn probe_script() -> String {
         format!("{FUNCTIONS}\nhac_manifests_seen")
     }
 
-    fn seen<'f>(&self, host: &'f Facts) -> Option<Seen<'f>> {
-        Seen::read(host.asks.get(&Self::question())?.present()?, &self.name)
+    fn observed_state<'f>(&self, host: &'f Facts) -> Option<ManifestState<'f>> {
+        ManifestState::parse(host.query_outputs.get(&Self::probe_script())?.present()?, &self.name)
     }
 }
 
-impl Manage for Manifest {
+impl ResourceKind for Manifest {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -126,59 +129,59 @@ impl Manage for Manifest {
         self.path.as_deref().into_iter().collect()
     }
 
-    fn needs(&self, needs: &mut Needs) {
-        needs.asks.insert(Self::question());
+    fn add_needs(&self, needs: &mut Needs) {
+        needs.queries.insert(Self::probe_script());
         needs.hashes.extend(self.path.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         let digest = self.digest.as_deref().unwrap_or_default();
         Some(fields([("content", digest), ("objects", APPLIED)]))
     }
 
-    fn have(&self, host: &Facts, cluster: &View) -> Have {
-        if !cluster.services.k3s.formed {
-            return Have::Absent;
+    fn actual_state(&self, host: &Facts, cluster: &View) -> ActualState {
+        if !cluster.services.k3s.is_formed {
+            return ActualState::Absent;
         }
-        let Some(seen) = self.seen(host) else {
-            return Have::Unreadable("the Kubernetes API did not respond".to_owned());
+        let Some(state) = self.observed_state(host) else {
+            return ActualState::Unreadable("the Kubernetes API did not respond".to_owned());
         };
-        if seen.digest.is_empty() {
-            return Have::Absent;
+        if state.digest.is_empty() {
+            return ActualState::Absent;
         }
-        let objects = match seen.changed.join(", ") {
+        let objects = match state.changed.join(", ") {
             none if none.is_empty() => APPLIED.to_owned(),
             some => format!("{some} changed"),
         };
-        Have::Fields(fields([("content", seen.digest), ("objects", &objects)]))
+        ActualState::Fields(fields([("content", state.digest), ("objects", &objects)]))
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         if let Some(path) = self.path.as_ref().filter(|_| self.digest.is_none()) {
             return Change::Late(format!("{path} does not exist yet"));
         }
-        crate::resource::change::compare(self.want(), self.have(host, cluster))
+        crate::resource::change::compare(self.desired_state(), self.actual_state(host, cluster))
     }
 
-    fn dry_run(&self) -> Option<(String, Secret)> {
+    fn diff_query(&self) -> Option<(String, Secret)> {
         let file = self.path.as_ref().map(|path| format!(" <{}", quote(path)));
         let text = self.text.clone().or_else(|| file.as_ref().map(|_| Secret::new("")))?;
         let (name, file) = (quote(&self.name), file.unwrap_or_default());
         Some((format!("{FUNCTIONS}\nhac_manifest_ahead {name}{file}"), text))
     }
 
-    fn parts(&self, said: &str) -> Vec<Part> {
-        objects::parts(said)
+    fn parse_diff_parts(&self, output: &str) -> Vec<DiffPart> {
+        objects::diff_objects(output)
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let name = quote(&self.name);
         if matches!(change, Change::Remove) {
             return Script::new(format!("{FUNCTIONS}\nhac_manifest_gone {name}\n"));
         }
         let digest = self.digest.as_deref().unwrap_or_default();
-        let patience = if self.waits { self.patience } else { 0 };
-        let (before, file) = match (&self.path, &self.text) {
+        let timeout = if self.waits { self.patience } else { 0 };
+        let (prelude, file) = match (&self.path, &self.text) {
             (Some(path), _) => (String::new(), quote(path)),
             (None, text) => {
                 let text = quote(text.as_ref().map_or("", Secret::expose));
@@ -188,17 +191,17 @@ impl Manage for Manifest {
                 )
             }
         };
-        Script::new(format!("{FUNCTIONS}\n{before}hac_manifest {name} {digest} {file} {patience}\n"))
+        Script::new(format!("{FUNCTIONS}\n{prelude}hac_manifest {name} {digest} {file} {timeout}\n"))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
         self.text = match (&self.path, &self.template, &self.content) {
             (Some(path), ..) => {
-                let hash = with.facts().hashes.get(path.as_str()).and_then(Fact::present);
+                let hash = resolver.facts().hashes.get(path.as_str()).and_then(Fact::present);
                 self.digest = hash.cloned();
                 return Ok(());
             }
-            (None, Some(name), _) => Some(Secret::new(with.template(name)?)),
+            (None, Some(name), _) => Some(Secret::new(resolver.template(name)?)),
             (None, None, content) => Some(Secret::new(content.clone().unwrap_or_default())),
         };
         self.digest = self.text.as_ref().map(|text| sha256(text.expose()));
@@ -210,12 +213,12 @@ impl Manage for Manifest {
     }
 }
 
-impl Retire for Manifest {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for Manifest {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 
-    fn shared_in(&self) -> Option<&'static str> {
+    fn shared_store(&self) -> Option<&'static str> {
         Some("Kubernetes")
     }
 }

@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::component::etcd::api::ETCD_API;
 use crate::component::etcd::facts::EtcdRow;
-use crate::component::etcd::members::members;
+use crate::component::etcd::members::parse_members;
 use crate::facts::{Facts, Needs, View};
 use crate::quorum::majority;
-use crate::resource::change::{Change, Field, Fields, Have, fields};
-use crate::resource::{Manage, Removal, Retire, Script};
+use crate::resource::change::{ActualState, Change, FieldChange, Fields, fields};
+use crate::resource::{Removable, RemovalPolicy, ResourceKind, Script};
 use crate::shell::{quote, words};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -25,21 +25,22 @@ pub struct K3sMembers {
 
 impl K3sMembers {
     /// Returns the entries in the member list whose host has no data or is not in the inventory.
-    fn lost<'a>(&self, view: &'a View) -> Vec<&'a EtcdRow> {
+    fn stale_members<'a>(&self, view: &'a View) -> Vec<&'a EtcdRow> {
         let k3s = &view.services.k3s;
-        let empty = |name: &str| k3s.empty.iter().any(|host| host == name);
-        let lost =
-            |row: &&EtcdRow| !members(&self.cluster).any(|(name, _)| name == row.name) || empty(&row.name);
-        k3s.members.iter().filter(lost).collect()
+        let has_no_data = |name: &str| k3s.without_data.iter().any(|host| host == name);
+        let is_stale = |row: &&EtcdRow| {
+            !parse_members(&self.cluster).any(|(name, _)| name == row.name) || has_no_data(&row.name)
+        };
+        k3s.members.iter().filter(is_stale).collect()
     }
 }
 
-impl Manage for K3sMembers {
+impl ResourceKind for K3sMembers {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -48,31 +49,31 @@ impl Manage for K3sMembers {
     }
 
     /// Requests nothing, because the `k3s_member` resources already probe the servers.
-    fn needs(&self, _needs: &mut Needs) {}
+    fn add_needs(&self, _needs: &mut Needs) {}
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([("lost members", "none")]))
     }
 
-    fn have(&self, _host: &Facts, cluster: &View) -> Have {
-        let lost = self.lost(cluster);
+    fn actual_state(&self, _host: &Facts, cluster: &View) -> ActualState {
+        let lost = self.stale_members(cluster);
         let names = lost.iter().map(|row| row.name.as_str()).collect::<Vec<_>>().join(", ");
-        Have::Fields(fields([("lost members", if names.is_empty() { "none" } else { &names })]))
+        ActualState::Fields(fields([("lost members", if names.is_empty() { "none" } else { &names })]))
     }
 
     fn diff(&self, _host: &Facts, cluster: &View) -> Change {
-        let (k3s, lost) = (&cluster.services.k3s, self.lost(cluster));
+        let (k3s, lost) = (&cluster.services.k3s, self.stale_members(cluster));
         if lost.is_empty() {
             return Change::None;
         }
         let names = lost.iter().map(|row| row.name.as_str()).collect::<Vec<_>>().join(", ");
-        if k3s.split() {
+        if k3s.has_split_brain() {
             return Change::Refused(format!(
                 "cannot remove {names}: two separate K3s clusters are running (split brain)"
             ));
         }
-        let stay = k3s.members.iter().filter(|row| !lost.iter().any(|lost| lost.id == row.id));
-        let (voters, margin) = k3s.votes(stay);
+        let remaining = k3s.members.iter().filter(|row| !lost.iter().any(|lost| lost.id == row.id));
+        let (voters, margin) = k3s.voters_and_margin(remaining);
         if k3s.leader.is_none() || margin < 0 {
             return Change::Refused(format!(
                 "cannot remove {names}: K3s needs a leader, and {} of the {voters} remaining servers must be healthy",
@@ -80,14 +81,19 @@ impl Manage for K3sMembers {
             ));
         }
         let ids = lost.iter().map(|row| row.id.as_str()).collect::<Vec<_>>().join(" ");
-        let gone = Field { name: "lost members".to_owned(), from: names.clone(), to: "none".to_owned() };
-        Change::Update(vec![gone, Field::new("nodes", names.replace(',', "")), Field::new("removes", ids)])
+        let removed =
+            FieldChange { name: "lost members".to_owned(), from: names.clone(), to: "none".to_owned() };
+        Change::Update(vec![
+            removed,
+            FieldChange::new("nodes", names.replace(',', "")),
+            FieldChange::new("removes", ids),
+        ])
     }
 
     /// Also deletes each node and its password, because K3s would otherwise reject a new node of
     /// the same name.
-    fn apply(&self, change: &Change) -> Script {
-        let list = |name: &str| change.to(name).unwrap_or_default().split_whitespace();
+    fn apply_script(&self, change: &Change) -> Script {
+        let list = |name: &str| change.new_value(name).unwrap_or_default().split_whitespace();
         let passwords: Vec<String> = list("nodes").map(|name| format!("{name}.node-password.k3s")).collect();
         let tls = format!("{}/server/tls/etcd", self.data);
         Script::new(format!(
@@ -103,12 +109,12 @@ impl Manage for K3sMembers {
     }
 }
 
-impl Retire for K3sMembers {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for K3sMembers {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 
-    fn takes_members_out(&self) -> bool {
+    fn evicts_members(&self) -> bool {
         true
     }
 }

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::resource::change::{Change, Field, Fields, Have, Part, compare_all};
-use crate::veil::veil;
+use crate::redact::redact_text;
+use crate::resource::change::{ActualState, Change, DiffPart, FieldChange, Fields, compare_exact};
 
-const OWN: &str = "hacluster";
+const FIELD_MANAGER: &str = "hacluster";
 /// The fields to omit from a diff: those that the API server maintains, and the annotation of
 /// `kubectl apply`, which contains a Secret's entire data.
-const NOISE: [&str; 7] = [
+const IGNORED_FIELDS: [&str; 7] = [
     "status",
     "metadata.managedFields",
     "metadata.resourceVersion",
@@ -22,129 +22,138 @@ const NOISE: [&str; 7] = [
 
 /// Kubernetes objects by display name and API group. The API version is not part of the key,
 /// because it does not affect an object's identity.
-type Objects = BTreeMap<(String, String), Value>;
+type KubernetesObjects = BTreeMap<(String, String), Value>;
 
 /// Parses the output of `hac_manifest_ahead` into one diff per object. If the manifest was never
 /// applied, only conflicts with other field managers are reported.
-pub(super) fn parts(said: &str) -> Vec<Part> {
-    let said: Vec<&str> = said.splitn(3, "\n=\n").collect();
-    let [was, live, ahead] = said[..] else { return Vec::new() };
-    let (first, live) = (was.trim().is_empty(), objects(live).unwrap_or_default());
-    let Some(ahead) = objects(ahead) else {
+pub(super) fn diff_objects(output: &str) -> Vec<DiffPart> {
+    let sections: Vec<&str> = output.splitn(3, "\n=\n").collect();
+    let [recorded, live, dry_run] = sections[..] else { return Vec::new() };
+    let (is_first_apply, live) = (recorded.trim().is_empty(), parse_objects(live).unwrap_or_default());
+    let Some(planned) = parse_objects(dry_run) else {
         // If none of the objects exists yet, nothing can be lost, and the dry run may just lack its
         // namespace.
-        let silent = first && live.is_empty();
-        return if silent { Vec::new() } else { vec![unforeseen(ahead)] };
+        let is_all_new = is_first_apply && live.is_empty();
+        return if is_all_new { Vec::new() } else { vec![dry_run_failure(dry_run)] };
     };
-    let mut parts: Vec<Part> =
-        ahead.iter().filter_map(|(key, new)| part(key, live.get(key), new, first)).collect();
-    let gone = was.lines().filter_map(|line| {
-        let words: Vec<&str> = line.split('|').collect();
-        let [version, kind, space, name, ..] = words[..] else { return None };
-        let key = key(version, [kind, space, name]);
-        (!ahead.contains_key(&key)).then(|| Part { title: format!("-{}", key.0), fields: Vec::new() })
+    let mut parts: Vec<DiffPart> = planned
+        .iter()
+        .filter_map(|(key, new)| diff_object(key, live.get(key), new, is_first_apply))
+        .collect();
+    let deleted = recorded.lines().filter_map(|line| {
+        let columns: Vec<&str> = line.split('|').collect();
+        let [version, kind, namespace, name, ..] = columns[..] else { return None };
+        let key = object_key(version, [kind, namespace, name]);
+        (!planned.contains_key(&key)).then(|| DiffPart { title: format!("-{}", key.0), fields: Vec::new() })
     });
-    parts.extend(gone);
+    parts.extend(deleted);
     parts
 }
 
-fn unforeseen(said: &str) -> Part {
-    let why =
-        said.lines().find(|line| !line.is_empty() && !line.starts_with("Warning: ")).unwrap_or("no response");
-    Part { title: format!("changes known after apply: {}", veil(why)), fields: Vec::new() }
+fn dry_run_failure(output: &str) -> DiffPart {
+    let reason = output
+        .lines()
+        .find(|line| !line.is_empty() && !line.starts_with("Warning: "))
+        .unwrap_or("no response");
+    DiffPart { title: format!("changes known after apply: {}", redact_text(reason)), fields: Vec::new() }
 }
 
-fn key(version: &str, words: [&str; 3]) -> (String, String) {
-    let words: Vec<&str> = words.into_iter().filter(|word| !word.is_empty()).collect();
-    (words.join(" "), version.rsplit_once('/').map_or("", |(group, _)| group).to_owned())
+fn object_key(version: &str, names: [&str; 3]) -> (String, String) {
+    let names: Vec<&str> = names.into_iter().filter(|name| !name.is_empty()).collect();
+    (names.join(" "), version.rsplit_once('/').map_or("", |(group, _)| group).to_owned())
 }
 
 /// Parses one object or a list of objects, skipping any kubectl warnings before it.
-fn objects(said: &str) -> Option<Objects> {
-    let start = if said.starts_with('{') { 0 } else { said.find("\n{")? };
-    let mut all: Value = serde_json::from_str(&said[start..]).ok()?;
+fn parse_objects(output: &str) -> Option<KubernetesObjects> {
+    let start = if output.starts_with('{') { 0 } else { output.find("\n{")? };
+    let mut all: Value = serde_json::from_str(&output[start..]).ok()?;
     let items = match all.get_mut("items").map(Value::take) {
         Some(Value::Array(items)) => items,
         _ => vec![all],
     };
-    let named = |object: Value| {
-        let word = |at: &str| object.pointer(at).and_then(Value::as_str).unwrap_or_default();
-        let words = [word("/kind"), word("/metadata/namespace"), word("/metadata/name")];
-        (key(word("/apiVersion"), words), object)
+    let with_key = |object: Value| {
+        let text_at = |path: &str| object.pointer(path).and_then(Value::as_str).unwrap_or_default();
+        let names = [text_at("/kind"), text_at("/metadata/namespace"), text_at("/metadata/name")];
+        (object_key(text_at("/apiVersion"), names), object)
     };
-    Some(items.into_iter().map(named).collect())
+    Some(items.into_iter().map(with_key).collect())
 }
 
-fn part((name, _): &(String, String), live: Option<&Value>, ahead: &Value, first: bool) -> Option<Part> {
+fn diff_object(
+    (name, _): &(String, String),
+    live: Option<&Value>,
+    planned: &Value,
+    is_first_apply: bool,
+) -> Option<DiffPart> {
     let Some(live) = live else {
-        return (!first).then(|| Part { title: format!("+{name}"), fields: Vec::new() });
+        return (!is_first_apply).then(|| DiffPart { title: format!("+{name}"), fields: Vec::new() });
     };
-    let others = losers(live, ahead).join(", ");
+    let others = displaced_managers(live, planned).join(", ");
     let title = match &*others {
-        "" if first => return None,
+        "" if is_first_apply => return None,
         "" => format!("@@ {name} @@"),
-        others if first => format!("@@ {name}: conflict with {others} @@"),
+        others if is_first_apply => format!("@@ {name}: conflict with {others} @@"),
         others => format!("@@ {name}, changed by {others} @@"),
     };
-    let fields = differences(live, ahead);
-    (!fields.is_empty()).then_some(Part { title, fields })
+    let fields = changed_fields(live, planned);
+    (!fields.is_empty()).then_some(DiffPart { title, fields })
 }
 
 /// Returns the other field managers that would lose a field because its value changes.
-fn losers<'a>(live: &'a Value, ahead: &Value) -> Vec<&'a str> {
+fn displaced_managers<'a>(live: &'a Value, planned: &Value) -> Vec<&'a str> {
     let all = |object: &'a Value| object["metadata"]["managedFields"].as_array().into_iter().flatten();
     let same = |one: &Value, other: &Value| {
         ["manager", "operation", "subresource", "fieldsV1"].iter().all(|key| one[key] == other[key])
     };
     let kept = |one: &Value| {
-        ahead["metadata"]["managedFields"]
+        planned["metadata"]["managedFields"]
             .as_array()
             .is_some_and(|all| all.iter().any(|other| same(one, other)))
     };
-    let mut losers: Vec<&str> =
+    let mut managers: Vec<&str> =
         all(live).filter(|one| !kept(one)).filter_map(|one| one["manager"].as_str()).collect();
-    losers.retain(|manager| *manager != OWN);
-    losers.dedup();
-    losers
+    managers.retain(|manager| *manager != FIELD_MANAGER);
+    managers.dedup();
+    managers
 }
 
 /// Returns the fields that differ. For a Secret, reports that the data changes without showing it.
-fn differences(live: &Value, ahead: &Value) -> Vec<Field> {
-    let [live, new] = [live, ahead].map(|object| {
+fn changed_fields(live: &Value, planned: &Value) -> Vec<FieldChange> {
+    let [live, new] = [live, planned].map(|object| {
         let mut fields = Fields::new();
         flatten("", object, &mut fields);
-        fields.retain(|path, _| !NOISE.iter().any(|noise| path.starts_with(noise)));
+        fields.retain(|path, _| !IGNORED_FIELDS.iter().any(|ignored| path.starts_with(ignored)));
         fields
     });
-    let Change::Update(mut fields) = compare_all(new, Have::Fields(live)) else { return Vec::new() };
-    if ahead["kind"] == "Secret" {
+    let Change::Update(mut fields) = compare_exact(new, ActualState::Fields(live)) else { return Vec::new() };
+    if planned["kind"] == "Secret" {
         let count = fields.len();
         fields.retain(|field| !field.name.starts_with("data") && !field.name.starts_with("stringData"));
-        fields.extend((fields.len() < count).then(|| Field::new("data", "changed")));
+        fields.extend((fields.len() < count).then(|| FieldChange::new("data", "changed")));
     }
     fields
 }
 
 /// Collects each leaf value under its dotted path. List items are keyed by their name if they have
 /// one, and otherwise by index.
-fn flatten(at: &str, value: &Value, into: &mut Fields) {
-    let below = |name: &str| if at.is_empty() { name.to_owned() } else { format!("{at}.{name}") };
+fn flatten(path: &str, value: &Value, fields: &mut Fields) {
+    let child_path = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
     match value {
         Value::Object(parts) if !parts.is_empty() => {
-            parts.iter().for_each(|(name, part)| flatten(&below(name), part, into));
+            parts.iter().for_each(|(name, part)| flatten(&child_path(name), part, fields));
         }
         Value::Array(parts) if parts.iter().any(Value::is_object) => {
             for (index, part) in parts.iter().enumerate() {
                 let name = part["name"].as_str().map_or_else(|| index.to_string(), str::to_owned);
-                flatten(&below(&name), part, into);
+                flatten(&child_path(&name), part, fields);
             }
         }
         Value::Array(parts) => {
-            into.insert(at.to_owned(), parts.iter().map(text).collect::<Vec<_>>().join("\n"));
+            fields.insert(path.to_owned(), parts.iter().map(text).collect::<Vec<_>>().join("\n"));
         }
         other => {
-            into.insert(at.to_owned(), text(other));
+            fields.insert(path.to_owned(), text(other));
         }
     }
 }

@@ -8,9 +8,9 @@ use serde_json::json;
 
 use crate::component::rest::curl_quoted;
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{self, Change, Fields, Have, fields};
+use crate::resource::change::{self, ActualState, Change, Fields, fields};
 use crate::resource::file::sha256;
-use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
+use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::secret::Secret;
 use crate::shell::quote;
 
@@ -32,21 +32,21 @@ pub struct K3sToken {
 impl K3sToken {
     /// Returns the command that prints the current token. In the file it follows the hash of the
     /// cluster's CA: `K10...::server:TOKEN`.
-    fn present(&self) -> String {
+    fn read_token_command(&self) -> String {
         format!("sed 's/.*:://; s/^[a-z]*://' {}", quote(&format!("{}/server/token", self.data)))
     }
 
-    fn ask(&self) -> String {
-        format!("{} | sha256sum", self.present())
+    fn probe_script(&self) -> String {
+        format!("{} | sha256sum", self.read_token_command())
     }
 }
 
-impl Manage for K3sToken {
+impl ResourceKind for K3sToken {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -54,32 +54,32 @@ impl Manage for K3sToken {
         vec![&self.data]
     }
 
-    fn needs(&self, needs: &mut Needs) {
-        needs.asks.insert(self.ask());
+    fn add_needs(&self, needs: &mut Needs) {
+        needs.queries.insert(self.probe_script());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         let token = self.secret.as_ref().map(|secret| sha256(&format!("{}\n", secret.expose())));
         Some(token.map(|token| fields([("token", &token)])).unwrap_or_default())
     }
 
     /// Reports no difference before the cluster has formed, because the first server sets the
     /// token.
-    fn have(&self, host: &Facts, cluster: &View) -> Have {
-        if !cluster.services.k3s.formed {
-            return Have::Fields(self.want().unwrap_or_default());
+    fn actual_state(&self, host: &Facts, cluster: &View) -> ActualState {
+        if !cluster.services.k3s.is_formed {
+            return ActualState::Fields(self.desired_state().unwrap_or_default());
         }
-        match host.asks.get(&self.ask()) {
+        match host.query_outputs.get(&self.probe_script()) {
             Some(Fact::Present(sum)) => {
-                Have::Fields(fields([("token", sum.split_whitespace().next().unwrap_or_default())]))
+                ActualState::Fields(fields([("token", sum.split_whitespace().next().unwrap_or_default())]))
             }
-            Some(Fact::Unreadable(why)) => Have::Unreadable(why.clone()),
-            _ => Have::Unreadable("the current K3s token was not probed".to_owned()),
+            Some(Fact::Unreadable(reason)) => ActualState::Unreadable(reason.clone()),
+            _ => ActualState::Unreadable("the current K3s token was not probed".to_owned()),
         }
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
-        let change = change::compare(self.want(), self.have(host, cluster));
+        let change = change::compare(self.desired_state(), self.actual_state(host, cluster));
         if matches!(change, Change::Update(_)) && cluster.services.k3s.leader.is_none() {
             return Change::Refused("cannot rotate the K3s token: the cluster has no quorum".to_owned());
         }
@@ -87,30 +87,30 @@ impl Manage for K3sToken {
     }
 
     /// Does the same as `k3s token rotate`, but keeps both tokens out of the process list.
-    fn apply(&self, _change: &Change) -> Script {
+    fn apply_script(&self, _change: &Change) -> Script {
         let body = json!({ "newToken": self.secret.as_ref().map(Secret::expose) }).to_string();
         Script::new(format!(
             "old=$({present} | sed 's/[\\\\\"]/\\\\&/g')\n\
              printf 'user = \"server:%s\"\\ndata = \"%s\"\\n' \"$old\" {body} |\n\
              curl -qsS --fail-with-body -m 60 -K - -X PUT --cacert {ca} {url}\n",
-            present = self.present(),
+            present = self.read_token_command(),
             body = quote(&curl_quoted(&body)),
             ca = quote(&format!("{}/server/tls/server-ca.crt", self.data)),
             url = quote(&format!("https://127.0.0.1:{}/v1-k3s/token", self.port)),
         ))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        let secrets = resolver.secrets().ok_or(ResolveError::NoSecrets)?;
         let name = self.token.trim_start_matches("secret://");
         self.secret = Some(secrets.get(name).ok_or(ResolveError::NoSecrets)?.clone());
         Ok(())
     }
 }
 
-impl Retire for K3sToken {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for K3sToken {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }
 
@@ -118,7 +118,7 @@ impl Retire for K3sToken {
 mod tests {
     use super::*;
 
-    fn told(formed: bool, leader: Option<&str>, sum: &str) -> Change {
+    fn token_change(formed: bool, leader: Option<&str>, sum: &str) -> Change {
         let token = K3sToken {
             name: String::new(),
             token: "secret://k3s-token".into(),
@@ -127,17 +127,17 @@ mod tests {
             secret: Some(Secret::new("new".to_owned())),
         };
         let mut view = View::default();
-        view.services.k3s.formed = formed;
+        view.services.k3s.is_formed = formed;
         view.services.k3s.leader = leader.map(str::to_owned);
-        let asks = [(token.ask(), Fact::Present(format!("{sum}  -\n")))].into();
-        token.diff(&Facts { asks, ..Facts::default() }, &view)
+        let asks = [(token.probe_script(), Fact::Present(format!("{sum}  -\n")))].into();
+        token.diff(&Facts { query_outputs: asks, ..Facts::default() }, &view)
     }
 
     #[test]
-    fn a_cluster_learns_a_new_token_while_it_can() {
-        assert_eq!(told(true, Some("node1"), &sha256("new\n")), Change::None);
-        assert!(matches!(told(true, Some("node1"), &sha256("old\n")), Change::Update(_)));
-        assert!(matches!(told(true, None, &sha256("old\n")), Change::Refused(_)));
-        assert_eq!(told(false, None, ""), Change::None, "its first server brings it");
+    fn the_token_is_rotated_only_while_the_cluster_has_a_leader() {
+        assert_eq!(token_change(true, Some("node1"), &sha256("new\n")), Change::None);
+        assert!(matches!(token_change(true, Some("node1"), &sha256("old\n")), Change::Update(_)));
+        assert!(matches!(token_change(true, None, &sha256("old\n")), Change::Refused(_)));
+        assert_eq!(token_change(false, None, ""), Change::None, "its first server brings it");
     }
 }

@@ -4,9 +4,9 @@ use data_encoding::BASE64;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::found::RUNNING;
+use super::discovery::RUNNING;
 use crate::component::postgres::facts::PostgresServer;
-use crate::component::postgres::psql::script;
+use crate::component::postgres::psql::psql_script;
 use crate::resource::Script;
 
 const ADOPT: &str = include_str!("adopt.py");
@@ -14,15 +14,15 @@ const ADOPT: &str = include_str!("adopt.py");
 /// Whether the Patroni on a host was set up by hacluster or by someone else.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Whose {
+pub(crate) enum PatroniOwner {
     Ours,
     Theirs,
 }
 
 /// The state of a host during adoption.
 #[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Seen {
-    pub patroni: Option<Whose>,
+pub(crate) struct AdoptionState {
+    pub patroni: Option<PatroniOwner>,
     /// Whether PostgreSQL is the primary, or `None` if it does not respond.
     pub leads: Option<bool>,
     /// The PostgreSQL data directory.
@@ -33,54 +33,54 @@ pub(crate) struct Seen {
 
 /// Returns a script that calls the named function of `adopt.py`. `params` may contain secrets, so
 /// it is passed on standard input instead of the command line.
-fn step(name: &str, told: &Value) -> String {
-    let told = BASE64.encode(told.to_string().as_bytes());
+fn python_call(name: &str, params: &Value) -> String {
+    let encoded = BASE64.encode(params.to_string().as_bytes());
     format!(
-        "python3 - <<'ADOPT'\n{RUNNING}{ADOPT}\n\n{name}(json.loads(base64.b64decode(\"{told}\")))\nADOPT"
+        "python3 - <<'ADOPT'\n{RUNNING}{ADOPT}\n\n{name}(json.loads(base64.b64decode(\"{encoded}\")))\nADOPT"
     )
 }
 
 /// Returns a script that prints the host's `AdoptionState` as JSON.
-pub(crate) fn look(port: u16) -> String {
-    step("look", &json!({ "port": port }))
+pub(crate) fn probe_script(port: u16) -> String {
+    python_call("look", &json!({ "port": port }))
 }
 
 /// Returns a script that prints the existing Patroni's superuser password, if that user is
 /// `postgres`.
-pub(crate) fn password() -> String {
-    step("password", &Value::Null)
+pub(crate) fn password_script() -> String {
+    python_call("password", &Value::Null)
 }
 
 /// Returns a script that initializes the new etcd with the data's system identifier and a paused
 /// configuration. `dcs` holds Patroni's connection settings, and `config` is the dynamic
 /// configuration.
-pub(crate) fn seed(port: u16, dcs: &Value, config: &Value) -> String {
-    step("seed", &json!({ "port": port, "dcs": dcs, "config": config }))
+pub(crate) fn seed_script(port: u16, dcs: &Value, config: &Value) -> String {
+    python_call("seed", &json!({ "port": port, "dcs": dcs, "config": config }))
 }
 
 /// Returns a script that pauses the existing Patroni cluster.
-pub(crate) fn pause() -> String {
-    step("pause", &Value::Null)
+pub(crate) fn pause_script() -> String {
+    python_call("pause", &Value::Null)
 }
 
 /// Returns a script that stops the existing Patroni and switches the running PostgreSQL to
 /// hacluster's certificates.
-pub(crate) fn leave(port: u16) -> String {
+pub(crate) fn detach_script(port: u16) -> String {
     let tls = json!({
         "ssl": "on", "ssl_ca_file": "/etc/patroni/tls/ca.crt",
         "ssl_cert_file": "/etc/patroni/tls/pg.crt", "ssl_key_file": "/etc/patroni/tls/pg.key",
     });
-    step("leave", &json!({ "port": port, "tls": tls }))
+    python_call("leave", &json!({ "port": port, "tls": tls }))
 }
 
 /// Returns a script that creates the roles that Patroni would create at bootstrap. `roles` pairs
 /// each name with its SCRAM verifier.
-pub(crate) fn roles(server: &PostgresServer, roles: &[(&str, String)]) -> Script {
+pub(crate) fn create_roles_script(server: &PostgresServer, roles: &[(&str, String)]) -> Script {
     let role = |(name, verifier): &(&str, String)| {
-        let may = if *name == "replicator" { " REPLICATION" } else { "" };
+        let attribute = if *name == "replicator" { " REPLICATION" } else { "" };
         format!(
             "SELECT 'CREATE ROLE {name}' WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname = '{name}') \\gexec\n\
-             ALTER ROLE {name} WITH LOGIN{may} PASSWORD '{verifier}';\n"
+             ALTER ROLE {name} WITH LOGIN{attribute} PASSWORD '{verifier}';\n"
         )
     };
     // pg_rewind needs these functions to read from the source server.
@@ -92,7 +92,7 @@ pub(crate) fn roles(server: &PostgresServer, roles: &[(&str, String)]) -> Script
     ];
     let functions =
         functions.map(|name| format!("GRANT EXECUTE ON FUNCTION pg_catalog.{name} TO rewind_user;\n"));
-    script(server, "postgres", &roles.iter().map(role).chain(functions).collect::<String>())
+    psql_script(server, "postgres", &roles.iter().map(role).chain(functions).collect::<String>())
 }
 
 #[cfg(test)]
@@ -100,12 +100,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_is_a_program_with_all_that_it_is_told() {
-        let python = |script: &str| {
+    fn scripts_with_parameters_are_valid_python() {
+        let is_valid_python = |script: &str| {
             let text = script.strip_prefix("python3 - <<'ADOPT'\n").unwrap().strip_suffix("\nADOPT").unwrap();
             let parse = ["-c", "import ast, sys; ast.parse(sys.argv[1])", text];
             std::process::Command::new("python3").args(parse).status().unwrap().success()
         };
-        assert!(python(&leave(5432)) && python(&seed(5432, &json!({ "scope": "it's" }), &Value::Null)));
+        assert!(
+            is_valid_python(&detach_script(5432))
+                && is_valid_python(&seed_script(5432, &json!({ "scope": "it's" }), &Value::Null))
+        );
     }
 }

@@ -2,82 +2,92 @@
 
 use super::promotion_hook;
 use super::synchronous::SynchronousSettings;
-use crate::facts::{Health, Known};
+use crate::facts::{Health, ObservedHealth};
 use crate::inventory::Host;
-use crate::report::section::{Cluster, Condition};
+use crate::report::section::{HealthFindings, StatusContext};
 
 /// Returns a suffix such as ` (node2 says so)` if the health comes from a peer probe.
-fn source(known: &Known<'_>) -> String {
-    known.by.map(|by| format!(" (reported by {by})")).unwrap_or_default()
+fn source_suffix(known: &ObservedHealth<'_>) -> String {
+    known.reported_by.map(|observer| format!(" (reported by {observer})")).unwrap_or_default()
 }
 
-pub(super) fn condition(cluster: &Cluster<'_>) -> Condition {
+pub(super) fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
     let patroni = &cluster.view.services.patroni;
-    let mut found = Condition::default();
-    if !patroni.formed {
-        let (health, said) = if cluster.misses("patroni") {
+    let mut problems = HealthFindings::default();
+    if !patroni.is_formed {
+        let (health, message) = if cluster.has_unreachable_host("patroni") {
             (Health::Unknown, "cannot determine whether PostgreSQL is bootstrapped")
         } else {
             (Health::Broken, "PostgreSQL is not bootstrapped")
         };
-        found.add(health, said.to_owned());
-        return found;
+        problems.add(health, message.to_owned());
+        return problems;
     }
-    if patroni.locked().is_none() && !patroni.members.is_empty() {
-        found.wrong.push("Patroni has no leader".to_owned());
+    if patroni.lock_holder().is_none() && !patroni.members.is_empty() {
+        problems.problems.push("Patroni has no leader".to_owned());
     }
     if patroni.config.as_ref().is_some_and(|config| config["pause"] == true) {
-        found.wrong.push("Patroni is paused: automatic failover is disabled".to_owned());
+        problems.problems.push("Patroni is paused: automatic failover is disabled".to_owned());
     }
-    found.wrong.extend(SynchronousSettings::of(patroni).and_then(|settings| settings.shortage(patroni)));
-    found.wrong.extend(promotion_hook::problems(cluster));
+    problems
+        .problems
+        .extend(SynchronousSettings::from_view(patroni).and_then(|settings| settings.shortage(patroni)));
+    problems.problems.extend(promotion_hook::problems(cluster));
     let foreign =
         patroni.members.iter().filter(|row| !cluster.hosts.iter().any(|host| host.name == row.name));
     for row in foreign {
-        found.wrong.push(format!("{} ({}) is a Patroni member but is not in the inventory", row.name, row.host));
+        problems
+            .problems
+            .push(format!("{} ({}) is a Patroni member but is not in the inventory", row.name, row.host));
     }
-    cluster.with("patroni").for_each(|host| member(&mut found, host, cluster));
-    found
+    cluster.hosts_with_role("patroni").for_each(|host| add_member_condition(&mut problems, host, cluster));
+    problems
 }
 
-fn member(found: &mut Condition, host: &Host, cluster: &Cluster<'_>) {
+fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &StatusContext<'_>) {
     let (patroni, name) = (&cluster.view.services.patroni, &host.name);
-    let known = patroni.known(name);
-    let leads = patroni.locked().filter(|row| patroni.host(&row.name) == name);
-    let timeline = |host: &str| patroni.word(host).and_then(|own| own["timeline"].as_u64());
-    let first = patroni.locked().and_then(|row| timeline(patroni.host(&row.name)));
-    let Some(row) = patroni.members.iter().find(|row| patroni.host(&row.name) == name) else {
+    let known = patroni.member_health(name);
+    let held_lock = patroni.lock_holder().filter(|row| patroni.host_of(&row.name) == name);
+    let timeline = |host: &str| patroni.status_of(host).and_then(|status| status["timeline"].as_u64());
+    let leader_timeline = patroni.lock_holder().and_then(|row| timeline(patroni.host_of(&row.name)));
+    let Some(row) = patroni.members.iter().find(|row| patroni.host_of(&row.name) == name) else {
         if patroni.members.is_empty() {
-            found.add(known.health, format!("the health of PostgreSQL on {name} is unknown"));
+            problems.add(known.health, format!("the health of PostgreSQL on {name} is unknown"));
         } else {
-            found.wrong.push(format!("{name} is not a member of the Patroni cluster"));
+            problems.problems.push(format!("{name} is not a member of the Patroni cluster"));
         }
         return;
     };
-    match (known.health, patroni.word(name)) {
-        (Health::Well, _) if first.is_some() && timeline(name) != first => {
-            found.wrong.push(format!("{name} is not on the primary's timeline{}", source(&known)));
+    match (known.health, patroni.status_of(name)) {
+        (Health::Well, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
+            problems
+                .problems
+                .push(format!("{name} is not on the primary's timeline{}", source_suffix(&known)));
         }
-        (Health::Broken, Some(own)) if own["state"] == "running" && leads.is_none() => {
-            found.wrong.push(format!("PostgreSQL on {name} is running but not streaming{}", source(&known)));
+        (Health::Broken, Some(status)) if status["state"] == "running" && held_lock.is_none() => {
+            problems
+                .problems
+                .push(format!("PostgreSQL on {name} is running but not streaming{}", source_suffix(&known)));
         }
-        (Health::Broken, Some(own)) if own["state"] == "running" => {
-            found.wrong.push(format!(
+        (Health::Broken, Some(status)) if status["state"] == "running" => {
+            problems.problems.push(format!(
                 "{name} holds the leader lock but is not running as primary{}",
-                source(&known)
+                source_suffix(&known)
             ));
         }
-        (Health::Broken, Some(own)) => {
-            let state = own["state"].as_str().unwrap_or("unknown");
-            found.wrong.push(format!("PostgreSQL on {name} is in state {state:?}{}", source(&known)));
+        (Health::Broken, Some(status)) => {
+            let state = status["state"].as_str().unwrap_or("unknown");
+            problems
+                .problems
+                .push(format!("PostgreSQL on {name} is in state {state:?}{}", source_suffix(&known)));
         }
         (Health::Broken, None) => {
-            let whom = known.by.map(|by| format!(" to {by}")).unwrap_or_default();
-            let leader = leads.map(|_| format!(": it was the leader {}", patroni.ago()));
+            let observer = known.reported_by.map(|by| format!(" to {by}")).unwrap_or_default();
+            let leader = held_lock.map(|_| format!(": it was the leader {}", patroni.describe_lock_age()));
             let stopped = (row.state == "stopped").then(|| ": it was stopped".to_owned());
-            let more = leader.or(stopped).unwrap_or_default();
-            found.wrong.push(format!("Patroni on {name} is not responding{whom}{more}"));
+            let detail = leader.or(stopped).unwrap_or_default();
+            problems.problems.push(format!("Patroni on {name} is not responding{observer}{detail}"));
         }
-        (health, _) => found.add(health, format!("the health of PostgreSQL on {name} is unknown")),
+        (health, _) => problems.add(health, format!("the health of PostgreSQL on {name} is unknown")),
     }
 }

@@ -7,14 +7,14 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::component::patroni::dotted::{PARAMETERS, pairs, set};
+use crate::component::patroni::dotted::{PARAMETERS, flatten_pair, set_leaf};
 use crate::component::patroni::facts::PatroniEndpoint;
-use crate::component::patroni::rest::{PATRONI_API, Rest};
+use crate::component::patroni::rest::{PATRONI_API, PatroniClient};
 use crate::component::postgres::restart_settings::needs_restart;
 use crate::facts::{Facts, Needs, View};
 use crate::problem::{Problem, Problems};
-use crate::resource::change::{self, Change, Field, Fields, Have};
-use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
+use crate::resource::change::{self, ActualState, Change, FieldChange, Fields};
+use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::secret::Secret;
 use crate::shell::quote;
 use crate::span::Source;
@@ -44,10 +44,10 @@ pub struct PatroniConfig {
 
 /// The key under which hacluster stores its own data in the configuration. Patroni preserves and
 /// ignores it.
-pub(crate) const OURS: &str = "hacluster";
+pub(crate) const METADATA_KEY: &str = "hacluster";
 /// Settings that affect durability or when a member is given up (see Patroni's "Dynamic
 /// Configuration Settings"). If one is present but not declared, it was set by hand and is removed.
-const BY_HAND: [&str; 6] = [
+const SAFETY_SETTINGS: [&str; 6] = [
     "maximum_lag_on_syncnode",
     "member_slots_ttl",
     "primary_stop_timeout",
@@ -63,44 +63,46 @@ impl PatroniConfig {
     pub const RULES: &str = "postgresql.pg_hba";
 
     /// The name of the field that shows the values replaced by an unverified change.
-    pub(crate) const UNPROVED: &str = "unproved, instead of";
+    pub(crate) const UNVERIFIED_FIELD: &str = "unproved, instead of";
 
     /// Returns the name, old value and new value of each PostgreSQL parameter in `change`.
     pub fn parameters(change: &Change) -> impl Iterator<Item = (&str, &str, &str)> {
-        let parameter = |f: &Field| f.name.starts_with(PARAMETERS);
-        let fields = change.fields().iter().filter(move |f| parameter(f));
+        let is_parameter = |f: &FieldChange| f.name.starts_with(PARAMETERS);
+        let fields = change.fields().iter().filter(move |f| is_parameter(f));
         fields.map(|f| (&f.name[PARAMETERS.len()..], f.from.as_str(), f.to.as_str()))
     }
 
     /// Returns the desired configuration, with null for each setting to remove.
-    pub(crate) fn wanted(&self, change: &Change) -> Value {
+    pub(crate) fn desired_config(&self, change: &Change) -> Value {
         let mut body = self.config.clone();
-        let ours = pairs(&self.config, &Value::Null).0;
-        let goes = |f: &&Field| f.to.is_empty() && !ours.contains_key(&f.name) && f.name != Self::UNPROVED;
-        for field in change.fields().iter().filter(goes) {
-            set(&mut body, &field.name, Value::Null);
+        let declared = flatten_pair(&self.config, &Value::Null).0;
+        let is_removed = |f: &&FieldChange| {
+            f.to.is_empty() && !declared.contains_key(&f.name) && f.name != Self::UNVERIFIED_FIELD
+        };
+        for field in change.fields().iter().filter(is_removed) {
+            set_leaf(&mut body, &field.name, Value::Null);
         }
         body
     }
 
     /// Returns the body of the PATCH request. If members may have to restart, it also records the
     /// previous values for a rollback.
-    fn body(&self, change: &Change) -> Value {
-        let mut body = self.wanted(change);
-        if self.patience(change).is_some() {
-            Self::marked(&mut body, change);
+    fn patch_body(&self, change: &Change) -> Value {
+        let mut body = self.desired_config(change);
+        if self.pending_restart_timeout(change).is_some() {
+            Self::add_previous_values(&mut body, change);
         }
         body
     }
 
-    fn rest(&self) -> Rest<'_> {
-        Rest { url: &self.url, ca: &self.ca, identity: &self.identity, passwords: &self.passwords }
+    fn rest(&self) -> PatroniClient<'_> {
+        PatroniClient { url: &self.url, ca: &self.ca, identity: &self.identity, passwords: &self.passwords }
     }
 
     /// Returns a script that patches the configuration and waits until the running members have
     /// applied it. The script leaves the members' API URLs in `$members`.
-    pub(crate) fn taken(&self, body: &Value, seconds: u64) -> String {
-        let (ca, url, send) = (quote(&self.ca), quote(&self.url), self.sends(body));
+    pub(crate) fn patch_and_wait_script(&self, body: &Value, seconds: u64) -> String {
+        let (ca, url, send) = (quote(&self.ca), quote(&self.url), self.patch_command(body));
         format!(
             "{PATRONI_API}\nmembers=$(patroni_members {ca} {url})\n\
              # One word a member.\n# shellcheck disable=SC2086\nbefore=$(patroni_owing {ca} $members)\n\
@@ -109,23 +111,26 @@ impl PatroniConfig {
     }
 
     /// Returns the seconds needed for two Patroni loops and a reload.
-    pub(crate) fn loops(&self) -> u64 {
+    pub(crate) fn propagation_seconds(&self) -> u64 {
         2 * self.config["loop_wait"].as_u64().unwrap_or(10) + 10
     }
 
     /// Returns the command that patches the configuration with `body`.
-    pub(crate) fn sends(&self, body: &Value) -> String {
-        format!("{} >/dev/null", self.rest().send("PATCH", "/config", &body.to_string(), PATCH_SECONDS))
+    pub(crate) fn patch_command(&self, body: &Value) -> String {
+        format!(
+            "{} >/dev/null",
+            self.rest().request_command("PATCH", "/config", &body.to_string(), PATCH_SECONDS)
+        )
     }
 
     /// Returns how many seconds to wait for members to report a pending restart, or `None` if the
     /// change cannot require one.
-    pub(crate) fn patience(&self, change: &Change) -> Option<u64> {
-        let told: Vec<Option<bool>> =
+    pub(crate) fn pending_restart_timeout(&self, change: &Change) -> Option<u64> {
+        let restart_flags: Vec<Option<bool>> =
             Self::parameters(change).map(|(name, _, _)| needs_restart(name)).collect();
         let loop_wait = self.config["loop_wait"].as_u64().unwrap_or(10);
-        match (told.contains(&Some(true)), told.contains(&None)) {
-            (true, _) => Some(self.loops()),
+        match (restart_flags.contains(&Some(true)), restart_flags.contains(&None)) {
+            (true, _) => Some(self.propagation_seconds()),
             // These parameters may not need a restart, in which case the wait always runs to its
             // end.
             (false, true) => Some(loop_wait + 3),
@@ -134,12 +139,12 @@ impl PatroniConfig {
     }
 }
 
-impl Manage for PatroniConfig {
+impl ResourceKind for PatroniConfig {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -147,51 +152,60 @@ impl Manage for PatroniConfig {
         vec![&self.ca, &self.data]
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         let endpoint =
             PatroniEndpoint { url: self.url.clone(), ca: self.ca.clone(), data: self.data.clone() };
         needs.services.patroni = Some(endpoint);
     }
 
-    fn want(&self) -> Option<Fields> {
-        Some(pairs(&self.config, &Value::Null).0)
+    fn desired_state(&self) -> Option<Fields> {
+        Some(flatten_pair(&self.config, &Value::Null).0)
     }
 
-    fn have(&self, _host: &Facts, cluster: &View) -> Have {
+    fn actual_state(&self, _host: &Facts, cluster: &View) -> ActualState {
         let Some(config) = &cluster.services.patroni.config else {
-            return Have::Late("Patroni is not responding yet".to_owned());
+            return ActualState::Deferred("Patroni is not responding yet".to_owned());
         };
-        let mut have = pairs(&self.config, config).1;
-        let parameters = !self.config["postgresql"]["parameters"].is_null();
-        let ours = |name: &str| BY_HAND.contains(&name) || (parameters && name.starts_with(PARAMETERS));
-        for (name, value) in pairs(config, &Value::Null).0.into_iter().filter(|(name, _)| ours(name)) {
+        let mut have = flatten_pair(&self.config, config).1;
+        let has_parameters = !self.config["postgresql"]["parameters"].is_null();
+        let is_managed =
+            |name: &str| SAFETY_SETTINGS.contains(&name) || (has_parameters && name.starts_with(PARAMETERS));
+        for (name, value) in
+            flatten_pair(config, &Value::Null).0.into_iter().filter(|(name, _)| is_managed(name))
+        {
             have.entry(name).or_insert(value);
         }
-        have.extend(Self::unproved_words(cluster).map(|words| (Self::UNPROVED.to_owned(), words)));
-        Have::Fields(have)
+        have.extend(
+            Self::describe_unverified(cluster).map(|summary| (Self::UNVERIFIED_FIELD.to_owned(), summary)),
+        );
+        ActualState::Fields(have)
     }
 
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
-        change::compare_all(self.want().unwrap_or_default(), self.have(host, cluster))
+        change::compare_exact(self.desired_state().unwrap_or_default(), self.actual_state(host, cluster))
     }
 
     /// Waits until every member has applied the change, because only then are pending restarts
     /// known. If there are none, the change is marked as verified.
-    fn apply(&self, change: &Change) -> Script {
-        let Some(seconds) = self.patience(change) else {
-            return Script::new(self.sends(&self.body(change)));
+    fn apply_script(&self, change: &Change) -> Script {
+        let Some(seconds) = self.pending_restart_timeout(change) else {
+            return Script::new(self.patch_command(&self.patch_body(change)));
         };
-        let (ca, proved) = (quote(&self.ca), self.sends(&Self::proved()));
+        let (ca, mark_verified) = (quote(&self.ca), self.patch_command(&Self::verified_patch()));
         Script::new(format!(
-            "{}\n# shellcheck disable=SC2086\npatroni_owes {ca} $members || ({proved})",
-            self.taken(&self.body(change), seconds)
+            "{}\n# shellcheck disable=SC2086\npatroni_owes {ca} $members || ({mark_verified})",
+            self.patch_and_wait_script(&self.patch_body(change), seconds)
         ))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        let text = with.template(&self.template)?;
-        self.config = serde_json::from_str(&text).map_err(|error| not_json(&self.template, text, &error))?;
-        self.passwords = with.secrets().map(|secrets| secrets.known("patroni.rest")).unwrap_or_default();
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        let text = resolver.template(&self.template)?;
+        self.config = serde_json::from_str(&text)
+            .map_err(|error| invalid_json_problem(&self.template, text, &error))?;
+        self.passwords = resolver
+            .secrets()
+            .map(|secrets| secrets.current_and_previous("patroni.rest"))
+            .unwrap_or_default();
         Ok(())
     }
 
@@ -200,19 +214,20 @@ impl Manage for PatroniConfig {
     }
 }
 
-impl Retire for PatroniConfig {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for PatroniConfig {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }
 
 /// Returns a problem that points at the JSON error in the rendered template. The text is safe to
 /// show: it is stored in etcd and so contains no secrets.
-pub(crate) fn not_json(template: &str, text: String, error: &serde_json::Error) -> Problems {
-    let line = text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum::<usize>();
-    let at = (line + error.column().saturating_sub(1)).min(text.len());
+pub(crate) fn invalid_json_problem(template: &str, text: String, error: &serde_json::Error) -> Problems {
+    let line_start =
+        text.split_inclusive('\n').take(error.line().saturating_sub(1)).map(str::len).sum::<usize>();
+    let offset = (line_start + error.column().saturating_sub(1)).min(text.len());
     let source = Source::new(format!("{template}, rendered"), text);
-    Problem::error(&source, "HAC-E080", at..at, format!("invalid JSON: {error}"))
+    Problem::error(&source, "HAC-E080", offset..offset, format!("invalid JSON: {error}"))
         .help("pass every value through the `tojson` filter, and remove any trailing comma")
         .into()
 }

@@ -9,44 +9,44 @@ use crate::resource::Fields;
 pub(crate) const PARAMETERS: &str = "postgresql.parameters.";
 
 /// Sets the leaf `name`, creating its parent objects as needed.
-pub(crate) fn set(body: &mut Value, name: &str, value: Value) {
+pub(crate) fn set_leaf(body: &mut Value, name: &str, value: Value) {
     let path = match name.strip_prefix(PARAMETERS) {
         Some(parameter) => vec!["postgresql", "parameters", parameter],
         None => name.split('.').collect(),
     };
-    let mut place = body;
+    let mut node = body;
     for key in path {
-        if !place.is_object() {
-            *place = Value::Object(serde_json::Map::new());
+        if !node.is_object() {
+            *node = Value::Object(serde_json::Map::new());
         }
-        place = &mut place[key];
+        node = &mut node[key];
     }
-    *place = value;
+    *node = value;
 }
 
 /// Flattens `want` into fields by dotted name, and returns them with the values that `have` holds
 /// under the same names.
-pub(crate) fn pairs(want: &Value, have: &Value) -> (Fields, Fields) {
+pub(crate) fn flatten_pair(want: &Value, have: &Value) -> (Fields, Fields) {
     let mut both = (Fields::new(), Fields::new());
-    walk("", want, Some(have), &mut both);
+    collect_leaves("", want, Some(have), &mut both);
     both
 }
 
 /// Collects the leaves under `prefix`. A list is a single leaf, because Patroni replaces lists as a
 /// whole. Null means that the key must be absent, as in Patroni's own merge.
-fn walk(prefix: &str, want: &Value, have: Option<&Value>, both: &mut (Fields, Fields)) {
+fn collect_leaves(prefix: &str, want: &Value, have: Option<&Value>, both: &mut (Fields, Fields)) {
     if let Value::Object(map) = want {
         for (key, value) in map {
             let name = if prefix.is_empty() { key.clone() } else { format!("{prefix}.{key}") };
-            walk(&name, value, have.and_then(|h| h.get(key)), both);
+            collect_leaves(&name, value, have.and_then(|h| h.get(key)), both);
         }
         return;
     }
-    both.0.insert(prefix.to_owned(), text(want));
-    both.1.insert(prefix.to_owned(), have.map(text).unwrap_or_default());
+    both.0.insert(prefix.to_owned(), leaf_text(want));
+    both.1.insert(prefix.to_owned(), have.map(leaf_text).unwrap_or_default());
 }
 
-pub(crate) fn text(value: &Value) -> String {
+pub(crate) fn leaf_text(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::String(text) => text.clone(),

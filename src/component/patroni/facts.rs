@@ -3,12 +3,12 @@
 mod pending;
 mod view;
 
-pub(crate) use view::leads;
+pub(crate) use view::is_primary;
 pub use view::{PatroniRow, PatroniView};
 
 use serde_json::Value;
 
-use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS, answers};
+use crate::component::rest::{CONNECT_SECONDS, REST_SECONDS, json_responses};
 use crate::shell::quote;
 
 /// The settings needed to probe a Patroni member.
@@ -25,7 +25,7 @@ pub struct PatroniEndpoint {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PatroniFact {
     /// Whether the data directory contains a database cluster.
-    pub data: bool,
+    pub has_data: bool,
     pub member: Option<Value>,
     pub cluster: Option<Value>,
     pub config: Option<Value>,
@@ -33,7 +33,7 @@ pub struct PatroniFact {
 
 impl PatroniFact {
     /// Returns the major version of the running server. A `server_version` of `150020` is 15.20.
-    pub(crate) fn serves(&self) -> Option<u32> {
+    pub(crate) fn major_version(&self) -> Option<u32> {
         let version = self.member.as_ref()?.get("server_version")?.as_u64()?;
         u32::try_from(version / 10_000).ok()
     }
@@ -43,31 +43,31 @@ impl PatroniFact {
 ///
 /// If PostgreSQL does not respond, `/patroni` retries after a second or two. With `no_wait`, the
 /// script uses `/health`, which returns the same document immediately (see Patroni's `api.py`).
-pub(crate) fn question(endpoint: &PatroniEndpoint, at_once: bool) -> String {
+pub(crate) fn probe_script(endpoint: &PatroniEndpoint, no_wait: bool) -> String {
     let PatroniEndpoint { url, ca, data } = endpoint;
-    let ask = |path: &str| {
+    let request = |path: &str| {
         format!("-s -m {REST_SECONDS} --cacert {} -w '\\n' {}", quote(ca), quote(&format!("{url}{path}")))
     };
     format!(
         "{{\nif [ -e {}/PG_VERSION ]; then echo data; fi\ncurl -q {} --next {} --next {}\n}}",
         quote(data),
-        ask(if at_once { "/health" } else { "/patroni" }),
-        ask("/cluster"),
-        ask("/config"),
+        request(if no_wait { "/health" } else { "/patroni" }),
+        request("/cluster"),
+        request("/config"),
     )
 }
 
 /// Returns the script that queries the member status of a Patroni on another host.
-pub(crate) fn from_outside(endpoint: &PatroniEndpoint) -> String {
+pub(crate) fn remote_probe_script(endpoint: &PatroniEndpoint) -> String {
     let PatroniEndpoint { url, ca, .. } = endpoint;
     let (ca, page) = (quote(ca), quote(&format!("{url}/patroni")));
     format!("curl -q --connect-timeout {CONNECT_SECONDS} -s -m {REST_SECONDS} --cacert {ca} -w '\\n' {page}")
 }
 
 /// Parses the responses of `/patroni`, `/cluster` and `/config`, in any order.
-pub(crate) fn read(body: &str) -> PatroniFact {
-    let mut fact = PatroniFact { data: body.lines().any(|l| l == "data"), ..PatroniFact::default() };
-    for json in answers(body) {
+pub(crate) fn parse_fact(body: &str) -> PatroniFact {
+    let mut fact = PatroniFact { has_data: body.lines().any(|l| l == "data"), ..PatroniFact::default() };
+    for json in json_responses(body) {
         if json.get("members").is_some_and(Value::is_array) {
             fact.cluster = Some(json);
         } else if json.get("patroni").is_some() {

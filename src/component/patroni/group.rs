@@ -3,51 +3,52 @@
 
 use serde_json::Value;
 
+use super::pending_setting::{PendingSetting, pending_settings};
 use super::synchronous::{SynchronousSettings, is_synchronous_standby};
-use super::waiting::{Waiting, waiting};
 use crate::component::patroni::facts::{PatroniRow, PatroniView};
 use crate::facts::{Health, View};
-use crate::group::seen::{Seen, tell};
-use crate::group::{Announcement, Formation, Group, Handover, Left, Reason, Refusal};
+use crate::group::member_summary::{MemberSummary, summarize_members};
+use crate::group::{Departures, Formation, Group, Handover, HandoverHooks, Refusal, RefusalReason};
 
 /// The measured effect of a switchover on clients.
-const COST: &str = "writes stop for about 1 s";
+const SWITCHOVER_IMPACT: &str = "writes stop for about 1 s";
 /// The largest lag, in bytes, at which a member may take over. With more, writes would be blocked
 /// while it catches up.
-const LAG: u64 = 1 << 20;
+const MAX_CANDIDATE_LAG: u64 = 1 << 20;
 
 /// Returns a refusal if Patroni is paused, because an operator is then working on the cluster.
-fn paused(patroni: &PatroniView) -> Option<Refusal> {
-    let paused = patroni.config.as_ref().is_some_and(|config| config["pause"] == true);
-    let says = "Patroni is paused: run `hacluster maintenance off` first";
-    paused.then(|| Refusal::new(Reason::Paused, says))
+fn pause_refusal(patroni: &PatroniView) -> Option<Refusal> {
+    let is_paused = patroni.config.as_ref().is_some_and(|config| config["pause"] == true);
+    let message = "Patroni is paused: run `hacluster maintenance off` first";
+    is_paused.then(|| Refusal::new(RefusalReason::Paused, message))
 }
 
 /// Returns whether a member waits for a lowered setting but is not streaming. Such a standby cannot
 /// learn that the primary has restarted with the lower value.
-fn deaf(host: &str, view: &View) -> bool {
-    !view.services.patroni.well(host) && waiting(host, &view.services.patroni).iter().any(Waiting::lowers)
+fn cannot_receive_lowered_setting(host: &str, view: &View) -> bool {
+    !view.services.patroni.is_healthy(host)
+        && pending_settings(host, &view.services.patroni).iter().any(PendingSetting::lowers_standby_limit)
 }
 
 /// Returns a switchover between the members named `from` and `to`.
-pub(crate) fn switchover_of(from: String, to: String) -> Handover {
-    Handover { word: "switchover", from, to_id: to.clone(), to, cost: COST }
+pub(crate) fn switchover_between(from: String, to: String) -> Handover {
+    Handover { operation: "switchover", from, to_id: to.clone(), to, client_impact: SWITCHOVER_IMPACT }
 }
 
 /// Returns the reason why the standby on `host` may not take over now, if there is one.
-pub(crate) fn unfit(host: &str, view: &View) -> Option<String> {
-    fitness(host, view).err()
+pub(crate) fn ineligibility_reason(host: &str, view: &View) -> Option<String> {
+    assess_candidate(host, view).err()
 }
 
 /// Returns the priority and lag of a standby that may take over now, or the reason why it may not.
-fn fitness(host: &str, view: &View) -> Result<(u64, u64), String> {
+fn assess_candidate(host: &str, view: &View) -> Result<(u64, u64), String> {
     let patroni = &view.services.patroni;
-    let tags = patroni.own.get(host).map(|own| &own["tags"]);
+    let tags = patroni.statuses.get(host).map(|status| &status["tags"]);
     let tag = |name: &str| tags.map_or(&Value::Null, |tags| &tags[name]);
     let priority = patroni.priority(host);
-    let row = patroni.members.iter().find(|row| row.name == patroni.name(host));
-    let synchronous = SynchronousSettings::of(patroni).is_some();
-    if !patroni.well(host) {
+    let row = patroni.members.iter().find(|row| row.name == patroni.member_name(host));
+    let is_synchronous = SynchronousSettings::from_view(patroni).is_some();
+    if !patroni.is_healthy(host) {
         return Err("is not streaming".to_owned());
     }
     if tag("nofailover") == true || priority == 0 {
@@ -55,8 +56,8 @@ fn fitness(host: &str, view: &View) -> Result<(u64, u64), String> {
     }
     match row.and_then(|row| row.lag) {
         None => Err("has an unknown replication lag".to_owned()),
-        Some(lag) if lag > LAG => Err(format!("lags by {lag} bytes")),
-        Some(_) if synchronous && !row.is_some_and(is_synchronous_standby) => {
+        Some(lag) if lag > MAX_CANDIDATE_LAG => Err(format!("lags by {lag} bytes")),
+        Some(_) if is_synchronous && !row.is_some_and(is_synchronous_standby) => {
             Err("is not the synchronous standby".to_owned())
         }
         Some(lag) => Ok((priority, lag)),
@@ -65,31 +66,31 @@ fn fitness(host: &str, view: &View) -> Result<(u64, u64), String> {
 
 /// The Patroni cluster as a group: one leader, and replicas that stream from it.
 #[derive(Debug)]
-pub(crate) struct Patroni;
+pub(crate) struct PatroniGroup;
 
-impl Group for Patroni {
-    fn word(&self) -> &'static str {
+impl Group for PatroniGroup {
+    fn name(&self) -> &'static str {
         "patroni"
     }
 
-    fn serves(&self) -> bool {
+    fn is_client_facing(&self) -> bool {
         true
     }
 
-    fn keeps(&self) -> Option<&'static str> {
+    fn shared_store(&self) -> Option<&'static str> {
         Some("PostgreSQL")
     }
 
-    fn formed(&self, view: &View) -> bool {
-        view.services.patroni.formed
+    fn is_formed(&self, view: &View) -> bool {
+        view.services.patroni.is_formed
     }
 
     fn formation(&self) -> Formation {
-        Formation::Seeded
+        Formation::SeedFirst
     }
 
-    fn member_healthy(&self, host: &str, _member: Option<&str>, view: &View) -> bool {
-        view.services.patroni.well(host)
+    fn is_member_healthy(&self, host: &str, _member: Option<&str>, view: &View) -> bool {
+        view.services.patroni.is_healthy(host)
     }
 
     fn leader(&self, view: &View) -> Option<String> {
@@ -101,68 +102,75 @@ impl Group for Patroni {
     }
 
     /// Allows for a base backup, which takes about 10 s even for an empty database.
-    fn patience(&self) -> u64 {
+    fn health_timeout(&self) -> u64 {
         600
     }
 
     /// Returns whether the leader is running and, if there are other members, at least one of them
     /// is streaming.
-    fn healthy(&self, view: &View) -> bool {
+    fn is_healthy(&self, view: &View) -> bool {
         let Some(leader) = view.services.patroni.leader_host() else { return false };
-        let streaming =
-            view.services.patroni.own.keys().filter(|host| view.services.patroni.well(host)).count();
+        let streaming = view
+            .services
+            .patroni
+            .statuses
+            .keys()
+            .filter(|host| view.services.patroni.is_healthy(host))
+            .count();
         // In strict mode a leader without a standby cannot commit, so steps that write would block.
         let is_strict =
-            SynchronousSettings::of(&view.services.patroni).is_some_and(|settings| settings.is_strict);
+            SynchronousSettings::from_view(&view.services.patroni).is_some_and(|settings| settings.is_strict);
         let may_be_alone = view.services.patroni.members.len() < 2 && !is_strict;
-        view.services.patroni.well(leader) && (streaming > 1 || may_be_alone)
+        view.services.patroni.is_healthy(leader) && (streaming > 1 || may_be_alone)
     }
 
     /// Lists the members that are unhealthy or unknown, the number of healthy members, and the
     /// leader.
-    fn seen(&self, view: &View) -> String {
+    fn describe_members(&self, view: &View) -> String {
         let patroni = &view.services.patroni;
         let member = |row: &PatroniRow| {
-            (row.name.clone(), patroni.known(patroni.host(&row.name)).health, row.state.clone())
+            (row.name.clone(), patroni.member_health(patroni.host_of(&row.name)).health, row.state.clone())
         };
-        let members: Vec<Seen> = patroni.members.iter().map(member).collect();
+        let members: Vec<MemberSummary> = patroni.members.iter().map(member).collect();
         if members.is_empty() {
             return "no member is responding yet".to_owned();
         }
-        let leader = patroni.leader_host().filter(|host| patroni.well(host)).unwrap_or("none");
-        format!("{} members healthy, leader {leader}", tell(&members))
+        let leader = patroni.leader_host().filter(|host| patroni.is_healthy(host)).unwrap_or("none");
+        format!("{} members healthy, leader {leader}", summarize_members(&members))
     }
 
-    fn fell(&self, before: &View, now: &View) -> Vec<(String, String)> {
-        let hosts = before.services.patroni.own.keys();
-        let fell =
-            hosts.filter(|host| before.services.patroni.well(host) && !now.services.patroni.well(host));
-        fell.map(|host| (host.clone(), before.services.patroni.name(host).to_owned())).collect()
+    fn newly_unhealthy(&self, before: &View, now: &View) -> Vec<(String, String)> {
+        let hosts = before.services.patroni.statuses.keys();
+        let failed = hosts.filter(|host| {
+            before.services.patroni.is_healthy(host) && !now.services.patroni.is_healthy(host)
+        });
+        failed.map(|host| (host.clone(), before.services.patroni.member_name(host).to_owned())).collect()
     }
 
     /// Sums the WAL replay positions of the members that are not streaming yet.
-    fn caught_up(&self, view: &View) -> u64 {
-        let behind = view.services.patroni.own.iter().filter(|(host, _)| !view.services.patroni.well(host));
-        behind.filter_map(|(_, own)| own["xlog"]["replayed_location"].as_u64()).sum()
+    fn replay_progress(&self, view: &View) -> u64 {
+        let behind =
+            view.services.patroni.statuses.iter().filter(|(host, _)| !view.services.patroni.is_healthy(host));
+        behind.filter_map(|(_, status)| status["xlog"]["replayed_location"].as_u64()).sum()
     }
 
     /// Refuses while Patroni is paused, and refuses to disrupt the leader if no replica could take
     /// over.
-    fn refuses(&self, host: &str, _member: Option<&str>, view: &View) -> Option<Refusal> {
-        if let Some(why) = paused(&view.services.patroni) {
-            return Some(why);
+    fn blocks_disruption(&self, host: &str, _member: Option<&str>, view: &View) -> Option<Refusal> {
+        if let Some(refusal) = pause_refusal(&view.services.patroni) {
+            return Some(refusal);
         }
         let leader = view.services.patroni.leader_host();
         let others = view
             .services
             .patroni
-            .own
+            .statuses
             .keys()
-            .filter(|other| *other != host && view.services.patroni.well(other))
+            .filter(|other| *other != host && view.services.patroni.is_healthy(other))
             .count();
         (leader == Some(host) && view.services.patroni.members.len() > 1 && others == 0).then(|| {
             Refusal::new(
-                Reason::NoSuccessor,
+                RefusalReason::NoSuccessor,
                 "no replica is streaming, so none can take over from the primary",
             )
         })
@@ -176,83 +184,93 @@ impl Group for Patroni {
     fn waits_for_leader(&self, host: &str, view: &View) -> bool {
         let patroni = &view.services.patroni;
         let Some(leader) = patroni.leader_host().filter(|leader| *leader != host) else { return false };
-        let (own, first) = (waiting(host, patroni), waiting(leader, patroni));
-        let kept = |w: &Waiting| w.lowers() && first.iter().any(|f| f.setting == w.setting && f.lowers());
-        !own.is_empty() && own.iter().all(kept)
+        let (pending, leader_pending) = (pending_settings(host, patroni), pending_settings(leader, patroni));
+        let depends_on_leader = |change: &PendingSetting| {
+            change.lowers_standby_limit()
+                && leader_pending
+                    .iter()
+                    .any(|other| other.setting == change.setting && other.lowers_standby_limit())
+        };
+        !pending.is_empty() && pending.iter().all(depends_on_leader)
     }
 
     /// Plans a switchover to the best standby before the leader is disrupted. The exception is a
     /// lowered setting that only an in-place restart of the primary can apply.
-    fn hands_over(
+    fn plan_handover(
         &self,
         host: &str,
         _member: Option<&str>,
         view: &View,
     ) -> Result<Option<Handover>, Refusal> {
         let patroni = &view.services.patroni;
-        let lowers = || waiting(host, patroni).iter().any(Waiting::lowers);
+        let must_restart_in_place =
+            || pending_settings(host, patroni).iter().any(PendingSetting::lowers_standby_limit);
         if patroni.leader().is_none() {
-            return Err(Refusal::new(Reason::NoLeader, "Patroni has no leader"));
+            return Err(Refusal::new(RefusalReason::NoLeader, "Patroni has no leader"));
         }
-        if deaf(host, view) {
-            let says = format!("{host} is not streaming yet, so it has not received the primary's settings");
-            return Err(Refusal::new(Reason::Behind, says));
+        if cannot_receive_lowered_setting(host, view) {
+            let message =
+                format!("{host} is not streaming yet, so it has not received the primary's settings");
+            return Err(Refusal::new(RefusalReason::Behind, message));
         }
-        if patroni.leader_host() != Some(host) || patroni.members.len() < 2 || lowers() {
+        if patroni.leader_host() != Some(host) || patroni.members.len() < 2 || must_restart_in_place() {
             return Ok(None);
         }
-        if let Some(why) = paused(patroni) {
-            return Err(why);
+        if let Some(refusal) = pause_refusal(patroni) {
+            return Err(refusal);
         }
-        let mut fit: Vec<(u64, u64, &str)> = Vec::new();
-        let mut unfit = Vec::new();
+        let mut candidates: Vec<(u64, u64, &str)> = Vec::new();
+        let mut rejections = Vec::new();
         // A NAS may lead only if no node is healthy. A node that is merely lagging is waited for.
-        let last = |other: &String| patroni.own[other]["tags"]["noloadbalance"] == true;
-        let others = || patroni.own.keys().filter(|other| *other != host);
-        let nodes = others().any(|other| !last(other) && patroni.well(other));
-        for other in others().filter(|other| !(nodes && last(other))) {
-            match fitness(other, view) {
-                Ok((priority, lag)) => fit.push((u64::MAX - priority, lag, other)),
-                Err(why) => unfit.push(format!("{other} {why}")),
+        let is_last_resort = |other: &String| patroni.statuses[other]["tags"]["noloadbalance"] == true;
+        let others = || patroni.statuses.keys().filter(|other| *other != host);
+        let has_healthy_node = others().any(|other| !is_last_resort(other) && patroni.is_healthy(other));
+        for other in others().filter(|other| !(has_healthy_node && is_last_resort(other))) {
+            match assess_candidate(other, view) {
+                Ok((priority, lag)) => candidates.push((u64::MAX - priority, lag, other)),
+                Err(reason) => rejections.push(format!("{other} {reason}")),
             }
         }
-        let Some((_, _, to)) = fit.into_iter().min() else {
-            let unfit = if unfit.is_empty() {
+        let Some((_, _, to)) = candidates.into_iter().min() else {
+            let reasons = if rejections.is_empty() {
                 "no other member could be probed".to_owned()
             } else {
-                unfit.join(", ")
+                rejections.join(", ")
             };
-            let says = format!("no replica can take over from {host}: {unfit}");
-            return Err(Refusal::new(Reason::NoSuccessor, says));
+            let message = format!("no replica can take over from {host}: {reasons}");
+            return Err(Refusal::new(RefusalReason::NoSuccessor, message));
         };
-        Ok(Some(switchover_of(patroni.name(host).to_owned(), patroni.name(to).to_owned())))
+        Ok(Some(switchover_between(patroni.member_name(host).to_owned(), patroni.member_name(to).to_owned())))
     }
 
     /// Guards each script with a test, because playbooks install them and a host may have neither.
-    fn announcement(&self) -> Option<Announcement> {
-        Some(Announcement {
-            leader: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover checkpoint",
-            everyone: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover announce\n\
+    fn handover_hooks(&self) -> Option<HandoverHooks> {
+        Some(HandoverHooks {
+            on_leader: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover checkpoint",
+            on_every_host: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover announce\n\
                        [ ! -x /usr/local/sbin/pgbouncer-pause ] || /usr/local/sbin/pgbouncer-pause",
         })
     }
 
-    fn without(&self, left: &Left, view: &View) -> Option<String> {
-        let (patroni, hosts) = (&view.services.patroni, &left.hosts);
+    fn describe_removal(&self, departures: &Departures, view: &View) -> Option<String> {
+        let (patroni, hosts) = (&view.services.patroni, &departures.hosts);
         let leader = patroni.leader_host();
-        let all = || patroni.members.iter().map(|row| patroni.host(&row.name));
-        let streams = |host: &&str| patroni.known(host).health == Health::Well && Some(*host) != leader;
-        let before = all().filter(streams).count();
-        let after = all().filter(streams).filter(|host| !hosts.contains(*host)).count();
-        let leads = leader.filter(|leader| hosts.contains(*leader));
+        let all = || patroni.members.iter().map(|row| patroni.host_of(&row.name));
+        let is_streaming =
+            |host: &&str| patroni.member_health(host).health == Health::Well && Some(*host) != leader;
+        let before = all().filter(is_streaming).count();
+        let after = all().filter(is_streaming).filter(|host| !hosts.contains(*host)).count();
+        let departing_leader = leader.filter(|leader| hosts.contains(*leader));
         // If the leader departs, one of the remaining standbys is promoted.
-        let after = after.saturating_sub(usize::from(leads.is_some()));
-        let says = |leader| format!("; {leader} is the primary, so writes stop for a few seconds while a replica takes over");
-        let leads = leads.map(says).unwrap_or_default();
+        let after = after.saturating_sub(usize::from(departing_leader.is_some()));
+        let describe = |leader| {
+            format!("; {leader} is the primary, so writes stop for a few seconds while a replica takes over")
+        };
+        let failover_note = departing_leader.map(describe).unwrap_or_default();
         let names = hosts.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         (!hosts.is_empty()).then(|| {
             format!(
-                "Patroni loses {names}{leads}; streaming replicas: {before} before, {after} after"
+                "Patroni loses {names}{failover_note}; streaming replicas: {before} before, {after} after"
             )
         })
     }

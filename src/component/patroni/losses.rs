@@ -4,22 +4,22 @@
 use serde_json::json;
 
 use crate::inventory::{Host, Inventory, Loss};
-use crate::report::faults::{Losses, Outcome};
+use crate::report::faults::{LossOutcome, QuorumLosses};
 
 /// The seconds that promotion and the VIP move take after the leader key expires. Measurements
 /// range from 3.6 to 4.5 s.
-const AFTERWARDS: u32 = 5;
+const PROMOTION_SECONDS: u32 = 5;
 /// The seconds beyond the TTL if etcd's leader is lost too: etcd holds an election and then
 /// restarts the key's TTL. Downtime was measured at 30.0 s with a TTL of 20, and 40.7 s with 30.
-const ELECTION: u32 = 11;
+const ETCD_ELECTION_SECONDS: u32 = 11;
 
 fn ttl(inventory: &Inventory) -> u32 {
     inventory.postgres.ttl.unwrap_or(inventory.postgres.preset.timing().ttl)
 }
 
 /// Returns the longest write downtime in seconds, provided that another member can be promoted.
-pub(crate) fn worst(inventory: &Inventory) -> u32 {
-    ttl(inventory) + ELECTION
+pub(crate) fn max_downtime_seconds(inventory: &Inventory) -> u32 {
+    ttl(inventory) + ETCD_ELECTION_SECONDS
 }
 
 fn runs_postgres(host: &Host) -> bool {
@@ -61,8 +61,8 @@ pub(crate) fn synchronous_restriction_without(inventory: &Inventory, lost: &[&st
 /// Returns how many of the hosts that match `filter` are lost and left in the worst case.
 fn worst_case(hosts: &[Host], loss: Loss, filter: impl Fn(&Host) -> bool) -> (usize, usize) {
     let count = |nas: bool| hosts.iter().filter(|host| host.is_nas == nas && filter(host)).count();
-    let gone = count(false).min(loss.nodes) + if loss.nas { count(true) } else { 0 };
-    (gone, count(false) + count(true) - gone)
+    let lost = count(false).min(loss.nodes) + if loss.nas { count(true) } else { 0 };
+    (lost, count(false) + count(true) - lost)
 }
 
 /// The VIP follows the primary, so without a primary clients cannot even read through it.
@@ -84,12 +84,12 @@ pub(crate) fn has_primary_without(inventory: &Inventory, lost: &[&str]) -> bool 
 }
 
 /// Returns the state of PostgreSQL and its proxies after exactly the `lost` hosts fail.
-pub(crate) fn without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
+pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<LossOutcome> {
     let hosts = inventory.hosts();
-    let (gone, left): (Vec<&Host>, Vec<&Host>) =
+    let (failed, remaining): (Vec<&Host>, Vec<&Host>) =
         hosts.iter().partition(|host| lost.contains(&host.name.as_str()));
-    let is_affected = gone.iter().any(|host| runs_postgres(host) || !host.etcd_members.is_empty());
-    let remains = |role: &str| left.iter().any(|host| host.has(role));
+    let is_affected = failed.iter().any(|host| runs_postgres(host) || !host.etcd_members.is_empty());
+    let remains = |role: &str| remaining.iter().any(|host| host.has(role));
     // With no member and no vote left, the general outcome applies.
     if !is_affected || !(remains("patroni") || remains("etcd")) {
         return Vec::new();
@@ -101,7 +101,10 @@ pub(crate) fn without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
     let restriction = synchronous_restriction_without(inventory, lost).filter(|_| has_primary);
     let postgres =
         ("postgres", restriction.unwrap_or(availability(inventory, has_primary, remains("patroni"))));
-    proxies.chain([postgres]).map(|(component, then)| Outcome { component, then: then.to_owned() }).collect()
+    proxies
+        .chain([postgres])
+        .map(|(component, then)| LossOutcome { component, description: then.to_owned() })
+        .collect()
 }
 
 /// Describes the effect of losing a replica.
@@ -117,13 +120,13 @@ fn replica_loss(inventory: &Inventory) -> &'static str {
     }
 }
 
-pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
+pub(crate) fn losses(inventory: &Inventory) -> Option<QuorumLosses> {
     let votes = inventory.votes();
     if votes.total() == 0 {
         return None;
     }
     let hosts = inventory.hosts();
-    let then = |loss: Loss, has_quorum: bool| {
+    let outcome = |loss: Loss, has_quorum: bool| {
         let (lost_candidates, candidates) = worst_case(&hosts, loss, |host| can_be_primary(inventory, host));
         let (_, members) = worst_case(&hosts, loss, runs_postgres);
         let has_primary = has_quorum && candidates > 0;
@@ -133,21 +136,24 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<Losses> {
     };
     let replica = replica_loss(inventory);
     let loop_wait = inventory.postgres.loop_wait.unwrap_or(inventory.postgres.preset.timing().loop_wait);
-    let (ttl, worst) = (ttl(inventory), worst(inventory));
-    let (soonest, latest) = (ttl.saturating_sub(loop_wait), ttl + AFTERWARDS);
-    let in_turn = if inventory.etcd.last_man_standing {
-        format!("\nSuccessive failures tolerated, at least two minutes apart: {}.", votes.in_turn().join("; or "))
+    let (ttl, worst) = (ttl(inventory), max_downtime_seconds(inventory));
+    let (soonest, latest) = (ttl.saturating_sub(loop_wait), ttl + PROMOTION_SECONDS);
+    let sequential_losses = if inventory.etcd.last_man_standing {
+        format!(
+            "\nSuccessive failures tolerated, at least two minutes apart: {}.",
+            votes.in_turn().join("; or ")
+        )
     } else {
         String::new()
     };
     let candidates_left = |loss| worst_case(&hosts, loss, |host| can_be_primary(inventory, host)).1;
-    Some(Losses {
+    Some(QuorumLosses {
         candidates: votes.partial_losses().into_iter().map(candidates_left).collect(),
-        times: format!(
+        timing_text: format!(
             "Losing the primary stops writes for {soonest} to {latest} s, or up to {worst} s if the etcd leader\n\
-             fails with it (Patroni ttl {ttl}, loop_wait {loop_wait}). {replica}{in_turn}",
+             fails with it (Patroni ttl {ttl}, loop_wait {loop_wait}). {replica}{sequential_losses}",
         ),
         seconds: json!({ "soonest": soonest, "latest": latest, "worst": worst }),
-        ..Losses::new("postgres", "PostgreSQL", votes, then)
+        ..QuorumLosses::new("postgres", "PostgreSQL", votes, outcome)
     })
 }

@@ -18,7 +18,7 @@
 
 pub mod facts;
 pub(crate) mod adopt;
-pub(crate) mod found;
+pub(crate) mod discovery;
 pub(crate) mod config;
 pub(crate) mod restart_sequence;
 pub(crate) mod dotted;
@@ -29,9 +29,9 @@ pub(crate) mod mount_guard;
 pub(crate) mod rest;
 pub(crate) mod restart;
 pub(crate) mod restarts;
-pub(crate) mod trial;
-pub(crate) mod waiting;
-pub(crate) mod way_back;
+pub(crate) mod dry_run;
+pub(crate) mod pending_setting;
+pub(crate) mod rollback;
 pub(crate) mod condition;
 pub(crate) mod promotion_hook;
 pub(crate) mod status;

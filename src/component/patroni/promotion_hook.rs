@@ -4,24 +4,24 @@
 
 use crate::facts::{Fact, Needs};
 use crate::inventory::Host;
-use crate::report::section::Cluster;
+use crate::report::section::StatusContext;
 
 const SCRIPT: &str = include_str!("promotion_hook.sh");
 
 pub(crate) fn add_needs(host: &Host, needs: &mut Needs) {
     if host.has("patroni") {
-        needs.asks.insert(SCRIPT.to_owned());
+        needs.queries.insert(SCRIPT.to_owned());
     }
 }
 
 /// Returns one message for each member whose hook is missing, or failed while there is no primary.
-pub(super) fn problems(cluster: &Cluster<'_>) -> Vec<String> {
+pub(super) fn problems(cluster: &StatusContext<'_>) -> Vec<String> {
     let has_primary = cluster.view.services.patroni.leader().is_some();
-    let problem = |host: &Host| match cluster.facts.get(&host.name)?.asks.get(SCRIPT)? {
+    let problem = |host: &Host| match cluster.facts.get(&host.name)?.query_outputs.get(SCRIPT)? {
         Fact::Present(output) => describe(&host.name, output, has_primary),
         _ => None,
     };
-    cluster.with("patroni").filter_map(problem).collect()
+    cluster.hosts_with_role("patroni").filter_map(problem).collect()
 }
 
 fn describe(host: &str, output: &str, has_primary: bool) -> Option<String> {

@@ -9,12 +9,12 @@ use crate::shell::quote;
 pub(crate) const PATRONI_API: &str = include_str!("api.sh");
 
 /// Returns a script that succeeds once the local PostgreSQL is the primary or is streaming.
-pub(crate) fn runs(seconds: u32, port: u16) -> String {
+pub(crate) fn wait_until_running_script(seconds: u32, port: u16) -> String {
     format!("{PATRONI_API}\npatroni_runs {seconds} /etc/patroni/tls/ca.crt https://127.0.0.1:{port}")
 }
 
 /// The URL and credentials for requests to the local Patroni.
-pub(crate) struct Rest<'a> {
+pub(crate) struct PatroniClient<'a> {
     /// The URL of the REST API, such as `https://127.0.0.1:8008`.
     pub url: &'a str,
     pub ca: &'a str,
@@ -25,25 +25,25 @@ pub(crate) struct Rest<'a> {
     pub passwords: &'a [Secret],
 }
 
-impl Rest<'_> {
+impl PatroniClient<'_> {
     /// Returns a command that sends `body` and prints the response. The command fails on an HTTP
     /// error.
-    pub(crate) fn send(&self, verb: &str, path: &str, body: &str, seconds: u32) -> String {
+    pub(crate) fn request_command(&self, method: &str, path: &str, body: &str, seconds: u32) -> String {
         let request = format!(
-            "curl -qsS --fail-with-body -m {seconds} -K - -X {verb} --data-binary @\"$body\" --cacert {ca} --cert {cert} --key {key} {url}",
+            "curl -qsS --fail-with-body -m {seconds} -K - -X {method} --data-binary @\"$body\" --cacert {ca} --cert {cert} --key {key} {url}",
             ca = quote(self.ca),
             cert = quote(&format!("{}.crt", self.identity)),
             key = quote(&format!("{}.key", self.identity)),
             url = quote(&format!("{}{path}", self.url)),
         );
-        let ask = |secret: &Secret| {
+        let attempt = |secret: &Secret| {
             let password = quote(&curl_quoted(secret.expose()));
             format!("printf 'user = \"patroni:%s\"\\n' {password} | {request}")
         };
-        let asked = self.passwords.iter().map(ask).collect::<Vec<_>>().join(" || ");
+        let attempts = self.passwords.iter().map(attempt).collect::<Vec<_>>().join(" || ");
         format!(
             "umask 077; body=$(mktemp \"${{HAC_TMP:-/run}}/hacluster.XXXXXX\"); trap 'rm -f \"$body\"' EXIT\n\
-             printf %s {} >\"$body\"\n{{ {asked}; }}",
+             printf %s {} >\"$body\"\n{{ {attempts}; }}",
             quote(body)
         )
     }

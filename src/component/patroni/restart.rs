@@ -5,12 +5,14 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::component::patroni::facts::PatroniEndpoint;
-use crate::component::patroni::rest::{PATRONI_API, Rest};
+use crate::component::patroni::rest::{PATRONI_API, PatroniClient};
 use crate::component::postgres::facts::PostgresServer;
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{Change, Fields, Have, fields, owed_for, owes};
-use crate::resource::update::overdue;
-use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script, Unit};
+use crate::resource::change::{
+    ActualState, Change, Fields, fields, format_pending_action, parse_pending_reason,
+};
+use crate::resource::package_update::update_restart_reason;
+use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script, Unit};
 use crate::secret::Secret;
 use crate::shell::quote;
 
@@ -49,21 +51,21 @@ pub struct PatroniRestart {
 }
 
 impl PatroniRestart {
-    fn rest(&self) -> Rest<'_> {
-        Rest { url: &self.url, ca: &self.ca, identity: &self.identity, passwords: &self.passwords }
+    fn rest(&self) -> PatroniClient<'_> {
+        PatroniClient { url: &self.url, ca: &self.ca, identity: &self.identity, passwords: &self.passwords }
     }
 
     /// Returns the restart command. On failure it prints Patroni's response and the end of
     /// PostgreSQL's log.
-    fn restarts(&self, body: &Value) -> String {
-        let send = self.rest().send("POST", "/restart", &body.to_string(), RESTART_SECONDS);
+    fn restart_command(&self, body: &Value) -> String {
+        let send = self.rest().request_command("POST", "/restart", &body.to_string(), RESTART_SECONDS);
         let (ca, url, data) = (quote(&self.ca), quote(&self.url), quote(&self.data));
-        let replays = self.server.as_ref().map_or_else(String::new, |server| {
+        let replay_check = self.server.as_ref().map_or_else(String::new, |server| {
             let ready = quote(&server.psql.replace("psql", "pg_isready"));
             format!(" && ! patroni_replays {REPLAY_SECONDS} {ready} {} {ca} {url}", quote(&server.port))
         });
         format!(
-            "since=$(date +%s)\nif ! {{ {send}; }}{replays}; then\n\
+            "since=$(date +%s)\nif ! {{ {send}; }}{replay_check}; then\n\
              echo; patroni_last_words \"$since\" {ca} {url} {data}; exit 1; fi"
         )
     }
@@ -71,7 +73,7 @@ impl PatroniRestart {
     /// Returns a script that gets the local member running with the current configuration.
     pub(crate) fn revive(&self) -> Script {
         let (ca, url) = (quote(&self.ca), quote(&self.url));
-        let restart = self.restarts(&json!({ "timeout": START_SECONDS }));
+        let restart = self.restart_command(&json!({ "timeout": START_SECONDS }));
         Script::new(format!(
             "{PATRONI_API}\nif patroni_runs {REVIVE_SECONDS} {ca} {url}; then\n\
              patroni_owes {ca} {url} || exit 0; fi\n{restart}"
@@ -80,10 +82,10 @@ impl PatroniRestart {
 }
 
 /// The name of the field that describes the server's command line.
-const STARTED: &str = "command line";
-const BY_PATRONI: &str = "as Patroni starts it";
+const COMMAND_LINE_FIELD: &str = "command line";
+const STARTED_BY_PATRONI: &str = "as Patroni starts it";
 /// The settings that Patroni always passes on the command line (its `CMDLINE_OPTIONS`).
-const OPTIONS: [&str; 14] = [
+const PATRONI_OPTIONS: [&str; 14] = [
     "cluster_name",
     "hot_standby",
     "listen_addresses",
@@ -101,29 +103,28 @@ const OPTIONS: [&str; 14] = [
 ];
 
 /// Returns the command-line settings that Patroni never passes, which indicate a manual start.
-fn by_hand(server: Option<&PostgresServer>, host: &Facts) -> Option<String> {
-    let live = host.services.server(server?)?.in_force.as_ref()?.present()?;
-    let given = live
-        .settings
-        .iter()
-        .filter(|(name, setting)| setting.source == "command line" && !OPTIONS.contains(&name.as_str()));
+fn manual_start_options(server: Option<&PostgresServer>, host: &Facts) -> Option<String> {
+    let live = host.services.server(server?)?.runtime_config.as_ref()?.present()?;
+    let given = live.settings.iter().filter(|(name, setting)| {
+        setting.source == "command line" && !PATRONI_OPTIONS.contains(&name.as_str())
+    });
     let given: Vec<String> = given.map(|(name, setting)| format!("{name}={}", setting.value)).collect();
     (!given.is_empty()).then(|| given.join(", "))
 }
 
 /// Returns the postmaster's start time in Unix seconds, parsed from a value such as `2026-11-21
 /// 15:58:46.083219+00:00`.
-fn started(member: &Value) -> Option<u64> {
+fn postmaster_start_time(member: &Value) -> Option<u64> {
     let time: jiff::Timestamp = member["postmaster_start_time"].as_str()?.parse().ok()?;
     u64::try_from(time.as_second()).ok()
 }
 
-impl Manage for PatroniRestart {
+impl ResourceKind for PatroniRestart {
     fn name(&self) -> String {
         self.name.clone()
     }
 
-    fn belongs_to(&mut self, step: &str) {
+    fn set_step_name(&mut self, step: &str) {
         step.clone_into(&mut self.name);
     }
 
@@ -131,70 +132,76 @@ impl Manage for PatroniRestart {
         vec![&self.ca, &self.data]
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         let endpoint =
             PatroniEndpoint { url: self.url.clone(), ca: self.ca.clone(), data: self.data.clone() };
         needs.services.patroni = Some(endpoint);
         needs.packages.extend(self.packages.iter().cloned());
         if let Some(server) = &self.server {
-            needs.services.postgres(server).in_force.get_or_insert_default();
+            needs.services.postgres(server).runtime_config.get_or_insert_default();
         }
     }
 
-    fn want(&self) -> Option<Fields> {
-        Some(fields([(Unit::CONFIGURATION, "current"), (STARTED, BY_PATRONI)]))
+    fn desired_state(&self) -> Option<Fields> {
+        Some(fields([(Unit::CONFIGURATION, "current"), (COMMAND_LINE_FIELD, STARTED_BY_PATRONI)]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         let member = match &host.services.patroni {
-            None => return Have::Unreadable("Patroni was not probed".to_owned()),
-            Some(Fact::Unreadable(why)) => return Have::Unreadable(why.clone()),
+            None => return ActualState::Unreadable("Patroni was not probed".to_owned()),
+            Some(Fact::Unreadable(error)) => return ActualState::Unreadable(error.clone()),
             Some(Fact::Absent) => None,
             Some(Fact::Present(fact)) => fact.member.as_ref(),
         };
         // A stopped server needs no restart, because it loads its settings when it starts.
-        let waits = member.is_some_and(|member| member["pending_restart"] == true);
-        let overdue = overdue(&self.packages, member.and_then(started), host);
-        let by_hand = by_hand(self.server.as_ref(), host);
-        let why = by_hand.as_ref().map(|options| format!("it was started with {options}")).or(overdue);
-        let owes = (waits || why.is_some()).then(|| owes("restart", why.as_deref()));
-        Have::Fields(fields([
-            (Unit::CONFIGURATION, owes.as_deref().unwrap_or("current")),
-            (STARTED, by_hand.as_deref().unwrap_or(BY_PATRONI)),
+        let is_pending = member.is_some_and(|member| member["pending_restart"] == true);
+        let overdue = update_restart_reason(&self.packages, member.and_then(postmaster_start_time), host);
+        let manual_options = manual_start_options(self.server.as_ref(), host);
+        let reason =
+            manual_options.as_ref().map(|options| format!("it was started with {options}")).or(overdue);
+        let pending =
+            (is_pending || reason.is_some()).then(|| format_pending_action("restart", reason.as_deref()));
+        ActualState::Fields(fields([
+            (Unit::CONFIGURATION, pending.as_deref().unwrap_or("current")),
+            (COMMAND_LINE_FIELD, manual_options.as_deref().unwrap_or(STARTED_BY_PATRONI)),
         ]))
     }
 
     /// Restarts for changed settings only if the restart is still pending, because someone else may
     /// have done it. Other restarts are unconditional, because Patroni is unaware of package
     /// updates.
-    fn apply(&self, change: &Change) -> Script {
-        let updated = change.fields().iter().any(|field| owed_for(&field.from).is_some());
+    fn apply_script(&self, change: &Change) -> Script {
+        let is_unconditional =
+            change.fields().iter().any(|field| parse_pending_reason(&field.from).is_some());
         let mut body = json!({ "timeout": START_SECONDS });
-        if !updated {
+        if !is_unconditional {
             body["restart_pending"] = json!(true);
         }
         // A standby that has not yet received a setting lowered on the primary needs another
         // restart.
         let (ca, url) = (quote(&self.ca), quote(&self.url));
-        let again = format!(
+        let retry = format!(
             "for _ in 1 2 3; do\npatroni_owes {ca} {url} || break\nsleep 2\n{}\ndone",
-            self.restarts(&body)
+            self.restart_command(&body)
         );
-        Script::new(format!("{PATRONI_API}\n{}\n{again}", self.restarts(&body)))
+        Script::new(format!("{PATRONI_API}\n{}\n{retry}", self.restart_command(&body)))
     }
 
-    fn hand_over(&self, from: &str, to: &str) -> Option<Script> {
+    fn leader_transfer_script(&self, from: &str, to: &str) -> Option<Script> {
         let body = json!({ "leader": from, "candidate": to }).to_string();
-        let request = self.rest().send("POST", "/switchover", &body, SWITCHOVER_SECONDS);
+        let request = self.rest().request_command("POST", "/switchover", &body, SWITCHOVER_SECONDS);
         (!self.passwords.is_empty()).then(|| Script::new(request))
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        self.passwords = with.secrets().map(|secrets| secrets.known("patroni.rest")).unwrap_or_default();
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        self.passwords = resolver
+            .secrets()
+            .map(|secrets| secrets.current_and_previous("patroni.rest"))
+            .unwrap_or_default();
         Ok(())
     }
 
-    fn makes_member(&self) -> bool {
+    fn creates_member(&self) -> bool {
         false
     }
 
@@ -202,13 +209,13 @@ impl Manage for PatroniRestart {
         &self.packages
     }
 
-    fn disturbs(&self, _change: &Change) -> bool {
+    fn is_disrupted_by(&self, _change: &Change) -> bool {
         true
     }
 }
 
-impl Retire for PatroniRestart {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for PatroniRestart {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }

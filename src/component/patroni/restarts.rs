@@ -4,39 +4,41 @@
 use crate::component::patroni::facts::PatroniRow;
 use crate::expand::Resource;
 use crate::facts::{Health, View};
-use crate::group::{GroupId, Handover, RestartStep, Waiting, assume, simulate, waiting};
-use crate::plan::{Assessment, Plan, updates};
-use crate::resource::{Change, Field, Kind, PatroniConfig, PostgresInForce, needs_restart};
+use crate::group::{
+    GroupId, Handover, PendingSetting, RestartStep, assume_settings, pending_settings, simulate_restarts,
+};
+use crate::plan::{Assessment, Plan, package_updates};
+use crate::resource::{Change, FieldChange, Kind, PatroniConfig, PostgresInForce, needs_restart};
 
-fn configuration(plan: &Plan) -> Option<&Assessment> {
+fn config_assessment(plan: &Plan) -> Option<&Assessment> {
     plan.changes().find(|a| matches!(a.kind, Kind::PatroniConfig(_)))
 }
 
 /// Returns the settings that the plan changes and that take effect only at server start.
-fn settings(plan: &Plan) -> Vec<Waiting> {
-    let change = configuration(plan).map(|a| &a.change);
+fn restart_only_changes(plan: &Plan) -> Vec<PendingSetting> {
+    let change = config_assessment(plan).map(|a| &a.change);
     let parameters = change.into_iter().flat_map(PatroniConfig::parameters);
     let at_start = parameters.filter(|(name, ..)| needs_restart(name) == Some(true));
-    let waiting = |(setting, from, to): (&str, &str, &str)| Waiting {
+    let to_pending = |(setting, from, to): (&str, &str, &str)| PendingSetting {
         setting: setting.to_owned(),
         from: from.to_owned(),
         to: to.to_owned(),
     };
-    at_start.map(waiting).collect()
+    at_start.map(to_pending).collect()
 }
 
 /// Returns the view as it will be once the plan's configuration is written.
-fn expected(plan: &Plan, view: &View) -> View {
+fn predicted_view(plan: &Plan, view: &View) -> View {
     let mut view = view.clone();
-    assume(&mut view, &settings(plan));
+    assume_settings(&mut view, &restart_only_changes(plan));
     view
 }
 
 /// Adjusts a server's assessment for the configuration change that precedes it in the plan.
-pub(crate) fn foresee(assessment: &mut Assessment, plan: &Plan, view: &View) {
+pub(crate) fn predict_config_effects(assessment: &mut Assessment, plan: &Plan, view: &View) {
     match assessment.kind {
-        Kind::PatroniRestart(_) => owe(assessment, plan, view),
-        Kind::PostgresInForce(_) => read_back(assessment, plan),
+        Kind::PatroniRestart(_) => predict_pending_restart(assessment, plan, view),
+        Kind::PostgresInForce(_) => defer_runtime_check(assessment, plan),
         _ => {}
     }
 }
@@ -44,7 +46,7 @@ pub(crate) fn foresee(assessment: &mut Assessment, plan: &Plan, view: &View) {
 /// Returns whether a package update needs no separate PostgreSQL restart, because Patroni itself
 /// restarts or PostgreSQL is not running. In the first case, also clears a restart that was planned
 /// for an update.
-pub(crate) fn needless(
+pub(crate) fn skip_redundant_restart(
     assessment: &mut Assessment,
     plan: &Plan,
     resources: &[Resource],
@@ -53,41 +55,47 @@ pub(crate) fn needless(
     if !matches!(assessment.kind, Kind::PatroniRestart(_)) {
         return false;
     }
-    let runs = view.services.patroni.own.get(&*assessment.host).is_some_and(|own| own["state"] == "running");
-    let here = |a: &&Assessment| a.host == assessment.host;
-    let with_patroni = plan.changes().filter(here).any(|a| patroni_itself(a, resources));
-    if with_patroni && updates::update(assessment).is_some() {
+    let is_running = view
+        .services
+        .patroni
+        .statuses
+        .get(&*assessment.host)
+        .is_some_and(|status| status["state"] == "running");
+    let is_same_host = |a: &&Assessment| a.host == assessment.host;
+    let restarts_with_patroni =
+        plan.changes().filter(is_same_host).any(|a| is_patroni_unit_restart(a, resources));
+    if restarts_with_patroni && package_updates::updated_package(assessment).is_some() {
         assessment.change = Change::None;
     }
-    with_patroni || !runs
+    restarts_with_patroni || !is_running
 }
 
 /// Returns whether the assessment restarts Patroni's unit, and with it PostgreSQL.
-fn patroni_itself(assessment: &Assessment, resources: &[Resource]) -> bool {
+fn is_patroni_unit_restart(assessment: &Assessment, resources: &[Resource]) -> bool {
     let resource = &resources[assessment.index];
-    let member = resource.group == Some(GroupId::PATRONI) && resource.makes_member();
-    member && matches!(resource.kind, Kind::Unit(_)) && assessment.restarts()
+    let is_member = resource.group == Some(GroupId::PATRONI) && resource.makes_member();
+    is_member && matches!(resource.kind, Kind::Unit(_)) && assessment.has_pending_restart()
 }
 
 /// Updates the assessment with the restart that will be pending once the plan's configuration is
 /// written.
-fn owe(assessment: &mut Assessment, plan: &Plan, view: &View) {
-    let Some(configuration) = configuration(plan) else { return };
-    if updates::update(assessment).is_some() {
+fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View) {
+    let Some(configuration) = config_assessment(plan) else { return };
+    if package_updates::updated_package(assessment).is_some() {
         // The server restarts for the update in any case.
         return;
     }
-    let owes = expected(plan, view)
+    let is_pending = predicted_view(plan, view)
         .services
         .patroni
-        .own
+        .statuses
         .get(&*assessment.host)
-        .is_some_and(|own| own["pending_restart"] == true);
-    let unknown =
+        .is_some_and(|status| status["pending_restart"] == true);
+    let may_need_restart =
         || PatroniConfig::parameters(&configuration.change).any(|(name, ..)| needs_restart(name).is_none());
-    if owes {
-        assessment.owe("restart", &configuration.id);
-    } else if unknown() {
+    if is_pending {
+        assessment.add_pending_action("restart", &configuration.id);
+    } else if may_need_restart() {
         assessment.change = Change::Late(format!("known after {}", configuration.id));
     } else if !matches!(assessment.change, Change::Unreadable(_)) {
         assessment.change = Change::None;
@@ -96,109 +104,131 @@ fn owe(assessment: &mut Assessment, plan: &Plan, view: &View) {
 
 /// Defers the check of the effective settings until the plan's configuration is applied. If there
 /// are unrelated differences, the assessment is kept so that they are reported now.
-fn read_back(assessment: &mut Assessment, plan: &Plan) {
-    let Some(configuration) = configuration(plan) else { return };
+fn defer_runtime_check(assessment: &mut Assessment, plan: &Plan) {
+    let Some(configuration) = config_assessment(plan) else { return };
     let changed: Vec<&str> =
         PatroniConfig::parameters(&configuration.change).map(|(name, ..)| name).collect();
-    let rules = configuration.change.to(PatroniConfig::RULES).is_some();
-    let other = |field: &&Field| {
+    let changes_rules = configuration.change.new_value(PatroniConfig::RULES).is_some();
+    let is_unrelated = |field: &&FieldChange| {
         if field.name.starts_with(PostgresInForce::RULES) {
-            return !rules;
+            return !changes_rules;
         }
         !changed.iter().any(|name| name.eq_ignore_ascii_case(&field.name))
     };
-    let late = matches!(assessment.change, Change::None | Change::Update(_));
-    if late && !assessment.change.fields().iter().any(|field| other(&field)) {
+    let can_defer = matches!(assessment.change, Change::None | Change::Update(_));
+    if can_defer && !assessment.change.fields().iter().any(|field| is_unrelated(&field)) {
         assessment.change = Change::Late(format!("known after {}", configuration.id));
     }
 }
 
 /// Describes the planned PostgreSQL restarts: their order, the switchovers, the VIP moves, and how
 /// many standbys keep streaming.
-pub(crate) fn sentences(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
-    let restart =
+pub(crate) fn describe_postgres_restarts(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
+    let is_restart =
         |a: &&Assessment| matches!(a.kind, Kind::PatroniRestart(_)) && !matches!(a.change, Change::Late(_));
-    let restarting: Vec<&Assessment> = plan.changes().filter(restart).collect();
-    let hosts = hosts(&restarting);
-    let view = expected(plan, view);
-    let mut what: Vec<String> =
-        hosts.iter().flat_map(|host| waiting(host, &view.services.patroni)).map(|w| says(&w)).collect();
-    what.sort();
-    what.dedup();
-    let what = if what.is_empty() { String::new() } else { format!(" for {}", what.join(", ")) };
-    let why = match (what.is_empty(), updates::cause(restarting.into_iter())) {
-        (false, why) if !why.is_empty() => format!("{what} and{why}"),
-        (_, why) => what + &why,
+    let restarting: Vec<&Assessment> = plan.changes().filter(is_restart).collect();
+    let hosts = host_names(&restarting);
+    let view = predicted_view(plan, view);
+    let mut changes: Vec<String> = hosts
+        .iter()
+        .flat_map(|host| pending_settings(host, &view.services.patroni))
+        .map(|w| describe_setting(&w))
+        .collect();
+    changes.sort();
+    changes.dedup();
+    let changes = if changes.is_empty() { String::new() } else { format!(" for {}", changes.join(", ")) };
+    let cause = match (changes.is_empty(), package_updates::restart_cause_suffix(restarting.into_iter())) {
+        (false, cause) if !cause.is_empty() => format!("{changes} and{cause}"),
+        (_, cause) => changes + &cause,
     };
-    tell(&format!("PostgreSQL restarts{why}"), &simulate(hosts, &view, false), resources, &view)
+    describe_sequence(
+        &format!("PostgreSQL restarts{cause}"),
+        &simulate_restarts(hosts, &view, false),
+        resources,
+        &view,
+    )
 }
 
 /// Describes the planned restarts of Patroni itself.
-pub(crate) fn members(restarting: &[&Assessment], resources: &[Resource], view: &View) -> Vec<String> {
-    let why = updates::cause(restarting.iter().copied());
-    let what = format!("Patroni restarts{why}, and PostgreSQL with it");
-    tell(&what, &simulate(hosts(restarting), view, true), resources, view)
+pub(crate) fn describe_patroni_restarts(
+    restarting: &[&Assessment],
+    resources: &[Resource],
+    view: &View,
+) -> Vec<String> {
+    let cause = package_updates::restart_cause_suffix(restarting.iter().copied());
+    let headline = format!("Patroni restarts{cause}, and PostgreSQL with it");
+    describe_sequence(&headline, &simulate_restarts(host_names(restarting), view, true), resources, view)
 }
 
-fn hosts(assessed: &[&Assessment]) -> Vec<String> {
+fn host_names(assessed: &[&Assessment]) -> Vec<String> {
     assessed.iter().map(|a| a.host.to_string()).collect()
 }
 
-fn tell(what: &str, moves: &[RestartStep], resources: &[Resource], view: &View) -> Vec<String> {
-    if moves.is_empty() {
+fn describe_sequence(
+    headline: &str,
+    steps: &[RestartStep],
+    resources: &[Resource],
+    view: &View,
+) -> Vec<String> {
+    if steps.is_empty() {
         return Vec::new();
     }
-    let next = moves.iter().skip(1).map(Some).chain([None]);
-    let order: Vec<String> = moves.iter().zip(next).map(|(one, next)| step(one, next, view)).collect();
+    let next = steps.iter().skip(1).map(Some).chain([None]);
+    let order: Vec<String> =
+        steps.iter().zip(next).map(|(current, next)| describe_step(current, next, view)).collect();
     let order = order.join(", then ");
-    let mut said = vec![format!("{what}, one member at a time with a health check after each: {order}")];
+    let mut lines = vec![format!("{headline}, one member at a time with a health check after each: {order}")];
     let address = resources.iter().find_map(|r| r.setting("vip", "database"));
-    said.extend(moves.iter().filter_map(|one| gap(one, address.as_deref())));
+    lines.extend(steps.iter().filter_map(|current| describe_downtime(current, address.as_deref())));
     let patroni = &view.services.patroni;
-    let well = |row: &&PatroniRow| patroni.known(patroni.host(&row.name)).health == Health::Well;
-    let streaming = patroni.members.iter().filter(well).count().saturating_sub(1);
+    let is_healthy =
+        |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health == Health::Well;
+    let streaming = patroni.members.iter().filter(is_healthy).count().saturating_sub(1);
     if view.services.patroni.members.len() > 1 {
-        said.push(format!(
+        lines.push(format!(
             "streaming replicas: {streaming} before, {} during the restarts",
             streaming.saturating_sub(1)
         ));
     }
-    said
+    lines
 }
 
-fn says(waiting: &Waiting) -> String {
+fn describe_setting(pending: &PendingSetting) -> String {
     let value = |text: &str| if text.is_empty() { "(default)".to_owned() } else { text.to_owned() };
-    format!("{} {} -> {}", waiting.setting, value(&waiting.from), value(&waiting.to))
+    format!("{} {} -> {}", pending.setting, value(&pending.from), value(&pending.to))
 }
 
-fn step(one: &RestartStep, next: Option<&RestartStep>, view: &View) -> String {
-    match one {
+fn describe_step(current: &RestartStep, next: Option<&RestartStep>, view: &View) -> String {
+    match current {
         RestartStep::Restart(host) => host.clone(),
         RestartStep::InPlace(host) if view.services.patroni.members.len() < 2 => format!("{host}, in place"),
         RestartStep::InPlace(host) => {
-            format!("the primary {host}, in place (the setting must be lowered on the primary before the replicas)")
+            format!(
+                "the primary {host}, in place (the setting must be lowered on the primary before the replicas)"
+            )
         }
-        RestartStep::Handover(Handover { word, from, to, .. }) => {
-            let itself =
-                matches!(next, Some(RestartStep::Restart(host)) if view.services.patroni.name(host) == from);
-            let with = if itself { String::new() } else { format!(", which restarts {from}") };
-            format!("a {word} from {from} to {to}{with}")
+        RestartStep::Handover(Handover { operation, from, to, .. }) => {
+            let restarts_next = matches!(next, Some(RestartStep::Restart(host)) if view.services.patroni.member_name(host) == from);
+            let suffix = if restarts_next { String::new() } else { format!(", which restarts {from}") };
+            format!("a {operation} from {from} to {to}{suffix}")
         }
-        RestartStep::Stop(why) => format!("a stop, because {why}"),
+        RestartStep::Stop(reason) => format!("a stop, because {reason}"),
     }
 }
 
 /// Describes the write downtime of a step, if it has any. The durations come from the
 /// `restart-parameter` drill in the test lab.
-fn gap(one: &RestartStep, address: Option<&str>) -> Option<String> {
-    match one {
-        RestartStep::Handover(Handover { word, from, to, .. }) => {
-            let moves = address.map(|a| format!("{a} moves from {from} to {to}; ")).unwrap_or_default();
-            Some(format!("{moves}writes stop for about 1 s during the {word}"))
+fn describe_downtime(step: &RestartStep, address: Option<&str>) -> Option<String> {
+    match step {
+        RestartStep::Handover(Handover { operation, from, to, .. }) => {
+            let vip_note = address.map(|a| format!("{a} moves from {from} to {to}; ")).unwrap_or_default();
+            Some(format!("{vip_note}writes stop for about 1 s during the {operation}"))
         }
         RestartStep::InPlace(host) => {
-            let stays = address.map(|a| format!(", and the VIP {a} is unavailable for that time")).unwrap_or_default();
-            Some(format!("writes stop for about 3 s while {host} restarts{stays}"))
+            let vip_outage = address
+                .map(|a| format!(", and the VIP {a} is unavailable for that time"))
+                .unwrap_or_default();
+            Some(format!("writes stop for about 3 s while {host} restarts{vip_outage}"))
         }
         RestartStep::Restart(_) | RestartStep::Stop(_) => None,
     }

@@ -8,12 +8,12 @@ use super::condition::condition;
 use super::synchronous::SynchronousSettings;
 use crate::component::patroni::facts::{PatroniRow, PatroniView};
 use crate::facts::Health;
-use crate::report::section::{Cluster, Section, Tone};
-use crate::report::size::bytes;
+use crate::report::section::{LineSeverity, StatusContext, StatusSection};
+use crate::report::size::format_bytes;
 
 /// The member that holds Patroni's leader lock.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-struct Leader {
+struct LeaderStatus {
     name: String,
     health: Health,
     /// The peer that probed the leader, if the leader could not be probed directly.
@@ -22,16 +22,16 @@ struct Leader {
     ago: Option<String>,
 }
 
-impl Leader {
+impl LeaderStatus {
     fn new(row: &PatroniRow, patroni: &PatroniView) -> Self {
-        let host = patroni.host(&row.name);
-        let known = patroni.known(host);
-        let silent = known.health == Health::Broken && patroni.word(host).is_none();
-        let ago = silent.then(|| patroni.ago());
-        Self { name: row.name.clone(), health: known.health, by: known.by.map(str::to_owned), ago }
+        let host = patroni.host_of(&row.name);
+        let known = patroni.member_health(host);
+        let is_unresponsive = known.health == Health::Broken && patroni.status_of(host).is_none();
+        let ago = is_unresponsive.then(|| patroni.describe_lock_age());
+        Self { name: row.name.clone(), health: known.health, by: known.reported_by.map(str::to_owned), ago }
     }
 
-    fn words(&self) -> String {
+    fn summary(&self) -> String {
         match (&self.ago, &self.by) {
             (Some(ago), _) => {
                 format!("{} {ago}: not responding, but its leader lock has not expired yet", self.name)
@@ -44,32 +44,33 @@ impl Leader {
     }
 }
 
-pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
+pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let patroni = &cluster.view.services.patroni;
     let columns = &[("PATRONI", "role"), ("STATE", "state"), ("TIMELINE", "timeline"), ("LAG", "lag")];
-    let mut section = Section { columns, ..Section::default() };
+    let mut section = StatusSection { columns, ..StatusSection::default() };
     for host in cluster.hosts {
         if host.has("patroni") {
-            section.member(&host.name, &patroni.known(&host.name));
+            section.add_member(&host.name, &patroni.member_health(&host.name));
         }
         section.cells.insert(host.name.clone(), cells(&host.name, patroni).map(Value::from).into());
     }
-    let leader = patroni.locked().map(|row| Leader::new(row, patroni));
+    let leader = patroni.lock_holder().map(|row| LeaderStatus::new(row, patroni));
     if leader.is_some() || !patroni.members.is_empty() {
-        let none = || ("none".to_owned(), Tone::Alarm);
-        let (words, tone) = leader.as_ref().map_or_else(none, |leader| (leader.words(), Tone::Calm));
-        section.lines.push(("Patroni leader", words, tone));
+        let none = || ("none".to_owned(), LineSeverity::Critical);
+        let (text, tone) =
+            leader.as_ref().map_or_else(none, |leader| (leader.summary(), LineSeverity::Normal));
+        section.lines.push(("Patroni leader", text, tone));
     }
-    if let Some(settings) = SynchronousSettings::of(patroni) {
-        section.lines.push(("synchronous", settings.summary(), Tone::Calm));
+    if let Some(settings) = SynchronousSettings::from_view(patroni) {
+        section.lines.push(("synchronous", settings.summary(), LineSeverity::Normal));
     }
-    let waits = waits(patroni);
-    if !waits.is_empty() {
-        section.owes.push(format!("PostgreSQL has a pending restart on {}", waits.join(", ")));
+    let pending = pending_restart_hosts(patroni);
+    if !pending.is_empty() {
+        section.pending_actions.push(format!("PostgreSQL has a pending restart on {}", pending.join(", ")));
     }
-    section.values = [("patroni_leader", json!(leader)), ("pending_restart", json!(waits))].into();
-    if cluster.with("patroni").next().is_some() {
-        section.condition = condition(cluster);
+    section.values = [("patroni_leader", json!(leader)), ("pending_restart", json!(pending))].into();
+    if cluster.hosts_with_role("patroni").next().is_some() {
+        section.findings = condition(cluster);
     } else {
         section.columns = &[];
     }
@@ -78,49 +79,50 @@ pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
 
 /// Returns the role, state, timeline and lag cells, which are empty if the host has no member.
 fn cells(host: &str, patroni: &PatroniView) -> [String; 4] {
-    let Some(row) = patroni.members.iter().find(|row| patroni.host(&row.name) == host) else {
+    let Some(row) = patroni.members.iter().find(|row| patroni.host_of(&row.name) == host) else {
         return Default::default();
     };
-    let known = patroni.known(host);
-    let (role, state) = spoken(host, row, patroni);
-    let silent = known.health == Health::Broken && patroni.word(host).is_none();
-    if silent || known.health == Health::Unknown {
+    let known = patroni.member_health(host);
+    let (role, state) = role_and_state(host, row, patroni);
+    let is_unresponsive = known.health == Health::Broken && patroni.status_of(host).is_none();
+    if is_unresponsive || known.health == Health::Unknown {
         return [role, state, String::new(), String::new()];
     }
     let timeline = row.timeline.map(|number| number.to_string()).unwrap_or_default();
     let lag = if row.role.contains("leader") {
         String::new()
     } else {
-        row.lag.map_or_else(|| "unknown".to_owned(), bytes)
+        row.lag.map_or_else(|| "unknown".to_owned(), format_bytes)
     };
     [role, state, timeline, lag]
 }
 
 /// Returns the role and state of the member on `host`, or a note that it does not respond.
-fn spoken(host: &str, row: &PatroniRow, patroni: &PatroniView) -> (String, String) {
-    let known = patroni.known(host);
+fn role_and_state(host: &str, row: &PatroniRow, patroni: &PatroniView) -> (String, String) {
+    let known = patroni.member_health(host);
     let (role, state) = (row.role.clone(), row.state.clone());
-    match (known.health, patroni.word(host)) {
+    match (known.health, patroni.status_of(host)) {
         (Health::Unknown, _) => (role, "not known".to_owned()),
         (Health::Broken, None) => {
-            let leads = patroni.locked().is_some_and(|lock| lock.name == row.name);
-            let role = if leads { format!("{role} {}", patroni.ago()) } else { role };
+            let holds_lock = patroni.lock_holder().is_some_and(|lock| lock.name == row.name);
+            let role = if holds_lock { format!("{role} {}", patroni.describe_lock_age()) } else { role };
             (role, if state == "stopped" { state } else { "no answer".to_owned() })
         }
         // The member's own status is more recent than its entry in etcd.
-        (health, Some(own)) if known.by.is_some() || health == Health::Broken => {
-            let said = |key: &str| own[key].as_str().map(str::to_owned);
-            (role, said("replication_state").or_else(|| said("state")).unwrap_or(state))
+        (health, Some(status)) if known.reported_by.is_some() || health == Health::Broken => {
+            let field = |key: &str| status[key].as_str().map(str::to_owned);
+            (role, field("replication_state").or_else(|| field("state")).unwrap_or(state))
         }
         _ => (role, state),
     }
 }
 
 /// Returns the members whose PostgreSQL has a pending restart.
-fn waits(patroni: &PatroniView) -> Vec<String> {
-    let own = patroni.own.iter().filter(|(_, own)| own["pending_restart"] == true).map(|(host, _)| host);
-    let told = patroni.members.iter().filter(|row| row.pending_restart).map(|row| &row.name);
-    let mut hosts: Vec<String> = own.chain(told).cloned().collect();
+fn pending_restart_hosts(patroni: &PatroniView) -> Vec<String> {
+    let self_reported =
+        patroni.statuses.iter().filter(|(_, own)| own["pending_restart"] == true).map(|(host, _)| host);
+    let listed = patroni.members.iter().filter(|row| row.pending_restart).map(|row| &row.name);
+    let mut hosts: Vec<String> = self_reported.chain(listed).cloned().collect();
     hosts.sort();
     hosts.dedup();
     hosts

@@ -15,7 +15,7 @@ pub(super) struct SynchronousSettings {
 
 impl SynchronousSettings {
     /// Returns `None` if replication is asynchronous or the configuration is unknown.
-    pub(super) fn of(patroni: &PatroniView) -> Option<Self> {
+    pub(super) fn from_view(patroni: &PatroniView) -> Option<Self> {
         let config = patroni.config.as_ref()?;
         let mode = &config["synchronous_mode"];
         let is_quorum = mode.as_str().is_some_and(|mode| mode.eq_ignore_ascii_case("quorum"));
@@ -36,9 +36,10 @@ impl SynchronousSettings {
 
     /// Describes the consequence of having too few synchronous standbys, if that is the case.
     pub(super) fn shortage(self, patroni: &PatroniView) -> Option<String> {
-        let is_usable = |row: &&PatroniRow| patroni.known(patroni.host(&row.name)).health != Health::Broken;
+        let is_usable =
+            |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health != Health::Broken;
         let standbys = || patroni.members.iter().filter(|row| is_synchronous_standby(row));
-        if patroni.locked().is_none() {
+        if patroni.lock_holder().is_none() {
             // Without a primary no standby streams, so only the roles count.
             let text = "no standby is synchronous, so only the last primary is known to have all commits: bring that node back online";
             return (!patroni.members.is_empty() && standbys().next().is_none()).then(|| text.to_owned());

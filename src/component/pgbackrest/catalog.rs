@@ -89,8 +89,9 @@ impl Catalog {
             .map_err(|error| format!("unexpected repository listing: {error}"))?;
         let database = listing.info["db"].as_array().and_then(|all| all.last()).unwrap_or(&Value::Null);
         let listed = listing.info["backup"].as_array().into_iter().flatten();
-        let listed: Vec<&Value> = listed.filter(|one| one["database"]["id"] == database["id"]).collect();
-        let samples: Vec<(Lsn, &str)> = listed.iter().filter_map(|one| start_of(one)).collect();
+        let listed: Vec<&Value> =
+            listed.filter(|backup| backup["database"]["id"] == database["id"]).collect();
+        let samples: Vec<(Lsn, &str)> = listed.iter().filter_map(|backup| start_of(backup)).collect();
         let mut catalog = Self {
             version: database["version"].as_str().unwrap_or_default().to_owned(),
             system_id: database["system-id"].to_string(),
@@ -112,8 +113,8 @@ impl Catalog {
 
     fn add_timeline(&mut self, ListedTimeline { id, history, began }: ListedTimeline) {
         let fork = |line: &str| {
-            let mut words = line.split_whitespace();
-            Some((words.next()?.parse::<u32>().ok()?, words.next()?.parse::<Lsn>().ok()?))
+            let mut columns = line.split_whitespace();
+            Some((columns.next()?.parse::<u32>().ok()?, columns.next()?.parse::<Lsn>().ok()?))
         };
         let forks: Vec<(u32, Lsn)> = history.lines().filter_map(fork).collect();
         let children = forks.iter().skip(1).map(|(timeline, _)| *timeline).chain([id]);
@@ -167,7 +168,9 @@ impl Catalog {
     pub(crate) fn history_through(&self, timeline: u32) -> History {
         let continuation = |parent: &u32| {
             let end = self.last_archived(*parent).map(|(last, _)| self.segment_size.start(last.number + 1));
-            let continues = |(of, at): &(u32, Lsn)| of == parent && end.is_none_or(|end| *at >= end);
+            let continues = |(fork_parent, fork_lsn): &(u32, Lsn)| {
+                fork_parent == parent && end.is_none_or(|end| *fork_lsn >= end)
+            };
             let children = self.forks.iter().filter(|(_, fork)| continues(fork));
             children.max_by_key(|(child, (_, at))| (*at, **child)).map(|(child, _)| *child)
         };
@@ -177,7 +180,7 @@ impl Catalog {
     /// Returns every history that has a backup, the current one first.
     pub(crate) fn histories(&self) -> Vec<History> {
         let ends: BTreeSet<u32> =
-            self.timelines().iter().map(|one| self.history_through(*one).timeline()).collect();
+            self.timelines().iter().map(|start| self.history_through(*start).timeline()).collect();
         let all = ends.into_iter().rev().map(|timeline| self.ancestry(timeline));
         all.filter(|history| self.backups_in(history).next().is_some()).collect()
     }

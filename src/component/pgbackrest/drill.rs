@@ -1,11 +1,11 @@
 //! The scripts for the backup drills.
 
-use super::beside;
+use super::clone;
 use crate::shell::quote;
 
 /// Returns a script that restores a clone to a restore point, prints the numbers that drills wrote,
 /// and removes the clone.
-pub(crate) fn rows_at(point: &str, port: u16) -> String {
+pub(crate) fn rows_at_restore_point_script(point: &str, port: u16) -> String {
     let target = ["--type=name", &format!("--target={point}"), "--target-action=promote"].map(str::to_owned);
     format!(
         "set -e
@@ -17,17 +17,17 @@ fi
 trap 'systemctl stop postgres-beside' EXIT
 cd /
 runuser -u postgres -- psql -p {port} -d postgres -XAtc 'select number from hacluster_drill'",
-        beside::start("cluster", port, &target)
+        clone::start_command("cluster", port, &target)
     )
 }
 
 /// Returns a script that verifies a stanza's backups as if a file in the newest full backup were
 /// corrupt. The corrupt copy is visible only in the script's own mount namespace.
-pub(crate) fn spoiled(folder: &str, name: &str) -> String {
+pub(crate) fn corrupt_backup_script(repository_dir: &str, stanza: &str) -> String {
     format!(
         "set -- {} {}\n{}",
-        quote(&format!("{folder}/backup/{name}")),
-        quote(name),
+        quote(&format!("{repository_dir}/backup/{stanza}")),
+        quote(stanza),
         include_str!("spoiled.sh")
     )
 }

@@ -2,7 +2,7 @@
 
 use crate::component::patroni::losses::has_primary_without;
 use crate::inventory::Inventory;
-use crate::report::faults::Outcome;
+use crate::report::faults::LossOutcome;
 
 const COMPONENT: &str = "backup";
 
@@ -18,13 +18,13 @@ fn repository(inventory: &Inventory) -> Option<String> {
 
 /// Returns the effect of losing one host. Every host runs pgBackRest, but all of them depend on one
 /// repository.
-pub(crate) fn single_loss(inventory: &Inventory) -> Option<Outcome> {
+pub(crate) fn single_loss(inventory: &Inventory) -> Option<LossOutcome> {
     let repository = repository(inventory)?;
     let then = format!("backups and WAL archiving stop if {repository} is lost, and continue otherwise");
-    Some(Outcome { component: COMPONENT, then })
+    Some(LossOutcome { component: COMPONENT, description: then })
 }
 
-pub(crate) fn without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
+pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<LossOutcome> {
     let Some(repository) = repository(inventory) else { return Vec::new() };
     let then = if lost.contains(&repository.as_str()) {
         format!("no backups, WAL archiving or restores until {repository} returns")
@@ -35,5 +35,5 @@ pub(crate) fn without(inventory: &Inventory, lost: &[&str]) -> Vec<Outcome> {
             "no new backups of PostgreSQL without a primary; existing backups remain in the repository ({repository})"
         )
     };
-    vec![Outcome { component: COMPONENT, then }]
+    vec![LossOutcome { component: COMPONENT, description }]
 }

@@ -4,8 +4,8 @@
 //! WAL. The catalog resolves a [`Target`] to a [`RecoveryPlan`] without any I/O, and the agent
 //! carries the plan out on a host.
 
-mod beside;
-mod care;
+mod clone;
+mod maintenance;
 mod catalog;
 mod drill;
 mod instance;
@@ -19,14 +19,16 @@ mod target_time;
 mod tests;
 mod wal;
 
-pub(crate) use beside::hand_over;
-pub(crate) use care::{Care, begins, cares, ends};
 pub(crate) use catalog::{Catalog, History};
-pub(crate) use drill::{rows_at, spoiled};
+pub(crate) use clone::archive_wal_script;
+pub(crate) use drill::{corrupt_backup_script, rows_at_restore_point_script};
 pub(crate) use instance::Instance;
-pub(crate) use recovery_plan::{RecoveryPlan, Stop, Unresolvable};
-pub(crate) use status::backups::{Backups, QUESTION};
-pub(crate) use status::dumps::{Dumps, QUESTION as FILES};
+pub(crate) use maintenance::{
+    MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
+};
+pub(crate) use recovery_plan::{RecoveryPlan, RecoveryStop, Unresolvable};
+pub(crate) use status::backups::{Backups, INFO_COMMAND};
+pub(crate) use status::dumps::{Dumps, LIST_DUMPS_COMMAND as FILES};
 pub use target::Target;
 pub(crate) use target_time::{cluster_zone, format_time};
 pub use wal::Lsn;

@@ -29,8 +29,8 @@ pub(crate) struct Range {
 pub(crate) fn recoverable_ranges(catalog: &Catalog) -> Vec<Range> {
     let (succession, current) = (catalog.succession(), catalog.current_timeline());
     let mut ranges: Vec<Range> = Vec::new();
-    for (at, &(timeline, began)) in succession.iter().enumerate() {
-        let ended = succession.get(at + 1).map(|(_, next)| *next);
+    for (index, &(timeline, began)) in succession.iter().enumerate() {
+        let ended = succession.get(index + 1).map(|(_, next)| *next);
         let history = catalog.history_through(timeline);
         let state = match history.timeline() {
             _ if timeline == current => TimelineState::Current,
@@ -39,7 +39,9 @@ pub(crate) fn recoverable_ranges(catalog: &Catalog) -> Vec<Range> {
         };
         for backup in catalog.backups_in(&history) {
             let from = round(began.max(backup.usable_from), RoundMode::Ceil);
-            let Some(to) = reach(catalog, &history, backup, from, ended).filter(|to| *to >= from) else {
+            let Some(to) =
+                last_recoverable_time(catalog, &history, backup, from, ended).filter(|to| *to >= from)
+            else {
                 continue;
             };
             match ranges.last_mut().filter(|last| last.timeline == timeline && last.to >= from) {
@@ -52,7 +54,7 @@ pub(crate) fn recoverable_ranges(catalog: &Catalog) -> Vec<Range> {
 }
 
 /// Returns the last time that replay from a backup reaches, on a timeline that may have `ended`.
-fn reach(
+fn last_recoverable_time(
     catalog: &Catalog,
     history: &History,
     backup: &BackupSet,

@@ -8,11 +8,11 @@ use super::catalog::{BackupSet, Catalog, History};
 use super::target_time::format_time;
 use super::wal::Lsn;
 
-const LIST: &str = "`hacluster backup list` shows the backups and the recoverable ranges";
+const LIST_HINT: &str = "`hacluster backup list` shows the backups and the recoverable ranges";
 
 /// The point at which WAL replay stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Stop {
+pub(crate) enum RecoveryStop {
     /// Before the first commit after this time.
     Time(Timestamp),
     /// After the record at this LSN.
@@ -27,7 +27,7 @@ pub(crate) struct RecoveryPlan {
     pub timeline: u32,
     /// The timeline on which the target lies: `timeline` or one of its ancestors.
     pub target_timeline: u32,
-    pub stop: Stop,
+    pub stop: RecoveryStop,
     /// The start of the last segment, if the end of the archive may stand in for a later time.
     pub end_of_archive: Option<Lsn>,
     /// A missing segment that may or may not lie before the target.
@@ -43,7 +43,7 @@ pub(crate) struct Unresolvable {
 
 impl Unresolvable {
     pub(crate) fn new(message: impl Into<String>) -> Self {
-        Self { message: message.into(), hint: LIST.to_owned() }
+        Self { message: message.into(), hint: LIST_HINT.to_owned() }
     }
 }
 
@@ -77,7 +77,7 @@ impl RecoveryPlan {
             backup: backup.clone(),
             timeline: history.timeline(),
             target_timeline,
-            stop: Stop::Time(time.max(backup.usable_from)),
+            stop: RecoveryStop::Time(time.max(backup.usable_from)),
             end_of_archive: last.map(|last| catalog.segment_size.start(last.number)),
             gap: gap.map(|segment| catalog.segment_size.name(segment)),
         })
@@ -92,7 +92,7 @@ impl RecoveryPlan {
             backup: backup.clone(),
             timeline: history.timeline(),
             target_timeline: history.timeline_at(lsn),
-            stop: Stop::Lsn(lsn),
+            stop: RecoveryStop::Lsn(lsn),
             end_of_archive: None,
             gap: None,
         })
@@ -106,7 +106,7 @@ impl RecoveryPlan {
             backup: backup.clone(),
             timeline: backup.timeline,
             target_timeline: backup.timeline,
-            stop: Stop::EndOfBackup,
+            stop: RecoveryStop::EndOfBackup,
             end_of_archive: None,
             gap: None,
         })
@@ -147,9 +147,9 @@ impl RecoveryPlan {
     /// Returns the fields of the agent's `recover` request.
     pub(crate) fn request(&self) -> Value {
         let (setting, value) = match self.stop {
-            Stop::Time(time) => ("recovery_target_time", time.strftime("%F %T%.6f+00").to_string()),
-            Stop::Lsn(lsn) => ("recovery_target_lsn", lsn.to_string()),
-            Stop::EndOfBackup => ("recovery_target", "immediate".to_owned()),
+            RecoveryStop::Time(time) => ("recovery_target_time", time.strftime("%F %T%.6f+00").to_string()),
+            RecoveryStop::Lsn(lsn) => ("recovery_target_lsn", lsn.to_string()),
+            RecoveryStop::EndOfBackup => ("recovery_target", "immediate".to_owned()),
         };
         // A number requires a history file, which the backup's own timeline may not have.
         let is_own = self.timeline == self.backup.timeline;

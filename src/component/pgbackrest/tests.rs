@@ -164,7 +164,7 @@ fn a_time_uses_the_history_that_was_current_then() {
 #[test]
 fn a_time_needs_a_complete_backup() {
     assert!(to_time(&restored(), 99).unwrap_err().message.ends_with("time is 1970-01-01T00:01:41+00:00"));
-    assert_eq!(to_time(&restored(), 100).unwrap().stop, Stop::Time(at(101)));
+    assert_eq!(to_time(&restored(), 100).unwrap().stop, RecoveryStop::Time(at(101)));
     assert_eq!(to_time(&restored(), 300).unwrap().backup.label, "first");
 }
 

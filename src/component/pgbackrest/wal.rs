@@ -43,9 +43,9 @@ impl SegmentSize {
     /// Returns the size at which each LSN lies in the segment that is named with it.
     pub(crate) fn infer(samples: &[(Lsn, &str)]) -> Self {
         let fits = |size: &Self| {
-            samples
-                .iter()
-                .all(|(lsn, name)| size.parse(name).is_some_and(|one| one.number == size.number(*lsn)))
+            samples.iter().all(|(lsn, name)| {
+                size.parse(name).is_some_and(|segment| segment.number == size.number(*lsn))
+            })
         };
         let sizes = (20..=30).map(|shift| Self(1 << shift));
         std::iter::once(Self::DEFAULT).chain(sizes).find(fits).unwrap_or(Self::DEFAULT)
@@ -60,7 +60,7 @@ impl SegmentSize {
     }
 
     pub(crate) fn parse(self, name: &str) -> Option<Segment> {
-        let part = |at: usize| u32::from_str_radix(name.get(at..at + 8)?, 16).ok();
+        let part = |offset: usize| u32::from_str_radix(name.get(offset..offset + 8)?, 16).ok();
         let number = u64::from(part(8)?) * self.per_log() + u64::from(part(16)?);
         Some(Segment { timeline: part(0)?, number })
     }

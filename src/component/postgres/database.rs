@@ -4,12 +4,12 @@
 use serde::{Deserialize, Serialize};
 
 use crate::component::postgres::facts::PostgresServer;
-use crate::component::postgres::psql::{PRODUCT, leading, limit, reading, script};
+use crate::component::postgres::psql::{PRODUCT, format_limit, primary_facts, psql_script, require_fact};
 use crate::component::postgres::user::unlimited;
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{Change, Fields, Have, fields};
-use crate::resource::retire::DATABASES;
-use crate::resource::{Manage, Prerequisite, Removal, Retire, Script, Turn};
+use crate::resource::change::{ActualState, Change, Fields, fields};
+use crate::resource::removable::DATABASES;
+use crate::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::sql::identifier;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -22,7 +22,7 @@ pub struct PostgresDatabase {
     pub server: PostgresServer,
 }
 
-impl Manage for PostgresDatabase {
+impl ResourceKind for PostgresDatabase {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -31,20 +31,20 @@ impl Manage for PostgresDatabase {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).databases.insert(self.name.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
-        Some(fields([("connection limit", &limit(&self.connection_limit)), ("owner", &self.owner)]))
+    fn desired_state(&self) -> Option<Fields> {
+        Some(fields([("connection limit", &format_limit(&self.connection_limit)), ("owner", &self.owner)]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
-        let found = leading(host, &self.server)
-            .and_then(|facts| reading(facts.databases.get(&self.name), &self.name));
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        let found = primary_facts(host, &self.server)
+            .and_then(|facts| require_fact(facts.databases.get(&self.name), &self.name));
         match found {
-            Ok(database) => Have::Fields(fields([
-                ("connection limit", &limit(&database.connection_limit.to_string())),
+            Ok(database) => ActualState::Fields(fields([
+                ("connection limit", &format_limit(&database.connection_limit.to_string())),
                 ("owner", &database.owner),
             ])),
             Err(have) => have,
@@ -52,7 +52,7 @@ impl Manage for PostgresDatabase {
     }
 
     /// Uses no transaction, because `CREATE DATABASE` cannot run inside one.
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let (name, owner) = (identifier(&self.name), identifier(&self.owner));
         let mut text = String::new();
         if matches!(change, Change::Remove) {
@@ -63,35 +63,35 @@ impl Manage for PostgresDatabase {
             let limit = &self.connection_limit;
             text.push_str(&format!("CREATE DATABASE {name} WITH OWNER {owner} CONNECTION LIMIT {limit};\n"));
         } else {
-            if change.to("owner").is_some() {
+            if change.new_value("owner").is_some() {
                 text.push_str(&format!("ALTER DATABASE {name} OWNER TO {owner};\n"));
             }
-            if change.to("connection limit").is_some() {
+            if change.new_value("connection limit").is_some() {
                 text.push_str(&format!(
                     "ALTER DATABASE {name} CONNECTION LIMIT {};\n",
                     self.connection_limit
                 ));
             }
         }
-        script(&self.server, "postgres", &text)
+        psql_script(&self.server, "postgres", &text)
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         vec![(format!("postgres_user:{}", self.owner), "its owner comes first")]
     }
 }
 
-impl Retire for PostgresDatabase {
-    fn removal(&self) -> Removal {
+impl Removable for PostgresDatabase {
+    fn removal_policy(&self) -> RemovalPolicy {
         let lost = format!("database {} and all its contents", self.name);
-        Removal::WithData { turn: Turn::Things, why: "it holds data", lost }
+        RemovalPolicy::WithData { stage: RemovalStage::Objects, why: "it holds data", lost }
     }
 
-    fn shared_in(&self) -> Option<&'static str> {
+    fn shared_store(&self) -> Option<&'static str> {
         Some(PRODUCT)
     }
 
-    fn within(&self) -> Option<(&str, &str)> {
+    fn container_and_name(&self) -> Option<(&str, &str)> {
         Some((DATABASES, &self.name))
     }
 }

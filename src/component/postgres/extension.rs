@@ -4,10 +4,10 @@
 use serde::{Deserialize, Serialize};
 
 use crate::component::postgres::facts::{ExtensionFact, PostgresServer};
-use crate::component::postgres::psql::{PRODUCT, leading, reading, script};
+use crate::component::postgres::psql::{PRODUCT, primary_facts, psql_script, require_fact};
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{Change, Fields, Have, fields};
-use crate::resource::{Manage, Prerequisite, Removal, Retire, Script, Turn};
+use crate::resource::change::{ActualState, Change, Fields, fields};
+use crate::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::sql::identifier;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ impl PostgresExtension {
     }
 }
 
-impl Manage for PostgresExtension {
+impl ResourceKind for PostgresExtension {
     fn name(&self) -> String {
         format!("{}/{}", self.database, self.name)
     }
@@ -33,28 +33,31 @@ impl Manage for PostgresExtension {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).extensions.insert(self.key());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         Some(fields([("installed", "yes")]))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
-        let found = leading(host, &self.server)
-            .and_then(|facts| reading(facts.extensions.get(&self.key()), &self.name));
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        let found = primary_facts(host, &self.server)
+            .and_then(|facts| require_fact(facts.extensions.get(&self.key()), &self.name));
         let installed = |found: &ExtensionFact| {
             let ExtensionFact { version, package } = found;
             let newer = package.as_ref().filter(|package| *package != version);
             newer.map_or_else(|| "yes".to_owned(), |newer| format!("{version}, and its package is {newer}"))
         };
-        found.map_or_else(|have| have, |found| Have::Fields(fields([("installed", &*installed(found))])))
+        found.map_or_else(
+            |have| have,
+            |found| ActualState::Fields(fields([("installed", &*installed(found))])),
+        )
     }
 
     /// Creates the extension with its dependencies, but does not drop it while other objects depend
     /// on it. The default verbosity shows PostgreSQL's hint if the package is missing.
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let name = identifier(&self.name);
         let statement = match change {
             Change::Remove => format!("DROP EXTENSION {name}"),
@@ -63,25 +66,29 @@ impl Manage for PostgresExtension {
             _ => format!("CREATE EXTENSION {name} CASCADE"),
         };
         let text = format!("\\set VERBOSITY default\n{statement};\n");
-        script(&self.server, &self.database, &text)
+        psql_script(&self.server, &self.database, &text)
     }
 
-    fn follows_packages(&self) -> bool {
+    fn depends_on_packages(&self) -> bool {
         true
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         vec![(format!("postgres_database:{}", self.database), "its database comes first")]
     }
 }
 
-impl Retire for PostgresExtension {
-    fn removal(&self) -> Removal {
+impl Removable for PostgresExtension {
+    fn removal_policy(&self) -> RemovalPolicy {
         let lost = format!("extension {} of database {}", self.name, self.database);
-        Removal::WithData { turn: Turn::Things, why: "columns and indexes may depend on it", lost }
+        RemovalPolicy::WithData {
+            stage: RemovalStage::Objects,
+            why: "columns and indexes may depend on it",
+            lost,
+        }
     }
 
-    fn shared_in(&self) -> Option<&'static str> {
+    fn shared_store(&self) -> Option<&'static str> {
         Some(PRODUCT)
     }
 }

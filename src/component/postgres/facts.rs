@@ -1,7 +1,7 @@
 //! The types that describe what to query in a PostgreSQL server and what the server returned.
 
-mod answer;
-mod in_force;
+mod response;
+mod runtime_config;
 mod query;
 mod session;
 
@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-pub use self::in_force::{AccessRule, EVERY, InForce, SettingFact, SettingLine};
-pub(crate) use self::{answer::read, query::ask as question};
+pub use self::runtime_config::{ALL_SETTINGS, AccessRule, RuntimeConfig, SettingFact, SettingLine};
+pub(crate) use self::{query::probe_script as question, response::parse_facts};
 use crate::reading::Fact;
 use crate::secret::Secret;
 
@@ -36,8 +36,8 @@ pub enum GrantOn {
 }
 
 impl GrantOn {
-    pub fn parse(word: &str) -> Option<Self> {
-        match word {
+    pub fn parse(text: &str) -> Option<Self> {
+        match text {
             "database" => Some(Self::Database),
             "schema" => Some(Self::Schema),
             "tables" => Some(Self::Tables),
@@ -69,12 +69,12 @@ pub struct PostgresNeeds {
     pub extensions: BTreeSet<(String, String)>,
     pub grants: BTreeSet<GrantKey>,
     /// The roles whose owned objects are queried.
-    pub holdings: BTreeSet<String>,
+    pub ownership: BTreeSet<String>,
     /// Requests the effective configuration, which standbys report too. The named settings are
     /// included even if they are at their default, and [`ALL_SETTINGS`] includes every setting.
-    pub in_force: Option<BTreeSet<String>>,
+    pub runtime_config: Option<BTreeSet<String>>,
     /// Whether to query the roles that have elevated privileges.
-    pub powers: bool,
+    pub elevated_privileges: bool,
 }
 
 impl PostgresNeeds {
@@ -85,35 +85,35 @@ impl PostgresNeeds {
             databases: BTreeSet::new(),
             extensions: BTreeSet::new(),
             grants: BTreeSet::new(),
-            holdings: BTreeSet::new(),
-            in_force: None,
-            powers: false,
+            ownership: BTreeSet::new(),
+            runtime_config: None,
+            elevated_privileges: false,
         }
     }
 }
 
 /// The replication role of a server. Only the primary is queried for roles, databases and grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
-    Leads,
-    Follows,
+pub enum ServerRole {
+    Primary,
+    Standby,
 }
 
 /// The results of querying one server. The maps contain only the keys that were queried.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PostgresFacts {
     /// The server's replication role, which is absent if no server is running.
-    pub standing: Fact<Standing>,
+    pub server_role: Fact<ServerRole>,
     pub roles: BTreeMap<String, Fact<RoleFact>>,
     pub databases: BTreeMap<String, Fact<DatabaseFact>>,
     /// The extensions, by database and extension name.
     pub extensions: BTreeMap<(String, String), Fact<ExtensionFact>>,
     pub grants: BTreeMap<GrantKey, Fact<GrantFact>>,
-    pub holdings: BTreeMap<String, Fact<HoldingFact>>,
+    pub ownership: BTreeMap<String, Fact<OwnershipFact>>,
     /// The effective configuration, which is absent if no server is running.
-    pub in_force: Option<Fact<InForce>>,
+    pub runtime_config: Option<Fact<RuntimeConfig>>,
     /// The elevated privileges of each role, such as `SUPERUSER` or `member of pg_...`.
-    pub powers: Option<Fact<BTreeMap<String, BTreeSet<String>>>>,
+    pub elevated_privileges: Option<Fact<BTreeMap<String, BTreeSet<String>>>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -162,7 +162,7 @@ pub struct GrantFact {
 
 /// The databases and objects that a role owns.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
-pub struct HoldingFact {
+pub struct OwnershipFact {
     pub databases: BTreeSet<String>,
     /// The number of objects that the role owns in each database.
     pub inside: BTreeMap<String, u64>,
@@ -170,13 +170,13 @@ pub struct HoldingFact {
 
 impl PostgresFacts {
     pub fn merge(&mut self, newer: Self) {
-        self.standing = newer.standing;
+        self.server_role = newer.server_role;
         self.roles.extend(newer.roles);
         self.databases.extend(newer.databases);
         self.extensions.extend(newer.extensions);
         self.grants.extend(newer.grants);
-        self.holdings.extend(newer.holdings);
-        self.in_force = newer.in_force.or(self.in_force.take());
-        self.powers = newer.powers.or(self.powers.take());
+        self.ownership.extend(newer.ownership);
+        self.runtime_config = newer.runtime_config.or(self.runtime_config.take());
+        self.elevated_privileges = newer.elevated_privileges.or(self.elevated_privileges.take());
     }
 }

@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::component::postgres::facts::{GrantFact, GrantKey, GrantOn, PostgresServer};
-use crate::component::postgres::psql::{PRODUCT, leading, reading, script};
+use crate::component::postgres::psql::{PRODUCT, primary_facts, psql_script, require_fact};
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{Change, Fields, Have, fields};
-use crate::resource::{Manage, Prerequisite, Removal, Retire, Script, Turn};
+use crate::resource::change::{ActualState, Change, Fields, fields};
+use crate::resource::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::sql::{identifier, literal};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -34,9 +34,9 @@ pub struct PostgresGrant {
 }
 
 /// The name of the field that holds the default privileges on future objects.
-const LATER: &str = "privileges later on";
+const DEFAULT_PRIVILEGES_FIELD: &str = "privileges later on";
 
-fn listed<'a>(privileges: impl IntoIterator<Item = &'a str>) -> String {
+fn sorted_list<'a>(privileges: impl IntoIterator<Item = &'a str>) -> String {
     let sorted: BTreeSet<&str> = privileges.into_iter().collect();
     sorted.into_iter().collect::<Vec<_>>().join(", ")
 }
@@ -64,65 +64,68 @@ impl PostgresGrant {
 
     /// Returns the desired privileges. Only upper-case words are accepted, because privileges are
     /// SQL keywords and cannot be quoted.
-    fn wanted(&self) -> String {
-        let word = |word: &&str| word.chars().all(|c| c.is_ascii_uppercase());
-        listed(self.privileges.split_whitespace().filter(word))
+    fn wanted_privileges(&self) -> String {
+        let is_keyword = |word: &&str| word.chars().all(|c| c.is_ascii_uppercase());
+        sorted_list(self.privileges.split_whitespace().filter(is_keyword))
     }
 
     /// Returns whether the grant also covers future objects, which is the case for tables and
     /// sequences.
-    fn has_later(&self) -> bool {
+    fn has_default_privileges(&self) -> bool {
         matches!(self.on.as_str(), "tables" | "sequences")
     }
 
     /// Describes the privileges that the user has. If there are no objects, they count as the
     /// desired ones.
-    fn held(&self, grant: &GrantFact) -> String {
+    fn held_privileges(&self, grant: &GrantFact) -> String {
         if grant.total == 0 {
-            return self.wanted();
+            return self.wanted_privileges();
         }
-        let say = |(name, count): (&String, &u64)| {
+        let describe = |(name, count): (&String, &u64)| {
             if *count == grant.total { name.clone() } else { format!("{name} on {count} of {}", grant.total) }
         };
-        grant.held.iter().map(say).collect::<Vec<_>>().join(", ")
+        grant.held.iter().map(describe).collect::<Vec<_>>().join(", ")
     }
 
-    fn judge(&self, grant: &GrantFact) -> Have {
-        let nothing = grant.held.is_empty() && grant.future.is_empty();
-        if nothing && (self.absent || self.has_later() || grant.total > 0) {
-            return Have::Absent;
+    fn assess(&self, grant: &GrantFact) -> ActualState {
+        let has_no_privileges = grant.held.is_empty() && grant.future.is_empty();
+        if has_no_privileges && (self.absent || self.has_default_privileges() || grant.total > 0) {
+            return ActualState::Absent;
         }
-        let mut have = fields([("privileges", &self.held(grant))]);
-        if self.has_later() {
-            have.insert(LATER.to_owned(), listed(grant.future.iter().map(String::as_str)));
+        let mut have = fields([("privileges", &self.held_privileges(grant))]);
+        if self.has_default_privileges() {
+            have.insert(
+                DEFAULT_PRIVILEGES_FIELD.to_owned(),
+                sorted_list(grant.future.iter().map(String::as_str)),
+            );
         }
-        Have::Fields(have)
+        ActualState::Fields(have)
     }
 
     /// Returns the statements that revoke all privileges and then grant the desired ones. The
     /// caller runs them in one transaction.
-    fn statements(&self, removes: bool) -> String {
+    fn statements(&self, is_removal: bool) -> String {
         let (user, schema) = (identifier(&self.user), identifier(&self.schema));
-        let wanted = if removes { String::new() } else { self.wanted() };
-        let on = |what: &str| {
-            let revoke = format!("REVOKE ALL PRIVILEGES ON {what} FROM {user};\n");
-            let grant = format!("GRANT {wanted} ON {what} TO {user};\n");
+        let wanted = if is_removal { String::new() } else { self.wanted_privileges() };
+        let on = |object: &str| {
+            let revoke = format!("REVOKE ALL PRIVILEGES ON {object} FROM {user};\n");
+            let grant = format!("GRANT {wanted} ON {object} TO {user};\n");
             if wanted.is_empty() { revoke } else { revoke + &grant }
         };
         match self.on.as_str() {
             "database" => on(&format!("DATABASE {}", identifier(&self.database))),
             "schema" => on(&format!("SCHEMA {schema}")),
-            "tables" => self.all(&wanted, "TABLE", "'r', 'p', 'v', 'm', 'f'"),
-            _ => self.all(&wanted, "SEQUENCE", "'S'"),
+            "tables" => self.relation_statements(&wanted, "TABLE", "'r', 'p', 'v', 'm', 'f'"),
+            _ => self.relation_statements(&wanted, "SEQUENCE", "'S'"),
         }
     }
 
     /// Returns the statements for every table or sequence that the user does not own, and for the
     /// default privileges.
-    fn all(&self, wanted: &str, kind: &str, relations: &str) -> String {
-        let each = |verb: &str, word: &str| {
+    fn relation_statements(&self, wanted: &str, kind: &str, relations: &str) -> String {
+        let for_each_relation = |verb: &str, preposition: &str| {
             format!(
-                "SELECT format('{verb} ON {kind} %I.%I {word} %I', n.nspname, c.relname, r.rolname) \
+                "SELECT format('{verb} ON {kind} %I.%I {preposition} %I', n.nspname, c.relname, r.rolname) \
                  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
                  JOIN pg_roles r ON r.rolname = {} AND r.oid <> c.relowner \
                  WHERE n.nspname = {} AND c.relkind IN ({relations}) \\gexec\n",
@@ -130,25 +133,25 @@ impl PostgresGrant {
                 literal(&self.schema)
             )
         };
-        let later = |what: &str| {
+        let alter_defaults = |action: &str| {
             format!(
-                "ALTER DEFAULT PRIVILEGES FOR ROLE {} IN SCHEMA {} {what} {};\n",
+                "ALTER DEFAULT PRIVILEGES FOR ROLE {} IN SCHEMA {} {action} {};\n",
                 identifier(&self.owner),
                 identifier(&self.schema),
                 identifier(&self.user)
             )
         };
-        let mut text = each("REVOKE ALL PRIVILEGES", "FROM");
-        text.push_str(&later(&format!("REVOKE ALL PRIVILEGES ON {kind}S FROM")));
+        let mut text = for_each_relation("REVOKE ALL PRIVILEGES", "FROM");
+        text.push_str(&alter_defaults(&format!("REVOKE ALL PRIVILEGES ON {kind}S FROM")));
         if !wanted.is_empty() {
-            text.push_str(&each(&format!("GRANT {wanted}"), "TO"));
-            text.push_str(&later(&format!("GRANT {wanted} ON {kind}S TO")));
+            text.push_str(&for_each_relation(&format!("GRANT {wanted}"), "TO"));
+            text.push_str(&alter_defaults(&format!("GRANT {wanted} ON {kind}S TO")));
         }
         text
     }
 }
 
-impl Manage for PostgresGrant {
+impl ResourceKind for PostgresGrant {
     fn name(&self) -> String {
         self.label()
     }
@@ -157,39 +160,41 @@ impl Manage for PostgresGrant {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).grants.extend(self.key());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         if self.absent {
             return None;
         }
-        let mut want = fields([("privileges", &self.wanted())]);
-        if self.has_later() {
-            want.insert(LATER.to_owned(), self.wanted());
+        let mut want = fields([("privileges", &self.wanted_privileges())]);
+        if self.has_default_privileges() {
+            want.insert(DEFAULT_PRIVILEGES_FIELD.to_owned(), self.wanted_privileges());
         }
         Some(want)
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         let Some(key) = self.key() else {
-            let says = format!("`on` is {:?}, but must be database, schema, tables or sequences", self.on);
-            return Have::Unreadable(says);
+            let message = format!("`on` is {:?}, but must be database, schema, tables or sequences", self.on);
+            return ActualState::Unreadable(message);
         };
-        match leading(host, &self.server).and_then(|facts| reading(facts.grants.get(&key), &self.label())) {
-            Ok(grant) => self.judge(grant),
+        match primary_facts(host, &self.server)
+            .and_then(|facts| require_fact(facts.grants.get(&key), &self.label()))
+        {
+            Ok(grant) => self.assess(grant),
             Err(have) => have,
         }
     }
 
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let text = self.statements(matches!(change, Change::Remove));
         let database = if self.on == "database" { "postgres" } else { &self.database };
-        script(&self.server, database, &format!("BEGIN;\n{text}COMMIT;\n"))
+        psql_script(&self.server, database, &format!("BEGIN;\n{text}COMMIT;\n"))
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         vec![
             (format!("postgres_user:{}", self.user), "its user comes first"),
             (format!("postgres_user:{}", self.owner), "its owner comes first"),
@@ -198,16 +203,16 @@ impl Manage for PostgresGrant {
     }
 }
 
-impl Retire for PostgresGrant {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for PostgresGrant {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 
-    fn shared_in(&self) -> Option<&'static str> {
+    fn shared_store(&self) -> Option<&'static str> {
         Some(PRODUCT)
     }
 
-    fn leave(&mut self, _last: bool) {
+    fn prepare_removal(&mut self, _last: bool) {
         self.absent = true;
     }
 }

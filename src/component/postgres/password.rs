@@ -4,12 +4,12 @@
 use serde::{Deserialize, Serialize};
 
 use crate::component::postgres::facts::PostgresServer;
-use crate::component::postgres::psql::{leading, reading, script};
-use crate::component::postgres::user::verifier;
+use crate::component::postgres::psql::{primary_facts, psql_script, require_fact};
+use crate::component::postgres::user::role_verifier;
 use crate::facts::{Facts, Needs, View};
-use crate::resource::change::{Change, Fields, Have, fields};
+use crate::resource::change::{ActualState, Change, Fields, fields};
 use crate::resource::file::sha256;
-use crate::resource::{Manage, Removal, ResolveError, Resolver, Retire, Script};
+use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::secret::Secret;
 use crate::sql::{identifier, literal};
 
@@ -24,11 +24,11 @@ pub struct PostgresPassword {
     pub verifier: Option<Secret>,
 }
 
-fn hashed(verifier: Option<&Secret>) -> Fields {
+fn password_fields(verifier: Option<&Secret>) -> Fields {
     verifier.map(|v| fields([("password", &sha256(v.expose()))])).unwrap_or_default()
 }
 
-impl Manage for PostgresPassword {
+impl ResourceKind for PostgresPassword {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -37,36 +37,40 @@ impl Manage for PostgresPassword {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).roles.insert(self.name.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
-        Some(hashed(self.verifier.as_ref()))
+    fn desired_state(&self) -> Option<Fields> {
+        Some(password_fields(self.verifier.as_ref()))
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
-        match leading(host, &self.server).and_then(|facts| reading(facts.roles.get(&self.name), &self.name)) {
-            Ok(role) => Have::Fields(hashed(role.verifier.as_ref())),
-            Err(Have::Absent) => Have::Late(format!("Patroni has not created role {} yet", self.name)),
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        match primary_facts(host, &self.server)
+            .and_then(|facts| require_fact(facts.roles.get(&self.name), &self.name))
+        {
+            Ok(role) => ActualState::Fields(password_fields(role.verifier.as_ref())),
+            Err(ActualState::Absent) => {
+                ActualState::Deferred(format!("Patroni has not created role {} yet", self.name))
+            }
             Err(have) => have,
         }
     }
 
-    fn apply(&self, _change: &Change) -> Script {
+    fn apply_script(&self, _change: &Change) -> Script {
         let verifier = self.verifier.as_ref().map_or("", Secret::expose);
         let statement = format!("ALTER ROLE {} PASSWORD {};\n", identifier(&self.name), literal(verifier));
-        script(&self.server, "postgres", &statement)
+        psql_script(&self.server, "postgres", &statement)
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
-        self.verifier = Some(verifier(&self.server, &self.name, &self.password, with)?);
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
+        self.verifier = Some(role_verifier(&self.server, &self.name, &self.password, resolver)?);
         Ok(())
     }
 }
 
-impl Retire for PostgresPassword {
-    fn removal(&self) -> Removal {
-        Removal::Never
+impl Removable for PostgresPassword {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::Never
     }
 }

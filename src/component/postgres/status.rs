@@ -3,7 +3,7 @@
 
 use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
-use crate::report::section::{Cluster, Section, Tone};
+use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 
 /// The query for the WAL that each slot retains and its limit, in megabytes. It returns nothing on
 /// a standby, whose slots are copies.
@@ -12,74 +12,75 @@ const QUERY: &str = "select slot_name, slot_type, wal_status,
     (select setting from pg_settings where name = 'max_slot_wal_keep_size')
     from pg_replication_slots where not temporary and not pg_is_in_recovery()";
 
-fn question(inventory: &Inventory) -> String {
+fn probe_script(inventory: &Inventory) -> String {
     let port = inventory.postgres.port;
     format!("cd / && runuser -u postgres -- psql -p {port} -AtXqc \"{QUERY}\" 2>/dev/null || :")
 }
 
-pub(crate) fn ask(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if host.has("patroni") {
-        needs.asks.insert(question(inventory));
+        needs.queries.insert(probe_script(inventory));
     }
 }
 
-pub(crate) fn section(cluster: &Cluster<'_>) -> Section {
-    let (mut section, mut loose) = (Section::default(), Vec::new());
-    let declared = |name: &str| cluster.inventory.postgres.slot.iter().any(|slot| *slot.name == *name);
-    let question = question(cluster.inventory);
-    for host in cluster.with("patroni") {
-        let said = cluster.facts.get(&host.name).and_then(|facts| facts.asks.get(&question));
-        let Some(Fact::Present(said)) = said else { continue };
-        for slot in said.lines().filter_map(Slot::read) {
-            section.condition.wrong.extend(slot.behind());
+pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
+    let (mut section, mut undeclared) = (StatusSection::default(), Vec::new());
+    let is_declared = |name: &str| cluster.inventory.postgres.slot.iter().any(|slot| *slot.name == *name);
+    let script = probe_script(cluster.inventory);
+    for host in cluster.hosts_with_role("patroni") {
+        let fact = cluster.facts.get(&host.name).and_then(|facts| facts.query_outputs.get(&script));
+        let Some(Fact::Present(output)) = fact else { continue };
+        for slot in output.lines().filter_map(SlotUsage::parse) {
+            section.findings.problems.extend(slot.lag_warning());
             // A subscription creates its own `pg_` slots during the initial synchronization.
-            if slot.logical && !declared(slot.name) && !slot.name.starts_with("pg_") {
-                loose.push(slot.name);
+            if slot.is_logical && !is_declared(slot.name) && !slot.name.starts_with("pg_") {
+                undeclared.push(slot.name);
             }
         }
     }
-    if !loose.is_empty() {
-        let loose = loose.join(", ");
-        let words = format!("{loose}: not in [[postgres.slot]], so dropped when the consumer disconnects");
-        section.lines.push(("logical slots", words, Tone::Warning));
+    if !undeclared.is_empty() {
+        let names = undeclared.join(", ");
+        let text = format!("{names}: not in [[postgres.slot]], so dropped when the consumer disconnects");
+        section.lines.push(("logical slots", text, LineSeverity::Warning));
     }
     section
 }
 
 #[derive(Debug, Clone, Copy)]
-struct Slot<'a> {
+struct SlotUsage<'a> {
     name: &'a str,
-    logical: bool,
-    lost: bool,
+    is_logical: bool,
+    is_lost: bool,
     /// The retained WAL in megabytes.
-    keeps: u64,
+    retained_mb: u64,
     /// The limit on retained WAL in megabytes, or `None` if there is no limit.
-    most: Option<u64>,
+    limit_mb: Option<u64>,
 }
 
-impl<'a> Slot<'a> {
-    fn read(line: &'a str) -> Option<Self> {
-        let [name, kind, state, keeps, most] = line.split('|').collect::<Vec<_>>().try_into().ok()?;
-        let (keeps, most) = (keeps.parse().unwrap_or(0), most.parse().ok());
-        Some(Self { name, logical: kind == "logical", lost: state == "lost", keeps, most })
+impl<'a> SlotUsage<'a> {
+    fn parse(line: &'a str) -> Option<Self> {
+        let [name, kind, state, retained_mb, limit_mb] =
+            line.split('|').collect::<Vec<_>>().try_into().ok()?;
+        let (retained_mb, limit_mb) = (retained_mb.parse().unwrap_or(0), limit_mb.parse().ok());
+        Some(Self { name, is_logical: kind == "logical", is_lost: state == "lost", retained_mb, limit_mb })
     }
 
     /// Returns a warning if the slot is lost or has reached half of its limit, which leaves time to
     /// react.
-    fn behind(self) -> Option<String> {
-        let Self { name, keeps, most, .. } = self;
-        let most = most?;
-        if self.lost {
+    fn lag_warning(self) -> Option<String> {
+        let Self { name, retained_mb, limit_mb, .. } = self;
+        let limit_mb = limit_mb?;
+        if self.is_lost {
             return Some(format!(
-                "replication slot {name} exceeded its WAL limit of {most} MB and is lost: its consumer must resynchronize"
+                "replication slot {name} exceeded its WAL limit of {limit_mb} MB and is lost: its consumer must resynchronize"
             ));
         }
-        let says = || {
+        let message = || {
             format!(
-                "replication slot {name} retains {keeps} of at most {most} MB of WAL: its consumer is lagging or disconnected"
+                "replication slot {name} retains {retained_mb} of at most {limit_mb} MB of WAL: its consumer is lagging or disconnected"
             )
         };
-        (keeps * 2 >= most).then(says)
+        (retained_mb * 2 >= limit_mb).then(message)
     }
 }
 
@@ -88,15 +89,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_reader_that_is_behind_is_told_in_time() {
-        let said = |line: &str| Slot::read(line).and_then(Slot::behind);
-        assert_eq!(said("feed|logical|reserved|2047|4096"), None);
+    fn a_lagging_consumer_is_reported_at_half_of_the_limit() {
+        let warning = |line: &str| SlotUsage::parse(line).and_then(SlotUsage::lag_warning);
+        assert_eq!(warning("feed|logical|reserved|2047|4096"), None);
         assert_eq!(
-            said("feed|logical|extended|2048|4096").unwrap(),
+            warning("feed|logical|extended|2048|4096").unwrap(),
             "replication slot feed retains 2048 of at most 4096 MB of WAL: its consumer is lagging or disconnected"
         );
-        assert!(said("feed|logical|lost||4096").unwrap().contains("must resynchronize"));
-        assert_eq!(said("node3|physical|reserved|99999|-1"), None, "there is no limit");
-        assert_eq!(said("psql: error"), None);
+        assert!(warning("feed|logical|lost||4096").unwrap().contains("must resynchronize"));
+        assert_eq!(warning("node3|physical|reserved|99999|-1"), None, "there is no limit");
+        assert_eq!(warning("psql: error"), None);
     }
 }

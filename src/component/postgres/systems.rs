@@ -3,31 +3,36 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::facts::{Fact, Facts, Identity};
+use crate::facts::{Fact, Facts, HostIdentity};
 use crate::inventory::{Host, Inventory, Packages, SynchronousMode};
 use crate::problem::Problem;
-use crate::release::{Feature, Release, lacking, patroni};
+use crate::release::{OsRelease, PatroniFeature, missing_features, patroni_version};
 
 /// The inventory together with the facts of the reachable hosts.
 #[derive(Debug, Clone, Copy)]
-pub struct Systems<'a> {
+pub struct SystemCompatibility<'a> {
     pub inventory: &'a Inventory,
     pub hosts: &'a [Host],
     pub facts: &'a BTreeMap<String, Facts>,
 }
 
-impl<'a> Systems<'a> {
+impl<'a> SystemCompatibility<'a> {
     /// Returns the problems that would make a run fail halfway, so that they are reported before
     /// any change.
-    pub fn refused(&self) -> Vec<Problem> {
-        let packages = if self.packages() == Packages::Pgdg { self.nameless() } else { self.unpackaged() };
+    pub fn errors(&self) -> Vec<Problem> {
+        let packages = if self.packages() == Packages::Pgdg {
+            self.missing_codenames()
+        } else {
+            self.missing_packages()
+        };
         packages.into_iter().chain(self.unsupported_quorum_mode()).collect()
     }
 
     /// Rejects quorum mode with Patroni before 4.0, which treats `synchronous_mode: quorum` as off.
     fn unsupported_quorum_mode(&self) -> Option<Problem> {
-        let is_old = |facts: &Facts| patroni(facts, self.packages()).is_some_and(|version| version < (4, 0));
-        let old = self.with("patroni").filter(|(_, facts)| is_old(facts));
+        let is_old =
+            |facts: &Facts| patroni_version(facts, self.packages()).is_some_and(|version| version < (4, 0));
+        let old = self.hosts_with_role("patroni").filter(|(_, facts)| is_old(facts));
         let hosts: Vec<&str> = old.map(|(host, _)| host.name.as_str()).collect();
         (self.inventory.postgres.synchronous_mode == SynchronousMode::Quorum && !hosts.is_empty()).then(
             || {
@@ -45,40 +50,40 @@ impl<'a> Systems<'a> {
         self.inventory.postgres.packages
     }
 
-    fn with(&self, role: &str) -> impl Iterator<Item = (&'a Host, &'a Facts)> {
+    fn hosts_with_role(&self, role: &str) -> impl Iterator<Item = (&'a Host, &'a Facts)> {
         let facts = self.facts;
-        let with = self.hosts.iter().filter(move |host| host.has(role));
-        with.filter_map(move |host| Some((host, facts.get(&host.name)?)))
+        let matching = self.hosts.iter().filter(move |host| host.has(role));
+        matching.filter_map(move |host| Some((host, facts.get(&host.name)?)))
     }
 
     fn problem(&self, path: &str, message: String) -> Problem {
-        let span = self.inventory.place_of(path).map_or(0..0, |place| place.span);
+        let span = self.inventory.place_of(path).map_or(0..0, |location| location.span);
         Problem::error(self.inventory.source(), "HAC-E056", span, message)
     }
 
     /// Reports the PostgreSQL versions and extensions that the distributions do not package.
-    fn unpackaged(&self) -> Vec<Problem> {
+    fn missing_packages(&self) -> Vec<Problem> {
         let wanted = *self.inventory.postgres.version;
-        let there = |facts: &Facts| installed(facts, &format!("postgresql-{wanted}"));
-        let mut other: BTreeMap<(String, u32), Vec<&str>> = BTreeMap::new();
-        let mut without: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for (host, facts) in self.with("postgres") {
-            let Some(release) = Release::of(&facts.identity) else { continue };
-            let system = facts.identity.system_name();
-            if release.postgres != wanted && !there(facts) {
-                other.entry((system.clone(), release.postgres)).or_default().push(&host.name);
+        let is_installed = |facts: &Facts| is_package_installed(facts, &format!("postgresql-{wanted}"));
+        let mut other_version: BTreeMap<(String, u32), Vec<&str>> = BTreeMap::new();
+        let mut without_extension: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+        for (host, facts) in self.hosts_with_role("postgres") {
+            let Some(release) = OsRelease::of(&facts.identity) else { continue };
+            let system = facts.identity.os_display_name();
+            if release.postgres != wanted && !is_installed(facts) {
+                other_version.entry((system.clone(), release.postgres)).or_default().push(&host.name);
             }
-            if release.lacks.iter().any(|role| host.has(role)) {
-                without.entry(system).or_default().push(&host.name);
+            if release.unavailable_roles.iter().any(|role| host.has(role)) {
+                without_extension.entry(system).or_default().push(&host.name);
             }
         }
-        let version = |((system, has), hosts): ((String, u32), Vec<&str>)| {
+        let version = |((system, packaged), hosts): ((String, u32), Vec<&str>)| {
             let message = format!(
-                "`postgres.version` is {wanted}, but {system} ({}) provides PostgreSQL {has}",
+                "`postgres.version` is {wanted}, but {system} ({}) provides PostgreSQL {packaged}",
                 hosts.join(", ")
             );
             let help = format!(
-                "set version = {has}, or packages = \"pgdg\" to use the PostgreSQL project's repository"
+                "set version = {packaged}, or packages = \"pgdg\" to use the PostgreSQL project's repository"
             );
             self.problem("postgres.version", message).help(help)
         };
@@ -88,14 +93,14 @@ impl<'a> Systems<'a> {
             let help = "remove [timescaledb], or set packages = \"pgdg\" in [postgres]";
             self.problem("timescaledb", message).help(help)
         };
-        other.into_iter().map(version).chain(without.into_iter().map(extension)).collect()
+        other_version.into_iter().map(version).chain(without_extension.into_iter().map(extension)).collect()
     }
 
     /// Reports the hosts without a release codename, which is needed to select the PGDG repository.
-    fn nameless(&self) -> Vec<Problem> {
-        let lost = |(host, facts): (&Host, &Facts)| {
-            let nameless = facts.identity.codename.is_empty();
-            nameless.then(|| {
+    fn missing_codenames(&self) -> Vec<Problem> {
+        let check = |(host, facts): (&Host, &Facts)| {
+            let lacks_codename = facts.identity.codename.is_empty();
+            lacks_codename.then(|| {
                 let message = format!(
                     "`postgres.packages` is \"pgdg\", but {} does not report which release of {} it runs",
                     host.name, facts.identity.os
@@ -104,49 +109,53 @@ impl<'a> Systems<'a> {
                 self.problem("postgres.packages", message).help(help)
             })
         };
-        self.with("postgres").filter_map(lost).collect()
+        self.hosts_with_role("postgres").filter_map(check).collect()
     }
 
     /// Returns the warnings to show with the plan.
-    pub fn remarks(&self) -> Vec<String> {
-        self.lacks().into_iter().chain(self.collation()).chain(self.unknown()).collect()
+    pub fn warnings(&self) -> Vec<String> {
+        self.missing_patroni_features()
+            .into_iter()
+            .chain(self.collation_warning())
+            .chain(self.unknown_systems_warning())
+            .collect()
     }
 
     /// Describes the features that the inventory would use but that the Patroni on some hosts
     /// lacks.
-    fn lacks(&self) -> Vec<String> {
-        let mut without: BTreeMap<&str, (&Feature, BTreeSet<String>, Vec<&str>)> = BTreeMap::new();
-        for (host, facts) in self.with("patroni") {
-            let version = patroni(facts, self.packages());
-            let said = version.map(|(major, minor)| format!("{major}.{minor}")).unwrap_or_default();
-            for feature in lacking(version).filter(|feature| (feature.matters)(self.hosts)) {
+    fn missing_patroni_features(&self) -> Vec<String> {
+        let mut missing: BTreeMap<&str, (&PatroniFeature, BTreeSet<String>, Vec<&str>)> = BTreeMap::new();
+        for (host, facts) in self.hosts_with_role("patroni") {
+            let version = patroni_version(facts, self.packages());
+            let version_text = version.map(|(major, minor)| format!("{major}.{minor}")).unwrap_or_default();
+            for feature in missing_features(version).filter(|feature| (feature.is_relevant)(self.hosts)) {
                 let (_, versions, hosts) =
-                    without.entry(feature.name).or_insert_with(|| (feature, BTreeSet::new(), Vec::new()));
-                versions.insert(said.clone());
+                    missing.entry(feature.name).or_insert_with(|| (feature, BTreeSet::new(), Vec::new()));
+                versions.insert(version_text.clone());
                 hosts.push(&host.name);
             }
         }
-        let say = |(feature, versions, hosts): (&Feature, BTreeSet<String>, Vec<&str>)| {
+        let describe = |(feature, versions, hosts): (&PatroniFeature, BTreeSet<String>, Vec<&str>)| {
             let versions = versions.into_iter().collect::<Vec<_>>().join(", ");
             let (major, minor) = feature.since;
             format!(
                 "Patroni {versions} ({}) does not support {}, which was added in {major}.{minor}: {}",
                 hosts.join(", "),
                 feature.name,
-                feature.without
+                feature.consequence
             )
         };
-        without.into_values().map(say).collect()
+        missing.into_values().map(describe).collect()
     }
 
     /// Warns about mixed operating systems before PostgreSQL 17. Collation then comes from the C
     /// library, so an index written on one system may be invalid on another.
-    fn collation(&self) -> Option<String> {
+    fn collation_warning(&self) -> Option<String> {
         let postgres = &self.inventory.postgres;
         let systems: BTreeSet<String> =
-            self.with("postgres").map(|(_, facts)| facts.identity.system_name()).collect();
-        let differ = systems.len() > 1 && *postgres.version < 17;
-        differ.then(|| {
+            self.hosts_with_role("postgres").map(|(_, facts)| facts.identity.os_display_name()).collect();
+        let may_differ = systems.len() > 1 && *postgres.version < 17;
+        may_differ.then(|| {
             format!(
                 "the nodes run different operating systems ({}), and PostgreSQL {} uses the system's collation: \
                  indexes may be corrupt after a failover; use one operating system, or PostgreSQL 17 or later",
@@ -156,22 +165,22 @@ impl<'a> Systems<'a> {
         })
     }
 
-    fn unknown(&self) -> Option<String> {
-        let known =
-            |identity: &Identity| self.packages() == Packages::Pgdg || Release::of(identity).is_some();
-        let strange = self.with("postgres").filter(|(_, facts)| !known(&facts.identity));
-        let strange: Vec<String> = strange
-            .map(|(host, facts)| format!("{} ({})", host.name, facts.identity.system_name()))
+    fn unknown_systems_warning(&self) -> Option<String> {
+        let is_known =
+            |identity: &HostIdentity| self.packages() == Packages::Pgdg || OsRelease::of(identity).is_some();
+        let unknown = self.hosts_with_role("postgres").filter(|(_, facts)| !is_known(&facts.identity));
+        let unknown: Vec<String> = unknown
+            .map(|(host, facts)| format!("{} ({})", host.name, facts.identity.os_display_name()))
             .collect();
-        (!strange.is_empty()).then(|| {
+        (!unknown.is_empty()).then(|| {
             format!(
                 "the package versions of these operating systems are unknown until installation: {}",
-                strange.join(", ")
+                unknown.join(", ")
             )
         })
     }
 }
 
-fn installed(facts: &Facts, package: &str) -> bool {
-    matches!(facts.packages.get(package), Some(Fact::Present(found)) if found.installed())
+fn is_package_installed(facts: &Facts, package: &str) -> bool {
+    matches!(facts.packages.get(package), Some(Fact::Present(found)) if found.is_installed())
 }

@@ -5,16 +5,16 @@ use crate::shell::words;
 const UPGRADE: &str = include_str!("upgrade.sh");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum UpgradeMode {
     /// Only checks whether the upgrade is possible. The old server may be running.
     Check,
-    Go,
+    Upgrade,
 }
 
 /// Returns the script for the host with the newest data. It writes a copy for PostgreSQL `version`
 /// to the directory `data`.
-pub(crate) fn upgrade(act: Act, data: &str, version: u32) -> String {
-    let act = if act == Act::Go { "go" } else { "check" };
-    let programs = format!("/usr/lib/postgresql/{version}/bin");
-    format!("{UPGRADE}\nset -u\nupgrade {}", words([act, data, &programs]))
+pub(crate) fn upgrade_script(mode: UpgradeMode, data: &str, version: u32) -> String {
+    let mode = if mode == UpgradeMode::Upgrade { "go" } else { "check" };
+    let bin_dir = format!("/usr/lib/postgresql/{version}/bin");
+    format!("{UPGRADE}\nset -u\nupgrade {}", words([mode, data, &bin_dir]))
 }

@@ -6,12 +6,14 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::component::postgres::facts::{PostgresServer, RoleFact};
-use crate::component::postgres::psql::{PRODUCT, leading, limit, reading, script};
+use crate::component::postgres::psql::{PRODUCT, format_limit, primary_facts, psql_script, require_fact};
 use crate::facts::{Fact, Facts, Needs, View};
-use crate::resource::change::{Change, Fields, Have, fields};
+use crate::resource::change::{ActualState, Change, Fields, fields};
 use crate::resource::file::sha256;
-use crate::resource::retire::DATABASES;
-use crate::resource::{Manage, Prerequisite, Removal, ResolveError, Resolver, Retire, Script, Turn};
+use crate::resource::removable::DATABASES;
+use crate::resource::{
+    Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script,
+};
 use crate::scram;
 use crate::secret::Secret;
 use crate::sql::{identifier, literal, literals};
@@ -54,38 +56,38 @@ pub(crate) fn unlimited() -> String {
     "-1".to_owned()
 }
 
-fn yes(is: bool) -> &'static str {
-    if is { "yes" } else { "no" }
+fn yes_no(value: bool) -> &'static str {
+    if value { "yes" } else { "no" }
 }
 
-fn listed<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+fn sorted_list<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     let names: BTreeSet<&str> = names.into_iter().collect();
     if names.is_empty() { "none".to_owned() } else { names.into_iter().collect::<Vec<_>>().join(", ") }
 }
 
 impl PostgresUser {
-    fn may(&self, attribute: &str) -> bool {
-        self.attributes.split_whitespace().any(|word| word == attribute)
+    fn has_attribute(&self, attribute: &str) -> bool {
+        self.attributes.split_whitespace().any(|name| name == attribute)
     }
 
     /// Returns the role options to set: all of them for a new role, and otherwise the changed ones.
     fn options(&self, change: &Change) -> Vec<String> {
         let mut options: Vec<String> = Vec::new();
-        for (name, _) in ATTRIBUTES.iter().filter(|(name, _)| change.to(name).is_some()) {
-            let no = if self.may(name) { "" } else { "NO" };
+        for (name, _) in ATTRIBUTES.iter().filter(|(name, _)| change.new_value(name).is_some()) {
+            let no = if self.has_attribute(name) { "" } else { "NO" };
             options.push(format!("{no}{}", name.to_uppercase()));
         }
-        if change.to("connection limit").is_some() {
+        if change.new_value("connection limit").is_some() {
             options.push(format!("CONNECTION LIMIT {}", self.connection_limit));
         }
-        if let Some(verifier) = self.verifier.as_ref().filter(|_| change.to("password").is_some()) {
+        if let Some(verifier) = self.verifier.as_ref().filter(|_| change.new_value("password").is_some()) {
             options.push(format!("PASSWORD {}", literal(verifier.expose())));
         }
         options
     }
 
     /// Returns the statements that revoke undeclared memberships and then grant the declared ones.
-    fn memberships(&self, new: bool) -> String {
+    fn membership_statements(&self, is_new: bool) -> String {
         let user = identifier(&self.name);
         let wanted: Vec<&str> = self.member_of.split_whitespace().collect();
         let others = if wanted.is_empty() {
@@ -93,18 +95,18 @@ impl PostgresUser {
         } else {
             format!(" AND g.rolname NOT IN ({})", literals(wanted.iter().copied()))
         };
-        let leave = format!(
+        let revoke = format!(
             "SELECT DISTINCT format('REVOKE %I FROM %I', g.rolname, r.rolname) FROM pg_auth_members m \
              JOIN pg_roles g ON g.oid = m.roleid JOIN pg_roles r ON r.oid = m.member \
              WHERE r.rolname = {}{others} \\gexec\n",
             literal(&self.name)
         );
-        let join = wanted.iter().map(|group| format!("GRANT {} TO {user};\n", identifier(group)));
-        Some(leave).filter(|_| !new).into_iter().chain(join).collect()
+        let grants = wanted.iter().map(|group| format!("GRANT {} TO {user};\n", identifier(group)));
+        Some(revoke).filter(|_| !is_new).into_iter().chain(grants).collect()
     }
 }
 
-impl Manage for PostgresUser {
+impl ResourceKind for PostgresUser {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -113,134 +115,142 @@ impl Manage for PostgresUser {
         Vec::new()
     }
 
-    fn needs(&self, needs: &mut Needs) {
+    fn add_needs(&self, needs: &mut Needs) {
         needs.services.postgres(&self.server).roles.insert(self.name.clone());
     }
 
-    fn want(&self) -> Option<Fields> {
+    fn desired_state(&self) -> Option<Fields> {
         if self.absent {
             return None;
         }
         let mut want = fields([
-            ("connection limit", &limit(&self.connection_limit)),
-            ("member of", &listed(self.member_of.split_whitespace())),
+            ("connection limit", &format_limit(&self.connection_limit)),
+            ("member of", &sorted_list(self.member_of.split_whitespace())),
         ]);
-        want.extend(ATTRIBUTES.map(|(name, _)| (name.to_owned(), yes(self.may(name)).to_owned())));
+        want.extend(
+            ATTRIBUTES.map(|(name, _)| (name.to_owned(), yes_no(self.has_attribute(name)).to_owned())),
+        );
         want.extend(self.verifier.as_ref().map(|v| ("password".to_owned(), sha256(v.expose()))));
         Some(want)
     }
 
-    fn have(&self, host: &Facts, _cluster: &View) -> Have {
-        let role = match leading(host, &self.server)
-            .and_then(|facts| reading(facts.roles.get(&self.name), &self.name))
+    fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
+        let role = match primary_facts(host, &self.server)
+            .and_then(|facts| require_fact(facts.roles.get(&self.name), &self.name))
         {
             Ok(role) => role,
             Err(have) => return have,
         };
         let mut have = fields([
-            ("connection limit", &limit(&role.connection_limit.to_string())),
-            ("member of", &listed(role.member_of.iter().map(String::as_str))),
+            ("connection limit", &format_limit(&role.connection_limit.to_string())),
+            ("member of", &sorted_list(role.member_of.iter().map(String::as_str))),
         ]);
-        have.extend(ATTRIBUTES.map(|(name, has)| (name.to_owned(), yes(has(role)).to_owned())));
+        have.extend(ATTRIBUTES.map(|(name, has)| (name.to_owned(), yes_no(has(role)).to_owned())));
         // A login role keeps its existing password if the inventory declares none.
-        let told = role.verifier.as_ref().filter(|_| !self.password.is_empty() || !self.may("login"));
-        have.extend(told.map(|verifier| ("password".to_owned(), sha256(verifier.expose()))));
-        Have::Fields(have)
+        let managed_verifier =
+            role.verifier.as_ref().filter(|_| !self.password.is_empty() || !self.has_attribute("login"));
+        have.extend(managed_verifier.map(|verifier| ("password".to_owned(), sha256(verifier.expose()))));
+        ActualState::Fields(have)
     }
 
     /// Uses one transaction, so that a role never exists without its limits.
-    fn apply(&self, change: &Change) -> Script {
+    fn apply_script(&self, change: &Change) -> Script {
         let user = identifier(&self.name);
-        let run =
-            |statements: &str| script(&self.server, "postgres", &format!("BEGIN;\n{statements}COMMIT;\n"));
+        let run = |statements: &str| {
+            psql_script(&self.server, "postgres", &format!("BEGIN;\n{statements}COMMIT;\n"))
+        };
         if matches!(change, Change::Remove) {
             return run(&format!("\\set VERBOSITY default\nDROP ROLE {user};\n"));
         }
-        let new = matches!(change, Change::Create(_));
-        let verb = if new { "CREATE" } else { "ALTER" };
+        let is_new = matches!(change, Change::Create(_));
+        let verb = if is_new { "CREATE" } else { "ALTER" };
         let options = self.options(change);
         let mut text = String::new();
         if !options.is_empty() {
             text.push_str(&format!("{verb} ROLE {user} WITH {};\n", options.join(" ")));
         }
-        if change.to("member of").is_some() {
-            text.push_str(&self.memberships(new));
+        if change.new_value("member of").is_some() {
+            text.push_str(&self.membership_statements(is_new));
         }
         run(&text)
     }
 
-    fn resolve(&mut self, with: &dyn Resolver) -> Result<(), ResolveError> {
+    fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
         if self.absent || self.password.is_empty() {
             return Ok(());
         }
-        self.verifier = Some(verifier(&self.server, &self.name, &self.password, with)?);
+        self.verifier = Some(role_verifier(&self.server, &self.name, &self.password, resolver)?);
         Ok(())
     }
 
-    fn secret(&self) -> Option<&str> {
+    fn generated_secret_name(&self) -> Option<&str> {
         Some(self.password.as_str()).filter(|name| !name.is_empty() && !self.absent)
     }
 
-    fn after(&self) -> Vec<Prerequisite> {
+    fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         let groups = self.member_of.split_whitespace();
         groups.map(|group| (format!("postgres_user:{group}"), "its group comes first")).collect()
     }
 }
 
-impl Retire for PostgresUser {
-    fn removal(&self) -> Removal {
-        Removal::In(Turn::Things)
+impl Removable for PostgresUser {
+    fn removal_policy(&self) -> RemovalPolicy {
+        RemovalPolicy::InStage(RemovalStage::Objects)
     }
 
-    fn shared_in(&self) -> Option<&'static str> {
+    fn shared_store(&self) -> Option<&'static str> {
         Some(PRODUCT)
     }
 
-    fn leave(&mut self, _last: bool) {
+    fn prepare_removal(&mut self, _last: bool) {
         self.absent = true;
     }
 
-    fn takes_along(&self) -> Option<&str> {
+    fn cascades_to(&self) -> Option<&str> {
         Some(DATABASES)
     }
 
-    fn ask(&self, needs: &mut Needs) {
-        needs.services.postgres(&self.server).holdings.insert(self.name.clone());
+    fn add_removal_needs(&self, needs: &mut Needs) {
+        needs.services.postgres(&self.server).ownership.insert(self.name.clone());
     }
 
     /// Returns the reason why the role cannot be dropped, if it owns anything outside the databases
     /// that are dropped with it.
-    fn kept_by(&self, with: &BTreeSet<String>, host: &Facts) -> Result<Option<String>, String> {
-        let facts = host.services.server(&self.server).and_then(|facts| facts.holdings.get(&self.name));
+    fn removal_blocker(
+        &self,
+        dropped_databases: &BTreeSet<String>,
+        host: &Facts,
+    ) -> Result<Option<String>, String> {
+        let facts = host.services.server(&self.server).and_then(|facts| facts.ownership.get(&self.name));
         let held = match facts {
             Some(Fact::Present(held)) => held,
-            Some(Fact::Unreadable(why)) => return Err(why.clone()),
+            Some(Fact::Unreadable(reason)) => return Err(reason.clone()),
             Some(Fact::Absent) => return Ok(None),
             None => return Err(format!("the objects owned by {} were not queried", self.name)),
         };
-        let stays = |name: &&String| !with.contains(*name);
-        let whole = held.databases.iter().filter(stays).map(|name| format!("database {name}"));
-        let inside = held.inside.iter().filter(|(name, _)| stays(name));
+        let is_kept = |name: &&String| !dropped_databases.contains(*name);
+        let owned_databases = held.databases.iter().filter(is_kept).map(|name| format!("database {name}"));
+        let inside = held.inside.iter().filter(|(name, _)| is_kept(name));
         let objects = |count: u64| if count == 1 { "object" } else { "objects" };
         let inside = inside.map(|(name, count)| format!("{count} {} in database {name}", objects(*count)));
-        let held = whole.chain(inside).collect::<Vec<_>>().join(", ");
-        let why = format!("it owns {held}: transfer ownership with REASSIGN OWNED, or drop the objects");
-        Ok((!held.is_empty()).then_some(why))
+        let held = owned_databases.chain(inside).collect::<Vec<_>>().join(", ");
+        let reason = format!("it owns {held}: transfer ownership with REASSIGN OWNED, or drop the objects");
+        Ok((!held.is_empty()).then_some(reason))
     }
 }
 
 /// Computes the SCRAM verifier of the secret `password` for role `name`. It reuses the salt stored
 /// on the server, so that an unchanged password yields the same verifier.
-pub(crate) fn verifier(
+pub(crate) fn role_verifier(
     server: &PostgresServer,
     name: &str,
     password: &str,
-    with: &dyn Resolver,
+    resolver: &dyn Resolver,
 ) -> Result<Secret, ResolveError> {
-    let secrets = with.secrets().ok_or(ResolveError::NoSecrets)?;
+    let secrets = resolver.secrets().ok_or(ResolveError::NoSecrets)?;
     let value = secrets.get(password).ok_or(ResolveError::NoSecrets)?;
-    let role = with.facts().services.server(server).and_then(|facts| facts.roles.get(name)?.present());
+    let role = resolver.facts().services.server(server).and_then(|facts| facts.roles.get(name)?.present());
     let found = role.and_then(|role| role.verifier.as_ref());
-    let verifier = scram::verifier(value, name, &secrets.authority.key_pem, found);
-    verifier.map_err(|why| ResolveError::Password(password.to_owned(), why))
+    let verifier = scram::desired_verifier(value, name, &secrets.authority.key_pem, found);
+    verifier.map_err(|error| ResolveError::Password(password.to_owned(), error))
 }

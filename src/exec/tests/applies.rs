@@ -4,9 +4,9 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::process::{Child, Command, Stdio};
 
-use super::lab::Lab;
+use super::test_cluster::TestCluster;
 use crate::exec::event::{Event, Outcome};
-use crate::exec::{ApplyError, Summary};
+use crate::exec::{ApplyError, RunSummary};
 use crate::ledger::Ledger;
 
 /// Three files, one of which contains a secret, and a command that prints the secret.
@@ -36,37 +36,39 @@ pub(super) fn ids(list: &[(String, String)]) -> Vec<&str> {
     ids
 }
 
-pub(super) fn ledger(lab: &Lab, host: &str) -> Vec<String> {
-    let ledger = Ledger::read(lab.read(host, "state/ledger.json").as_deref());
+pub(super) fn ledger_ids(lab: &TestCluster, host: &str) -> Vec<String> {
+    let ledger = Ledger::parse(lab.read(host, "state/ledger.json").as_deref());
     ledger.map(|ledger| ledger.resources.into_keys().collect()).unwrap_or_default()
 }
 
 #[tokio::test]
-async fn a_run_does_everything_once() {
-    let lab = Lab::new(STEPS);
+async fn run_applies_every_step_once() {
+    let lab = TestCluster::new(STEPS);
     assert_eq!(lab.plan().await.counts(), [6, 0, 0, 2]);
     let summary = lab.run().await.unwrap();
-    let Summary { changed, failed, skipped, deferred, left, interrupted, aborted, run, .. } = &summary;
+    let RunSummary {
+        changed, failed, skipped, deferred, unconverged: left, interrupted, aborted, run, ..
+    } = &summary;
     assert_eq!((*changed, *interrupted, *aborted), (8, false, false), "{summary:?}");
     assert_eq!(summary.counts().iter().sum::<usize>(), 8);
-    assert!(!run.is_empty() && lab.journal().contains(run) && !lab.told("cannot write the ledger"));
+    assert!(!run.is_empty() && lab.journal().contains(run) && !lab.has_note("cannot write the ledger"));
     assert!(failed.is_empty() && skipped.is_empty() && deferred.is_empty() && left.is_empty(), "{summary:?}");
     assert_eq!(lab.read("n2", "root/one").unwrap(), "one on n2\n");
-    assert_eq!(ledger(&lab, "n1").len(), 4);
+    assert_eq!(ledger_ids(&lab, "n1").len(), 4);
     assert!(lab.plan().await.is_empty());
     let again = lab.run().await.unwrap();
-    assert_eq!((again.changed, again.left.len()), (0, 0));
+    assert_eq!((again.changed, again.unconverged.len()), (0, 0));
 }
 
 #[tokio::test]
-async fn the_journal_says_before_and_after() {
-    let lab = Lab::new(STEPS);
+async fn journal_records_the_start_and_end_of_each_step() {
+    let lab = TestCluster::new(STEPS);
     lab.run().await.unwrap();
     let journal = lab.journal();
     let lines: Vec<&str> = journal.lines().collect();
     assert!(lines[0].contains("run_started") && lines.last().unwrap().contains("run_ended"), "{journal}");
     for step in ["file:{}/one", "file:{}/two", "file:{}/word", "command:command"] {
-        let id = format!("\"n1/{}\"", step.replace("{}", super::host::ROOT));
+        let id = format!("\"n1/{}\"", step.replace("{}", super::fake_host::ROOT));
         let at = |record: &str| lines.iter().position(|line| line.contains(record) && line.contains(&id));
         assert!(at("batch_started").unwrap() < at("step_ended").unwrap(), "{id}: {journal}");
     }
@@ -74,23 +76,23 @@ async fn the_journal_says_before_and_after() {
 }
 
 #[tokio::test]
-async fn no_secret_is_told_or_written_down() {
-    let lab = Lab::new(STEPS);
+async fn secrets_do_not_appear_in_events_journal_or_ledger() {
+    let lab = TestCluster::new(STEPS);
     lab.run().await.unwrap();
-    let secret = lab.world.secrets.get("patroni.rest").unwrap().expose();
+    let secret = lab.model.secrets.get("patroni.rest").unwrap().expose();
     assert_eq!(lab.read("n1", "root/word").unwrap(), format!("word {secret}\n"));
-    let events = lab.heard.0.lock().unwrap();
-    let told: Vec<String> = events.iter().map(|event| serde_json::to_string(event).unwrap()).collect();
-    assert!(told.iter().any(|event| event.contains("word (patroni.rest)")), "the command printed it");
-    let kept = lab.read("n1", "state/ledger.json").unwrap();
-    for text in told.iter().chain([&lab.journal(), &kept]) {
+    let events = lab.recorder.0.lock().unwrap();
+    let serialized: Vec<String> = events.iter().map(|event| serde_json::to_string(event).unwrap()).collect();
+    assert!(serialized.iter().any(|event| event.contains("word (patroni.rest)")), "the command printed it");
+    let ledger_text = lab.read("n1", "state/ledger.json").unwrap();
+    for text in serialized.iter().chain([&lab.journal(), &ledger_text]) {
         assert!(!text.contains(secret), "{text}");
     }
 }
 
 #[tokio::test]
-async fn what_depends_on_a_failure_is_skipped_and_the_rest_is_kept() {
-    let lab = Lab::new(
+async fn failure_skips_dependents_and_keeps_other_changes() {
+    let lab = TestCluster::new(
         &STEPS.replace("content = \"two\\n\"", "content = \"two\\n\", validate = \"! grep -q two %s\""),
     );
     let summary = lab.run().await.unwrap();
@@ -98,37 +100,37 @@ async fn what_depends_on_a_failure_is_skipped_and_the_rest_is_kept() {
     assert!(summary.failed[0].1.contains("own checker refused"), "{:?}", summary.failed);
     assert_eq!(ids(&summary.skipped), ["n1/command:command", "n2/command:command"]);
     assert!(summary.skipped.iter().any(|(_, because)| because == "n1/file:/hac-test-root/two"));
-    assert_eq!(summary.skipped_of, [("base".to_owned(), 2)].into());
-    assert_eq!((summary.changed, summary.left.len()), (4, 0));
+    assert_eq!(summary.skipped_by_playbook, [("base".to_owned(), 2)].into());
+    assert_eq!((summary.changed, summary.unconverged.len()), (4, 0));
     assert_eq!(lab.read("n1", "root/done"), None);
-    assert_eq!(ledger(&lab, "n1"), ["n1/file:/hac-test-root/one", "n1/file:/hac-test-root/word"]);
+    assert_eq!(ledger_ids(&lab, "n1"), ["n1/file:/hac-test-root/one", "n1/file:/hac-test-root/word"]);
 }
 
 #[tokio::test]
-async fn with_fail_fast_nothing_begins_after_a_failure() {
+async fn fail_fast_starts_nothing_after_a_failure() {
     let only = "content = \"two\\n\", validate = \"[ {{ host.name }} = n2 ]\"";
     let only_n2 = STEPS.replace("content = \"two\\n\"", only);
     for fail_fast in [false, true] {
-        let lab = Lab::new(&only_n2);
+        let lab = TestCluster::new(&only_n2);
         let mut apply = lab.apply().await;
         apply.fail_fast = fail_fast;
         apply.parallelism.hosts = 1;
-        let (_heard, stops) = tokio::sync::mpsc::unbounded_channel();
+        let (_sender, stops) = tokio::sync::mpsc::unbounded_channel();
         let summary = apply.run_until(stops).await.unwrap();
         let n2 = ids(&summary.skipped).iter().filter(|id| id.starts_with("n2/")).count();
         assert_eq!((n2, summary.interrupted), (if fail_fast { 4 } else { 0 }, false), "{summary:?}");
         assert_eq!(lab.read("n2", "root/one").is_some(), !fail_fast);
         assert!(lab.read("n1", "root/one").is_some(), "what was begun is ended");
         let why = "not started because n1/file:/hac-test-root/two failed (--fail-fast)";
-        let told = summary.skipped.iter().filter(|(_, because)| because == why).count();
-        assert_eq!(told, if fail_fast { 4 } else { 0 }, "{summary:?}");
-        assert_eq!(lab.told("starting no new steps (--fail-fast)"), fail_fast);
+        let not_started = summary.skipped.iter().filter(|(_, because)| because == why).count();
+        assert_eq!(not_started, if fail_fast { 4 } else { 0 }, "{summary:?}");
+        assert_eq!(lab.has_note("starting no new steps (--fail-fast)"), fail_fast);
     }
 }
 
 #[tokio::test]
-async fn a_second_reading_that_disagrees_names_the_field() {
-    let lab = Lab::new(&STEPS.replace("; echo done >ROOT/done", ""));
+async fn failed_verification_names_the_differing_field() {
+    let lab = TestCluster::new(&STEPS.replace("; echo done >ROOT/done", ""));
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:command", "n2/command:command"]);
     assert!(
@@ -138,29 +140,29 @@ async fn a_second_reading_that_disagrees_names_the_field() {
 }
 
 #[tokio::test]
-async fn a_step_that_undoes_another_is_named_as_a_bug() {
+async fn resource_undone_by_another_step_is_reported_as_unconverged() {
     let fails = "[[step]]\nname = \"fails\"\ncommand = { run = \"false\", creates = \"ROOT/never\" }\n";
-    let lab = Lab::new(&(STEPS.replace("echo done", "rm ROOT/one; echo done") + fails));
+    let lab = TestCluster::new(&(STEPS.replace("echo done", "rm ROOT/one; echo done") + fails));
     let mut summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:fails", "n2/command:fails"], "{summary:?}");
-    summary.left.sort();
-    assert_eq!(summary.left, ["n1/file:/hac-test-root/one", "n2/file:/hac-test-root/one"]);
+    summary.unconverged.sort();
+    assert_eq!(summary.unconverged, ["n1/file:/hac-test-root/one", "n2/file:/hac-test-root/one"]);
 }
 
 #[tokio::test]
-async fn what_cannot_be_read_after_the_run_is_no_bug() {
+async fn resource_unreadable_after_the_run_is_deferred() {
     // The guard succeeds once after its command has run, and times out from then on.
     let guard = "unless = \"test -e ROOT/done || exit 1; test ! -e ROOT/told || exit 124; echo >ROOT/told\"";
-    let lab = Lab::new(&STEPS.replace("creates = \"ROOT/done\"", guard));
+    let lab = TestCluster::new(&STEPS.replace("creates = \"ROOT/done\"", guard));
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.deferred), ["n1/command:command", "n2/command:command"], "{summary:?}");
-    assert!(summary.left.is_empty() && summary.unreachable, "{summary:?}");
+    assert!(summary.unconverged.is_empty() && summary.unreachable, "{summary:?}");
 }
 
 #[tokio::test]
-async fn what_cannot_be_read_is_not_done() {
+async fn unreadable_resource_is_not_applied() {
     // A guard that times out is inconclusive, so its command must not run.
-    let lab = Lab::new(&STEPS.replace("creates = \"ROOT/done\"", "unless = \"exit 124\""));
+    let lab = TestCluster::new(&STEPS.replace("creates = \"ROOT/done\"", "unless = \"exit 124\""));
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:command", "n2/command:command"]);
     let why = &summary.failed[0].1;
@@ -169,24 +171,24 @@ async fn what_cannot_be_read_is_not_done() {
 }
 
 #[tokio::test]
-async fn what_turns_out_to_be_there_is_not_done() {
-    let lab = Lab::new(&STEPS.replace("creates = \"ROOT/done\"", "unless = \"test -e ROOT/one\""));
+async fn late_step_that_is_already_satisfied_does_not_run() {
+    let lab = TestCluster::new(&STEPS.replace("creates = \"ROOT/done\"", "unless = \"test -e ROOT/one\""));
     let summary = lab.run().await.unwrap();
     assert_eq!((summary.changed, summary.failed.len()), (6, 0), "{summary:?}");
     assert_eq!(lab.read("n1", "root/done"), None);
 }
 
 #[tokio::test]
-async fn what_does_not_answer_yet_is_asked_again() {
+async fn unreadable_late_step_is_probed_again() {
     let guard = "unless = \"test ! -e ROOT/done || exit 0; echo >>ROOT/asked; test $(wc -l <ROOT/asked) -gt 5 || exit 124; exit 1\"";
-    let lab = Lab::new(&STEPS.replace("creates = \"ROOT/done\"", guard));
+    let lab = TestCluster::new(&STEPS.replace("creates = \"ROOT/done\"", guard));
     let summary = lab.run().await.unwrap();
     assert!(summary.failed.is_empty(), "{summary:?}");
     assert!(lab.read("n1", "root/done").is_some());
 }
 
 /// Starts a process that holds the lock of `host`, as another run would.
-fn holder(lab: &Lab, host: &str) -> Child {
+fn spawn_lock_holder(lab: &TestCluster, host: &str) -> Child {
     let run = lab.path(host, "run").display().to_string();
     let script =
         format!("exec 8>{run}/lock; flock 8; echo '1 eve on elsewhere' >{run}/holder; echo held; read x");
@@ -199,16 +201,16 @@ fn holder(lab: &Lab, host: &str) -> Child {
 }
 
 #[tokio::test]
-async fn a_busy_lock_names_its_holder_and_nothing_is_written() {
-    let lab = Lab::new(STEPS);
-    let mut other = holder(&lab, "n2");
+async fn lock_conflict_names_the_holder_and_writes_nothing() {
+    let lab = TestCluster::new(STEPS);
+    let mut other = spawn_lock_holder(&lab, "n2");
     let mut apply = lab.apply().await;
     // n2 must be locked although it is not selected, because both hosts may be in one group.
-    apply.selection = lab.world.select(["", "", "n1"]);
-    let (_heard, stops) = tokio::sync::mpsc::unbounded_channel();
-    let ended = apply.run_until(stops).await;
-    let Err(ApplyError::Locked(busy)) = ended else { panic!("{ended:?}") };
-    assert_eq!((busy.host.as_str(), busy.holder.by.as_str()), ("n2", "eve on elsewhere"));
+    apply.selection = lab.model.select(["", "", "n1"]);
+    let (_sender, stops) = tokio::sync::mpsc::unbounded_channel();
+    let result = apply.run_until(stops).await;
+    let Err(ApplyError::Locked(busy)) = result else { panic!("{result:?}") };
+    assert_eq!((busy.host.as_str(), busy.holder.description.as_str()), ("n2", "eve on elsewhere"));
     assert_eq!((lab.journal().as_str(), lab.read("n1", "root/one")), ("", None));
     assert!(!lab.state_dir().exists());
     drop(other.stdin.take());
@@ -216,17 +218,17 @@ async fn a_busy_lock_names_its_holder_and_nothing_is_written() {
 }
 
 #[tokio::test]
-async fn hosts_not_selected_stay_as_they_are() {
-    let lab = Lab::new(STEPS);
+async fn unselected_hosts_are_unchanged() {
+    let lab = TestCluster::new(STEPS);
     let mut apply = lab.apply().await;
-    apply.selection = lab.world.select(["", "", "n1"]);
-    let (_heard, stops) = tokio::sync::mpsc::unbounded_channel();
+    apply.selection = lab.model.select(["", "", "n1"]);
+    let (_sender, stops) = tokio::sync::mpsc::unbounded_channel();
     let summary = apply.run_until(stops).await.unwrap();
     assert_eq!((summary.changed, summary.deferred.len()), (4, 4), "{summary:?}");
     assert_eq!((lab.read("n2", "root/one"), lab.read("n2", "state/ledger.json")), (None, None));
-    assert_eq!(ledger(&lab, "n1").len(), 4);
+    assert_eq!(ledger_ids(&lab, "n1").len(), 4);
     let ended = lab
-        .heard
+        .recorder
         .0
         .lock()
         .unwrap()

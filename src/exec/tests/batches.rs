@@ -5,20 +5,22 @@ use std::time::Duration;
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::applies::{STEPS, ids};
-use super::host;
-use super::lab::Lab;
+use super::fake_host;
+use super::test_cluster::TestCluster;
 use crate::exec::event::Outcome;
 use crate::transport::Output;
-use crate::transport::fake::Fake;
+use crate::transport::fake::FakeConnection;
 
 /// This happens if `/run` is full, for example. The error output may contain secrets.
 #[tokio::test]
-async fn one_that_did_not_start_says_why_without_secrets() {
-    let mut lab = Lab::new(STEPS);
-    let secret = lab.world.secrets.get("patroni.rest").unwrap().expose();
+async fn batch_that_cannot_start_reports_a_redacted_error() {
+    let mut lab = TestCluster::new(STEPS);
+    let secret = lab.model.secrets.get("patroni.rest").unwrap().expose();
     let full = Output { status: 1, stderr: format!("no room for {secret}").into(), ..Output::default() };
     let dir = lab.path("n1", "");
-    lab.host("n1", |_| host::on(Fake::new("n1").on("RuntimeMaxSec", full), dir));
+    lab.configure_host("n1", |_| {
+        fake_host::with_shell_fallback(FakeConnection::new("n1").on("RuntimeMaxSec", full), dir)
+    });
     let summary = lab.run().await.unwrap();
     let failed: Vec<&str> = summary.failed.iter().map(|(_, why)| why.as_str()).collect();
     assert_eq!(failed, ["the step did not run: no room for (patroni.rest)"; 3], "{summary:?}");
@@ -26,18 +28,18 @@ async fn one_that_did_not_start_says_why_without_secrets() {
 
 /// The steps of a batch share the sum of their timeouts.
 #[tokio::test]
-async fn one_that_takes_too_long_is_cut_and_says_how_far_it_came() {
+async fn timed_out_batch_is_stopped_and_shows_its_output() {
     let step = |name: &str| {
         format!(
             "[[step]]\nname = \"{name}\"\ncommand = {{ name = \"{name}\", \
              run = \"echo half way; sleep 9\", creates = \"ROOT/never\" }}\n"
         )
     };
-    let lab = Lab::new(&(step("a") + &step("b")));
+    let lab = TestCluster::new(&(step("a") + &step("b")));
     let mut apply = lab.apply().await;
-    apply.selection = lab.world.select(["", "", "n1"]);
+    apply.selection = lab.model.select(["", "", "n1"]);
     apply.step_timeout = Duration::from_secs(1);
-    let (_heard, stops) = unbounded_channel();
+    let (_sender, stops) = unbounded_channel();
     let summary = apply.run_until(stops).await.unwrap();
     let failed: Vec<&str> = summary.failed.iter().map(|(_, why)| why.as_str()).collect();
     let stopped = "half way\nthe step timed out after 2 s, or the node went down";
@@ -46,19 +48,19 @@ async fn one_that_takes_too_long_is_cut_and_says_how_far_it_came() {
 
 /// Another run has taken the lock in the meantime.
 #[tokio::test]
-async fn one_that_was_overtaken_says_so() {
-    let lab = Lab::new(STEPS);
+async fn batch_with_a_stale_fencing_token_fails() {
+    let lab = TestCluster::new(STEPS);
     std::fs::write(lab.path("n1", "state/fence"), "9\n").unwrap();
     let mut worker = lab.worker().await;
     worker.lock.fences = [("n1".to_owned(), 8)].into();
-    let one = lab.world.find("n1/file:/hac-test-root/one");
+    let one = lab.model.find("n1/file:/hac-test-root/one");
     let why = "the step did not run: another hacluster run took over".to_owned();
-    assert_eq!(worker.batch("n1", &[(one, vec![])]).await, [(one, Outcome::Failed { why })]);
+    assert_eq!(worker.run_batch("n1", &[(one, vec![])]).await, [(one, Outcome::Failed { why })]);
 }
 
 #[tokio::test]
-async fn within_one_the_step_that_failed_is_named() {
-    let lab = Lab::new(
+async fn skipped_step_names_the_failed_step_of_its_batch() {
+    let lab = TestCluster::new(
         &STEPS
             .replace("content = \"two\\n\"", "content = \"two\\n\", validate = \"false\"")
             .replace("command = {", "file = { path = \"ROOT/last\", content = \"1\", OWN }\n#"),

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use super::World;
-use crate::exec::compose::compose;
+use super::TestModel;
+use crate::exec::compose::compose_batch;
 use crate::plan::Assessment;
-use crate::resource::{Change, Field, Kind};
+use crate::resource::{Change, FieldChange, Kind};
 
 const STEPS: &str = r#"
 [[step]]
@@ -21,8 +21,8 @@ name = "more"
 package = ["gamma"]
 "#;
 
-fn created(world: &World) -> BTreeMap<usize, Assessment> {
-    let row = Field { name: "installed".to_owned(), from: String::new(), to: "yes".to_owned() };
+fn create_assessments(world: &TestModel) -> BTreeMap<usize, Assessment> {
+    let row = FieldChange { name: "installed".to_owned(), from: String::new(), to: "yes".to_owned() };
     let assessment = |(index, resource): (usize, &crate::expand::Resource)| {
         let (id, kind) = (resource.id.clone(), resource.kind.clone());
         let change = Change::Create(vec![row.clone()]);
@@ -32,32 +32,32 @@ fn created(world: &World) -> BTreeMap<usize, Assessment> {
 }
 
 #[test]
-fn packages_are_one_transaction_unless_a_step_stands_between() {
-    let world = World::tiny(STEPS, None);
+fn packages_share_a_transaction_unless_a_dependency_intervenes() {
+    let world = TestModel::tiny(STEPS, None);
     let [alpha, beta, gamma] =
         ["alpha", "beta", "gamma"].map(|name| world.find(&format!("n1/package:{name}")));
     let source = world.find("n1/file:/etc/source");
-    let judged = created(&world);
+    let assessments = create_assessments(&world);
     let free = [(alpha, vec![]), (source, vec![]), (beta, vec![]), (gamma, vec![])];
-    let (steps, at) = compose(&world.resources, &judged, &free, None);
+    let (steps, at) = compose_batch(&world.resources, &assessments, &free, None);
     assert_eq!(steps.len(), 2);
     assert_eq!((at[&alpha], at[&beta], at[&gamma]), (0, 0, 0));
     assert_eq!(steps[0].ids, ["n1/package:alpha", "n1/package:beta", "n1/package:gamma"]);
     assert!(steps[0].script.expose().ends_with("hac_install alpha beta gamma"));
     let bound = [(alpha, vec![]), (source, vec![]), (beta, vec![]), (gamma, vec![source])];
-    let (steps, at) = compose(&world.resources, &judged, &bound, None);
+    let (steps, at) = compose_batch(&world.resources, &assessments, &bound, None);
     assert_eq!((steps.len(), at[&beta], at[&gamma]), (3, 0, 2));
     assert_eq!(steps[2].requires, [1]);
     assert!(steps[2].script.expose().ends_with("hac_install gamma"));
 }
 
 #[test]
-fn a_transaction_requires_what_any_of_its_packages_does() {
-    let world = World::tiny(STEPS, None);
+fn transaction_has_the_dependencies_of_all_its_packages() {
+    let world = TestModel::tiny(STEPS, None);
     let [alpha, beta] = ["alpha", "beta"].map(|name| world.find(&format!("n1/package:{name}")));
     let source = world.find("n1/file:/etc/source");
     let order = [(source, vec![]), (alpha, vec![]), (beta, vec![source])];
-    let (steps, at) = compose(&world.resources, &created(&world), &order, None);
+    let (steps, at) = compose_batch(&world.resources, &create_assessments(&world), &order, None);
     assert_eq!((steps.len(), at[&alpha], at[&beta]), (2, 1, 1));
     assert_eq!(steps[1].requires, [0]);
 }
@@ -77,15 +77,15 @@ unit = { name = "beta", state = "started" }
 "#;
 
 #[test]
-fn versions_and_units_that_scripts_of_packages_leave_alone() {
-    let world = World::tiny(PINNED, None);
+fn install_script_pins_versions_and_holds_units() {
+    let world = TestModel::tiny(PINNED, None);
     let [alpha, beta] = ["alpha", "beta"].map(|name| world.find(&format!("n1/package:{name}")));
-    let mut judged = created(&world);
-    if let Some(Kind::Package(package)) = judged.get_mut(&beta).map(|a| &mut a.kind) {
+    let mut assessments = create_assessments(&world);
+    if let Some(Kind::Package(package)) = assessments.get_mut(&beta).map(|a| &mut a.kind) {
         package.version = Some("1:2.0-1~x".to_owned());
     }
     for order in [vec![(alpha, vec![]), (beta, vec![])], vec![(beta, vec![])]] {
-        let (steps, _) = compose(&world.resources, &judged, &order, None);
+        let (steps, _) = compose_batch(&world.resources, &assessments, &order, None);
         let text = steps[0].script.expose();
         assert_eq!(steps.len(), 1);
         assert!(text.contains("\nhac_hold alpha.service\nhac_apt_ready\n"), "{text}");
@@ -96,16 +96,19 @@ fn versions_and_units_that_scripts_of_packages_leave_alone() {
 
 /// The same unit may have no packages on another host, and is not held there.
 #[test]
-fn a_unit_is_held_where_it_runs_and_named_where_a_change_must_be_confirmed() {
-    let mut world =
-        World::tiny(&PINNED.replace("state = \"started\" }", "state = \"started\" }\nconfirm = true"), None);
+fn unit_is_held_per_host_and_passed_to_the_revert_timer() {
+    let mut world = TestModel::tiny(
+        &PINNED.replace("state = \"started\" }", "state = \"started\" }\nconfirm = true"),
+        None,
+    );
     let there = world.find("n2/unit:alpha");
     if let Kind::Unit(unit) = &mut world.resources[there].kind {
         unit.packages.clear();
     }
-    let judged = created(&world);
+    let assessments = create_assessments(&world);
     let text = |id: &str| {
-        let (steps, _) = compose(&world.resources, &judged, &[(world.find(id), vec![])], Some("id1"));
+        let (steps, _) =
+            compose_batch(&world.resources, &assessments, &[(world.find(id), vec![])], Some("id1"));
         steps[0].script.expose().to_owned()
     };
     let held = ["n1", "n2"].map(|host| text(&format!("{host}/package:alpha")).contains("hac_hold alpha"));
@@ -114,22 +117,26 @@ fn a_unit_is_held_where_it_runs_and_named_where_a_change_must_be_confirmed() {
 }
 
 #[test]
-fn a_package_that_comes_after_another_has_a_transaction_of_its_own() {
-    let world = World::tiny(STEPS, None);
+fn package_that_depends_on_another_gets_its_own_transaction() {
+    let world = TestModel::tiny(STEPS, None);
     let [alpha, beta] = ["alpha", "beta"].map(|name| world.find(&format!("n1/package:{name}")));
-    let (steps, at) =
-        compose(&world.resources, &created(&world), &[(alpha, vec![]), (beta, vec![alpha])], None);
+    let (steps, at) = compose_batch(
+        &world.resources,
+        &create_assessments(&world),
+        &[(alpha, vec![]), (beta, vec![alpha])],
+        None,
+    );
     assert_eq!((steps.len(), at[&alpha], at[&beta]), (2, 0, 1));
 }
 
 /// A removal is a separate step even if the batch also installs packages.
 #[test]
-fn a_package_that_goes_is_none_that_is_installed() {
-    let world = World::tiny(STEPS, None);
+fn package_removal_is_not_part_of_the_install_transaction() {
+    let world = TestModel::tiny(STEPS, None);
     let [alpha, beta] = ["alpha", "beta"].map(|name| world.find(&format!("n1/package:{name}")));
-    let mut judged = created(&world);
-    judged.get_mut(&beta).unwrap().change = Change::Remove;
-    let (steps, _) = compose(&world.resources, &judged, &[(alpha, vec![]), (beta, vec![])], None);
+    let mut assessments = create_assessments(&world);
+    assessments.get_mut(&beta).unwrap().change = Change::Remove;
+    let (steps, _) = compose_batch(&world.resources, &assessments, &[(alpha, vec![]), (beta, vec![])], None);
     assert_eq!(steps.len(), 2);
     assert!(steps[1].script.expose().contains(" remove beta"));
 }

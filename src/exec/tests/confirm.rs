@@ -4,18 +4,18 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use super::World;
+use super::TestModel;
 use super::applies::ids;
-use super::host::on;
-use super::lab::Lab;
-use super::serial::{next, schedule};
-use super::sim::{Sim, all, steps_of};
+use super::fake_host::with_shell_fallback;
+use super::serial::{schedule_with_changes, start_next_work};
+use super::simulation::{Simulation, all_changing_tasks, steps_of};
+use super::test_cluster::TestCluster;
 use crate::exec::event::Event;
 use crate::expand::Resource;
 use crate::facts::View;
 use crate::resource::Kind;
 use crate::transport::Output;
-use crate::transport::fake::Fake;
+use crate::transport::fake::FakeConnection;
 
 const STEPS: &str = r#"
 [[step]]
@@ -34,7 +34,7 @@ name = "other"
 file = { path = "ROOT/other", content = "other\n", OWN }
 "#;
 
-const READ: &str = r#"
+const NOTIFYING_STEPS: &str = r#"
 [[step]]
 name    = "settings"
 confirm = true
@@ -54,13 +54,13 @@ unit  = { name = "a", state = "started", on_change = "reload" }
 /// A power failure between the confirmation and the unit's reload would otherwise leave an untested
 /// change in place.
 #[test]
-fn a_change_and_the_unit_that_reads_it_are_one_script() {
-    let read = World::tiny(READ, None);
-    for world in [&read, World::lab()] {
-        let pairs = pairs(world);
+fn change_and_its_notified_unit_share_a_batch() {
+    let notifying = TestModel::tiny(NOTIFYING_STEPS, None);
+    for world in [&notifying, TestModel::lab()] {
+        let pairs = change_unit_pairs(world);
         assert!(!pairs.is_empty());
         for seed in 1..16 {
-            let sim = Sim::new(world, all(world), &BTreeMap::new(), seed).drive();
+            let sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed).run();
             for (change, unit) in &pairs {
                 let steps = sim.log.iter().map(steps_of).find(|steps| steps.contains(change)).unwrap();
                 assert!(steps.contains(unit), "{} goes without {}", world.id(*change), world.id(*unit));
@@ -70,29 +70,32 @@ fn a_change_and_the_unit_that_reads_it_are_one_script() {
 }
 
 /// Returns the steps of the first work that starts if only `changes` have a change.
-fn first(steps: &str, changes: &[&str]) -> String {
-    let world = World::tiny(steps, None);
-    next(&world, &mut schedule(&world, changes), &View::default()).1
+fn first_work(steps: &str, changes: &[&str]) -> String {
+    let world = TestModel::tiny(steps, None);
+    start_next_work(&world, &mut schedule_with_changes(&world, changes), &View::default()).1
 }
 
 #[test]
-fn it_waits_for_what_holds_up_its_own_unit_and_no_other() {
+fn change_waits_only_for_dependencies_of_its_own_unit() {
     let (change, unit, before) = ("n1/etc/one", "n1/unit:a", "n1/command:before");
-    assert_eq!(first(READ, &[change, unit, "n2/command:before", "n2/unit:a"]), "n1/etc/one n1/unit:a");
-    assert_eq!(first(READ, &[change, unit, before]), before);
+    assert_eq!(
+        first_work(NOTIFYING_STEPS, &[change, unit, "n2/command:before", "n2/unit:a"]),
+        "n1/etc/one n1/unit:a"
+    );
+    assert_eq!(first_work(NOTIFYING_STEPS, &[change, unit, before]), before);
     // A dependency that also needs confirmation joins the batch, even through an unchanged step.
     let two = "confirm = true\nfile = { path = \"/etc/two\", content = \"2\" }\n\
                [[step]]\nname = \"idle\"\nafter = [\"before\"]\nfile = { path = \"/idle\", content = \"\" }";
-    let along = READ
+    let along = NOTIFYING_STEPS
         .replace("command = { name = \"before\", run = \"true\", creates = \"/before\" }", two)
         .replace("after = [\"before\"]\nunit", "after = [\"before\", \"idle\"]\nunit");
-    assert_eq!(first(&along, &[change, unit, "n1/etc/two"]), "n1/etc/one n1/etc/two n1/unit:a");
+    assert_eq!(first_work(&along, &[change, unit, "n1/etc/two"]), "n1/etc/one n1/etc/two n1/unit:a");
 }
 
 /// Returns each change that needs confirmation, paired with each unit that it notifies on its host.
-fn pairs(world: &World) -> Vec<(usize, usize)> {
+fn change_unit_pairs(world: &TestModel) -> Vec<(usize, usize)> {
     let all = || world.resources.iter().enumerate();
-    let reads = |change: &Resource, other: &Resource| match &other.kind {
+    let notifies = |change: &Resource, other: &Resource| match &other.kind {
         Kind::Unit(unit) => {
             other.hosts == change.hosts && change.notifies.iter().any(|(name, _)| *name == unit.full_name())
         }
@@ -101,13 +104,13 @@ fn pairs(world: &World) -> Vec<(usize, usize)> {
     all()
         .filter(|(_, change)| change.confirm)
         .flat_map(|(at, change)| {
-            all().filter(move |(_, other)| reads(change, other)).map(move |(unit, _)| (at, unit))
+            all().filter(move |(_, other)| notifies(change, other)).map(move |(unit, _)| (at, unit))
         })
         .collect()
 }
 
 /// Makes a host refuse the first `times` confirmation attempts.
-fn shut(lab: &mut Lab, name: &str, times: usize) {
+fn refuse_confirmations(lab: &mut TestCluster, name: &str, times: usize) {
     let left = Mutex::new(times);
     let dir = lab.path(name, "");
     let refuse = move |script: &str| {
@@ -118,27 +121,28 @@ fn shut(lab: &mut Lab, name: &str, times: usize) {
         *left -= 1;
         Some(Output { status: 255, stderr: b"Connection refused".to_vec(), ..Output::default() })
     };
-    lab.host(name, |_| on(Fake::new(name).on_script(refuse), dir));
+    lab.configure_host(name, |_| with_shell_fallback(FakeConnection::new(name).on_script(refuse), dir));
 }
 
 #[tokio::test]
-async fn a_change_that_a_fresh_connection_confirms_stays() {
-    let mut lab = Lab::new(STEPS);
-    shut(&mut lab, "n1", 2);
+async fn change_is_kept_if_a_new_connection_confirms_it() {
+    let mut lab = TestCluster::new(STEPS);
+    refuse_confirmations(&mut lab, "n1", 2);
     let summary = lab.run().await.unwrap();
     assert_eq!((summary.changed, summary.failed.len()), (6, 0), "{summary:?}");
-    let heard = lab.heard.0.lock().unwrap();
-    let confirmed = |event: &&Event| matches!(event, Event::Note { text } if text.contains("so the change is confirmed"));
-    assert_eq!(heard.iter().filter(confirmed).count(), 2);
+    let events = lab.recorder.0.lock().unwrap();
+    let confirmed =
+        |event: &&Event| matches!(event, Event::Note { text } if text.contains("so the change is confirmed"));
+    assert_eq!(events.iter().filter(confirmed).count(), 2);
     assert_eq!(lab.read("n1", "root/two").as_deref(), Some("two\n"));
 }
 
 #[tokio::test]
-async fn a_host_that_lets_nobody_in_takes_it_back_and_others_are_left_alone() {
-    let mut lab = Lab::new(STEPS);
+async fn locked_out_host_reverts_and_other_hosts_are_skipped() {
+    let mut lab = TestCluster::new(STEPS);
     // Either host may go first.
-    shut(&mut lab, "n1", 4);
-    shut(&mut lab, "n2", 4);
+    refuse_confirmations(&mut lab, "n1", 4);
+    refuse_confirmations(&mut lab, "n2", 4);
     let summary = lab.run().await.unwrap();
     let first = &summary.failed[0].0[..2];
     let other = if first == "n1" { "n2" } else { "n1" };
@@ -146,7 +150,7 @@ async fn a_host_that_lets_nobody_in_takes_it_back_and_others_are_left_alone() {
     assert_eq!(ids(&summary.failed), both(first), "{summary:?}");
     insta::assert_snapshot!(summary.failed[0].1.replace(first, "n1"), @"cannot open a new connection within 2 s (Connection refused): n1 rolled back the change and is reachable again");
     assert_eq!(ids(&summary.skipped), both(other));
-    assert!(summary.left.is_empty(), "{summary:?}");
+    assert!(summary.unconverged.is_empty(), "{summary:?}");
     for host in ["n1", "n2"] {
         assert_eq!((lab.read(host, "root/one"), lab.read(host, "root/two")), (None, None));
         assert!(lab.read(host, "root/other").is_some());

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
 
-use super::World;
-use super::plans::{converge, observe, plan};
+use super::TestModel;
+use super::plans::{converge, observe_empty_hosts, plan};
 use crate::playbook;
 use crate::span::Source;
 
 /// The file with the baseline for each cluster size, in millions of instructions.
 /// `HACLUSTER_CASES=update` rewrites it.
-const FIGURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/exec/tests/counted.toml");
+const BASELINE_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/exec/tests/counted.toml");
 /// The 1.3 kB template that the benchmark uses.
 const TEMPLATE: &str = include_str!("../../../tests/bench/work/service.conf.j2");
 /// The compiler version with which the baselines were recorded.
@@ -21,7 +21,7 @@ const SIZES: &str = "HACLUSTER_COUNTED_SIZES";
 const SIZE: &str = "HACLUSTER_COUNTED";
 
 /// Returns a model with the given number of hosts and of steps per host.
-fn world(hosts: usize, steps: usize) -> World {
+fn large_model(hosts: usize, steps: usize) -> TestModel {
     let templates = tempfile::tempdir().unwrap();
     fs::write(templates.path().join("service.j2"), TEMPLATE).unwrap();
     let mut inventory =
@@ -46,7 +46,7 @@ fn world(hosts: usize, steps: usize) -> World {
         );
     }
     let playbook = playbook::parse(&Source::new("base.toml", text)).unwrap();
-    World::new(&inventory, &[playbook], Some(templates.path()))
+    TestModel::new(&inventory, &[playbook], Some(templates.path()))
 }
 
 /// The workload that valgrind measures. Run by itself, it plans two small hosts.
@@ -54,8 +54,8 @@ fn world(hosts: usize, steps: usize) -> World {
 fn a_cluster_with_many_steps_has_converged() {
     let size = std::env::var(SIZE).unwrap_or_else(|_| "2x12".to_owned());
     let (hosts, steps) = size.split_once('x').unwrap();
-    let world = world(hosts.parse().unwrap(), steps.parse().unwrap());
-    let mut observed = observe(&world);
+    let world = large_model(hosts.parse().unwrap(), steps.parse().unwrap());
+    let mut observed = observe_empty_hosts(&world);
     let first = plan(&world, &observed);
     converge(&first, &mut observed);
     assert!(plan(&world, &observed).is_empty());
@@ -63,36 +63,37 @@ fn a_cluster_with_many_steps_has_converged() {
 
 /// The largest size takes minutes, so only the full tier of `tests/all` includes it.
 #[test]
-fn a_plan_computes_as_much_as_it_did() {
-    let mut figures: BTreeMap<String, u64> = toml::from_str(&fs::read_to_string(FIGURES).unwrap()).unwrap();
+fn instruction_count_of_planning_matches_the_baseline() {
+    let mut baselines: BTreeMap<String, u64> =
+        toml::from_str(&fs::read_to_string(BASELINE_FILE).unwrap()).unwrap();
     for size in std::env::var(SIZES).as_deref().unwrap_or("4x44 16x44").split(' ') {
-        let now = counted(size);
-        if std::env::var("HACLUSTER_CASES").is_ok_and(|word| word == "update") {
-            figures.insert(size.to_owned(), now);
-            fs::write(FIGURES, toml::to_string(&figures).unwrap()).unwrap();
+        let measured = count_million_instructions(size);
+        if std::env::var("HACLUSTER_CASES").is_ok_and(|mode| mode == "update") {
+            baselines.insert(size.to_owned(), measured);
+            fs::write(BASELINE_FILE, toml::to_string(&baselines).unwrap()).unwrap();
         }
-        let was = figures[size];
+        let baseline = baselines[size];
         assert!(
-            now.abs_diff(was) * 100 <= was * may_differ(),
-            "{size}: {now} million instructions, {was} before"
+            measured.abs_diff(baseline) * 100 <= baseline * tolerance_percent(),
+            "{size}: {measured} million instructions, {baseline} before"
         );
     }
 }
 
 /// Returns the allowed deviation in percent, which is larger with a different compiler version.
-fn may_differ() -> u64 {
+fn tolerance_percent() -> u64 {
     let version = Command::new("rustc").arg("--version").output().unwrap().stdout;
     if String::from_utf8(version).unwrap().starts_with(COMPILER) { 5 } else { 30 }
 }
 
-fn counted(size: &str) -> u64 {
+fn count_million_instructions(size: &str) -> u64 {
     let mut command = Command::new("valgrind");
     command.args(["--tool=callgrind", "--callgrind-out-file=/dev/null"]).env(SIZE, size);
     command.arg(std::env::current_exe().unwrap());
     command.args(["--exact", "exec::tests::counted::a_cluster_with_many_steps_has_converged"]);
-    let done = command.output().unwrap();
-    let said = String::from_utf8_lossy(&done.stderr);
-    assert!(done.status.success(), "{said}");
-    let count = said.lines().find_map(|line| line.split_once("Collected : ")?.1.trim().parse::<u64>().ok());
+    let output = command.output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr}");
+    let count = stderr.lines().find_map(|line| line.split_once("Collected : ")?.1.trim().parse::<u64>().ok());
     count.unwrap() / 1_000_000
 }

@@ -3,17 +3,17 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use super::lab::Lab;
+use super::test_cluster::TestCluster;
 use crate::exec::event::Event;
 
 /// A download whose URL has no server. The hash is that of 1 MiB of the letter `n`.
 const FILE: &str = "url = \"http://127.0.0.1:9/tool\", sha256 = \"2eafc5e2cc78bdce969ff131bde15e93be3724d281e41722c0f9af10c80f1933\", size = 1048576";
 
 #[tokio::test]
-async fn a_host_without_a_way_out_gets_what_the_bundle_holds() {
+async fn offline_host_receives_downloads_from_the_bundle() {
     let files = ["x86_64", "aarch64"].map(|arch| format!("{{ arch = \"{arch}\", {FILE} }}")).join(", ");
     let step = format!("download = {{ path = \"ROOT/tool\", OWN, files = [{files}] }}");
-    let lab = Lab::new(&format!("[[step]]\nname = \"tool\"\n{step}\n"));
+    let lab = TestCluster::new(&format!("[[step]]\nname = \"tool\"\n{step}\n"));
     let summary = lab.run().await.unwrap();
     assert_eq!((summary.changed, summary.failed.len()), (0, 2), "{summary:?}");
     assert!(summary.failed[0].1.contains("`hacluster bundle` brings it"), "{:?}", summary.failed);
@@ -29,7 +29,8 @@ async fn a_host_without_a_way_out_gets_what_the_bundle_holds() {
         assert_eq!(fs::read_dir(lab.path(host, "state/downloads")).unwrap().count(), 0);
     }
     assert!(lab.plan().await.is_empty());
-    let events = lab.heard.0.lock().unwrap();
-    let whole = |event: &Event| matches!(event, Event::Progress { what, .. } if what.ends_with("1 of 1 MiB"));
-    assert!(events.iter().any(whole), "{events:?}");
+    let events = lab.recorder.0.lock().unwrap();
+    let is_complete =
+        |event: &Event| matches!(event, Event::Progress { what, .. } if what.ends_with("1 of 1 MiB"));
+    assert!(events.iter().any(is_complete), "{events:?}");
 }

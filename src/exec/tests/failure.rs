@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 
-use super::World;
-use super::sim::{Sim, all, form};
+use super::TestModel;
+use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::event::Outcome;
 use crate::exec::task::Work;
 use crate::facts::View;
@@ -14,26 +14,31 @@ use crate::group::GroupId;
 use crate::playbook;
 
 /// Returns the resources of `host`, deferred because the host is unreachable.
-fn away(world: &World, host: &str) -> BTreeMap<usize, String> {
+fn deferred_on_host(world: &TestModel, host: &str) -> BTreeMap<usize, String> {
     let there = world.resources.iter().enumerate().filter(|(_, resource)| *resource.hosts == [host]);
     there.map(|(index, _)| (index, format!("{host} does not answer"))).collect()
 }
 
 /// Returns whether a hard dependency of the resource did not succeed.
-fn doomed(world: &World, sim: &Sim<'_>, deferred: &BTreeMap<usize, String>, index: usize) -> bool {
+fn has_failed_dependency(
+    world: &TestModel,
+    sim: &Simulation<'_>,
+    deferred: &BTreeMap<usize, String>,
+    index: usize,
+) -> bool {
     let bad = |before: &usize| {
-        let ended = sim.ended.get(before);
+        let ended = sim.outcomes.get(before);
         deferred.contains_key(before) || !matches!(ended, Some(Outcome::Changed | Outcome::Unchanged))
     };
-    world.before(index).iter().any(bad)
+    world.hard_dependencies(index).iter().any(bad)
 }
 
-fn check(world: &World, sim: &Sim<'_>, deferred: &BTreeMap<usize, String>) {
+fn check_outcomes(world: &TestModel, sim: &Simulation<'_>, deferred: &BTreeMap<usize, String>) {
     for index in (0..world.resources.len()).filter(|index| !deferred.contains_key(index)) {
-        let (id, outcome) = (world.id(index), &sim.ended[&index]);
+        let (id, outcome) = (world.id(index), &sim.outcomes[&index]);
         match outcome {
-            Outcome::Changed => assert!(!doomed(world, sim, deferred, index), "{id}"),
-            Outcome::Failed { .. } => assert!(sim.fails.contains(&index), "{id}"),
+            Outcome::Changed => assert!(!has_failed_dependency(world, sim, deferred, index), "{id}"),
+            Outcome::Failed { .. } => assert!(sim.failing_steps.contains(&index), "{id}"),
             Outcome::Skipped { because } | Outcome::Deferred { because } => {
                 assert!(!because.is_empty(), "{id} does not say why");
                 assert!(because != id, "{id} names itself");
@@ -59,86 +64,87 @@ proptest! {
         shut in prop::option::of(prop::sample::select(vec![GroupId::ETCD, GroupId::PATRONI])),
         made in any::<bool>(),
     ) {
-        let world = World::lab();
-        let deferred = host.map(|host| away(world, host)).unwrap_or_default();
-        let mut tasks = all(world);
+        let world = TestModel::lab();
+        let deferred = host.map(|host| deferred_on_host(world, host)).unwrap_or_default();
+        let mut tasks = all_changing_tasks(world);
         for (index, task) in &mut tasks {
             let resource = &world.resources[*index];
             task.host = resource.hosts.iter().find(|h| Some(h.as_str()) != host).unwrap_or(&task.host).clone();
         }
-        let mut sim = Sim::new(world, tasks, &deferred, seed);
+        let mut sim = Simulation::new(world, tasks, &deferred, seed);
         if made {
-            form(&mut sim.view, world, GroupId::ETCD, "node2");
-            form(&mut sim.view, world, GroupId::PATRONI, "node2");
+            set_group_formed(&mut sim.view, world, GroupId::ETCD, "node2");
+            set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node2");
         }
-        sim.fails = some.into_iter().map(|number| number % world.resources.len()).collect();
-        sim.shut = shut;
-        check(world, &sim.drive(), &deferred);
+        sim.failing_steps = some.into_iter().map(|number| number % world.resources.len()).collect();
+        sim.failing_gate = shut;
+        check_outcomes(world, &sim.run(), &deferred);
     }
 }
 
 #[test]
-fn an_unreachable_host_leaves_the_others_work_whole() {
-    let world = World::lab();
-    let deferred = away(world, "node3");
-    let sim = Sim::new(world, all(world), &deferred, 5).drive();
+fn unreachable_host_does_not_block_other_hosts() {
+    let world = TestModel::lab();
+    let deferred = deferred_on_host(world, "node3");
+    let sim = Simulation::new(world, all_changing_tasks(world), &deferred, 5).run();
     let others = (0..world.resources.len()).filter(|index| !deferred.contains_key(index));
     for index in others {
-        assert_eq!(sim.ended[&index], Outcome::Changed, "{}", world.id(index));
+        assert_eq!(sim.outcomes[&index], Outcome::Changed, "{}", world.id(index));
     }
 }
 
 /// Returns the lab model during a rotation of the cluster's internal passwords.
-fn rotating() -> World {
-    let mut files = crate::shipped::playbooks();
+fn rotating_model() -> TestModel {
+    let mut files = crate::builtin::playbooks();
     for (name, source) in &mut files {
         *source = crate::span::Source::new(name, source.text.replace("\"computed.rotating\"", "\"true\""));
     }
     let playbooks = playbook::read(&files).unwrap();
-    World::new(include_str!("../../../inventories/lab.toml"), &playbooks, None)
+    TestModel::new(include_str!("../../../inventories/lab.toml"), &playbooks, None)
 }
 
 #[test]
-fn passwords_wait_for_whoever_logs_in_with_them() {
-    let world = &rotating();
+fn password_rotation_waits_for_all_clients_of_the_password() {
+    let world = &rotating_model();
     let config = world.find("nas/file:/etc/patroni/config.yml");
     let passwords = ["etcd_password:patroni", "postgres_password:replicator"];
     let passwords = passwords.map(|label| world.find(&format!("cluster/{label}")));
-    for (fails, deferred) in [(true, BTreeMap::new()), (false, away(world, "nas"))] {
-        let mut sim = Sim::new(world, all(world), &deferred, 5);
-        form(&mut sim.view, world, GroupId::ETCD, "node2");
-        form(&mut sim.view, world, GroupId::PATRONI, "node2");
-        sim.fails = fails.then_some(config).into_iter().collect();
-        let sim = sim.drive();
+    for (fails, deferred) in [(true, BTreeMap::new()), (false, deferred_on_host(world, "nas"))] {
+        let mut sim = Simulation::new(world, all_changing_tasks(world), &deferred, 5);
+        set_group_formed(&mut sim.view, world, GroupId::ETCD, "node2");
+        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node2");
+        sim.failing_steps = fails.then_some(config).into_iter().collect();
+        let sim = sim.run();
         for index in passwords {
-            let held = matches!(sim.ended[&index], Outcome::Skipped { .. } | Outcome::Deferred { .. });
-            assert!(held, "{}: {:?}", world.id(index), sim.ended[&index]);
+            let is_held_back =
+                matches!(sim.outcomes[&index], Outcome::Skipped { .. } | Outcome::Deferred { .. });
+            assert!(is_held_back, "{}: {:?}", world.id(index), sim.outcomes[&index]);
         }
         let root = world.find("cluster/etcd_password:root");
         let settings = world.find("cluster/patroni_config:settings of the whole cluster");
         for index in [root, settings] {
-            assert_eq!(sim.ended[&index], Outcome::Changed, "{}", world.id(index));
+            assert_eq!(sim.outcomes[&index], Outcome::Changed, "{}", world.id(index));
         }
     }
 }
 
 #[test]
-fn a_gate_nobody_could_be_tried_for_is_deferred_with_its_members() {
-    let world = World::lab();
+fn gate_is_deferred_if_all_members_are_deferred() {
+    let world = TestModel::lab();
     let all_of = |index: usize| (index, format!("{} does not answer", world.resources[index].hosts[0]));
     let deferred: BTreeMap<usize, String> = (0..world.resources.len()).map(all_of).collect();
-    let sim = Sim::new(world, all(world), &deferred, 5).drive();
+    let sim = Simulation::new(world, all_changing_tasks(world), &deferred, 5).run();
     assert!(!sim.log.iter().any(|work| matches!(work, Work::Gate { .. })));
     let outcomes: BTreeSet<bool> =
-        sim.ended.values().map(|outcome| matches!(outcome, Outcome::Deferred { .. })).collect();
-    assert!(outcomes.iter().all(|deferred| *deferred), "{:?}", sim.ended);
+        sim.outcomes.values().map(|outcome| matches!(outcome, Outcome::Deferred { .. })).collect();
+    assert!(outcomes.iter().all(|deferred| *deferred), "{:?}", sim.outcomes);
 }
 
 /// A step behind the gate names the member that failed or, if no member was attempted, the reason
 /// for the deferral.
 #[test]
-fn a_gate_names_the_member_that_failed_before_those_that_are_away() {
-    let world = World::lab();
+fn gate_blames_a_failed_member_before_unreachable_ones() {
+    let world = TestModel::lab();
     let accounts = world.find("cluster/etcd_auth:accounts");
     let members: Vec<usize> = (0..world.resources.len())
         .filter(|index| {
@@ -148,35 +154,35 @@ fn a_gate_names_the_member_that_failed_before_those_that_are_away() {
     let (tried, others): (Vec<usize>, Vec<usize>) =
         members.iter().partition(|index| world.resources[**index].item.as_deref() == Some("nas-b"));
     let why = "its host does not answer".to_owned();
-    let behind = |away: &[usize]| {
-        let deferred = away.iter().map(|index| (*index, why.clone())).collect();
-        let mut sim = Sim::new(world, all(world), &deferred, 5);
-        sim.fails.extend(&tried);
-        sim.drive().ended[&accounts].clone()
+    let outcome_behind_gate = |unreachable: &[usize]| {
+        let deferred = unreachable.iter().map(|index| (*index, why.clone())).collect();
+        let mut sim = Simulation::new(world, all_changing_tasks(world), &deferred, 5);
+        sim.failing_steps.extend(&tried);
+        sim.run().outcomes[&accounts].clone()
     };
-    assert_eq!(behind(&members), Outcome::Deferred { because: why.clone() });
-    let named = behind(&others);
+    assert_eq!(outcome_behind_gate(&members), Outcome::Deferred { because: why.clone() });
+    let named = outcome_behind_gate(&others);
     assert!(matches!(&named, Outcome::Skipped { because } if because.contains("nas-b")), "{named:?}");
 }
 
 /// If the group is not formed and its selected members fail, an unselected member must not make the
 /// run poll the gate until its timeout.
 #[test]
-fn a_gate_of_a_group_that_could_not_be_formed_is_not_asked() {
-    let world = World::lab();
+fn gate_is_not_polled_if_the_group_could_not_be_formed() {
+    let world = TestModel::lab();
     for formed in [false, true] {
         let mut view = View::default();
-        form(&mut view, world, GroupId::ETCD, "node2");
+        set_group_formed(&mut view, world, GroupId::ETCD, "node2");
         if formed {
-            form(&mut view, world, GroupId::PATRONI, "node2");
+            set_group_formed(&mut view, world, GroupId::PATRONI, "node2");
         }
-        let left_out = away(world, "nas");
-        let mut sim = Sim::new(world, all(world), &left_out, 5);
+        let unselected = deferred_on_host(world, "nas");
+        let mut sim = Simulation::new(world, all_changing_tasks(world), &unselected, 5);
         let members = ["node1", "node2", "node3"].map(|host| format!("{host}/unit:patroni.service"));
-        sim.fails.extend(members.map(|id| world.find(&id)));
-        sim.schedule = sim.schedule.leaving_out(left_out.into_keys().collect(), &view);
+        sim.failing_steps.extend(members.map(|id| world.find(&id)));
+        sim.schedule = sim.schedule.with_unselected(unselected.into_keys().collect(), &view);
         sim.view = view;
-        let sim = sim.drive();
+        let sim = sim.run();
         let gate = |work: &Work| matches!(work, Work::Gate { group, .. } if *group == GroupId::PATRONI);
         assert_eq!(sim.log.iter().any(gate), formed);
     }

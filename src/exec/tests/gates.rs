@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
-use super::lab::Lab;
+use super::test_cluster::TestCluster;
 
 /// A gate can take minutes and changes nothing on the hosts.
 #[tokio::test]
-async fn whoever_stops_a_run_waits_for_no_gate() {
+async fn interrupted_run_does_not_wait_for_a_gate() {
     let step =
         "[[step]]\nname = \"one\"\nrolling = true\nfile = { path = \"ROOT/one\", content = \"1\", OWN }\n";
-    let lab = Lab::new(&format!("group = \"etcd\"\n{step}"));
-    let run = tokio::time::timeout(Duration::from_secs(20), lab.run_pressed_at(" cluster"));
+    let lab = TestCluster::new(&format!("group = \"etcd\"\n{step}"));
+    let run = tokio::time::timeout(Duration::from_secs(20), lab.run_with_interrupt_at(" cluster"));
     let summary = run.await.expect("it still waits").unwrap();
     assert!(summary.interrupted && summary.changed == 2, "{summary:?}");
 }
@@ -18,11 +18,11 @@ async fn whoever_stops_a_run_waits_for_no_gate() {
 /// A member's timeout is several minutes. The member has been started, and the next run checks its
 /// health.
 #[tokio::test]
-async fn whoever_stops_a_run_waits_for_no_member() {
-    let lab = Lab::new(
+async fn interrupted_run_does_not_wait_for_a_member() {
+    let lab = TestCluster::new(
         "group = \"etcd\"\n[[step]]\nname = \"one\"\nrolling = true\nunit = { name = \"member\", state = \"started\" }\n",
     );
-    let run = tokio::time::timeout(Duration::from_secs(20), lab.run_pressed_at("etcd on"));
+    let run = tokio::time::timeout(Duration::from_secs(20), lab.run_with_interrupt_at("etcd on"));
     let summary = run.await.expect("it still waits").unwrap();
     assert!(summary.interrupted && summary.changed == 2 && summary.failed.is_empty(), "{summary:?}");
     assert!(lab.path("n1", "units/member.service").exists());
@@ -30,8 +30,8 @@ async fn whoever_stops_a_run_waits_for_no_member() {
 
 /// systemd reports the unit as active although its process keeps exiting.
 #[tokio::test]
-async fn a_gate_ends_where_a_service_does_not_come_and_says_why() {
-    let lab = Lab::new(
+async fn gate_fails_on_a_crash_loop_and_shows_the_log_line() {
+    let lab = TestCluster::new(
         "group = \"etcd\"\n[[step]]\nname = \"service\"\nrolling = true\n\
          unit = { name = \"member\", state = \"started\" }\n\
          [[step]]\nname = \"one\"\nrolling = true\nfile = { path = \"ROOT/one\", content = \"1\", OWN }\n",
@@ -39,8 +39,8 @@ async fn a_gate_ends_where_a_service_does_not_come_and_says_why() {
     for host in ["n1", "n2"] {
         std::fs::write(lab.path(host, "units/member.service"), "").unwrap();
     }
-    let ends = "no data\nmember.service: Main process exited, code=exited\n".repeat(8);
-    std::fs::write(lab.path("n2", "journal"), ends).unwrap();
+    let log = "no data\nmember.service: Main process exited, code=exited\n".repeat(8);
+    std::fs::write(lab.path("n2", "journal"), log).unwrap();
     let summary = tokio::time::timeout(Duration::from_secs(20), lab.run()).await.expect("it waits").unwrap();
     let [(gate, why)] = &summary.failed[..] else { panic!("{summary:?}") };
     assert_eq!(gate, "cluster/gate:etcd");

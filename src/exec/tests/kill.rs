@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::thread;
 
-use super::lab::Lab;
+use super::test_cluster::TestCluster;
 use crate::exec::journal::kill;
-use crate::exec::{ApplyError, Summary};
+use crate::exec::{ApplyError, RunSummary};
 use crate::ledger::Ledger;
 
 /// Two files on each host, and a run-once step that waits for both hosts.
@@ -34,17 +34,17 @@ command = { name = "all", run = "cat ROOT/one >>ROOT/all", creates = "ROOT/all" 
 
 /// Applies the plan, and retries once if it was stale. A batch left by a killed run can finish
 /// between the probe and the lock.
-fn run(lab: &Lab) -> Summary {
+fn run(lab: &TestCluster) -> RunSummary {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     match runtime.block_on(lab.run()) {
-        Err(ApplyError::Moved(_)) => runtime.block_on(lab.run()),
-        ended => ended,
+        Err(ApplyError::StalePlan(_)) => runtime.block_on(lab.run()),
+        result => result,
     }
     .unwrap()
 }
 
 /// Returns the state of the hosts: the mode and content of each file, and the ids in each ledger.
-fn digest(lab: &Lab) -> BTreeMap<String, String> {
+fn host_state(lab: &TestCluster) -> BTreeMap<String, String> {
     let mut found = BTreeMap::new();
     for host in ["n1", "n2"] {
         for entry in fs::read_dir(lab.path(host, "root")).unwrap().flatten() {
@@ -53,9 +53,9 @@ fn digest(lab: &Lab) -> BTreeMap<String, String> {
             found.insert(format!("{host}/{}", entry.file_name().display()), format!("{mode:o} {text}"));
         }
         // Compare only the ids, because each ledger hashes contents with its own salt.
-        let ledger = Ledger::read(lab.read(host, "state/ledger.json").as_deref()).unwrap_or_default();
-        let held: Vec<&String> = ledger.resources.keys().chain(ledger.owned.keys()).collect();
-        found.insert(format!("{host} remembers"), format!("{held:?}"));
+        let ledger = Ledger::parse(lab.read(host, "state/ledger.json").as_deref()).unwrap_or_default();
+        let ids: Vec<&String> = ledger.resources.keys().chain(ledger.owned.keys()).collect();
+        found.insert(format!("{host} remembers"), format!("{ids:?}"));
         let left = ["run/running", "run/holder"].map(|path| lab.path(host, path).exists());
         assert_eq!(left, [false, false], "{host} is left as if something ran");
     }
@@ -64,41 +64,41 @@ fn digest(lab: &Lab) -> BTreeMap<String, String> {
 
 /// Kills a run at `point` and checks that the next run recovers. Returns false if the run ended
 /// before that point.
-fn killed_at(point: usize, expected: &BTreeMap<String, String>) -> bool {
-    let lab = Arc::new(Lab::new(STEPS));
-    let (dead, heard) = channel();
-    let doomed = Arc::clone(&lab);
+fn kill_and_recover(point: usize, expected: &BTreeMap<String, String>) -> bool {
+    let lab = Arc::new(TestCluster::new(STEPS));
+    let (sender, receiver) = channel();
+    let victim = Arc::clone(&lab);
     // At the kill point the thread blocks forever, and it holds no lock on the hosts.
     thread::spawn(move || {
-        kill::at(point, dead.clone());
-        run(&doomed);
-        dead.send(false)
+        kill::at_point(point, sender.clone());
+        run(&victim);
+        sender.send(false)
     });
-    let killed = heard.recv().unwrap();
+    let killed = receiver.recv().unwrap();
     let summary = run(&lab);
-    assert!(summary.failed.is_empty() && summary.left.is_empty(), "point {point}: {summary:?}");
-    assert_eq!(digest(&lab), *expected, "point {point}");
-    remove(lab.path("", "").as_path(), killed);
+    assert!(summary.failed.is_empty() && summary.unconverged.is_empty(), "point {point}: {summary:?}");
+    assert_eq!(host_state(&lab), *expected, "point {point}");
+    clean_up(lab.path("", "").as_path(), killed);
     killed
 }
 
 /// Removes the directory of a killed run, whose blocked thread never drops the cluster.
-fn remove(dir: &Path, killed: bool) {
+fn clean_up(dir: &Path, killed: bool) {
     if killed {
         fs::remove_dir_all(dir).unwrap();
     }
 }
 
 #[test]
-fn a_run_killed_at_any_point_is_ended_by_the_next() {
-    let twin = Lab::new(STEPS);
-    assert_eq!(run(&twin).changed, 5);
-    let expected = digest(&twin);
+fn next_run_completes_a_run_killed_at_any_point() {
+    let reference = TestCluster::new(STEPS);
+    assert_eq!(run(&reference).changed, 5);
+    let expected = host_state(&reference);
     let workers: Vec<_> = (0..2)
         .map(|first| {
             let expected = expected.clone();
             thread::spawn(move || {
-                (first..).step_by(2).take_while(|point| killed_at(*point, &expected)).count()
+                (first..).step_by(2).take_while(|point| kill_and_recover(*point, &expected)).count()
             })
         })
         .collect();

@@ -2,48 +2,48 @@
 
 use std::collections::BTreeMap;
 
-use super::World;
-use super::sim::{Sim, all};
+use super::TestModel;
+use super::simulation::{Simulation, all_changing_tasks};
 use crate::exec::task::{Parallelism, Work};
 
 /// The simulation asserts the limits whenever work starts.
 #[test]
-fn never_more_at_once_than_was_said() {
-    let world = World::lab();
-    let most = |parallelism: &Parallelism| {
-        let mut most = 0;
+fn parallelism_limits_are_never_exceeded() {
+    let world = TestModel::lab();
+    let max_concurrent = |parallelism: &Parallelism| {
+        let mut peak = 0;
         for seed in 1..8 {
-            let mut sim = Sim::new(world, all(world), &BTreeMap::new(), seed);
-            sim.schedule = sim.schedule.within(parallelism.clone());
-            let sim = sim.drive();
-            assert_eq!(sim.ended.len(), world.resources.len(), "a limit must hold nothing back for good");
+            let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed);
+            sim.schedule = sim.schedule.with_parallelism(parallelism.clone());
+            let sim = sim.run();
+            assert_eq!(sim.outcomes.len(), world.resources.len(), "a limit must hold nothing back for good");
             let packages = |work: &&Work| {
                 let limited = |step: &usize| world.resources[*step].limit.is_some();
-                super::sim::steps_of(work).iter().any(limited)
+                super::simulation::steps_of(work).iter().any(limited)
             };
-            most = most.max(
+            peak = peak.max(
                 sim.log.iter().take_while(|work| matches!(work, Work::Batch { .. })).filter(packages).count(),
             );
         }
-        most
+        peak
     };
     for (hosts, packages) in [(1, 64), (2, 64), (64, 1), (3, 2), (64, 64)] {
-        most(&Parallelism { hosts, named: [("packages".to_owned(), packages)].into() });
+        max_concurrent(&Parallelism { hosts, named: [("packages".to_owned(), packages)].into() });
     }
-    assert_eq!(most(&Parallelism::default()), 4);
+    assert_eq!(max_concurrent(&Parallelism::default()), 4);
 }
 
 #[test]
 fn a_limited_step_ends_its_script() {
-    let world = World::tiny(
+    let world = TestModel::tiny(
         "[[step]]\nname = \"fetch\"\nlimit = \"line\"\nfile = { path = \"/a\", content = \"\" }\n\
          [[step]]\nname = \"use\"\nafter = [\"fetch\"]\nfile = { path = \"/b\", content = \"\" }\n",
         None,
     );
     let scripts = |named: BTreeMap<String, usize>| {
-        let mut sim = Sim::new(&world, all(&world), &BTreeMap::new(), 3);
-        sim.schedule = sim.schedule.within(Parallelism { hosts: 64, named });
-        sim.drive().log.len()
+        let mut sim = Simulation::new(&world, all_changing_tasks(&world), &BTreeMap::new(), 3);
+        sim.schedule = sim.schedule.with_parallelism(Parallelism { hosts: 64, named });
+        sim.run().log.len()
     };
     assert_eq!(scripts(BTreeMap::new()), 2, "one a host: nothing is said of that limit");
     assert_eq!(scripts([("line".to_owned(), 1)].into()), 4);

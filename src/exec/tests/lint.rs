@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use super::World;
-use crate::plan::Observed;
+use super::TestModel;
+use crate::plan::ObservedState;
 
 /// Plans against empty hosts and returns the errors, or the number of changes if there are none.
-fn refused(world: &World) -> String {
+fn plan_result(world: &TestModel) -> String {
     let needs = crate::expand::needs(&world.resources);
     let empty = |(host, needs): (&String, &crate::facts::Needs)| {
         (
@@ -16,7 +16,7 @@ fn refused(world: &World) -> String {
             crate::facts::Facts { paths: absent(&needs.paths).into(), ..crate::facts::Facts::default() },
         )
     };
-    let observed = Observed::new(needs.iter().map(empty).collect(), BTreeMap::new(), 1);
+    let observed = ObservedState::new(needs.iter().map(empty).collect(), BTreeMap::new(), 1);
     match world.planner().plan(&observed) {
         Ok(plan) => format!("{} changes", plan.changes().count()),
         Err(problems) => {
@@ -31,14 +31,14 @@ fn absent<T>(paths: &std::collections::BTreeSet<String>) -> BTreeMap<String, cra
 }
 
 #[test]
-fn a_template_that_breaks_a_rule_is_named_with_its_line() {
+fn invalid_template_is_reported_with_its_line() {
     let dir = tempfile::tempdir().unwrap();
     let text = "# {{ host.name }}\n[Service]\nRestart=sometimes\n";
     fs::write(dir.path().join("unit.j2"), text).unwrap();
     let steps = "[[step]]\nname = \"unit\"\nfile = { path = \"/etc/x.service\", template = \"unit.j2\", lint = \"systemd\" }";
-    let said = refused(&World::tiny(steps, Some(dir.path())))
+    let message = plan_result(&TestModel::tiny(steps, Some(dir.path())))
         .replace(&dir.path().display().to_string(), "templates");
-    insta::assert_snapshot!(said, @r#"
+    insta::assert_snapshot!(message, @r#"
     templates/unit.j2:3:1: error[HAC-E096]: n2/file:/etc/x.service, line 3, would be wrong: Restart is "sometimes"
       write one of no, on-success, on-failure, on-abnormal, on-watchdog, on-abort, always
     templates/unit.j2:3:1: error[HAC-E096]: n1/file:/etc/x.service, line 3, would be wrong: Restart is "sometimes"
@@ -47,18 +47,18 @@ fn a_template_that_breaks_a_rule_is_named_with_its_line() {
 }
 
 #[test]
-fn a_manifest_is_read_as_kubernetes_would() {
+fn manifest_without_a_kind_is_rejected() {
     let manifest = |kind: &str| {
         let content = format!("apiVersion: v1\n{kind}metadata:\n  name: a\n");
         format!("[[step]]\nname = \"a\"\nmanifest = {{ name = \"a\", content = {content:?} }}")
     };
-    assert_eq!(refused(&World::tiny(&manifest("kind: ConfigMap\n"), None)), "2 changes");
-    let said = refused(&World::tiny(&manifest(""), None));
-    assert!(said.contains("manifest:a, line 1, would be wrong: "), "{said}");
+    assert_eq!(plan_result(&TestModel::tiny(&manifest("kind: ConfigMap\n"), None)), "2 changes");
+    let message = plan_result(&TestModel::tiny(&manifest(""), None));
+    assert!(message.contains("manifest:a, line 1, would be wrong: "), "{message}");
 }
 
 #[test]
-fn a_value_of_the_inventory_that_changes_the_file_around_it_is_refused() {
+fn inventory_value_that_injects_a_setting_is_rejected() {
     let steps = |name: &str| {
         format!(
             "[[step]]\nname = \"settings\"\n[step.file]\npath = \"/etc/x.env\"\nlint = \"etcd\"\n\
@@ -68,22 +68,22 @@ fn a_value_of_the_inventory_that_changes_the_file_around_it_is_refused() {
             )
         )
     };
-    assert_eq!(refused(&World::tiny(&steps("n1"), None)), "2 changes");
-    let said = refused(&World::tiny(&steps("n1\nETCD_INITIAL_CLUSTER_STATE=new"), None));
+    assert_eq!(plan_result(&TestModel::tiny(&steps("n1"), None)), "2 changes");
+    let message = plan_result(&TestModel::tiny(&steps("n1\nETCD_INITIAL_CLUSTER_STATE=new"), None));
     assert!(
-        said.contains("n1/file:/etc/x.env, would be wrong: ETCD_NAME is read as another value"),
-        "{said}"
+        message.contains("n1/file:/etc/x.env, would be wrong: ETCD_NAME is read as another value"),
+        "{message}"
     );
 }
 
 #[test]
-fn what_is_said_of_a_file_holds_no_secret() {
+fn lint_error_contains_no_secret() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("p.j2"), "watchdog:\n  mode: \"{{ secret('patroni.rest') }}\"\n").unwrap();
     let steps =
         "[[step]]\nname = \"p\"\nfile = { path = \"/etc/p.yml\", template = \"p.j2\", lint = \"patroni\" }";
-    let world = World::tiny(steps, Some(dir.path()));
-    let said = refused(&world);
-    assert!(said.contains("watchdog.mode is"), "{said}");
-    assert!(!said.contains(world.secrets.get("patroni.rest").unwrap().expose()), "{said}");
+    let world = TestModel::tiny(steps, Some(dir.path()));
+    let message = plan_result(&world);
+    assert!(message.contains("watchdog.mode is"), "{message}");
+    assert!(!message.contains(world.secrets.get("patroni.rest").unwrap().expose()), "{message}");
 }

@@ -11,19 +11,19 @@ mod batches;
 mod compose;
 mod confirm;
 mod counted;
-mod cut;
+mod interruption;
 mod downloads;
 mod failure;
 mod gates;
 mod handover;
-mod host;
+mod fake_host;
 mod kill;
-mod lab;
+mod test_cluster;
 mod limits;
 mod lint;
 mod lock;
-mod members;
-mod missed;
+mod fake_patroni;
+mod disruption_budget;
 mod order;
 mod plans;
 mod properties;
@@ -35,13 +35,13 @@ mod secrets;
 mod selection;
 mod serial;
 mod shell;
-mod shortcuts;
-mod sim;
+mod fast_paths;
+mod simulation;
 mod spool;
-mod synced;
-mod together;
-mod unproved;
-mod unwell;
+mod journal_sync;
+mod stopped_group;
+mod config_rollback;
+mod unit_rollback;
 mod updates;
 mod votes;
 mod whole_cluster;
@@ -54,11 +54,11 @@ use std::sync::{Arc, LazyLock};
 use petgraph::graph::NodeIndex;
 
 use crate::expand::{Resource, expand};
-use crate::graph::{Graph, Node};
+use crate::graph::{Graph, GraphNode};
 use crate::inventory::{self, Host};
-use crate::plan::{Observed, Planner, Selection, Wish};
+use crate::plan::{ObservedState, Planner, Selection, Selector};
 use crate::playbook::{self, Playbook};
-use crate::prune::{Wanted, removals};
+use crate::prune::{DesiredState, orphaned_resources};
 use crate::render::Renderer;
 use crate::resource::Kind;
 use crate::secrets::Secrets;
@@ -97,11 +97,11 @@ fn first_secrets() -> Secrets {
 
 /// Returns the initial secrets plus those that the templates of the lab's components use.
 pub(super) fn secrets() -> Arc<Secrets> {
-    Arc::new(first_secrets().with(&["redis", "timescaledb-password"]))
+    Arc::new(first_secrets().with_generated(&["redis", "timescaledb-password"]))
 }
 
 /// The hosts, resources and graph that an inventory and its playbooks expand to.
-pub(super) struct World {
+pub(super) struct TestModel {
     pub(super) hosts: Vec<Host>,
     pub(super) resources: Vec<Resource>,
     pub(super) graph: Graph,
@@ -110,13 +110,13 @@ pub(super) struct World {
     pub(super) secrets: Arc<Secrets>,
 }
 
-impl World {
+impl TestModel {
     pub(super) fn new(inventory: &str, playbooks: &[Playbook], templates: Option<&Path>) -> Self {
-        Self::with(secrets(), inventory, playbooks, templates)
+        Self::with_secrets(secrets(), inventory, playbooks, templates)
     }
 
     /// Like `new`, but with the given secrets, so that two models render identical files.
-    pub(super) fn with(
+    pub(super) fn with_secrets(
         secrets: Arc<Secrets>,
         inventory: &str,
         playbooks: &[Playbook],
@@ -131,8 +131,12 @@ impl World {
 
     /// Returns the model of the lab inventory with the built-in playbooks.
     pub(super) fn lab() -> &'static Self {
-        static LAB: LazyLock<World> = LazyLock::new(|| {
-            World::new(include_str!("../../../inventories/lab.toml"), &playbook::built_in().unwrap(), None)
+        static LAB: LazyLock<TestModel> = LazyLock::new(|| {
+            TestModel::new(
+                include_str!("../../../inventories/lab.toml"),
+                &playbook::built_in().unwrap(),
+                None,
+            )
         });
         &LAB
     }
@@ -141,21 +145,21 @@ impl World {
     pub(super) fn tiny(steps: &str, templates: Option<&Path>) -> Self {
         let text = format!("[playbook]\nname = \"base\"\ntitle = \"tests\"\non = \"base\"\n{steps}");
         let playbook = playbook::parse(&Source::new("base.toml", text)).unwrap();
-        Self::with(Arc::new(first_secrets()), TINY, &[playbook], templates)
+        Self::with_secrets(Arc::new(first_secrets()), TINY, &[playbook], templates)
     }
 
     /// Adds the removals of resources that are in the ledgers but no longer in the playbooks.
-    pub(super) fn prune(&mut self, observed: &Observed, destroy: bool) {
+    pub(super) fn prune(&mut self, observed: &ObservedState, destroy: bool) {
         let inventory = BTreeMap::new();
-        let wanted = Wanted {
+        let wanted = DesiredState {
             cluster: "tiny",
             resources: &self.resources,
             playbooks: &self.playbooks,
             inventory: &inventory,
-            whole: false,
+            is_destroying_cluster: false,
         };
-        let gone = removals(&wanted, observed.ledgers(), destroy);
-        self.resources.extend(gone);
+        let orphans = orphaned_resources(&wanted, observed.ledgers(), destroy);
+        self.resources.extend(orphans);
         self.graph = Graph::build(&self.resources, &self.playbooks).unwrap();
     }
 
@@ -170,9 +174,9 @@ impl World {
 
     /// Returns the selection for the given values of `--target`, `--exclude` and `--on`.
     pub(super) fn select(&self, [target, exclude, on]: [&str; 3]) -> Selection {
-        let words = |text: &str| text.split_whitespace().map(str::to_owned).collect();
-        let wish = Wish { target: words(target), exclude: words(exclude), on: words(on) };
-        let selection = Selection::new(wish, &self.hosts).unwrap();
+        let split = |text: &str| text.split_whitespace().map(str::to_owned).collect();
+        let selector = Selector { target: split(target), exclude: split(exclude), on: split(on) };
+        let selection = Selection::new(selector, &self.hosts).unwrap();
         selection.check(&self.resources).unwrap();
         selection
     }
@@ -187,7 +191,7 @@ impl World {
     }
 
     /// Maps the name of each etcd member to its host.
-    pub(super) fn members(&self) -> BTreeMap<String, String> {
+    pub(super) fn etcd_members(&self) -> BTreeMap<String, String> {
         let member = |resource: &Resource| match &resource.kind {
             Kind::EtcdMember(member) => Some((member.name.clone(), resource.hosts[0].clone())),
             _ => None,
@@ -196,7 +200,7 @@ impl World {
     }
 
     /// Maps the name of each K3s server to its host. The two names are the same.
-    pub(super) fn servers(&self) -> BTreeMap<String, String> {
+    pub(super) fn k3s_servers(&self) -> BTreeMap<String, String> {
         let server = |resource: &Resource| match &resource.kind {
             Kind::K3sMember(server) => Some((server.name.clone(), resource.hosts[0].clone())),
             _ => None,
@@ -206,17 +210,17 @@ impl World {
 
     /// Returns the resources that `index` has a hard dependency on, directly or through phase,
     /// playbook and gate nodes.
-    pub(super) fn before(&self, index: usize) -> Vec<usize> {
+    pub(super) fn hard_dependencies(&self, index: usize) -> Vec<usize> {
         let node = |index| {
-            let is = |node: &NodeIndex| self.graph.dag[*node] == Node::Resource(index);
-            self.graph.dag.node_indices().find(is).unwrap()
+            let is_target = |node: &NodeIndex| self.graph.dag[*node] == GraphNode::Resource(index);
+            self.graph.dag.node_indices().find(is_target).unwrap()
         };
-        let (mut open, mut found) = (vec![node(index)], Vec::new());
-        while let Some(next) = open.pop() {
-            for (from, _) in self.graph.predecessors(next).filter(|(_, edge)| !edge.soft) {
+        let (mut stack, mut found) = (vec![node(index)], Vec::new());
+        while let Some(next) = stack.pop() {
+            for (from, _) in self.graph.predecessors(next).filter(|(_, edge)| !edge.is_soft) {
                 match self.graph.dag[from] {
-                    Node::Resource(index) => found.push(index),
-                    _ => open.push(from),
+                    GraphNode::Resource(index) => found.push(index),
+                    _ => stack.push(from),
                 }
             }
         }

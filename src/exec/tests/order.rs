@@ -2,83 +2,84 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::World;
-use super::sim::{Sim, all, form, steps_of};
+use super::TestModel;
+use super::simulation::{Simulation, all_changing_tasks, set_group_formed, steps_of};
 use crate::exec::event::Outcome;
 use crate::exec::task::Work;
 use crate::facts::Facts;
 use crate::group::GroupId;
-use crate::plan::Observed;
+use crate::plan::ObservedState;
 use crate::playbook;
 use crate::resource::Kind;
 
-fn fresh(seed: u64) -> Sim<'static> {
-    let world = World::lab();
-    Sim::new(world, all(world), &BTreeMap::new(), seed).drive()
+fn simulate_new_cluster(seed: u64) -> Simulation<'static> {
+    let world = TestModel::lab();
+    Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed).run()
 }
 
 /// Returns the position in the log of the work that contains the resource.
-fn start(sim: &Sim<'_>, index: usize) -> usize {
+fn start_position(sim: &Simulation<'_>, index: usize) -> usize {
     sim.log.iter().position(|work| steps_of(work).contains(&index)).unwrap()
 }
 
 fn indices(filter: impl Fn(&crate::expand::Resource) -> bool) -> Vec<usize> {
-    let found = World::lab().resources.iter().enumerate().filter(|(_, resource)| filter(resource));
+    let found = TestModel::lab().resources.iter().enumerate().filter(|(_, resource)| filter(resource));
     found.map(|(index, _)| index).collect()
 }
 
 #[test]
-fn everything_ends_changed_in_any_order() {
+fn all_resources_are_applied_in_any_completion_order() {
     for seed in 1..16 {
-        let sim = fresh(seed);
-        assert_eq!(sim.ended.len(), World::lab().resources.len());
-        assert!(sim.ended.values().all(|outcome| *outcome == Outcome::Changed));
+        let sim = simulate_new_cluster(seed);
+        assert_eq!(sim.outcomes.len(), TestModel::lab().resources.len());
+        assert!(sim.outcomes.values().all(|outcome| *outcome == Outcome::Changed));
     }
 }
 
 #[test]
 fn packages_of_a_host_share_one_script() {
-    let sim = fresh(7);
+    let sim = simulate_new_cluster(7);
     for host in ["node1", "node2", "node3", "nas"] {
         let packages = indices(|r| r.host() == Some(host) && matches!(r.kind, Kind::Package(_)));
-        let scripts: BTreeSet<usize> = packages.iter().map(|package| start(&sim, *package)).collect();
+        let scripts: BTreeSet<usize> =
+            packages.iter().map(|package| start_position(&sim, *package)).collect();
         assert_eq!(scripts.len(), 1, "{host}");
         assert!(packages.len() > 5, "{host}");
     }
 }
 
 #[test]
-fn etcd_is_formed_once_with_all_members_after_every_membership() {
+fn etcd_is_formed_once_after_all_members_are_configured() {
     for seed in 1..16 {
-        let sim = fresh(seed);
+        let sim = simulate_new_cluster(seed);
         let forms: Vec<&Work> = sim
             .log
             .iter()
             .filter(|w| matches!(w, Work::Form { group, .. } if *group == GroupId::ETCD))
             .collect();
         assert_eq!(forms.len(), 1);
-        assert_eq!(steps_of(forms[0]).len(), World::lab().members().len());
+        assert_eq!(steps_of(forms[0]).len(), TestModel::lab().etcd_members().len());
         let at = sim.log.iter().position(|work| work == forms[0]).unwrap();
         for membership in indices(|r| matches!(r.kind, Kind::EtcdMember(_))) {
-            assert!(start(&sim, membership) < at);
+            assert!(start_position(&sim, membership) < at);
         }
     }
 }
 
 #[test]
-fn patroni_comes_after_etcd_and_its_accounts_and_keepalived_after_it() {
+fn patroni_starts_after_etcd_accounts_and_before_keepalived() {
     for seed in 1..16 {
-        let sim = fresh(seed);
+        let sim = simulate_new_cluster(seed);
         let is_gate = |group| move |work: &Work| matches!(work, Work::Gate { group: g, .. } if *g == group);
         let gate = |group| sim.log.iter().position(is_gate(group)).unwrap();
-        let accounts = start(&sim, World::lab().find("cluster/etcd_auth:accounts"));
+        let accounts = start_position(&sim, TestModel::lab().find("cluster/etcd_auth:accounts"));
         let seeded =
             sim.log.iter().position(|w| matches!(w, Work::Form { group, .. } if *group == GroupId::PATRONI));
         assert!(gate(GroupId::ETCD) < accounts);
         assert!(accounts < seeded.unwrap());
         assert!(seeded.unwrap() < gate(GroupId::PATRONI));
         for unit in indices(|r| r.playbook == "keepalived" && matches!(r.kind, Kind::Unit(_))) {
-            assert!(start(&sim, unit) > gate(GroupId::PATRONI));
+            assert!(start_position(&sim, unit) > gate(GroupId::PATRONI));
         }
         assert_eq!(sim.log.iter().filter(|work| matches!(work, Work::Gate { .. })).count(), 2);
     }
@@ -86,10 +87,10 @@ fn patroni_comes_after_etcd_and_its_accounts_and_keepalived_after_it() {
 
 /// keepalived follows Patroni's order, but this inventory has no Patroni.
 #[test]
-fn nobody_waits_for_a_group_without_members() {
+fn group_without_members_has_no_gate() {
     let text = include_str!("../../../inventories/lab-k3s.toml");
-    let world = World::new(text, &playbook::built_in().unwrap(), None);
-    let sim = Sim::new(&world, all(&world), &BTreeMap::new(), 3).drive();
+    let world = TestModel::new(text, &playbook::built_in().unwrap(), None);
+    let sim = Simulation::new(&world, all_changing_tasks(&world), &BTreeMap::new(), 3).run();
     let gates = sim.log.iter().filter_map(|work| match work {
         Work::Gate { group, .. } => Some(*group),
         _ => None,
@@ -99,11 +100,11 @@ fn nobody_waits_for_a_group_without_members() {
 
 /// On any other host the step could only wait, which would also block the gate.
 #[test]
-fn what_is_for_the_leader_is_deferred_where_that_cannot_be_reached() {
-    let world = World::lab();
-    let mut observed = Observed::default();
+fn leader_step_is_deferred_if_the_leader_is_unreachable() {
+    let world = TestModel::lab();
+    let mut observed = ObservedState::default();
     observed.facts.insert("node2".to_owned(), Facts::default());
-    form(&mut observed.view, world, GroupId::PATRONI, "node1");
+    set_group_formed(&mut observed.view, world, GroupId::PATRONI, "node1");
     let step = &world.resources[world.find("cluster/wait:the address answers")];
     assert_eq!(world.planner().host_of(step, &observed).as_deref(), Some("node2"));
     observed.unreachable.insert("node1".to_owned(), "its key is not trusted".to_owned().into());

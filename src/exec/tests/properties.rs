@@ -3,24 +3,24 @@
 
 use std::sync::Arc;
 
-use super::plans::{STEPS, converge, observe, plan};
-use super::sim::Dice;
-use super::{TINY, World, secrets};
+use super::plans::{STEPS, converge, observe_empty_hosts, plan};
+use super::simulation::SeededRng;
+use super::{TINY, TestModel, secrets};
 use crate::plan::Plan;
 use crate::playbook::{self, Playbook};
 use crate::secrets::Secrets;
 
 const LAB: &str = include_str!("../../../inventories/lab.toml");
 
-fn shuffle<T>(list: &mut [T], dice: &mut Dice) {
+fn shuffle<T>(list: &mut [T], rng: &mut SeededRng) {
     for at in (1..list.len()).rev() {
-        list.swap(at, dice.below(at + 1));
+        list.swap(at, rng.below(at + 1));
     }
 }
 
 /// Shuffles the tables of an inventory and the keys within each table. Nodes keep their relative
 /// order, because they form a list.
-fn reordered(text: &str, dice: &mut Dice) -> String {
+fn reordered(text: &str, rng: &mut SeededRng) -> String {
     let lines = text.lines().map(|line| line.split(" #").next().unwrap().trim_end());
     let mut tables: Vec<Vec<&str>> = Vec::new();
     for line in lines.filter(|line| !line.is_empty() && !line.starts_with('#')) {
@@ -31,69 +31,69 @@ fn reordered(text: &str, dice: &mut Dice) -> String {
         tables.last_mut().unwrap().push(line);
     }
     for table in &mut tables {
-        shuffle(&mut table[1..], dice);
+        shuffle(&mut table[1..], rng);
     }
     let (nodes, mut others): (Vec<_>, Vec<_>) = tables.into_iter().partition(|table| table[0] == "[[node]]");
-    shuffle(&mut others, dice);
+    shuffle(&mut others, rng);
     for node in nodes.into_iter().rev() {
         // Insert each node before the previously inserted one, to preserve their order.
         let first = others.iter().position(|table| table[0] == "[[node]]").unwrap_or(others.len());
-        others.insert(dice.below(first + 1), node);
+        others.insert(rng.below(first + 1), node);
     }
     others.concat().join("\n")
 }
 
 /// Adds random comments and whitespace wherever TOML allows them.
-fn decorated(text: &str, dice: &mut Dice) -> String {
+fn decorated(text: &str, rng: &mut SeededRng) -> String {
     let mut out = String::new();
     for line in text.lines() {
-        out.push_str(["", "\n", "# a word\n", "\t# [table] key = \"value\"\n"][dice.below(4)]);
+        out.push_str(["", "\n", "# a word\n", "\t# [table] key = \"value\"\n"][rng.below(4)]);
         let plain = line.split(" #").next().unwrap();
         let spaced = match plain.split_once(" = ") {
-            Some((key, value)) => format!("{key}{}{value}", ["=", "  =  ", "\t= "][dice.below(3)]),
+            Some((key, value)) => format!("{key}{}{value}", ["=", "  =  ", "\t= "][rng.below(3)]),
             None => plain.to_owned(),
         };
         out.push_str(&format!(
             "{}{spaced}{}\n",
-            ["", "  "][dice.below(2)],
-            ["", " ", "  # why"][dice.below(3)]
+            ["", "  "][rng.below(2)],
+            ["", " ", "  # why"][rng.below(3)]
         ));
     }
     out
 }
 
 /// Returns everything in a plan that a user could see, in order.
-fn told(plan: &Plan) -> Vec<String> {
+fn describe_plan(plan: &Plan) -> Vec<String> {
     let row = |a: &crate::plan::Assessment| {
-        format!("{} {} {:?} {:?}", a.id, a.host, a.change, a.kind.manage().want())
+        format!("{} {} {:?} {:?}", a.id, a.host, a.change, a.kind.manage().desired_state())
     };
     plan.assessments.iter().map(row).chain(plan.effects.clone()).collect()
 }
 
-struct Written {
+struct PlanFixture {
     secrets: Arc<Secrets>,
     playbooks: Vec<Playbook>,
 }
 
-impl Written {
+impl PlanFixture {
     fn plan(&self, inventory: &str) -> Vec<String> {
-        let world = World::with(Arc::clone(&self.secrets), inventory, &self.playbooks, None);
-        told(&plan(&world, &observe(&world)))
+        let world = TestModel::with_secrets(Arc::clone(&self.secrets), inventory, &self.playbooks, None);
+        describe_plan(&plan(&world, &observe_empty_hosts(&world)))
     }
 }
 
 #[test]
-fn order_comments_and_blanks_mean_nothing_to_a_plan() {
+fn order_comments_and_whitespace_do_not_affect_a_plan() {
     let secrets = secrets();
-    let written = Written { secrets, playbooks: playbook::built_in().unwrap() };
-    let given = written.plan(LAB);
-    assert!(given.len() > 200);
+    let fixture = PlanFixture { secrets, playbooks: playbook::built_in().unwrap() };
+    let expected = fixture.plan(LAB);
+    assert!(expected.len() > 200);
     for seed in 1..=8 {
-        let dice = &mut Dice(seed);
-        let order = reordered(LAB, dice);
-        assert_eq!(written.plan(&order), given, "seed {seed}:\n{order}");
-        let words = decorated(LAB, dice);
-        assert_eq!(written.plan(&words), given, "seed {seed}:\n{words}");
+        let rng = &mut SeededRng(seed);
+        let order = reordered(LAB, rng);
+        assert_eq!(fixture.plan(&order), expected, "seed {seed}:\n{order}");
+        let commented = decorated(LAB, rng);
+        assert_eq!(fixture.plan(&commented), expected, "seed {seed}:\n{commented}");
     }
 }
 
@@ -101,13 +101,13 @@ fn order_comments_and_blanks_mean_nothing_to_a_plan() {
 fn a_comment_changes_nothing_on_converged_hosts() {
     let text = format!("[playbook]\nname = \"base\"\ntitle = \"tests\"\non = \"base\"\n{STEPS}");
     let playbooks = [playbook::parse(&crate::span::Source::new("base.toml", text)).unwrap()];
-    let given = World::new(TINY, &playbooks, None);
-    let mut observed = observe(&given);
-    converge(&plan(&given, &observed), &mut observed);
+    let original = TestModel::new(TINY, &playbooks, None);
+    let mut observed = observe_empty_hosts(&original);
+    converge(&plan(&original, &observed), &mut observed);
     for seed in 1..=32 {
-        let dice = &mut Dice(seed);
-        for inventory in [reordered(TINY, dice), decorated(TINY, dice)] {
-            let world = World::new(&inventory, &playbooks, None);
+        let rng = &mut SeededRng(seed);
+        for inventory in [reordered(TINY, rng), decorated(TINY, rng)] {
+            let world = TestModel::new(&inventory, &playbooks, None);
             assert!(plan(&world, &observed).is_empty(), "seed {seed}:\n{inventory}");
         }
     }

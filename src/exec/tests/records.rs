@@ -6,70 +6,70 @@ use std::os::unix::fs::symlink;
 
 use tokio::sync::mpsc::unbounded_channel;
 
-use super::applies::{STEPS, ids, ledger};
-use super::lab::Lab;
-use crate::exec::Summary;
+use super::applies::{STEPS, ids, ledger_ids};
+use super::test_cluster::TestCluster;
+use crate::exec::RunSummary;
 use crate::ledger::Ledger;
 
 /// Applies the plan with a flattened inventory that contains only `value`.
-async fn run(lab: &Lab, value: &str) -> Summary {
-    let (_heard, stops) = unbounded_channel();
+async fn run(lab: &TestCluster, value: &str) -> RunSummary {
+    let (_sender, stops) = unbounded_channel();
     let mut apply = lab.apply().await;
     apply.inventory = [("node".to_owned(), value.to_owned())].into();
     apply.run_until(stops).await.unwrap()
 }
 
-fn inventory(lab: &Lab, host: &str) -> BTreeMap<String, String> {
-    Ledger::read(lab.read(host, "state/ledger.json").as_deref()).unwrap().inventory
+fn inventory(lab: &TestCluster, host: &str) -> BTreeMap<String, String> {
+    Ledger::parse(lab.read(host, "state/ledger.json").as_deref()).unwrap().inventory
 }
 
 #[tokio::test]
-async fn a_host_keeps_the_inventory_that_it_has_wholly() {
-    let mut lab = Lab::new(&STEPS.replace("; echo done", "; [ {{ host.name }} = n2 ] && echo done"));
+async fn ledger_stores_the_inventory_only_if_the_host_converged() {
+    let mut lab = TestCluster::new(&STEPS.replace("; echo done", "; [ {{ host.name }} = n2 ] && echo done"));
     assert_eq!(ids(&run(&lab, "1").await.failed), ["n1/command:command"]);
-    let kept = |value: &str| BTreeMap::from([("node".to_owned(), value.to_owned())]);
-    assert_eq!(["n1", "n2"].map(|host| inventory(&lab, host)), [BTreeMap::new(), kept("1")]);
-    lab.ask_for(STEPS, false).await;
+    let stored = |value: &str| BTreeMap::from([("node".to_owned(), value.to_owned())]);
+    assert_eq!(["n1", "n2"].map(|host| inventory(&lab, host)), [BTreeMap::new(), stored("1")]);
+    lab.set_steps(STEPS, false).await;
     for value in ["2", "3"] {
         assert!(run(&lab, value).await.failed.is_empty());
-        assert_eq!(["n1", "n2"].map(|host| inventory(&lab, host)), [kept(value), kept(value)], "{value}");
+        assert_eq!(["n1", "n2"].map(|host| inventory(&lab, host)), [stored(value), stored(value)], "{value}");
     }
 }
 
 /// A different host may be the leader in the next run.
 #[tokio::test]
-async fn what_runs_once_is_known_wherever_it_may_run() {
+async fn run_once_step_is_recorded_on_every_eligible_host() {
     let step = |name: &str| {
         format!(
             "[[step]]\nname = \"{name}\"\nonce = \"first\"\n\
              command = {{ name = \"{name}\", run = \"touch ROOT/{name}\", unless = \"test -e ROOT/{name}\" }}\n"
         )
     };
-    let mut lab = Lab::new(&(step("both") + &step("one")));
-    let one = lab.world.find("cluster/command:one");
-    lab.world.resources[one].hosts.truncate(1);
+    let mut lab = TestCluster::new(&(step("both") + &step("one")));
+    let one = lab.model.find("cluster/command:one");
+    lab.model.resources[one].hosts.truncate(1);
     assert_eq!(lab.run().await.unwrap().changed, 2);
-    assert_eq!(ledger(&lab, "n1"), ["cluster/command:both", "cluster/command:one"]);
-    assert_eq!(ledger(&lab, "n2"), ["cluster/command:both"]);
+    assert_eq!(ledger_ids(&lab, "n1"), ["cluster/command:both", "cluster/command:one"]);
+    assert_eq!(ledger_ids(&lab, "n2"), ["cluster/command:both"]);
 }
 
 /// Syncing `/dev/null` fails, as it would on a broken local disk.
 #[tokio::test]
-async fn a_journal_that_is_not_on_the_disk_is_told() {
-    let lab = Lab::new(STEPS);
+async fn journal_sync_failure_is_reported() {
+    let lab = TestCluster::new(STEPS);
     let runs = lab.state_dir().join("tiny/runs");
     fs::create_dir_all(&runs).unwrap();
     symlink("/dev/null", runs.join("run.jsonl")).unwrap();
-    lab.worker().await.commit();
-    assert!(lab.told("cannot write the journal: "));
+    lab.worker().await.commit_journal();
+    assert!(lab.has_note("cannot write the journal: "));
 }
 
 #[tokio::test]
 async fn a_step_that_had_nothing_to_do_is_not_counted_as_skipped() {
     let steps = STEPS.replace("command = {", "file = { path = \"ROOT/last\", content = \"1\", OWN }\n#");
-    let mut lab = Lab::new(&steps);
+    let mut lab = TestCluster::new(&steps);
     lab.run().await.unwrap();
-    lab.ask_for(&steps.replace("\"two\\n\"", "\"2\\n\", validate = \"false\""), false).await;
+    lab.set_steps(&steps.replace("\"two\\n\"", "\"2\\n\", validate = \"false\""), false).await;
     let summary = lab.run().await.unwrap();
     assert_eq!((summary.failed.len(), summary.skipped.len()), (2, 0), "{summary:?}");
 }

@@ -1,12 +1,12 @@
 //! Tests of taking a host out of service.
 
-use super::lab::Lab;
+use super::test_cluster::TestCluster;
 use crate::exec::{ApplyError, Retirement};
 use crate::resource::Script;
 
 #[tokio::test]
-async fn a_host_that_leaves_hands_over_and_its_units_stop() {
-    let lab = Lab::new("");
+async fn retiring_host_hands_over_and_stops_its_units() {
+    let lab = TestCluster::new("");
     let units = ["member.service".to_owned(), "never.service".to_owned()];
     std::fs::write(lab.path("n1", "units/member.service"), "").unwrap();
     let links = lab.connections();

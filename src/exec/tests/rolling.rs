@@ -3,30 +3,29 @@
 
 use std::collections::BTreeMap;
 
-use super::World;
-use super::sim::{Sim, all, form};
+use super::TestModel;
+use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::event::Outcome;
 use crate::exec::task::{Task, Work};
 use crate::group::GroupId;
 use crate::playbook;
 
-fn formed(seed: u64, leader: &str, tasks: BTreeMap<usize, Task>) -> Sim<'static> {
-    let world = World::lab();
-    let mut sim = Sim::new(world, tasks, &BTreeMap::new(), seed);
-    form(&mut sim.view, world, GroupId::ETCD, leader);
-    form(&mut sim.view, world, GroupId::PATRONI, leader);
-    sim.drive()
+fn simulate_formed(seed: u64, leader: &str, tasks: BTreeMap<usize, Task>) -> Simulation<'static> {
+    let world = TestModel::lab();
+    let mut sim = Simulation::new(world, tasks, &BTreeMap::new(), seed);
+    set_group_formed(&mut sim.view, world, GroupId::ETCD, leader);
+    set_group_formed(&mut sim.view, world, GroupId::PATRONI, leader);
+    sim.run()
 }
 
 /// Returns the hosts of the rolling steps that create members of `group`, in order.
-fn rolled(sim: &Sim<'_>, group: GroupId) -> Vec<String> {
-    hosts(sim, group, true)
+fn member_step_hosts(sim: &Simulation<'_>, group: GroupId) -> Vec<String> {
+    rolling_step_hosts(sim, group, true)
 }
 
-fn hosts(sim: &Sim<'_>, group: GroupId, makes: bool) -> Vec<String> {
-    let kind = |step: usize| World::lab().resources[step].makes_member();
-    let of_group =
-        |work: &&Work| matches!(work, Work::Roll { group: g, step } if *g == group && kind(*step) == makes);
+fn rolling_step_hosts(sim: &Simulation<'_>, group: GroupId, creates_member: bool) -> Vec<String> {
+    let kind = |step: usize| TestModel::lab().resources[step].makes_member();
+    let of_group = |work: &&Work| matches!(work, Work::Roll { group: g, step } if *g == group && kind(*step) == creates_member);
     sim.log.iter().filter(of_group).flat_map(|work| sim.hosts(work)).collect()
 }
 
@@ -34,15 +33,15 @@ fn hosts(sim: &Sim<'_>, group: GroupId, makes: bool) -> Vec<String> {
 fn the_leaders_host_is_last_whatever_is_ready_first() {
     for seed in 1..16 {
         for leader in ["node1", "node2", "node3"] {
-            let sim = formed(seed, leader, all(World::lab()));
+            let sim = simulate_formed(seed, leader, all_changing_tasks(TestModel::lab()));
             assert!(!sim.log.iter().any(|work| matches!(work, Work::Form { .. })));
             for (group, steps) in [(GroupId::ETCD, 2), (GroupId::PATRONI, 1)] {
-                let rolled = rolled(&sim, group);
+                let rolled = member_step_hosts(&sim, group);
                 assert!(rolled.len() > 2 * steps, "{rolled:?}");
                 let first = rolled.iter().position(|host| host == leader).unwrap();
                 assert_eq!(first, rolled.len() - steps, "seed {seed}, leader {leader}: {rolled:?}");
             }
-            let restarts = hosts(&sim, GroupId::PATRONI, false);
+            let restarts = rolling_step_hosts(&sim, GroupId::PATRONI, false);
             assert_eq!((restarts.len(), restarts[3].as_str()), (4, leader), "{restarts:?}");
         }
     }
@@ -51,127 +50,127 @@ fn the_leaders_host_is_last_whatever_is_ready_first() {
 /// This holds even if the member's host is slower than the others, or if the member is the leader,
 /// which it can remain with a full disk.
 #[test]
-fn who_is_down_is_mended_before_anybody_else_is_missed() {
+fn unhealthy_member_is_changed_first() {
     for seed in 1..32 {
-        let world = World::lab();
-        let mut sim = Sim::new(world, all(world), &BTreeMap::new(), seed);
-        form(&mut sim.view, world, GroupId::ETCD, if seed < 16 { "node1" } else { "node3" });
-        form(&mut sim.view, world, GroupId::PATRONI, "node1");
+        let world = TestModel::lab();
+        let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed);
+        set_group_formed(&mut sim.view, world, GroupId::ETCD, if seed < 16 { "node1" } else { "node3" });
+        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
         sim.view.services.etcd.healthy.retain(|member| member != "node3");
-        assert_eq!(rolled(&sim.drive(), GroupId::ETCD)[0], "node3", "seed {seed}");
+        assert_eq!(member_step_hosts(&sim.run(), GroupId::ETCD)[0], "node3", "seed {seed}");
     }
 }
 
 #[test]
-fn one_step_at_a_time() {
+fn rolling_steps_never_overlap() {
     // The simulation completes work in random order and asserts that no two steps overlap.
     for seed in 1..16 {
-        let world = World::lab();
-        let mut sim = Sim::new(world, all(world), &BTreeMap::new(), seed);
-        form(&mut sim.view, world, GroupId::ETCD, "nas");
-        form(&mut sim.view, world, GroupId::PATRONI, "node1");
-        sim.drive();
+        let world = TestModel::lab();
+        let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed);
+        set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
+        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
+        sim.run();
     }
 }
 
 /// A step that may take down a whole host disrupts every group on that host.
 #[test]
-fn what_may_take_a_host_down_is_done_beside_nothing_of_the_kind() {
-    let world = World::lab();
-    let mut tasks = all(world);
+fn disruptive_steps_never_overlap() {
+    let world = TestModel::lab();
+    let mut tasks = all_changing_tasks(world);
     let risky = |index: usize| {
         let id = world.id(index);
         id.contains("/sysctl:") || id.contains("/package:") || id.contains("/command:")
     };
     for (index, task) in &mut tasks {
-        task.disrupts = risky(*index);
+        task.disrupts_host = risky(*index);
     }
     for seed in 1..16 {
-        let sim = formed(seed, "node2", tasks.clone());
-        assert!(sim.ended.values().all(|outcome| *outcome == Outcome::Changed));
-        assert!(sim.ended.keys().filter(|index| risky(**index)).count() > 8);
+        let sim = simulate_formed(seed, "node2", tasks.clone());
+        assert!(sim.outcomes.values().all(|outcome| *outcome == Outcome::Changed));
+        assert!(sim.outcomes.keys().filter(|index| risky(**index)).count() > 8);
     }
 }
 
 #[test]
-fn one_that_failed_keeps_the_others_as_they_are() {
-    let world = World::lab();
-    let mut tasks = all(world);
+fn failed_member_stops_the_rolling_update() {
+    let world = TestModel::lab();
+    let mut tasks = all_changing_tasks(world);
     for (index, task) in &mut tasks {
-        task.changes = world.resources[*index].rolling && world.resources[*index].playbook == "patroni";
+        task.has_change = world.resources[*index].rolling && world.resources[*index].playbook == "patroni";
     }
-    let mut sim = Sim::new(world, tasks, &BTreeMap::new(), 3);
-    form(&mut sim.view, world, GroupId::ETCD, "nas");
-    form(&mut sim.view, world, GroupId::PATRONI, "node1");
+    let mut sim = Simulation::new(world, tasks, &BTreeMap::new(), 3);
+    set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
+    set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
     let units = ["node1", "node2", "node3", "nas"].map(|h| world.find(&format!("{h}/unit:patroni.service")));
-    sim.fails = units.into();
-    let sim = sim.drive();
-    assert_eq!(rolled(&sim, GroupId::PATRONI).len(), 1);
+    sim.failing_steps = units.into();
+    let sim = sim.run();
+    assert_eq!(member_step_hosts(&sim, GroupId::PATRONI).len(), 1);
 }
 
 #[test]
-fn members_do_not_look_for_what_was_not_made_for_all_of_them() {
-    let world = World::lab();
-    let mut sim = Sim::new(world, all(world), &BTreeMap::new(), 3);
-    form(&mut sim.view, world, GroupId::ETCD, "nas");
-    form(&mut sim.view, world, GroupId::PATRONI, "node1");
-    sim.fails = [world.find("cluster/patroni_config:settings of the whole cluster")].into();
-    let sim = sim.drive();
+fn member_steps_are_skipped_if_cluster_settings_fail() {
+    let world = TestModel::lab();
+    let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), 3);
+    set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
+    set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
+    sim.failing_steps = [world.find("cluster/patroni_config:settings of the whole cluster")].into();
+    let sim = sim.run();
     for id in ["node2/postgres_in_force:what is in force", "node2/patroni_restart:restart for settings"] {
-        assert!(matches!(sim.ended[&world.find(id)], Outcome::Skipped { .. }), "{id}");
+        assert!(matches!(sim.outcomes[&world.find(id)], Outcome::Skipped { .. }), "{id}");
     }
 }
 
 #[test]
 fn a_converged_leader_does_not_hold_the_others_back() {
-    let world = World::lab();
-    let mut tasks = all(world);
+    let world = TestModel::lab();
+    let mut tasks = all_changing_tasks(world);
     for (index, task) in &mut tasks {
-        task.changes = world.resources[*index].rolling && task.host == "node2";
+        task.has_change = world.resources[*index].rolling && task.host == "node2";
     }
-    let sim = formed(3, "node1", tasks);
-    assert_eq!(rolled(&sim, GroupId::ETCD), ["node2", "node2"]);
-    assert_eq!(rolled(&sim, GroupId::PATRONI), ["node2"]);
+    let sim = simulate_formed(3, "node1", tasks);
+    assert_eq!(member_step_hosts(&sim, GroupId::ETCD), ["node2", "node2"]);
+    assert_eq!(member_step_hosts(&sim, GroupId::PATRONI), ["node2"]);
 }
 
 #[test]
-fn who_can_only_follow_the_leader_comes_after_it() {
-    let world = World::lab();
-    let mut tasks = all(world);
+fn replicas_that_depend_on_the_leader_restart_after_it() {
+    let world = TestModel::lab();
+    let mut tasks = all_changing_tasks(world);
     for (index, task) in &mut tasks {
-        task.changes =
+        task.has_change =
             !world.resources[*index].makes_member() && world.resources[*index].playbook == "patroni";
     }
     for seed in 1..16 {
-        let mut sim = Sim::new(world, tasks.clone(), &BTreeMap::new(), seed);
-        form(&mut sim.view, world, GroupId::ETCD, "nas");
-        form(&mut sim.view, world, GroupId::PATRONI, "node2");
+        let mut sim = Simulation::new(world, tasks.clone(), &BTreeMap::new(), seed);
+        set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
+        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node2");
         for host in ["node1", "node2", "node3", "nas"] {
             let reason = serde_json::json!({ "max_connections": { "old_value": "200", "new_value": "100" } });
             let own = serde_json::json!({ "pending_restart": true, "pending_restart_reason": reason });
-            sim.view.services.patroni.own.insert(host.to_owned(), own);
+            sim.view.services.patroni.statuses.insert(host.to_owned(), own);
         }
-        let sim = sim.drive();
-        assert_eq!(hosts(&sim, GroupId::PATRONI, false)[0], "node2", "seed {seed}");
+        let sim = sim.run();
+        assert_eq!(rolling_step_hosts(&sim, GroupId::PATRONI, false)[0], "node2", "seed {seed}");
     }
 }
 
 /// Returns the groups whose gates were polled, in order.
-fn gates(sim: &Sim<'_>) -> Vec<GroupId> {
+fn gates(sim: &Simulation<'_>) -> Vec<GroupId> {
     let gate = |work: &Work| if let Work::Gate { group, .. } = work { Some(*group) } else { None };
     sim.log.iter().filter_map(gate).collect()
 }
 
 #[test]
 fn a_gate_with_nothing_on_either_side_is_not_waited_for() {
-    let world = World::lab();
+    let world = TestModel::lab();
     let only = |id: &str| {
-        let mut tasks = all(world);
+        let mut tasks = all_changing_tasks(world);
         let index = world.find(id);
         for (other, task) in &mut tasks {
-            task.changes = *other == index;
+            task.has_change = *other == index;
         }
-        gates(&formed(3, "node1", tasks))
+        gates(&simulate_formed(3, "node1", tasks))
     };
     assert_eq!(only("node2/block:/etc/hosts"), []);
     assert_eq!(only("node2/unit:patroni.service"), [GroupId::ETCD, GroupId::PATRONI]);
@@ -180,9 +179,9 @@ fn a_gate_with_nothing_on_either_side_is_not_waited_for() {
 }
 
 #[test]
-fn what_runs_once_on_the_leader_goes_where_it_is_by_now() {
-    let sim = formed(3, "node3", all(World::lab()));
-    let wait = World::lab().find("cluster/wait:the address answers");
+fn leader_step_runs_on_the_current_leader() {
+    let sim = simulate_formed(3, "node3", all_changing_tasks(TestModel::lab()));
+    let wait = TestModel::lab().find("cluster/wait:the address answers");
     let host = sim.log.iter().find_map(|work| match work {
         Work::Late { host, steps } if steps.contains(&wait) => Some(host.as_str()),
         _ => None,
@@ -192,14 +191,14 @@ fn what_runs_once_on_the_leader_goes_where_it_is_by_now() {
 
 /// The objects are probed again where they will be applied, because the leader may have changed.
 #[test]
-fn what_is_declared_in_postgres_is_done_by_whoever_leads_by_then() {
+fn postgres_objects_are_applied_on_the_current_leader() {
     let more = "[[postgres.database]]\nname = \"shop\"\nowner = \"app\"\nextensions = [\"pg_trgm\"]\n[[postgres.user]]\nname = \"app\"\n";
     let text = format!("{}\n{more}", include_str!("../../../inventories/lab.toml"));
-    let world = World::new(&text, &playbook::built_in().unwrap(), None);
-    let mut sim = Sim::new(&world, all(&world), &BTreeMap::new(), 3);
-    form(&mut sim.view, &world, GroupId::ETCD, "node3");
-    form(&mut sim.view, &world, GroupId::PATRONI, "node3");
-    let sim = sim.drive();
+    let world = TestModel::new(&text, &playbook::built_in().unwrap(), None);
+    let mut sim = Simulation::new(&world, all_changing_tasks(&world), &BTreeMap::new(), 3);
+    set_group_formed(&mut sim.view, &world, GroupId::ETCD, "node3");
+    set_group_formed(&mut sim.view, &world, GroupId::PATRONI, "node3");
+    let sim = sim.run();
     let mut done = Vec::new();
     for work in &sim.log {
         let Work::Late { host, steps } = work else { continue };
@@ -212,33 +211,33 @@ fn what_is_declared_in_postgres_is_done_by_whoever_leads_by_then() {
 }
 
 #[test]
-fn what_cannot_be_read_is_read_again_before_it_is_done() {
-    let world = World::lab();
-    let mut tasks = all(world);
+fn unreadable_resource_is_probed_again_before_it_is_applied() {
+    let world = TestModel::lab();
+    let mut tasks = all_changing_tasks(world);
     let index = world.find("node2/block:/etc/hosts");
-    tasks.get_mut(&index).unwrap().unknown = true;
-    let sim = Sim::new(world, tasks, &BTreeMap::new(), 3).drive();
+    tasks.get_mut(&index).unwrap().is_unknown = true;
+    let sim = Simulation::new(world, tasks, &BTreeMap::new(), 3).run();
     let late = |work: &Work| matches!(work, Work::Late { steps, .. } if steps.contains(&index));
     assert_eq!(sim.log.iter().filter(|work| late(work)).count(), 1);
 }
 
 /// The VIP follows the leader, so keepalived restarts last on the leader's host.
 #[test]
-fn a_guest_that_restarts_keeps_to_the_groups_order_and_one_that_starts_does_not() {
-    let world = World::lab();
+fn guest_follows_the_group_order_only_for_a_restart() {
+    let world = TestModel::lab();
     let guest = |index: usize| world.id(index).ends_with("/unit:keepalived.service");
     for (disturbs, leader) in [(true, "node2"), (true, "node1"), (false, "node2")] {
-        let mut tasks = all(world);
+        let mut tasks = all_changing_tasks(world);
         for (index, task) in &mut tasks {
-            task.changes = guest(*index);
-            task.disturbs = disturbs;
+            task.has_change = guest(*index);
+            task.interrupts_service = disturbs;
         }
-        let sim = formed(3, leader, tasks);
-        let rolled = hosts(&sim, GroupId::PATRONI, false);
+        let sim = simulate_formed(3, leader, tasks);
+        let rolled = rolling_step_hosts(&sim, GroupId::PATRONI, false);
         assert_eq!(
             (rolled.len(), rolled.last().map(String::as_str)),
             if disturbs { (4, Some(leader)) } else { (0, None) }
         );
-        assert_eq!(sim.ended.iter().filter(|(index, _)| guest(**index)).count(), 4);
+        assert_eq!(sim.outcomes.iter().filter(|(index, _)| guest(**index)).count(), 4);
     }
 }

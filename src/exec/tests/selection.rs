@@ -2,38 +2,38 @@
 
 use std::collections::BTreeMap;
 
-use super::World;
-use super::applies::{STEPS, ids, ledger};
-use super::lab::Lab;
-use super::sim::{Sim, all, form};
+use super::TestModel;
+use super::applies::{STEPS, ids, ledger_ids};
+use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
+use super::test_cluster::TestCluster;
 use crate::exec::event::Outcome;
 use crate::exec::task::Work;
 use crate::facts::View;
 use crate::group::GroupId;
-use crate::plan::{Assessment, Plan, Selection, Wish};
+use crate::plan::{Assessment, Plan, Selection, Selector};
 use crate::resource::Change;
 
 /// Returns a plan in which the resources in `changed` have a change, or all resources if it is
 /// empty.
-fn plan(world: &World, changed: &[&str]) -> Plan {
-    let judged = |(index, resource): (usize, &crate::expand::Resource)| {
-        let moves = changed.is_empty() || changed.contains(&resource.id.as_str());
-        let change = if moves { Change::Update(Vec::new()) } else { Change::None };
+fn plan(world: &TestModel, changed: &[&str]) -> Plan {
+    let assess = |(index, resource): (usize, &crate::expand::Resource)| {
+        let has_change = changed.is_empty() || changed.contains(&resource.id.as_str());
+        let change = if has_change { Change::Update(Vec::new()) } else { Change::None };
         Assessment::new(index, resource.id.clone(), &resource.hosts[0], resource.kind.clone(), change)
     };
-    Plan { assessments: world.resources.iter().enumerate().map(judged).collect(), ..Plan::default() }
+    Plan { assessments: world.resources.iter().enumerate().map(assess).collect(), ..Plan::default() }
 }
 
 /// Returns the ids of the selected changes, and the deferred changes with their reasons.
 fn split(
-    world: &World,
+    world: &TestModel,
     selection: &Selection,
     plan: &Plan,
     view: &View,
 ) -> (Vec<String>, BTreeMap<String, String>) {
-    let left_out = world.planner().left_out(selection, plan, view);
-    let chosen = world.planner().without(plan, &left_out, view);
-    let waiting = left_out.into_iter().map(|(index, why)| (world.id(index).to_owned(), why));
+    let unselected = world.planner().excluded_changes(selection, plan, view);
+    let chosen = world.planner().filter_plan(plan, &unselected, view);
+    let waiting = unselected.into_iter().map(|(index, why)| (world.id(index).to_owned(), why));
     (chosen.changes().map(|a| a.id.to_string()).collect(), waiting.collect())
 }
 
@@ -59,8 +59,8 @@ unit = { name = "a", state = "started", enabled = true }
 /// Each case lists the flags and the steps that are applied on `n1` and on `n2`, with one letter
 /// per step.
 #[test]
-fn flags_select_with_what_is_stood_on() {
-    let world = World::tiny(CHAIN, None);
+fn flags_select_steps_with_their_dependencies() {
+    let world = TestModel::tiny(CHAIN, None);
     let steps = [("folder", 'f'), ("settings", 's'), ("other", 'o'), ("service", 'u')];
     let done = |flags: [&str; 3], changed: &[&str]| {
         let (chosen, waiting) = split(&world, &world.select(flags), &plan(&world, changed), &View::default());
@@ -101,8 +101,8 @@ fn flags_select_with_what_is_stood_on() {
 }
 
 #[test]
-fn each_that_waits_says_why() {
-    let world = World::tiny(CHAIN, None);
+fn each_deferred_change_has_a_reason() {
+    let world = TestModel::tiny(CHAIN, None);
     let why = |flags| split(&world, &world.select(flags), &plan(&world, &[]), &View::default()).1;
     let left = why(["n1/*", "n1/file:/etc/a/conf", ""]);
     assert_eq!(left["n1/file:/etc/a/conf"], "left out with --exclude n1/file:/etc/a/conf");
@@ -114,39 +114,39 @@ fn each_that_waits_says_why() {
     assert_eq!(chosen, ["n1/file:/etc/b"], "a saved plan takes nothing along");
     assert_eq!(left["n1/unit:a"], "it stands on n1/file:/etc/a/conf, which is left out");
     // The reason names the excluded change, not the converged resource in between.
-    let folder = world.select(["", "n1/directory:/etc/a", ""]);
+    let without_directory = world.select(["", "n1/directory:/etc/a", ""]);
     let two = plan(&world, &["n1/directory:/etc/a", "n1/unit:a"]);
-    let (_, left) = split(&world, &folder, &two, &View::default());
+    let (_, left) = split(&world, &without_directory, &two, &View::default());
     assert_eq!(left["n1/unit:a"], "it stands on n1/directory:/etc/a, which is left out");
 }
 
 #[test]
-fn hosts_that_are_away_are_so_whatever_is_selected() {
-    let world = World::tiny(CHAIN, None);
+fn unreachable_hosts_stay_deferred_under_any_selection() {
+    let world = TestModel::tiny(CHAIN, None);
     let deferred = BTreeMap::from([("n2/unit:a".to_owned(), "n2 does not answer".to_owned())]);
     let whole = Plan { deferred, ..plan(&world, &[]) };
-    let chosen = world.planner().without(&whole, &BTreeMap::new(), &View::default());
+    let chosen = world.planner().filter_plan(&whole, &BTreeMap::new(), &View::default());
     assert_eq!(chosen.deferred, whole.deferred);
 }
 
 #[test]
-fn a_word_that_means_nothing_is_named_with_what_may_have_been_meant() {
-    let world = World::tiny(CHAIN, None);
-    let said = |target: &str, on: &str| {
-        let words = |word: &str| (!word.is_empty()).then(|| word.to_owned()).into_iter().collect();
-        let wish = Wish { target: words(target), exclude: Vec::new(), on: words(on) };
-        let selection = Selection::new(wish, &world.hosts);
+fn unknown_selector_is_reported_with_a_suggestion() {
+    let world = TestModel::tiny(CHAIN, None);
+    let error_for = |target: &str, on: &str| {
+        let as_list = |value: &str| (!value.is_empty()).then(|| value.to_owned()).into_iter().collect();
+        let selector = Selector { target: as_list(target), exclude: Vec::new(), on: as_list(on) };
+        let selection = Selection::new(selector, &world.hosts);
         let unknown = selection.and_then(|found| found.check(&world.resources)).unwrap_err();
         format!("{} | {}", unknown.message, unknown.hint)
     };
     insta::assert_snapshot!([
-        said("n1/unit:b", ""),
-        said("bas", ""),
-        said("*/unit:c*", ""),
-        said("", "n3"),
-        said("", "@node_exporterb"),
-        said("", "@etcd"),
-        said("", "web*"),
+        error_for("n1/unit:b", ""),
+        error_for("bas", ""),
+        error_for("*/unit:c*", ""),
+        error_for("", "n3"),
+        error_for("", "@node_exporterb"),
+        error_for("", "@etcd"),
+        error_for("", "web*"),
     ].join("\n"), @"
     --target n1/unit:b: nothing in this cluster is called so | did you mean n1/unit:a?
     --target bas: nothing in this cluster is called so | did you mean base?
@@ -161,8 +161,8 @@ fn a_word_that_means_nothing_is_named_with_what_may_have_been_meant() {
 /// Selecting a step that needs a group also selects the members, but only until the group is
 /// formed.
 #[test]
-fn a_gate_stands_on_its_members_until_there_is_a_group() {
-    let world = World::lab();
+fn gate_depends_on_its_members_until_the_group_is_formed() {
+    let world = TestModel::lab();
     let accounts = world.select(["etcd/accounts", "", ""]);
     let members = |view: &View| {
         let (chosen, _) = split(world, &accounts, &plan(world, &[]), view);
@@ -171,15 +171,15 @@ fn a_gate_stands_on_its_members_until_there_is_a_group() {
     };
     assert_eq!(members(&View::default()), 5);
     let mut view = View::default();
-    form(&mut view, world, GroupId::ETCD, "node1");
+    set_group_formed(&mut view, world, GroupId::ETCD, "node1");
     assert_eq!(members(&view), 0);
 }
 
 /// Unselected members must not defer the gate, because that would also defer the selected steps
 /// behind it.
 #[test]
-fn a_gate_whose_members_were_not_selected_is_asked() {
-    let world = World::lab();
+fn gate_is_polled_even_if_its_members_are_unselected() {
+    let world = TestModel::lab();
     let chosen = "patroni_config:settings*";
     let settings = "cluster/patroni_config:settings of the whole cluster";
     let members =
@@ -188,21 +188,22 @@ fn a_gate_whose_members_were_not_selected_is_asked() {
     let done = |flags, formed: bool| {
         let mut view = View::default();
         for group in [GroupId::ETCD, GroupId::PATRONI].into_iter().filter(|_| formed) {
-            form(&mut view, world, group, "node2");
+            set_group_formed(&mut view, world, group, "node2");
         }
-        let left_out = world.planner().left_out(&world.select(flags), &plan(world, &changed), &view);
-        let mut tasks = all(world);
+        let unselected =
+            world.planner().excluded_changes(&world.select(flags), &plan(world, &changed), &view);
+        let mut tasks = all_changing_tasks(world);
         for (index, task) in &mut tasks {
-            task.changes = changed.contains(&world.id(*index));
+            task.has_change = changed.contains(&world.id(*index));
         }
-        let mut sim = Sim::new(world, tasks, &left_out, 5);
-        sim.schedule = sim.schedule.leaving_out(left_out.into_keys().collect(), &view);
+        let mut sim = Simulation::new(world, tasks, &unselected, 5);
+        sim.schedule = sim.schedule.with_unselected(unselected.into_keys().collect(), &view);
         sim.view = view;
-        let sim = sim.drive();
-        let asked =
+        let sim = sim.run();
+        let was_polled =
             sim.log.iter().any(|work| matches!(work, Work::Gate { group, .. } if *group == GroupId::PATRONI));
-        let ended = |id: &str| sim.ended.get(&world.find(id)) == Some(&Outcome::Changed);
-        (asked, changed.iter().filter(|id| ended(id)).count(), ended(settings))
+        let ended = |id: &str| sim.outcomes.get(&world.find(id)) == Some(&Outcome::Changed);
+        (was_polled, changed.iter().filter(|id| ended(id)).count(), ended(settings))
     };
     assert_eq!(done([chosen, "", ""], true), (true, 1, true));
     assert_eq!(done([chosen, "", ""], false), (true, 5, true));
@@ -210,16 +211,22 @@ fn a_gate_whose_members_were_not_selected_is_asked() {
 }
 
 #[tokio::test]
-async fn a_target_is_done_with_what_it_stands_on_and_the_rest_is_deferred() {
-    let lab = Lab::new(&STEPS.replace("after = [\"one\", \"two\", \"word\"]", "after = [\"one\", \"word\"]"));
+async fn target_is_applied_with_its_dependencies_and_the_rest_is_deferred() {
+    let lab = TestCluster::new(
+        &STEPS.replace("after = [\"one\", \"two\", \"word\"]", "after = [\"one\", \"word\"]"),
+    );
     let mut apply = lab.apply().await;
-    apply.selection = lab.world.select(["n1/command:command", "", ""]);
-    let (_heard, stops) = tokio::sync::mpsc::unbounded_channel();
+    apply.selection = lab.model.select(["n1/command:command", "", ""]);
+    let (_sender, stops) = tokio::sync::mpsc::unbounded_channel();
     let summary = apply.run_until(stops).await.unwrap();
-    assert_eq!((summary.changed, summary.deferred.len(), summary.left.len()), (3, 5, 0), "{summary:?}");
+    assert_eq!(
+        (summary.changed, summary.deferred.len(), summary.unconverged.len()),
+        (3, 5, 0),
+        "{summary:?}"
+    );
     assert!(lab.read("n1", "root/one").is_some() && lab.read("n1", "root/two").is_none());
     assert_eq!(
-        ledger(&lab, "n1"),
+        ledger_ids(&lab, "n1"),
         ["n1/command:command", "n1/file:/hac-test-root/one", "n1/file:/hac-test-root/word"]
     );
     assert_eq!(lab.read("n2", "state/ledger.json"), None, "nothing of it was selected");
@@ -228,12 +235,12 @@ async fn a_target_is_done_with_what_it_stands_on_and_the_rest_is_deferred() {
 }
 
 #[tokio::test]
-async fn what_stands_on_an_excluded_one_is_deferred_too() {
-    let lab = Lab::new(STEPS);
+async fn dependents_of_an_excluded_step_are_deferred() {
+    let lab = TestCluster::new(STEPS);
     let mut apply = lab.apply().await;
-    apply.selection = lab.world.select(["", "n2/file:*/two", ""]);
-    let (_heard, stops) = tokio::sync::mpsc::unbounded_channel();
+    apply.selection = lab.model.select(["", "n2/file:*/two", ""]);
+    let (_sender, stops) = tokio::sync::mpsc::unbounded_channel();
     let summary = apply.run_until(stops).await.unwrap();
-    assert_eq!((summary.changed, summary.failed.len(), summary.left.len()), (6, 0, 0), "{summary:?}");
+    assert_eq!((summary.changed, summary.failed.len(), summary.unconverged.len()), (6, 0, 0), "{summary:?}");
     assert_eq!(ids(&summary.deferred), ["n2/command:command", "n2/file:/hac-test-root/two"]);
 }

@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use super::World;
-use super::lab::Lab;
-use super::sim::{all, form, steps_of};
+use super::TestModel;
+use super::simulation::{all_changing_tasks, set_group_formed, steps_of};
+use super::test_cluster::TestCluster;
 use crate::exec::event::Outcome;
 use crate::exec::schedule::Schedule;
-use crate::exec::serial::{disrupts, serial};
-use crate::exec::task::{State, Work};
+use crate::exec::serial::{is_disruptive_change, is_serial_change};
+use crate::exec::task::{NodeState, Work};
 use crate::facts::View;
 use crate::group::GroupId;
 use crate::playbook;
@@ -48,67 +48,73 @@ serial = true
 file = { path = "/w", content = "w" }
 "#;
 
-fn world(texts: &[&str]) -> World {
+fn model_of(texts: &[&str]) -> TestModel {
     let parse = |text: &&str| playbook::parse(&Source::new("test.toml", (*text).to_owned())).unwrap();
-    World::new(super::TINY, &texts.iter().map(parse).collect::<Vec<_>>(), None)
+    TestModel::new(super::TINY, &texts.iter().map(parse).collect::<Vec<_>>(), None)
 }
 
 /// Returns a schedule in which only the steps in `changes` have a change. They are given as short
 /// ids, such as `n1/x`.
-pub(super) fn schedule<'a>(world: &'a World, changes: &[&str]) -> Schedule<'a> {
-    let mut tasks = all(world);
+pub(super) fn schedule_with_changes<'a>(world: &'a TestModel, changes: &[&str]) -> Schedule<'a> {
+    let mut tasks = all_changing_tasks(world);
     for (index, task) in &mut tasks {
-        task.changes = changes.contains(&short(world, *index).as_str());
-        task.serial = world.resources[*index].serial;
+        task.has_change = changes.contains(&short_id(world, *index).as_str());
+        task.is_serial = world.resources[*index].serial;
     }
     Schedule::new(&world.graph, &world.resources, tasks, &BTreeMap::new())
 }
 
-fn short(world: &World, index: usize) -> String {
+fn short_id(world: &TestModel, index: usize) -> String {
     world.id(index).replace("file:/", "")
 }
 
 /// Starts the next work and returns it with the sorted short ids of its steps.
-pub(super) fn next(world: &World, schedule: &mut Schedule<'_>, view: &View) -> (Option<Work>, String) {
-    schedule.settle();
-    let work = schedule.next(view);
-    let mut steps: Vec<String> = work.iter().flat_map(steps_of).map(|index| short(world, index)).collect();
+pub(super) fn start_next_work(
+    world: &TestModel,
+    schedule: &mut Schedule<'_>,
+    view: &View,
+) -> (Option<Work>, String) {
+    schedule.resolve_without_work();
+    let work = schedule.start_next(view);
+    let mut steps: Vec<String> = work.iter().flat_map(steps_of).map(|index| short_id(world, index)).collect();
     steps.sort();
     (work, steps.join(" "))
 }
 
-fn ended(work: &Work, outcome: &Outcome) -> Vec<(usize, Outcome)> {
+fn outcomes_of(work: &Work, outcome: &Outcome) -> Vec<(usize, Outcome)> {
     steps_of(work).into_iter().map(|step| (step, outcome.clone())).collect()
 }
 
 /// The rule applies whether or not a group is formed.
 #[test]
-fn only_its_like_on_another_host_waits() {
-    let world = world(&[BASE, OTHER]);
+fn serial_step_blocks_only_serial_steps_of_its_playbook() {
+    let world = model_of(&[BASE, OTHER]);
     let mut formed = View::default();
-    form(&mut formed, World::lab(), GroupId::ETCD, "node1");
+    set_group_formed(&mut formed, TestModel::lab(), GroupId::ETCD, "node1");
     for view in [View::default(), formed] {
-        for (beside, goes) in [("n2/x", ""), ("n2/y", "n2/y"), ("n2/w", "n2/w")] {
-            let mut schedule = schedule(&world, &["n1/x", beside]);
-            assert_eq!(next(&world, &mut schedule, &view).1, "n1/x");
-            assert_eq!(next(&world, &mut schedule, &view).1, goes, "{beside}");
+        for (other_step, expected) in [("n2/x", ""), ("n2/y", "n2/y"), ("n2/w", "n2/w")] {
+            let mut schedule = schedule_with_changes(&world, &["n1/x", other_step]);
+            assert_eq!(start_next_work(&world, &mut schedule, &view).1, "n1/x");
+            assert_eq!(start_next_work(&world, &mut schedule, &view).1, expected, "{other_step}");
         }
     }
 }
 
 #[test]
-fn it_ends_the_turn_of_its_host() {
+fn dependents_of_a_serial_step_run_in_a_later_batch() {
     let changes = ["n1/x", "n1/y", "n1/z"];
-    let (one, view) = (world(&[BASE]), View::default());
-    let mut turns = schedule(&one, &changes);
-    let (work, steps) = next(&one, &mut turns, &view);
+    let (one, view) = (model_of(&[BASE]), View::default());
+    let mut turns = schedule_with_changes(&one, &changes);
+    let (work, steps) = start_next_work(&one, &mut turns, &view);
     assert_eq!(steps, "n1/x n1/y");
     let work = work.unwrap();
-    turns.end(&work, &ended(&work, &Outcome::Changed));
-    assert_eq!(next(&one, &mut turns, &view).1, "n1/z");
+    turns.complete(&work, &outcomes_of(&work, &Outcome::Changed));
+    assert_eq!(start_next_work(&one, &mut turns, &view).1, "n1/z");
     // Without `serial`, the steps share one batch in which the last requires the first.
-    let plain = world(&[&BASE.replace("serial = true", "")]);
-    let Some(Work::Batch { steps, .. }) = next(&plain, &mut schedule(&plain, &changes), &view).0 else {
+    let plain = model_of(&[&BASE.replace("serial = true", "")]);
+    let Some(Work::Batch { steps, .. }) =
+        start_next_work(&plain, &mut schedule_with_changes(&plain, &changes), &view).0
+    else {
         panic!()
     };
     let [x, z] = ["n1/file:/x", "n1/file:/z"].map(|id| plain.find(id));
@@ -116,83 +122,85 @@ fn it_ends_the_turn_of_its_host() {
 }
 
 #[test]
-fn where_one_failed_its_like_stays_as_it_is() {
-    let (world, view) = (world(&[BASE, OTHER]), View::default());
-    let mut schedule = schedule(&world, &["n1/x", "n2/x", "n2/y", "n2/w"]);
-    let work = next(&world, &mut schedule, &view).0.unwrap();
-    schedule.end(&work, &ended(&work, &Outcome::Failed { why: "no".to_owned() }));
+fn failed_serial_step_is_skipped_on_other_hosts() {
+    let (world, view) = (model_of(&[BASE, OTHER]), View::default());
+    let mut schedule = schedule_with_changes(&world, &["n1/x", "n2/x", "n2/y", "n2/w"]);
+    let work = start_next_work(&world, &mut schedule, &view).0.unwrap();
+    schedule.complete(&work, &outcomes_of(&work, &Outcome::Failed { why: "no".to_owned() }));
     let because = "n1/file:/x".to_owned();
-    assert!(schedule.settle().contains(&(world.find("n2/file:/x"), Outcome::Skipped { because })));
-    assert_eq!(next(&world, &mut schedule, &view).1, "n2/w n2/y");
+    assert!(
+        schedule.resolve_without_work().contains(&(world.find("n2/file:/x"), Outcome::Skipped { because }))
+    );
+    assert_eq!(start_next_work(&world, &mut schedule, &view).1, "n2/w n2/y");
 }
 
 /// The changes are a member's file and a step that depends on the member's group.
 #[test]
-fn nothing_goes_through_a_gate_in_one_script() {
+fn batch_does_not_cross_a_gate() {
     let members =
         BASE.replace("on = \"base\"", "on = \"base\"\ngroup = \"etcd\"").replace("serial", "rolling");
-    let world = world(&[&members, &OTHER.replace("on = \"base\"", "on = \"base\"\nneeds = [\"base\"]")]);
-    let mut schedule = schedule(&world, &["n1/x", "n1/w"]);
-    assert_eq!(next(&world, &mut schedule, &View::default()).1, "n1/x");
+    let world = model_of(&[&members, &OTHER.replace("on = \"base\"", "on = \"base\"\nneeds = [\"base\"]")]);
+    let mut schedule = schedule_with_changes(&world, &["n1/x", "n1/w"]);
+    assert_eq!(start_next_work(&world, &mut schedule, &View::default()).1, "n1/x");
 }
 
 #[test]
-fn one_member_that_failed_stops_others_of_its_group_that_wait_for_a_change() {
-    let world = World::lab();
+fn failed_member_cancels_waiting_changes_of_its_group() {
+    let world = TestModel::lab();
     let units = ["node1", "node2", "node3", "nas"].map(|h| world.find(&format!("{h}/unit:patroni.service")));
-    let mut tasks = all(world);
-    tasks.get_mut(&units[3]).unwrap().changes = false;
+    let mut tasks = all_changing_tasks(world);
+    tasks.get_mut(&units[3]).unwrap().has_change = false;
     let mut schedule = Schedule::new(&world.graph, &world.resources, tasks, &BTreeMap::new());
     let node = |schedule: &Schedule<'_>, unit| {
         schedule.resource_nodes().find(|(_, other)| *other == unit).unwrap().0
     };
     let running = node(&schedule, units[1]);
-    schedule.states[running.index()] = State::Running;
-    schedule.stop_rolling(GroupId::PATRONI, &[(units[0], Outcome::Failed { why: "no".to_owned() })]);
-    let stopped = |unit| schedule.stopped.contains_key(&node(&schedule, unit));
+    schedule.states[running.index()] = NodeState::Running;
+    schedule.cancel_rolling_steps(GroupId::PATRONI, &[(units[0], Outcome::Failed { why: "no".to_owned() })]);
+    let stopped = |unit| schedule.cancelled.contains_key(&node(&schedule, unit));
     assert_eq!(units.map(stopped), [true, false, true, false]);
     let other = |(_, index): &(_, usize)| {
         let resource = &world.resources[*index];
         !resource.rolling || resource.group != Some(GroupId::PATRONI)
     };
-    assert!(!schedule.resource_nodes().filter(other).any(|(node, _)| schedule.stopped.contains_key(&node)));
+    assert!(!schedule.resource_nodes().filter(other).any(|(node, _)| schedule.cancelled.contains_key(&node)));
 }
 
 #[test]
-fn a_gate_that_failed_is_named_by_its_group() {
-    let world = world(&[BASE]);
-    let mut schedule = schedule(&world, &[]).fail_fast(true);
+fn failed_gate_is_named_after_its_group() {
+    let world = model_of(&[BASE]);
+    let mut schedule = schedule_with_changes(&world, &[]).fail_fast(true);
     let gate = Work::Gate { group: GroupId::ETCD, node: 0 };
-    schedule.halt(&gate, &ended_gate());
-    assert_eq!(schedule.halted.as_deref(), Some("cluster/gate:etcd"));
+    schedule.halt_on_failure(&gate, &failed_gate_outcomes());
+    assert_eq!(schedule.halted_by.as_deref(), Some("cluster/gate:etcd"));
 }
 
-fn ended_gate() -> Vec<(usize, Outcome)> {
+fn failed_gate_outcomes() -> Vec<(usize, Outcome)> {
     vec![(0, Outcome::Failed { why: "no".to_owned() })]
 }
 
 /// An example is a replica that can lower a setting only after its leader has.
 #[test]
-fn who_did_what_it_could_has_its_turn_again() {
-    let world = World::lab();
-    let mut tasks = all(world);
+fn rolling_step_without_an_outcome_is_requeued() {
+    let world = TestModel::lab();
+    let mut tasks = all_changing_tasks(world);
     for (index, task) in &mut tasks {
-        task.changes = world.id(*index).ends_with("/unit:patroni.service");
+        task.has_change = world.id(*index).ends_with("/unit:patroni.service");
     }
     let mut view = View::default();
-    form(&mut view, world, GroupId::ETCD, "node1");
-    form(&mut view, world, GroupId::PATRONI, "node1");
+    set_group_formed(&mut view, world, GroupId::ETCD, "node1");
+    set_group_formed(&mut view, world, GroupId::PATRONI, "node1");
     let mut schedule = Schedule::new(&world.graph, &world.resources, tasks, &BTreeMap::new());
     let first = loop {
-        let work = next(world, &mut schedule, &view).0.unwrap();
+        let work = start_next_work(world, &mut schedule, &view).0.unwrap();
         if !matches!(work, Work::Gate { .. }) {
             break work;
         }
-        schedule.end(&work, &[]);
+        schedule.complete(&work, &[]);
     };
     assert!(matches!(first, Work::Roll { .. }), "{first:?}");
-    schedule.end(&first, &[]);
-    assert_eq!(schedule.next(&view), Some(first));
+    schedule.complete(&first, &[]);
+    assert_eq!(schedule.start_next(&view), Some(first));
 }
 
 const KINDS: &str = r#"
@@ -217,15 +225,21 @@ unit = { name = "b", state = "started" }
 "#;
 
 #[tokio::test]
-async fn what_only_starts_waits_for_no_other_host() {
-    let lab = Lab::new(KINDS);
+async fn starting_a_unit_is_not_serial() {
+    let lab = TestCluster::new(KINDS);
     std::fs::write(lab.path("n1", "units/b.service"), "").unwrap();
     let apply = lab.apply().await;
     let tasks = apply.tasks();
-    let of = |label: &str| lab.world.find(&format!("n1/{label}"));
-    let steps = ["file:/hac-test-root/a", "file:/hac-test-root/b", "unit:a", "unit:b"].map(of);
-    let judged = |index: usize| apply.plan.assessments.iter().find(|a| a.index == index).unwrap();
-    assert_eq!(steps.map(|i| serial(&lab.world.resources[i], judged(i))), [true, true, false, false]);
-    assert_eq!(steps.map(|i| disrupts(&lab.world.resources[i], judged(i))), [true, true, false, false]);
-    assert_eq!(steps.map(|index| tasks[&index].starts), [false, false, true, false]);
+    let index_of = |label: &str| lab.model.find(&format!("n1/{label}"));
+    let steps = ["file:/hac-test-root/a", "file:/hac-test-root/b", "unit:a", "unit:b"].map(index_of);
+    let assessment_of = |index: usize| apply.plan.assessments.iter().find(|a| a.index == index).unwrap();
+    assert_eq!(
+        steps.map(|i| is_serial_change(&lab.model.resources[i], assessment_of(i))),
+        [true, true, false, false]
+    );
+    assert_eq!(
+        steps.map(|i| is_disruptive_change(&lab.model.resources[i], assessment_of(i))),
+        [true, true, false, false]
+    );
+    assert_eq!(steps.map(|index| tasks[&index].starts_unit), [false, false, true, false]);
 }

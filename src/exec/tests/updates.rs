@@ -5,30 +5,30 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 
-use super::World;
-use super::plans::{observe, plan};
+use super::TestModel;
+use super::plans::{observe_empty_hosts, plan};
 use crate::component::patroni::facts::PatroniRow;
-use crate::component::postgres::facts::{ExtensionFact, PostgresFacts, Standing};
+use crate::component::postgres::facts::{ExtensionFact, PostgresFacts, ServerRole};
 use crate::facts::{Fact, Facts, PackageFact, UnitFact};
 use crate::group::GroupId;
-use crate::plan::{Observed, Plan};
+use crate::plan::{ObservedState, Plan};
 use crate::playbook;
-use crate::resource::{Change, Field, Kind};
+use crate::resource::{Change, FieldChange, Kind};
 
 const HOSTS: [&str; 4] = ["node1", "node2", "node3", "nas"];
 const NOW: u64 = 1_790_000_000;
 
 /// Returns the lab model with the given version pins appended to its inventory.
-fn world(pins: &str) -> World {
+fn model_with_pins(pins: &str) -> TestModel {
     let text = format!("{}{pins}", include_str!("../../../inventories/lab.toml"));
-    World::new(&text, &playbook::built_in().unwrap(), None)
+    TestModel::new(&text, &playbook::built_in().unwrap(), None)
 }
 
 /// Returns the observations of a formed cluster whose Patroni leader is `node1`.
-fn formed(world: &World) -> Observed {
-    let mut observed = observe(world);
-    super::sim::form(&mut observed.view, world, GroupId::ETCD, "node3");
-    observed.view.services.patroni.formed = true;
+fn observe_formed_cluster(world: &TestModel) -> ObservedState {
+    let mut observed = observe_empty_hosts(world);
+    super::simulation::set_group_formed(&mut observed.view, world, GroupId::ETCD, "node3");
+    observed.view.services.patroni.is_formed = true;
     for host in HOSTS {
         let leads = host == "node1";
         let (role, state) = if leads { ("leader", "running") } else { ("replica", "streaming") };
@@ -45,31 +45,32 @@ fn formed(world: &World) -> Observed {
             "postmaster_start_time": "2026-09-21 14:00:00+00:00", "patroni": { "name": host },
             "tags": { "noloadbalance": host == "nas", "failover_priority": if host == "nas" { 1 } else { 100 } },
         });
-        observed.view.services.patroni.own.insert(host.into(), own.clone());
-        run(observed.facts.get_mut(host).unwrap(), own);
+        observed.view.services.patroni.statuses.insert(host.into(), own.clone());
+        mark_running(observed.facts.get_mut(host).unwrap(), own);
     }
-    answer(world, &mut observed);
+    add_live_settings(world, &mut observed);
     observed
 }
 
 /// Adds the facts that show each service running with its desired settings.
-fn answer(world: &World, observed: &mut Observed) {
+fn add_live_settings(world: &TestModel, observed: &mut ObservedState) {
     for resource in &world.resources {
         let Some(facts) = resource.host().and_then(|host| observed.facts.get_mut(host)) else { continue };
         let kind = resource.resolve(&world.renderer, Some(&world.secrets), facts, NOW).unwrap();
         let Kind::Unit(unit) = kind else { continue };
         for live in &unit.live {
-            let lines: Vec<String> = live.want().into_iter().collect();
-            facts.asks.insert(live.ask.clone(), Fact::Present(lines.join("\n")));
+            let lines: Vec<String> = live.desired_lines().into_iter().collect();
+            facts.query_outputs.insert(live.ask.clone(), Fact::Present(lines.join("\n")));
         }
     }
 }
 
 /// Marks all packages as installed and all units as started some time after that.
-fn run(facts: &mut Facts, own: serde_json::Value) {
+fn mark_running(facts: &mut Facts, own: serde_json::Value) {
     facts.identity.time = NOW;
     for fact in facts.packages.values_mut() {
-        let package = PackageFact { version: "1.0".into(), status: "ii".into(), unpacked: Some(NOW - 9000) };
+        let package =
+            PackageFact { version: "1.0".into(), status: "ii".into(), unpacked_at: Some(NOW - 9000) };
         *fact = Fact::Present(package);
     }
     for fact in facts.units.values_mut() {
@@ -78,7 +79,7 @@ fn run(facts: &mut Facts, own: serde_json::Value) {
             load,
             active,
             file_state,
-            started: Some(NOW - 900),
+            started_at: Some(NOW - 900),
             ..UnitFact::default()
         });
     }
@@ -90,9 +91,10 @@ fn run(facts: &mut Facts, own: serde_json::Value) {
 /// Counts the resources that would restart for an update, by id without the host.
 fn restarts(plan: &Plan) -> BTreeMap<String, usize> {
     let mut found = BTreeMap::new();
-    let update = |field: &Field| field.to.contains("/package:") || field.from.contains(": ");
-    for assessment in
-        plan.changes().filter(|a| a.kind.manage().disturbs(&a.change) && a.debt().is_some_and(update))
+    let update = |field: &FieldChange| field.to.contains("/package:") || field.from.contains(": ");
+    for assessment in plan
+        .changes()
+        .filter(|a| a.kind.manage().is_disrupted_by(&a.change) && a.pending_action().is_some_and(update))
     {
         *found.entry(assessment.id.split_once('/').unwrap().1.to_owned()).or_default() += 1;
     }
@@ -101,60 +103,62 @@ fn restarts(plan: &Plan) -> BTreeMap<String, usize> {
 
 /// Returns the expected restart of TimescaleDB, whose server comes from the same PostgreSQL
 /// package.
-fn timescaledb() -> (String, usize) {
+fn timescaledb_restart() -> (String, usize) {
     ("unit:timescaledb.service".to_owned(), 1)
 }
 
-fn says<'a>(plan: &'a Plan, start: &str) -> &'a str {
-    plan.effects.iter().find(|said| said.starts_with(start)).map_or("", String::as_str)
+fn effect_starting_with<'a>(plan: &'a Plan, start: &str) -> &'a str {
+    plan.effects.iter().find(|effect| effect.starts_with(start)).map_or("", String::as_str)
 }
 
 #[test]
 fn a_pinned_patroni_restarts_with_postgresql_the_leader_after_a_switchover() {
-    let world = world("patroni = \"2.0\"\npostgresql-17 = \"17.6\"\n");
-    let plan = plan(&world, &formed(&world));
+    let world = model_with_pins("patroni = \"2.0\"\npostgresql-17 = \"17.6\"\n");
+    let plan = plan(&world, &observe_formed_cluster(&world));
     assert_eq!(
         restarts(&plan),
-        [("unit:patroni.service".to_owned(), 4), timescaledb()].into(),
+        [("unit:patroni.service".to_owned(), 4), timescaledb_restart()].into(),
         "PostgreSQL restarts with it"
     );
-    insta::assert_snapshot!(says(&plan, "Patroni restarts"), @"Patroni restarts for an update of patroni, and PostgreSQL with it, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, then node1");
-    insta::assert_snapshot!(says(&plan, "packages"), @"packages are updated while their servers run on, and none restarts by itself: patroni 1.0 -> 2.0 on 4 hosts, postgresql-17 1.0 -> 17.6 on 4 hosts");
+    insta::assert_snapshot!(effect_starting_with(&plan, "Patroni restarts"), @"Patroni restarts for an update of patroni, and PostgreSQL with it, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, then node1");
+    insta::assert_snapshot!(effect_starting_with(&plan, "packages"), @"packages are updated while their servers run on, and none restarts by itself: patroni 1.0 -> 2.0 on 4 hosts, postgresql-17 1.0 -> 17.6 on 4 hosts");
     assert!(
-        plan.effects.iter().any(|said| said.starts_with("192.168.15.200 moves from node1 to ")),
+        plan.effects.iter().any(|effect| effect.starts_with("192.168.15.200 moves from node1 to ")),
         "{:#?}",
         plan.effects
     );
-    assert!(plan.effects.iter().any(|said| said == "streaming replicas: 3 before, 2 during the restarts"));
+    assert!(
+        plan.effects.iter().any(|effect| effect == "streaming replicas: 3 before, 2 during the restarts")
+    );
 }
 
 #[test]
 fn a_pinned_postgresql_restarts_through_patroni() {
-    let world = world("postgresql-17 = \"17.6\"\n");
-    let plan = plan(&world, &formed(&world));
+    let world = model_with_pins("postgresql-17 = \"17.6\"\n");
+    let plan = plan(&world, &observe_formed_cluster(&world));
     assert_eq!(
         restarts(&plan),
-        [("patroni_restart:restart for settings".to_owned(), 4), timescaledb()].into()
+        [("patroni_restart:restart for settings".to_owned(), 4), timescaledb_restart()].into()
     );
-    insta::assert_snapshot!(says(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, which restarts node1");
+    insta::assert_snapshot!(effect_starting_with(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, which restarts node1");
 }
 
 /// The extension's target version is known only after its package is installed.
 #[test]
-fn an_extension_is_judged_after_its_package() {
-    let judged = |pins: &str| {
-        let (world, name) = (world(pins), ("metrics".to_owned(), "timescaledb".to_owned()));
-        let mut observed = formed(&world);
+fn extension_is_assessed_after_its_package() {
+    let change_with_pins = |pins: &str| {
+        let (world, name) = (model_with_pins(pins), ("metrics".to_owned(), "timescaledb".to_owned()));
+        let mut observed = observe_formed_cluster(&world);
         let has = ExtensionFact { version: "1".into(), package: Some("1".into()) };
         let server = PostgresFacts {
-            standing: Fact::Present(Standing::Leads),
+            server_role: Fact::Present(ServerRole::Primary),
             extensions: [(name, Fact::Present(has))].into(),
             roles: BTreeMap::new(),
             databases: BTreeMap::new(),
             grants: BTreeMap::new(),
-            holdings: BTreeMap::new(),
-            in_force: None,
-            powers: None,
+            ownership: BTreeMap::new(),
+            runtime_config: None,
+            elevated_privileges: None,
         };
         observed.facts.get_mut("node1").unwrap().services.postgres.insert("5433".into(), server);
         let plan = plan(&world, &observed);
@@ -162,40 +166,41 @@ fn an_extension_is_judged_after_its_package() {
         plan.assessments.iter().find(of).map(|a| a.change.clone())
     };
     let after = "known after node1/package:postgresql-17-timescaledb".to_owned();
-    assert_eq!(judged("postgresql-17-timescaledb = \"9\"\n"), Some(Change::Late(after)));
-    assert_eq!(judged(""), Some(Change::None));
+    assert_eq!(change_with_pins("postgresql-17-timescaledb = \"9\"\n"), Some(Change::Late(after)));
+    assert_eq!(change_with_pins(""), Some(Change::None));
 }
 
 #[test]
-fn members_of_etcd_and_guests_have_an_order_too() {
-    let world = world("etcd-server = \"4\"\nkeepalived = \"3\"\n");
-    let plan = plan(&world, &formed(&world));
+fn etcd_members_and_guests_restart_in_order() {
+    let world = model_with_pins("etcd-server = \"4\"\nkeepalived = \"3\"\n");
+    let plan = plan(&world, &observe_formed_cluster(&world));
     let found = restarts(&plan);
     assert_eq!((found.len(), found["unit:keepalived.service"]), (6, 4), "{found:?}");
-    insta::assert_snapshot!(says(&plan, "etcd:"), @"etcd: 10 steps for an update of etcd-server, one at a time behind its health, node3 last, after a move-leader to node2; votes that may be lost: 2 before, 1 during");
-    insta::assert_snapshot!(says(&plan, "keepalived"), @"keepalived.service restarts for an update of keepalived, one host at a time: nas, then node3, then node2, then node1 (node1 leads now)");
+    insta::assert_snapshot!(effect_starting_with(&plan, "etcd:"), @"etcd: 10 steps for an update of etcd-server, one at a time behind its health, node3 last, after a move-leader to node2; votes that may be lost: 2 before, 1 during");
+    insta::assert_snapshot!(effect_starting_with(&plan, "keepalived"), @"keepalived.service restarts for an update of keepalived, one host at a time: nas, then node3, then node2, then node1 (node1 leads now)");
 }
 
 #[test]
-fn an_update_by_hand_is_owed_by_what_ran_before_it() {
-    let world = world("");
-    let mut observed = formed(&world);
+fn manual_update_causes_a_pending_restart_of_older_services() {
+    let world = model_with_pins("");
+    let mut observed = observe_formed_cluster(&world);
     for (host, package) in [("node2", "postgresql-17"), ("nas", "etcd-server"), ("node1", "curl")] {
         let facts = observed.facts.get_mut(host).unwrap();
-        let newer = PackageFact { version: "9".into(), status: "ii".into(), unpacked: Some(NOW - 10) };
+        let newer = PackageFact { version: "9".into(), status: "ii".into(), unpacked_at: Some(NOW - 10) };
         facts.packages.insert(package.into(), Fact::Present(newer));
     }
     let plan = plan(&world, &observed);
-    let debt = |id: &str| plan.changes().find(|a| a.id == id).and_then(|a| Some(a.debt()?.from.clone()));
-    let owed = |id: &str| debt(id).unwrap_or_default();
+    let pending_restart =
+        |id: &str| plan.changes().find(|a| a.id == id).and_then(|a| Some(a.pending_action()?.from.clone()));
+    let restart_reason = |id: &str| pending_restart(id).unwrap_or_default();
     assert_eq!(
-        owed("node2/patroni_restart:restart for settings"),
+        restart_reason("node2/patroni_restart:restart for settings"),
         "owes a restart: postgresql-17 was updated to 9 after it started"
     );
     assert_eq!(
-        owed("nas/unit:etcd-patroni@nas-b.service"),
+        restart_reason("nas/unit:etcd-patroni@nas-b.service"),
         "owes a restart: etcd-server was updated to 9 after it started"
     );
     assert_eq!(restarts(&plan).values().sum::<usize>(), 3);
-    insta::assert_snapshot!(says(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: node2");
+    insta::assert_snapshot!(effect_starting_with(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: node2");
 }

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-use super::World;
-use super::sim::{Dice, Sim, all, form, steps_of};
+use super::TestModel;
+use super::simulation::{SeededRng, Simulation, all_changing_tasks, set_group_formed, steps_of};
 use crate::component::etcd::facts::{EtcdRow, EtcdView};
 use crate::exec::event::Outcome;
 use crate::exec::task::Work;
@@ -30,32 +30,43 @@ fn elect(etcd: &mut EtcdView, gone: &[String]) {
 
 /// Tracks the members that the run has taken down, and the steps after which a member stays down.
 #[derive(Default)]
-pub(super) struct Votes {
-    began: View,
+pub(super) struct VoteTracker {
+    initial_view: View,
     down: BTreeMap<String, Vec<(GroupId, String)>>,
-    breaks: BTreeSet<usize>,
+    breaking_steps: BTreeSet<usize>,
     /// The number of disruptions that were carried out.
     rolled: usize,
     /// The number of disruptions that were refused.
     refused: usize,
 }
 
-impl Votes {
+impl VoteTracker {
     /// Returns the hosts with a member that was healthy when the run began and is unhealthy now.
-    fn disrupted(&self, view: &View) -> BTreeSet<String> {
-        let fell = |group: &GroupId| group.fell(&self.began, view);
-        VOTING.iter().flat_map(fell).map(|(host, _)| host).collect()
+    fn disrupted_hosts(&self, view: &View) -> BTreeSet<String> {
+        let newly_unhealthy = |group: &GroupId| group.newly_unhealthy(&self.initial_view, view);
+        VOTING.iter().flat_map(newly_unhealthy).map(|(host, _)| host).collect()
     }
 
     /// Returns whether the worker's safety check would refuse the disruption.
-    fn refuses(&self, group: GroupId, host: &str, member: Option<&str>, whole: bool, view: &View) -> bool {
-        let why = if whole { group.misses(host, view) } else { group.refuses(host, member, view) };
-        why.is_some() || self.disrupted(view).iter().any(|other| other != host)
+    fn refuses(
+        &self,
+        group: GroupId,
+        host: &str,
+        member: Option<&str>,
+        whole_host: bool,
+        view: &View,
+    ) -> bool {
+        let why = if whole_host {
+            group.blocks_host_outage(host, view)
+        } else {
+            group.blocks_disruption(host, member, view)
+        };
+        why.is_some() || self.disrupted_hosts(view).iter().any(|other| other != host)
     }
 
     /// Takes down the members that `work` interrupts, unless that is refused. Returns the steps
     /// that fail.
-    fn disturb(&mut self, sim: (&World, &mut View), work: &Work, risky: &[usize]) -> Vec<usize> {
+    fn take_down(&mut self, sim: (&TestModel, &mut View), work: &Work, risky: &[usize]) -> Vec<usize> {
         let (world, view) = sim;
         let (groups, steps, member) = match work {
             Work::Roll { group, step } if VOTING.contains(group) => {
@@ -65,8 +76,8 @@ impl Votes {
             _ => (VOTING.to_vec(), risky.to_vec(), None),
         };
         let host = world.resources[steps[0]].hosts[0].clone();
-        let whole = !matches!(work, Work::Roll { .. });
-        if groups.iter().any(|group| self.refuses(*group, &host, member.as_deref(), whole, view)) {
+        let whole_host = !matches!(work, Work::Roll { .. });
+        if groups.iter().any(|group| self.refuses(*group, &host, member.as_deref(), whole_host, view)) {
             self.refused += 1;
             return steps;
         }
@@ -74,29 +85,29 @@ impl Votes {
         for group in groups {
             let etcd = etcd(view, group);
             let here = |name: &String| etcd.hosts.get(name) == Some(&host);
-            let asked = |name: &String| member.as_ref().is_none_or(|member| member == name);
+            let is_target = |name: &String| member.as_ref().is_none_or(|member| member == name);
             let names: Vec<String> =
-                etcd.hosts.keys().filter(|name| here(name) && asked(name)).cloned().collect();
+                etcd.hosts.keys().filter(|name| here(name) && is_target(name)).cloned().collect();
             etcd.healthy.retain(|name| !names.contains(name));
             elect(etcd, &names);
             for name in names {
                 // A joining member is a learner, without a vote, until it is healthy.
-                if !whole && !etcd.members.iter().any(|row| row.name == name) {
+                if !whole_host && !etcd.members.iter().any(|row| row.name == name) {
                     etcd.members.push(EtcdRow {
                         id: name.clone(),
                         name: name.clone(),
-                        learner: true,
+                        is_learner: true,
                         ..EtcdRow::default()
                     });
                 }
                 self.down.entry(host.clone()).or_default().push((group, name));
             }
         }
-        steps.into_iter().filter(|step| self.breaks.contains(step)).collect()
+        steps.into_iter().filter(|step| self.breaking_steps.contains(step)).collect()
     }
 
     /// Brings the interrupted members back up, unless one of the steps is a breaking step.
-    fn mend(&mut self, world: &World, view: &mut View, outcomes: &[(usize, Outcome)]) {
+    fn bring_up(&mut self, world: &TestModel, view: &mut View, outcomes: &[(usize, Outcome)]) {
         for (step, outcome) in outcomes {
             let group = match world.resources[*step].kind {
                 Kind::EtcdMembers(_) => GroupId::ETCD,
@@ -104,17 +115,17 @@ impl Votes {
                 _ => continue,
             };
             if *outcome == Outcome::Changed {
-                etcd(view, group).members.retain(|row| row.name != LEFT);
+                etcd(view, group).members.retain(|row| row.name != REMOVED_MEMBER);
             }
         }
         let Some((first, _)) = outcomes.first() else { return };
-        let broke = outcomes.iter().any(|(step, _)| self.breaks.contains(step));
+        let broke = outcomes.iter().any(|(step, _)| self.breaking_steps.contains(step));
         for (group, name) in self.down.remove(&world.resources[*first].hosts[0]).unwrap_or_default() {
             let etcd = etcd(view, group);
             let Some(row) = etcd.members.iter_mut().find(|row| row.name == name).filter(|_| !broke) else {
                 continue;
             };
-            row.learner = false;
+            row.is_learner = false;
             etcd.healthy.push(name);
         }
     }
@@ -124,40 +135,44 @@ impl Votes {
     fn check(&self, view: &mut View, work: &Work) {
         for group in VOTING {
             let etcd = etcd(view, group);
-            let voters: Vec<&EtcdRow> = etcd.members.iter().filter(|row| !row.learner).collect();
-            let well = voters.iter().filter(|row| etcd.healthy.contains(&row.name)).count();
-            assert!(2 * well > voters.len(), "{well} of {} voters of {group:?} at {work:?}", voters.len());
+            let voters: Vec<&EtcdRow> = etcd.members.iter().filter(|row| !row.is_learner).collect();
+            let healthy = voters.iter().filter(|row| etcd.healthy.contains(&row.name)).count();
+            assert!(
+                2 * healthy > voters.len(),
+                "{healthy} of {} voters of {group:?} at {work:?}",
+                voters.len()
+            );
         }
-        let disrupted = self.disrupted(view);
+        let disrupted = self.disrupted_hosts(view);
         assert!(disrupted.len() < 2, "{disrupted:?} are disrupted at once at {work:?}");
     }
 }
 
-impl Sim<'_> {
+impl Simulation<'_> {
     /// If votes are tracked, takes down the members that `work` interrupts or fails its refused
     /// steps.
-    pub(super) fn disturb(&mut self, work: &Work) {
-        let disrupts = |step: &usize| self.schedule.tasks.get(step).is_some_and(|task| task.disrupts);
+    pub(super) fn take_members_down(&mut self, work: &Work) {
+        let disrupts = |step: &usize| self.schedule.tasks.get(step).is_some_and(|task| task.disrupts_host);
         let risky: Vec<usize> = steps_of(work).into_iter().filter(disrupts).collect();
         if let Some(votes) = &mut self.votes {
-            self.fails.extend(votes.disturb((self.world, &mut self.view), work, &risky));
+            self.failing_steps.extend(votes.take_down((self.world, &mut self.view), work, &risky));
             votes.check(&mut self.view, work);
         }
     }
 
-    pub(super) fn mend(&mut self, outcomes: &[(usize, Outcome)]) {
+    pub(super) fn bring_members_up(&mut self, outcomes: &[(usize, Outcome)]) {
         if let Some(votes) = &mut self.votes {
-            votes.mend(self.world, &mut self.view, outcomes);
+            votes.bring_up(self.world, &mut self.view, outcomes);
         }
     }
 }
 
 /// The name of a member whose host was removed from the inventory.
-const LEFT: &str = "left";
+const REMOVED_MEMBER: &str = "left";
 
 /// The numbers and roles of additional nodes. Some are only K3s agents, with or without a database.
 /// The number of votes is always odd.
-const MORE: [(usize, &str); 5] = [
+const EXTRA_NODES: [(usize, &str); 5] = [
     (0, ""),
     (1, "roles = [\"k3s_agent\", \"-etcd\", \"-postgres\", \"-patroni\"]\n"),
     (2, ""),
@@ -166,7 +181,7 @@ const MORE: [(usize, &str); 5] = [
 ];
 
 /// Returns a model with three nodes plus one entry of [`EXTRA_NODES`].
-fn generated((more, roles): (usize, &str)) -> World {
+fn model_with_extra_nodes((more, roles): (usize, &str)) -> TestModel {
     let mut text =
         "[cluster]\nname = \"any\"\n[network]\nsubnet = \"10.0.0.0/24\"\n[vip]\ndatabase = \"10.0.0.200\"\n\
                     kubernetes = \"10.0.0.201\"\n[postgres]\n[k3s]\n"
@@ -175,16 +190,16 @@ fn generated((more, roles): (usize, &str)) -> World {
         let roles = if node > 3 { roles } else { "" };
         let _ = write!(text, "[[node]]\nname = \"n{node}\"\naddress = \"10.0.0.{node}\"\n{roles}");
     }
-    World::new(&text, &playbook::built_in().unwrap(), None)
+    TestModel::new(&text, &playbook::built_in().unwrap(), None)
 }
 
 /// Randomly leaves `group` intact, or makes one member be down, not yet joined, or removed from the
 /// inventory.
-fn unlike(sim: &mut Sim<'_>, group: GroupId) {
-    let kind = sim.dice.below(4);
+fn perturb_group(sim: &mut Simulation<'_>, group: GroupId) {
+    let kind = sim.rng.below(4);
     let etcd = etcd(&mut sim.view, group);
     let names: Vec<String> = etcd.hosts.keys().cloned().collect();
-    let name = &names[sim.dice.below(names.len())];
+    let name = &names[sim.rng.below(names.len())];
     match kind {
         0 => return,
         1 => etcd.healthy.retain(|other| other != name),
@@ -193,10 +208,14 @@ fn unlike(sim: &mut Sim<'_>, group: GroupId) {
             etcd.members.retain(|row| row.name != *name);
             elect(etcd, std::slice::from_ref(name));
         }
-        _ => etcd.members.push(EtcdRow { id: LEFT.into(), name: LEFT.into(), ..EtcdRow::default() }),
+        _ => etcd.members.push(EtcdRow {
+            id: REMOVED_MEMBER.into(),
+            name: REMOVED_MEMBER.into(),
+            ..EtcdRow::default()
+        }),
     }
     for (index, task) in &mut sim.schedule.tasks {
-        task.changes |= match &sim.world.resources[*index].kind {
+        task.has_change |= match &sim.world.resources[*index].kind {
             Kind::EtcdMember(member) => kind == 2 && group == GroupId::ETCD && member.name == *name,
             Kind::K3sMember(member) => kind == 2 && group == GroupId::K3S && member.name == *name,
             Kind::EtcdMembers(_) => kind == 3 && group == GroupId::ETCD,
@@ -207,27 +226,31 @@ fn unlike(sim: &mut Sim<'_>, group: GroupId) {
 }
 
 #[test]
-fn no_moment_of_a_run_costs_a_majority_or_a_second_host() {
+fn run_never_loses_quorum_or_disrupts_two_hosts() {
     let (mut rolled, mut refused) = (0, 0);
-    for more in MORE {
-        let world = generated(more);
+    for more in EXTRA_NODES {
+        let world = model_with_extra_nodes(more);
         for seed in 1..52 {
-            let dice = &mut Dice(seed);
-            let mut tasks = all(&world);
+            let rng = &mut SeededRng(seed);
+            let mut tasks = all_changing_tasks(&world);
             for (index, task) in &mut tasks {
-                task.changes = dice.below(2) == 0;
-                task.disrupts = dice.below(16) == 0 && !world.resources[*index].rolling;
+                task.has_change = rng.below(2) == 0;
+                task.disrupts_host = rng.below(16) == 0 && !world.resources[*index].rolling;
             }
-            let breaks = tasks.keys().copied().filter(|_| dice.below(32) == 0).collect();
-            let mut sim = Sim::new(&world, tasks, &[].into(), seed);
+            let breaks = tasks.keys().copied().filter(|_| rng.below(32) == 0).collect();
+            let mut sim = Simulation::new(&world, tasks, &[].into(), seed);
             for group in GroupId::ALL {
-                form(&mut sim.view, &world, group, ["n1", "n2", "n3"][dice.below(3)]);
+                set_group_formed(&mut sim.view, &world, group, ["n1", "n2", "n3"][rng.below(3)]);
             }
             for group in VOTING {
-                unlike(&mut sim, group);
+                perturb_group(&mut sim, group);
             }
-            sim.votes = Some(Votes { began: sim.view.clone(), breaks, ..Votes::default() });
-            let votes = sim.drive().votes.unwrap();
+            sim.votes = Some(VoteTracker {
+                initial_view: sim.view.clone(),
+                breaking_steps: breaks,
+                ..VoteTracker::default()
+            });
+            let votes = sim.run().votes.unwrap();
             rolled += votes.rolled;
             refused += votes.refused;
         }

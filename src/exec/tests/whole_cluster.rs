@@ -1,8 +1,8 @@
 //! Randomized tests with three groups on the same hosts. Whatever the plan contains, only one host
 //! is disrupted at a time.
 
-use super::World;
-use super::sim::{Dice, Sim, all, form};
+use super::TestModel;
+use super::simulation::{SeededRng, Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::task::Work;
 use crate::group::GroupId;
 use crate::playbook;
@@ -10,28 +10,28 @@ use crate::playbook;
 const GROUPS: [GroupId; 3] = [GroupId::ETCD, GroupId::K3S, GroupId::PATRONI];
 
 /// Returns a model with PostgreSQL and Kubernetes on three nodes, and a NAS with two votes.
-fn seed_000() -> World {
+fn three_group_model() -> TestModel {
     let text = include_str!("../../../inventories/cold-storage.toml");
-    World::new(text, &playbook::built_in().unwrap(), None)
+    TestModel::new(text, &playbook::built_in().unwrap(), None)
 }
 
 #[test]
-fn no_plan_disturbs_two_hosts_at_any_time() {
-    let world = seed_000();
+fn no_plan_disrupts_two_hosts_at_once() {
+    let world = three_group_model();
     let mut rolled = [0; GROUPS.len()];
     for seed in 1..64 {
-        let dice = &mut Dice(seed);
-        let mut tasks = all(&world);
+        let rng = &mut SeededRng(seed);
+        let mut tasks = all_changing_tasks(&world);
         for (index, task) in &mut tasks {
-            task.changes = dice.below(2) == 0;
-            task.disrupts = dice.below(16) == 0 && !world.resources[*index].rolling;
+            task.has_change = rng.below(2) == 0;
+            task.disrupts_host = rng.below(16) == 0 && !world.resources[*index].rolling;
         }
-        let mut sim = Sim::new(&world, tasks, &[].into(), seed);
+        let mut sim = Simulation::new(&world, tasks, &[].into(), seed);
         for group in GROUPS {
-            form(&mut sim.view, &world, group, ["node1", "node2", "node3"][dice.below(3)]);
+            set_group_formed(&mut sim.view, &world, group, ["node1", "node2", "node3"][rng.below(3)]);
         }
         // The simulation itself asserts that two disruptions never overlap.
-        for work in &sim.drive().log {
+        for work in &sim.run().log {
             if let Work::Roll { group, .. } = work {
                 rolled[GROUPS.iter().position(|known| known == group).unwrap()] += 1;
             }
@@ -42,12 +42,12 @@ fn no_plan_disturbs_two_hosts_at_any_time() {
 
 /// This must hold even while other work keeps the leader's host busy.
 #[test]
-fn what_only_a_leader_can_lower_it_lowers_first() {
-    let world = seed_000();
+fn leader_restarts_first_for_a_lowered_setting() {
+    let world = three_group_model();
     for seed in 1..32 {
-        let mut sim = Sim::new(&world, all(&world), &[].into(), seed);
+        let mut sim = Simulation::new(&world, all_changing_tasks(&world), &[].into(), seed);
         for group in GROUPS {
-            form(&mut sim.view, &world, group, "node2");
+            set_group_formed(&mut sim.view, &world, group, "node2");
         }
         for host in ["node1", "node2", "node3", "nas"] {
             let own = serde_json::json!({
@@ -55,9 +55,9 @@ fn what_only_a_leader_can_lower_it_lowers_first() {
                 "replication_state": "streaming",
                 "pending_restart_reason": { "max_connections": { "old_value": "150", "new_value": "100" } },
             });
-            sim.view.services.patroni.own.insert(host.to_owned(), own);
+            sim.view.services.patroni.statuses.insert(host.to_owned(), own);
         }
-        let sim = sim.drive();
+        let sim = sim.run();
         let restarts = |work: &&Work| matches!(work, Work::Roll { step, .. } if world.id(*step).contains("patroni_restart"));
         let first = sim.log.iter().find(restarts).unwrap();
         assert_eq!(sim.hosts(first), ["node2".to_owned()].into(), "seed {seed}");

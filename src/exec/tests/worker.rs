@@ -8,148 +8,157 @@ use std::time::Instant;
 use futures_util::future::join;
 use serde_json::json;
 
-use super::World;
-use super::lab::bare;
-use super::plans::{self, observe, plan};
-use super::sim::form;
+use super::TestModel;
+use super::plans::{self, observe_empty_hosts, plan};
+use super::simulation::set_group_formed;
+use super::test_cluster::offline_apply;
 use crate::exec::event::Outcome;
+use crate::exec::health_poll::group_needs;
 use crate::exec::journal::Journal;
-use crate::exec::lock::Lock;
-use crate::exec::look::group_needs;
+use crate::exec::lock::ClusterLock;
 use crate::exec::mutex::lock;
-use crate::exec::work::Worker;
+use crate::exec::worker::Worker;
 use crate::expand::Resource;
 use crate::facts::View;
 use crate::graph::Graph;
 use crate::group::{GroupId, Handover};
 use crate::plan::{Assessment, Plan};
-use crate::resource::{Change, Fate, Gone, Kind};
+use crate::resource::{Change, Kind, Orphan, OrphanAction};
 
 /// Returns a view in which the lab's etcd is formed and all members except `down` are healthy.
-fn formed(down: &[&str]) -> View {
+fn etcd_view(down: &[&str]) -> View {
     let mut view = View::default();
-    form(&mut view, World::lab(), GroupId::ETCD, "node1");
+    set_group_formed(&mut view, TestModel::lab(), GroupId::ETCD, "node1");
     view.services.etcd.healthy.retain(|name| !down.contains(&name.as_str()));
     view
 }
 
 /// Returns a worker without connections or assessments.
-fn worker(world: &World, began: View) -> Worker<'_> {
+fn offline_worker(world: &TestModel, initial_view: View) -> Worker<'_> {
     let dir = tempfile::tempdir().unwrap();
     let journal = Journal::open(dir.path(), "tiny", "run").unwrap();
-    let mut apply = bare(world, observe(world), dir.path().to_owned());
+    let mut apply = offline_apply(world, observe_empty_hosts(world), dir.path().to_owned());
     apply.plan = Plan::default();
-    apply.observed.view = began;
-    apply.worker("run".to_owned(), Lock::default(), journal, &BTreeMap::new())
+    apply.observed.view = initial_view;
+    apply.into_worker("run".to_owned(), ClusterLock::default(), journal, &BTreeMap::new())
 }
 
 /// Returns the units that run the members of `group`.
-fn members(group: GroupId) -> Vec<usize> {
+fn member_units(group: GroupId) -> Vec<usize> {
     let member = |(_, r): &(usize, &Resource)| {
         r.group == Some(group) && r.rolling && r.makes_member() && matches!(r.kind, Kind::Unit(_))
     };
-    World::lab().resources.iter().enumerate().filter(member).map(|(index, _)| index).collect()
+    TestModel::lab().resources.iter().enumerate().filter(member).map(|(index, _)| index).collect()
 }
 
 /// Copies the assessments of `indices` from `plan` into the worker.
-fn judge(worker: &Worker<'_>, plan: &Plan, indices: &[usize]) {
-    let judged = plan.assessments.iter().filter(|a| indices.contains(&a.index));
-    lock(&worker.assessed).extend(judged.map(|a| (a.index, a.clone())));
+fn load_assessments(worker: &Worker<'_>, plan: &Plan, indices: &[usize]) {
+    let assessments = plan.assessments.iter().filter(|a| indices.contains(&a.index));
+    lock(&worker.assessments).extend(assessments.map(|a| (a.index, a.clone())));
 }
 
 #[test]
-fn a_member_that_does_no_part_is_named_unless_this_run_starts_it() {
-    let worker = worker(World::lab(), formed(&["nas-a"]));
-    let absent = |but| worker.absent(GroupId::ETCD, but, &worker.view()).map(|why| why.says);
+fn unhealthy_member_is_reported_unless_this_run_starts_it() {
+    let worker = offline_worker(TestModel::lab(), etcd_view(&["nas-a"]));
+    let refusal =
+        |except| worker.check_unhealthy_members(GroupId::ETCD, except, &worker.view()).map(|why| why.message);
     let named = Some("unhealthy etcd member nas-a".to_owned());
-    assert_eq!(absent(None), named);
-    assert_eq!(absent(Some(("nas", Some("nas-b")))), named);
-    assert_eq!(absent(Some(("nas", Some("nas-a")))), None);
-    let all = plan(World::lab(), &observe(World::lab()));
-    judge(&worker, &all, &members(GroupId::ETCD));
-    assert_eq!(absent(None), None);
+    assert_eq!(refusal(None), named);
+    assert_eq!(refusal(Some(("nas", Some("nas-b")))), named);
+    assert_eq!(refusal(Some(("nas", Some("nas-a")))), None);
+    let all = plan(TestModel::lab(), &observe_empty_hosts(TestModel::lab()));
+    load_assessments(&worker, &all, &member_units(GroupId::ETCD));
+    assert_eq!(refusal(None), None);
 }
 
 #[test]
-fn one_that_leaves_its_group_may_be_away() {
-    let mut world = World::tiny(plans::STEPS, None);
+fn member_that_is_being_removed_may_be_unhealthy() {
+    let mut world = TestModel::tiny(plans::STEPS, None);
     let gone = |host: &str, group: GroupId| {
         let kind = serde_json::from_value(json!({ "unit": { "name": "own" } })).unwrap();
-        let fate = Fate::Removed { with: BTreeSet::new() };
-        let gone = Gone { kind, reason: String::new(), fate };
+        let fate = OrphanAction::Remove { also_removed: BTreeSet::new() };
+        let gone = Orphan { kind, reason: String::new(), action: fate };
         let mut resource = Resource::gone(&format!("{host}/unit:own"), host, gone, "own");
         resource.group = Some(group);
         resource
     };
     world.resources.extend([gone("nas", GroupId::ETCD), gone("node3", GroupId::PATRONI)]);
     world.graph = Graph::build(&world.resources, &world.playbooks).unwrap();
-    let worker = worker(&world, formed(&[]));
-    let fell = |host| worker.fell(GroupId::ETCD, host, &formed(&["node3", "nas-a"])).map(|why| why.says);
+    let worker = offline_worker(&world, etcd_view(&[]));
+    let refusal = |host| {
+        worker
+            .check_newly_unhealthy(GroupId::ETCD, host, &etcd_view(&["node3", "nas-a"]))
+            .map(|why| why.message)
+    };
     let named = "etcd member node3 became unhealthy during this run";
-    assert_eq!(fell("node1").as_deref(), Some(named));
-    assert_eq!(fell("node3"), None);
+    assert_eq!(refusal("node1").as_deref(), Some(named));
+    assert_eq!(refusal("node3"), None);
 }
 
 /// A minority of etcd members would create data without reaching quorum. Patroni can start with one
 /// member.
 #[tokio::test]
 async fn a_first_start_of_voters_needs_a_majority() {
-    let worker = worker(World::lab(), View::default());
-    let (etcd, patroni) = (members(GroupId::ETCD), members(GroupId::PATRONI));
+    let worker = offline_worker(TestModel::lab(), View::default());
+    let (etcd, patroni) = (member_units(GroupId::ETCD), member_units(GroupId::PATRONI));
     let because = "only 2 of 5 etcd members are ready to start, but bootstrapping requires a quorum";
     let skipped = |index: &usize| (*index, Outcome::Skipped { because: because.to_owned() });
     let refused: Vec<_> = etcd[..2].iter().map(skipped).collect();
-    assert_eq!(worker.form(GroupId::ETCD, &etcd[..2]).await, refused);
+    assert_eq!(worker.form_group(GroupId::ETCD, &etcd[..2]).await, refused);
     // Both calls pass the majority check. They return nothing because the steps have no assessment.
-    assert_eq!(worker.form(GroupId::ETCD, &etcd[..3]).await, []);
-    assert_eq!(worker.form(GroupId::PATRONI, &patroni[..1]).await, []);
+    assert_eq!(worker.form_group(GroupId::ETCD, &etcd[..3]).await, []);
+    assert_eq!(worker.form_group(GroupId::PATRONI, &patroni[..1]).await, []);
 }
 
 #[tokio::test]
-async fn where_the_first_member_does_not_start_the_others_do_not_either() {
-    let worker = worker(World::lab(), View::default());
-    let all = plan(World::lab(), &observe(World::lab()));
-    let units = members(GroupId::PATRONI);
-    judge(&worker, &all, &units);
-    let outcomes = worker.form(GroupId::PATRONI, &units[..3]).await;
+async fn other_members_are_skipped_if_the_first_fails_to_start() {
+    let worker = offline_worker(TestModel::lab(), View::default());
+    let all = plan(TestModel::lab(), &observe_empty_hosts(TestModel::lab()));
+    let units = member_units(GroupId::PATRONI);
+    load_assessments(&worker, &all, &units);
+    let outcomes = worker.form_group(GroupId::PATRONI, &units[..3]).await;
     assert!(matches!(&outcomes[0], (first, Outcome::Failed { .. }) if *first == units[0]), "{outcomes:?}");
-    let because = World::lab().id(units[0]).to_owned();
+    let because = TestModel::lab().id(units[0]).to_owned();
     let skipped = |index| (index, Outcome::Skipped { because: because.clone() });
     assert_eq!(outcomes[1..], [skipped(units[1]), skipped(units[2])]);
 }
 
 #[tokio::test]
-async fn what_was_not_judged_is_not_done_nor_what_requires_it() {
-    let world = World::tiny(plans::STEPS, None);
-    let worker = worker(&world, View::default());
-    let all = plan(&world, &observe(&world));
+async fn unassessed_steps_fail_and_their_dependents_are_skipped() {
+    let world = TestModel::tiny(plans::STEPS, None);
+    let worker = offline_worker(&world, View::default());
+    let all = plan(&world, &observe_empty_hosts(&world));
     let [file, unit, other, good] =
         ["n1/file:/etc/a", "n1/unit:a", "n1/file:/etc/b", "n1/unit:b"].map(|id| world.find(id));
-    judge(&worker, &all, &[file, unit, good]);
-    lock(&worker.assessed).get_mut(&file).unwrap().change = Change::Refused("no".to_owned());
+    load_assessments(&worker, &all, &[file, unit, good]);
+    lock(&worker.assessments).get_mut(&file).unwrap().change = Change::Refused("no".to_owned());
     let steps = [(file, vec![]), (unit, vec![file]), (other, vec![]), (good, vec![])];
-    let outcomes = worker.batch("n1", &steps).await;
+    let outcomes = worker.run_batch("n1", &steps).await;
     let failed = |why: &str| Outcome::Failed { why: why.to_owned() };
     let skipped = Outcome::Skipped { because: "n1/file:/etc/a".to_owned() };
     assert!(matches!(outcomes[3], (last, Outcome::Failed { .. }) if last == good), "nobody is connected");
     assert_eq!(
         outcomes[..3],
-        [(file, failed("no")), (unit, skipped), (other, failed("the step was not assessed before it was scheduled"))]
+        [
+            (file, failed("no")),
+            (unit, skipped),
+            (other, failed("the step was not assessed before it was scheduled"))
+        ]
     );
 }
 
 /// The NAS runs two members, and the script must address the one that is the leader.
 #[test]
-fn the_member_that_leads_is_asked_to_hand_over() {
-    let worker = worker(World::lab(), formed(&[]));
+fn handover_script_addresses_the_leader() {
+    let worker = offline_worker(TestModel::lab(), etcd_view(&[]));
     for (from, other) in [("nas-a", "nas-b"), ("nas-b", "nas-a")] {
-        let unit = World::lab().find(&format!("nas/unit:etcd-patroni@{from}.service"));
+        let unit = TestModel::lab().find(&format!("nas/unit:etcd-patroni@{from}.service"));
         let [from, to, to_id] = [from, "node1", "1"].map(str::to_owned);
-        let handover = Handover { word: "move of the lead", from, to, to_id, cost: "" };
+        let handover = Handover { operation: "move of the lead", from, to, to_id, client_impact: "" };
         let script = worker.hand_over_script(unit, "nas", &handover).unwrap();
         let member = |name: &str| {
             let is = |r: &&Resource| matches!(&r.kind, Kind::EtcdMember(member) if member.name == name);
-            let found = World::lab().resources.iter().find(is).unwrap();
+            let found = TestModel::lab().resources.iter().find(is).unwrap();
             let Kind::EtcdMember(member) = &found.kind else { panic!() };
             script.expose().contains(&member.client)
         };
@@ -161,47 +170,48 @@ fn the_member_that_leads_is_asked_to_hand_over() {
 #[test]
 fn a_package_is_updated_on_one_host_at_a_time() {
     let dir = tempfile::tempdir().unwrap();
-    let mut apply = bare(World::lab(), observe(World::lab()), dir.path().to_owned());
-    assert_eq!(apply.paced().named, BTreeMap::new());
+    let mut apply =
+        offline_apply(TestModel::lab(), observe_empty_hosts(TestModel::lab()), dir.path().to_owned());
+    assert_eq!(apply.take_parallelism().named, BTreeMap::new());
     let package = |a: &&mut Assessment| matches!(a.kind, Kind::Package(_));
     apply.plan.assessments.iter_mut().find(package).unwrap().change = Change::Update(Vec::new());
-    assert_eq!(apply.paced().named, [("packages".to_owned(), 1)].into());
+    assert_eq!(apply.take_parallelism().named, [("packages".to_owned(), 1)].into());
 }
 
 #[test]
-fn hosts_of_members_are_asked_for_their_group_and_no_others() {
-    let hosts: Vec<String> = group_needs(&World::lab().resources).into_keys().collect();
+fn only_hosts_with_members_are_polled_for_group_health() {
+    let hosts: Vec<String> = group_needs(&TestModel::lab().resources).into_keys().collect();
     assert_eq!(hosts, ["nas", "node1", "node2", "node3"]);
-    assert!(group_needs(&World::tiny(plans::STEPS, None).resources).is_empty());
+    assert!(group_needs(&TestModel::tiny(plans::STEPS, None).resources).is_empty());
 }
 
 /// Otherwise every waiter would probe all members of the group separately.
 #[tokio::test]
-async fn one_reading_serves_all_who_wait_and_counts_once_for_each() {
-    let worker = worker(World::lab(), View::default());
+async fn concurrent_waiters_share_a_poll_and_use_it_only_once() {
+    let worker = offline_worker(TestModel::lab(), View::default());
     let before = Instant::now();
-    let (one, other) = join(worker.look_after(before), worker.look_after(before)).await;
+    let (one, other) = join(worker.poll_groups_after(before), worker.poll_groups_after(before)).await;
     assert_eq!(one, other);
-    assert!(worker.look_after(one).await > one);
+    assert!(worker.poll_groups_after(one).await > one);
 }
 
 /// A poll made since the last change is reused, and an earlier poll is not.
 #[tokio::test]
-async fn a_gate_goes_by_two_readings_after_the_last_change() {
-    let worker = worker(World::lab(), View::default());
-    let newest = |worker: &Worker<'_>| *worker.freshness.read.try_lock().unwrap();
+async fn gate_requires_two_polls_after_the_last_change() {
+    let worker = offline_worker(TestModel::lab(), View::default());
+    let newest = |worker: &Worker<'_>| *worker.freshness.last_poll.try_lock().unwrap();
     for (changes, newer) in [(false, [false, true]), (true, [true, true])] {
-        worker.look().await;
+        worker.poll_groups().await;
         let before = newest(&worker);
         if changes {
-            worker.freshness.change();
+            worker.freshness.record_change();
         }
         let seen = Mutex::new(Vec::new());
         let healthy = |worker: &Worker<'_>| {
             lock(&seen).push(newest(worker) > before);
             true
         };
-        worker.look_until("etcd", GroupId::ETCD, healthy).await.unwrap();
+        worker.wait_until_healthy("etcd", GroupId::ETCD, healthy).await.unwrap();
         assert_eq!(*lock(&seen), newer);
     }
 }
@@ -209,19 +219,19 @@ async fn a_gate_goes_by_two_readings_after_the_last_change() {
 /// This reduces the load on hosts with starting members. The poll that passes the gate still covers
 /// all groups.
 #[tokio::test]
-async fn a_group_that_is_not_well_is_read_alone() {
-    let worker = worker(World::lab(), View::default());
+async fn unhealthy_group_is_polled_alone() {
+    let worker = offline_worker(TestModel::lab(), View::default());
     let seen = Mutex::new(Vec::new());
     let healthy = |worker: &Worker<'_>| {
-        let glanced = worker.freshness.glanced.try_lock().unwrap().get(&GroupId::ETCD).copied();
-        lock(&seen).push(glanced > *worker.freshness.read.try_lock().unwrap());
+        let group_poll = worker.freshness.last_group_poll.try_lock().unwrap().get(&GroupId::ETCD).copied();
+        lock(&seen).push(group_poll > *worker.freshness.last_poll.try_lock().unwrap());
         lock(&seen).len() > 2
     };
-    worker.look_until("etcd", GroupId::ETCD, healthy).await.unwrap();
+    worker.wait_until_healthy("etcd", GroupId::ETCD, healthy).await.unwrap();
     assert_eq!(*lock(&seen), [false, true, true, false]);
     let all = &worker.group_needs["node1"].services;
-    let [etcd, patroni] = [GroupId::ETCD, GroupId::PATRONI].map(|group| all.of_group(group.word()));
+    let [etcd, patroni] = [GroupId::ETCD, GroupId::PATRONI].map(|group| all.probes_for_group(group.name()));
     assert_eq!([&etcd, &patroni].map(|own| (own.etcd.len(), own.patroni.is_some())), [(1, false), (0, true)]);
-    let waits = [all, &patroni].map(|asked| format!("{:?}", asked.sections(1)).contains(":8008/patroni"));
+    let waits = [all, &patroni].map(|needs| format!("{:?}", needs.sections(1)).contains(":8008/patroni"));
     assert_eq!(waits, [true, false], "a glance does not wait for a server that starts");
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::inventory::suggest::nearest;
 use crate::inventory::{Inventory, Of, PostgresDatabase, PostgresUser};
 use crate::problem::Problem;
-use crate::secrets::GENERATED;
+use crate::secrets::BUILTIN_SECRETS;
 
 /// Roles that hacluster and Patroni keep, and words that mean other things.
 const RESERVED_USERS: &[(&str, &str)] = &[
@@ -226,7 +226,7 @@ pub(super) fn passwords(inventory: &Inventory) -> Vec<Problem> {
         let path = format!("postgres.user[{at}].password");
         let path = if inventory.is_written(&path) { path } else { format!("postgres.user[{at}].name") };
         let problem = |message: String| inventory.problem("HAC-E061", &path, message);
-        if GENERATED.contains(&secret.name()) {
+        if BUILTIN_SECRETS.contains(&secret.name()) {
             let message = format!("{secret} is a password of the cluster itself");
             problems.push(problem(message).help("leave the line out: the user then gets one of its own"));
         } else if !user.set_password {

@@ -4,7 +4,7 @@
 use crate::inventory::suggest::nearest;
 use crate::inventory::time_zone::{meant as meant_zone, renamed, time_zones};
 use crate::inventory::{Inventory, Scalar};
-use crate::postgres_settings::{Setting, find, majors, names};
+use crate::postgres_settings::{PostgresSetting, find, majors, names};
 use crate::problem::Problem;
 
 /// Parameters that hacluster or Patroni sets, and where to set them.
@@ -80,9 +80,9 @@ fn misnamed(inventory: &Inventory, code: &'static str, name: &str, message: Stri
 }
 
 /// The setting it names, unless another rule speaks of it.
-fn setting(inventory: &Inventory, name: &str) -> Option<&'static Setting> {
+fn setting(inventory: &Inventory, name: &str) -> Option<&'static PostgresSetting> {
     let owned = OWNED.iter().any(|(owned, _)| *owned == name);
-    find(name, *inventory.postgres.version).filter(|setting| !owned && setting.settable())
+    find(name, *inventory.postgres.version).filter(|setting| !owned && setting.is_settable())
 }
 
 pub(super) fn owned(inventory: &Inventory) -> Vec<Problem> {
@@ -117,7 +117,7 @@ pub(super) fn known(inventory: &Inventory) -> Vec<Problem> {
             let message = format!("the parameter {name} is unknown to Patroni 4.0, which leaves it out");
             Some(("HAC-E051", message, "remove the line".to_owned()))
         }
-        Some(setting) if !setting.settable() => {
+        Some(setting) if !setting.is_settable() => {
             let message =
                 format!("the parameter {name} tells how the server or a transaction is; no file can set it");
             Some(("HAC-E051", message, "remove the line".to_owned()))
@@ -160,11 +160,11 @@ fn meant(name: &str, major: u32) -> String {
 pub(super) fn values(inventory: &Inventory) -> Vec<Problem> {
     let problem = |(name, value, path): (&str, &Scalar, String)| {
         let setting = setting(inventory, name)?;
-        let misfit = setting.misfit(&value.to_string())?;
-        let message = format!("`{path}` is {}; it needs {}", shown(value), misfit.needs);
-        let words = || nearest(&value.to_string(), setting.words().into_iter()).map(str::to_owned);
-        let meant = setting.respelled(&value.to_string()).or_else(words);
-        let help = match meant.filter(|meant| setting.misfit(meant).is_none()) {
+        let misfit = setting.validation_error(&value.to_string())?;
+        let message = format!("`{path}` is {}; it needs {}", shown(value), misfit.expected);
+        let words = || nearest(&value.to_string(), setting.keywords().into_iter()).map(str::to_owned);
+        let meant = setting.suggest_correction(&value.to_string()).or_else(words);
+        let help = match meant.filter(|meant| setting.validation_error(meant).is_none()) {
             Some(meant) => format!("write {} = {}", key(name), literal(&meant)),
             None => format!("PostgreSQL's own default is {} = {}", key(name), literal(&setting.example())),
         };
@@ -219,12 +219,12 @@ pub(super) fn taken_by_patroni(inventory: &Inventory) -> Vec<Problem> {
         let (_, least) = LEAST.iter().find(|(bounded, _)| *bounded == name)?;
         let setting = find(name, *inventory.postgres.version)?;
         let text = value.to_string();
-        let message = match setting.misfit(&text) {
+        let message = match setting.validation_error(&text) {
             // Another rule says that of a parameter.
             Some(misfit) if path == "postgres.max_connections" => {
-                format!("`{path}` is {text}; it needs {}", misfit.needs)
+                format!("`{path}` is {text}; it needs {}", misfit.expected)
             }
-            None if setting.amount(&text) < setting.amount(least) => {
+            None if setting.parse_amount(&text) < setting.parse_amount(least) => {
                 format!("`{path}` is {}; below {least} Patroni takes a value of its own", shown(value))
             }
             _ => return None,

@@ -9,7 +9,7 @@ use crate::problem::Problem;
 fn amount(inventory: &Inventory, name: &str) -> Option<f64> {
     let setting = find(name, *inventory.postgres.version)?;
     let value = inventory.postgres.parameters.get(name).map(Scalar::to_string);
-    setting.amount(value.as_deref().unwrap_or(setting.default))
+    setting.parse_amount(value.as_deref().unwrap_or(setting.default))
 }
 
 /// Connections that are kept for superusers and their like: some must be left for others.

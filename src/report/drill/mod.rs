@@ -7,164 +7,176 @@
 //!
 //! All times are in seconds on the listener's clock. The output shows them relative to the fault.
 
-mod course;
+mod timeline;
 mod page;
 
-pub use course::Course;
-pub use page::page;
+pub use page::render_drill_page;
+pub use timeline::DrillTimeline;
 
 use std::collections::HashSet;
 
 use serde_json::{Value, json};
 
-use super::page::count;
-use super::ui::Paint;
+use super::text::pluralize;
+use super::ui::OutputStyle;
 
 /// The time that a frozen leader may take, after it resumes, to notice the new leader. A split
 /// brain of this length or longer fails the drill.
-const WAKES: f64 = 5.0;
+const MAX_SPLIT_BRAIN_SECONDS: f64 = 5.0;
 
 /// The result of an additional check that a drill makes besides measuring writes.
 #[derive(Debug, Clone)]
-pub struct Proof {
-    pub holds: bool,
+pub struct DrillCheck {
+    pub has_passed: bool,
     /// A sentence that describes the result.
-    pub says: String,
+    pub message: String,
 }
 
 #[derive(Debug)]
-pub struct Drill {
+pub struct DrillReport {
     pub cluster: String,
     /// The name of the fault, as given on the command line.
     pub fault: String,
     /// The hosts on which the fault was injected.
-    pub hit: Vec<String>,
+    pub affected_hosts: Vec<String>,
     /// The time of the fault, in seconds on the timeline.
-    pub at: f64,
+    pub fault_time: f64,
     /// Whether all members were healthy again at the end.
-    pub whole: bool,
-    pub course: Course,
+    pub has_recovered: bool,
+    pub timeline: DrillTimeline,
     /// The numbers of the rows that exist at the end.
     pub rows: HashSet<u64>,
     /// The maximum expected downtime in seconds, or `None` if it cannot be predicted.
-    pub expected: Option<u32>,
+    pub expected_downtime: Option<u32>,
     /// Whether replication is synchronous, so that every acknowledged row is on two members.
-    pub synchronous: bool,
-    pub proof: Option<Proof>,
+    pub is_synchronous: bool,
+    pub check: Option<DrillCheck>,
 }
 
-impl Drill {
+impl DrillReport {
     /// Returns the longest time without an acknowledged write, in seconds, or `None` if writes
     /// never resumed.
-    pub fn without_a_write(&self) -> Option<f64> {
+    pub fn downtime(&self) -> Option<f64> {
         // Check every member instead of comparing counts, because the fault may also affect hosts
         // without PostgreSQL.
-        let all = self.course.members.keys().all(|member| self.hit.contains(member));
-        self.course.gap(self.at, if all { &[] } else { &self.hit }).map(|(from, to)| to - from)
+        let are_all_affected =
+            self.timeline.members.keys().all(|member| self.affected_hosts.contains(member));
+        self.timeline
+            .longest_write_gap(self.fault_time, if are_all_affected { &[] } else { &self.affected_hosts })
+            .map(|(from, to)| to - from)
     }
 
-    fn lost(&self) -> usize {
-        self.course.lost(&self.rows)
+    fn lost_rows(&self) -> usize {
+        self.timeline.lost_count(&self.rows)
     }
 
     /// Returns whether the cluster behaved as its inventory promises.
-    pub fn passed(&self) -> bool {
-        let soon = |gap: f64| self.expected.is_none_or(|expected| gap <= f64::from(expected));
-        self.whole
-            && self.without_a_write().is_some_and(soon)
-            && !(self.synchronous && self.lost() > 0)
-            && self.course.two_leaders() < WAKES
-            && self.proof.as_ref().is_none_or(|proof| proof.holds)
+    pub fn has_passed(&self) -> bool {
+        let is_within_limit =
+            |gap: f64| self.expected_downtime.is_none_or(|expected| gap <= f64::from(expected));
+        self.has_recovered
+            && self.downtime().is_some_and(is_within_limit)
+            && !(self.is_synchronous && self.lost_rows() > 0)
+            && self.timeline.split_brain_seconds() < MAX_SPLIT_BRAIN_SECONDS
+            && self.check.as_ref().is_none_or(|proof| proof.has_passed)
     }
 
     pub fn json(&self) -> Vec<Value> {
-        let change = |(at, host, state): (f64, &str, course::State)| json!({ "type": "change", "seconds": tenth(at - self.at), "host": host, "state": state });
+        let change = |(at, host, state): (f64, &str, timeline::DrillState)| json!({ "type": "change", "seconds": round_to_tenth(at - self.fault_time), "host": host, "state": state });
         let summary = json!({
-            "type": "drill", "cluster": self.cluster, "fault": self.fault, "hit": self.hit,
-            "without_a_write_seconds": self.without_a_write().map(tenth), "expected_seconds": self.expected,
-            "acknowledged": self.course.acknowledged(), "lost": self.lost(),
-            "two_leaders_seconds": tenth(self.course.two_leaders()), "whole": self.whole, "passed": self.passed(),
-            "proof": self.proof.as_ref().map(|proof| &proof.says),
+            "type": "drill", "cluster": self.cluster, "fault": self.fault, "hit": self.affected_hosts,
+            "without_a_write_seconds": self.downtime().map(round_to_tenth), "expected_seconds": self.expected_downtime,
+            "acknowledged": self.timeline.acknowledged_count(), "lost": self.lost_rows(),
+            "two_leaders_seconds": round_to_tenth(self.timeline.split_brain_seconds()), "whole": self.has_recovered, "passed": self.has_passed(),
+            "proof": self.check.as_ref().map(|proof| &proof.message),
         });
-        self.course.changes(self.at).into_iter().map(change).chain([summary]).collect()
+        self.timeline.changes(self.fault_time).into_iter().map(change).chain([summary]).collect()
     }
 
-    pub fn text(&self, paint: Paint) -> String {
-        let line = |at: f64, what: String| format!("{:>6.1} s  {what}\n", at - self.at);
-        let changes = self.course.changes(self.at);
+    pub fn text(&self, paint: OutputStyle) -> String {
+        let line = |at: f64, what: String| format!("{:>6.1} s  {what}\n", at - self.fault_time);
+        let changes = self.timeline.changes(self.fault_time);
         let changes: String = changes
             .into_iter()
-            .map(|(at, host, state)| line(at, format!("{host} {}", state.words())))
+            .map(|(at, host, state)| line(at, format!("{host} {}", state.phrase())))
             .collect();
-        let verdict = if self.passed() { paint.green("Drill passed.") } else { paint.red("Drill failed.") };
+        let verdict =
+            if self.has_passed() { paint.green("Drill passed.") } else { paint.red("Drill failed.") };
         format!("{changes}\n{}\n{verdict}\n", self.findings().join("\n"))
     }
 
     /// Returns the results of the drill, one sentence each.
     fn findings(&self) -> Vec<String> {
         let expected =
-            self.expected.map_or_else(String::new, |most| format!(" (expected: at most {most} s)"));
-        let gap = self.without_a_write().map_or_else(
+            self.expected_downtime.map_or_else(String::new, |most| format!(" (expected: at most {most} s)"));
+        let gap = self.downtime().map_or_else(
             || "Writes never resumed.".to_owned(),
             |gap| format!("Write downtime: {gap:.1} s{expected}."),
         );
-        let lost = match (self.lost(), self.synchronous) {
+        let lost = match (self.lost_rows(), self.is_synchronous) {
             (0, _) => "none".to_owned(),
             (lost, true) => format!("{lost}, despite synchronous = true"),
             (lost, false) => {
                 format!("{lost}. Synchronous replication prevents this while a replica is available")
             }
         };
-        let rows = format!("{} acknowledged, lost: {lost}.", count(self.course.acknowledged(), "row"));
-        let two = self.course.two_leaders();
-        let two = (two >= 0.1).then(|| format!("Split brain: two servers acted as primary for {two:.1} s."));
-        let ill = "Not all members have recovered. Run `hacluster status` for details.";
-        let proof = self.proof.iter().map(|proof| proof.says.clone());
-        proof.chain([gap, rows]).chain(two).chain((!self.whole).then(|| ill.to_owned())).collect()
+        let rows =
+            format!("{} acknowledged, lost: {lost}.", pluralize(self.timeline.acknowledged_count(), "row"));
+        let split_brain_seconds = self.timeline.split_brain_seconds();
+        let split_brain = (split_brain_seconds >= 0.1)
+            .then(|| format!("Split brain: two servers acted as primary for {split_brain_seconds:.1} s."));
+        let unhealthy = "Not all members have recovered. Run `hacluster status` for details.";
+        let proof = self.check.iter().map(|proof| proof.message.clone());
+        proof
+            .chain([gap, rows])
+            .chain(split_brain)
+            .chain((!self.has_recovered).then(|| unhealthy.to_owned()))
+            .collect()
     }
 }
 
-fn tenth(seconds: f64) -> f64 {
+fn round_to_tenth(seconds: f64) -> f64 {
     (seconds * 10.0).round() / 10.0
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::exec::Said;
+    use crate::exec::ReceivedLine;
 
     /// Returns a drill in which node1 is the leader until 10 s and node2 from 30 s, with one write
     /// per second.
-    fn drill(synchronous: bool, expected: Option<u32>) -> Drill {
-        let mut said = Vec::new();
+    fn drill(synchronous: bool, expected: Option<u32>) -> DrillReport {
+        let mut lines = Vec::new();
         for tick in (0..100_u32).chain(300..400) {
             let (at, number) = (f64::from(tick) / 10.0, u64::from(tick));
-            let mut say = |host: &str, line: String| said.push(Said { host: host.to_owned(), at, line });
-            say("node2", if tick < 100 { "S" } else { "L" }.to_owned());
+            let mut emit =
+                |host: &str, line: String| lines.push(ReceivedLine { host: host.to_owned(), at, line });
+            emit("node2", if tick < 100 { "S" } else { "L" }.to_owned());
             if tick < 100 {
-                say("node1", "L".to_owned());
+                emit("node1", "L".to_owned());
             }
             if tick % 10 == 0 {
-                say("node2", format!("W {number}"));
+                emit("node2", format!("W {number}"));
             }
         }
-        Drill {
+        DrillReport {
             cluster: "shop".into(),
             fault: "kill-leader".into(),
-            hit: vec!["node1".into()],
-            at: 9.8,
-            whole: true,
-            course: Course::of(&said, 40.0),
+            affected_hosts: vec!["node1".into()],
+            fault_time: 9.8,
+            has_recovered: true,
+            timeline: DrillTimeline::from_lines(&lines, 40.0),
             rows: (0..400).filter(|number| *number != 90).collect(),
-            expected,
-            synchronous,
-            proof: None,
+            expected_downtime: expected,
+            is_synchronous: synchronous,
+            check: None,
         }
     }
 
     #[test]
-    fn it_says_how_long_nobody_could_write_and_what_is_lost() {
-        insta::assert_snapshot!(drill(false, Some(31)).text(Paint::default()), @r"
+    fn reports_downtime_and_lost_rows() {
+        insta::assert_snapshot!(drill(false, Some(31)).text(OutputStyle::default()), @r"
            0.1 s  node1 is unreachable
            0.1 s  node2 is unreachable
           20.2 s  node2 is the primary
@@ -173,24 +185,33 @@ mod tests {
         20 rows acknowledged, lost: 1. Synchronous replication prevents this while a replica is available.
         Drill passed.
         ");
-        assert!(drill(false, Some(31)).passed() && drill(false, None).passed());
-        assert!(!drill(false, Some(20)).passed(), "it took 21 s");
-        assert!(!drill(true, Some(31)).passed(), "a row is lost that two members had");
+        assert!(drill(false, Some(31)).has_passed() && drill(false, None).has_passed());
+        assert!(!drill(false, Some(20)).has_passed(), "it took 21 s");
+        assert!(!drill(true, Some(31)).has_passed(), "a row is lost that two members had");
         let every = ["node1", "node2", "witness"].map(str::to_owned).to_vec();
-        assert!(Drill { hit: every, ..drill(false, Some(31)) }.passed(), "all members were hit, and write");
-        let ill = Drill { whole: false, ..drill(false, Some(31)) };
-        assert!(!ill.passed() && ill.text(Paint::default()).contains("Not all members"), "one stayed away");
-        let proof = Some(Proof { holds: false, says: "Nothing came back.".into() });
-        let unproved = Drill { proof, ..drill(false, Some(31)) };
-        assert!(!unproved.passed() && unproved.text(Paint::default()).contains("\nNothing came back.\n"));
+        assert!(
+            DrillReport { affected_hosts: every, ..drill(false, Some(31)) }.has_passed(),
+            "all members were hit, and write"
+        );
+        let unrecovered = DrillReport { has_recovered: false, ..drill(false, Some(31)) };
+        assert!(
+            !unrecovered.has_passed() && unrecovered.text(OutputStyle::default()).contains("Not all members"),
+            "one stayed away"
+        );
+        let proof = Some(DrillCheck { has_passed: false, message: "Nothing came back.".into() });
+        let failed_check = DrillReport { check: proof, ..drill(false, Some(31)) };
+        assert!(
+            !failed_check.has_passed()
+                && failed_check.text(OutputStyle::default()).contains("\nNothing came back.\n")
+        );
         let summary = drill(true, None).json().pop().unwrap();
         assert_eq!((&summary["lost"], &summary["without_a_write_seconds"]), (&json!(1), &json!(21.0)));
     }
 
     #[test]
-    fn its_page_needs_no_network() {
-        let page = page(&[drill(false, Some(31)), drill(true, None)], "today").unwrap();
-        assert!(page.starts_with(crate::report::markup::START));
+    fn html_page_is_self_contained() {
+        let page = render_drill_page(&[drill(false, Some(31)), drill(true, None)], "today").unwrap();
+        assert!(page.starts_with(crate::report::markup::PAGE_PREFIX));
         assert!(!page.replace("http://www.w3.org/2000/svg", "").contains("://"));
         assert_eq!(page.matches("class=\"leads\"").count(), 6, "two bars and the legend, twice");
     }

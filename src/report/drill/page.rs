@@ -4,22 +4,22 @@
 use minijinja::Error;
 use serde::Serialize;
 
-use super::Drill;
-use super::course::{Span, State};
-use crate::report::markup::{filled, hash};
+use super::DrillReport;
+use super::timeline::{DrillState, StateInterval};
+use crate::report::markup::{csp_hash, render_markup};
 
 const TEMPLATE: &str = include_str!("../markup/drill.html");
 const STYLE: &str = concat!(include_str!("../markup/page.css"), include_str!("../markup/drill.css"));
 
 /// The width of the chart in SVG units, which the next two constants also use.
-const WIDTH: f64 = 1000.0;
-const NAMES: f64 = 110.0;
-const ROW: usize = 34;
+const CHART_WIDTH: f64 = 1000.0;
+const LABEL_WIDTH: f64 = 110.0;
+const ROW_HEIGHT: usize = 34;
 /// The number of seconds before the fault that the chart shows.
-const BEFORE: f64 = 3.0;
+const SECONDS_BEFORE_FAULT: f64 = 3.0;
 
 #[derive(Serialize)]
-struct Page<'a> {
+struct DrillPage<'a> {
     cluster: &'a str,
     made: &'a str,
     drills: Vec<Chart<'a>>,
@@ -34,13 +34,13 @@ struct Chart<'a> {
     passed: bool,
     findings: Vec<String>,
     changes: Vec<(String, &'a str, &'static str)>,
-    bars: Vec<Bars>,
+    bars: Vec<ChartRow>,
     ticks: Vec<(f64, u32)>,
     height: usize,
 }
 
 #[derive(Serialize)]
-struct Bars {
+struct ChartRow {
     name: String,
     top: usize,
     parts: Vec<Bar>,
@@ -50,67 +50,69 @@ struct Bars {
 struct Bar {
     left: f64,
     width: f64,
-    look: State,
+    look: DrillState,
     hint: String,
 }
 
 /// The mapping from timeline seconds to horizontal positions in the chart.
-struct Scale {
+struct TimeScale {
     from: f64,
     to: f64,
 }
 
-impl Scale {
-    fn at(&self, seconds: f64) -> f64 {
-        let share = (seconds.clamp(self.from, self.to) - self.from) / (self.to - self.from);
-        (NAMES + share * (WIDTH - NAMES)).round()
+impl TimeScale {
+    fn position(&self, seconds: f64) -> f64 {
+        let fraction = (seconds.clamp(self.from, self.to) - self.from) / (self.to - self.from);
+        (LABEL_WIDTH + fraction * (CHART_WIDTH - LABEL_WIDTH)).round()
     }
 
-    fn bar(&self, span: Span, fault: f64) -> Option<Bar> {
-        let (left, right) = (self.at(span.from), self.at(span.to));
-        let hint = format!("{}, {:.1} to {:.1} s", span.state.words(), span.from - fault, span.to - fault);
+    fn bar(&self, span: StateInterval, fault: f64) -> Option<Bar> {
+        let (left, right) = (self.position(span.from), self.position(span.to));
+        let hint = format!("{}, {:.1} to {:.1} s", span.state.phrase(), span.from - fault, span.to - fault);
         (right > left).then_some(Bar { left, width: right - left, look: span.state, hint })
     }
 }
 
 /// Renders the drills of one cluster in the given order. `created_at` is the timestamp shown on the
 /// page.
-pub fn page(drills: &[Drill], made: &str) -> Result<String, Error> {
-    let page = Page {
+pub fn render_drill_page(drills: &[DrillReport], created_at: &str) -> Result<String, Error> {
+    let page = DrillPage {
         cluster: drills.first().map_or("", |drill| &drill.cluster),
-        made,
-        drills: drills.iter().map(Drill::chart).collect(),
+        made: created_at,
+        drills: drills.iter().map(DrillReport::chart).collect(),
         style: STYLE,
-        style_hash: hash(STYLE),
+        style_hash: csp_hash(STYLE),
     };
-    filled(TEMPLATE, &page)
+    render_markup(TEMPLATE, &render_drill_page)
 }
 
-impl Drill {
+impl DrillReport {
     fn chart(&self) -> Chart<'_> {
-        let members = &self.course.members;
-        let end = members.values().flatten().map(|span| span.to).fold(self.at + 1.0, f64::max);
-        let scale = Scale { from: self.at - BEFORE, to: end };
-        let row = |(place, (name, spans)): (usize, (&str, &[Span]))| Bars {
+        let members = &self.timeline.members;
+        let end = members.values().flatten().map(|span| span.to).fold(self.fault_time + 1.0, f64::max);
+        let scale = TimeScale { from: self.fault_time - SECONDS_BEFORE_FAULT, to: end };
+        let row = |(index, (name, spans)): (usize, (&str, &[StateInterval]))| ChartRow {
             name: name.to_owned(),
-            top: ROW * place,
-            parts: spans.iter().filter_map(|span| scale.bar(*span, self.at)).collect(),
+            top: ROW_HEIGHT * index,
+            parts: spans.iter().filter_map(|span| scale.bar(*span, self.fault_time)).collect(),
         };
-        let written = self.course.written();
+        let written = self.timeline.write_intervals();
         let members = members.iter().map(|(name, spans)| (name.as_str(), spans.as_slice()));
-        let bars: Vec<Bars> =
+        let bars: Vec<ChartRow> =
             [("rows written", written.as_slice())].into_iter().chain(members).enumerate().map(row).collect();
-        let changes = self.course.changes(self.at).into_iter();
+        let changes = self.timeline.changes(self.fault_time).into_iter();
         Chart {
             fault: &self.fault,
-            hit: self.hit.join(", "),
-            passed: self.passed(),
+            hit: self.affected_hosts.join(", "),
+            passed: self.has_passed(),
             findings: self.findings(),
             changes: changes
-                .map(|(at, host, state)| (format!("{:.1}", at - self.at), host, state.words()))
+                .map(|(at, host, state)| (format!("{:.1}", at - self.fault_time), host, state.phrase()))
                 .collect(),
-            ticks: ticks(end - self.at).map(|tick| (scale.at(self.at + f64::from(tick)), tick)).collect(),
-            height: ROW * bars.len(),
+            ticks: ticks(end - self.fault_time)
+                .map(|tick| (scale.position(self.fault_time + f64::from(tick)), tick))
+                .collect(),
+            height: ROW_HEIGHT * bars.len(),
             bars,
         }
     }

@@ -3,16 +3,16 @@
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "alter-system-reverted",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "apply succeeds although Patroni reloads PostgreSQL late",
-    run: reverted,
+    run: apply_reverts_alter_system,
 }];
 
 const PSQL: &str = "runuser -u postgres -- psql -AtX";
@@ -23,7 +23,7 @@ const SLOW_RELOAD: &str = r#"cat >/usr/sbin/systemctl <<'END' && chmod 755 /usr/
 exec /usr/bin/systemctl "$@"
 END"#;
 
-fn reverted(stage: &mut Stage) -> Result<String> {
+fn apply_reverts_alter_system(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
     let primary = cluster.leader("node1")?;

@@ -1,83 +1,84 @@
 //! Smoke drills that apply the inventory to fresh hosts and check Patroni, etcd and SQL access.
 
-use crate::cluster::{VOTERS, text};
+use crate::cluster::{VOTERS, string_field};
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, NODES, VIP};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "apply-fresh-hosts",
         cases: &[],
         tier: Tier::Quick,
-        ground: Ground::Fresh,
-        disturbs: false,
+        start_state: StartState::Fresh,
+        modifies_hosts: false,
         expected: "exit 0, a healthy cluster",
-        run: apply,
+        run: apply_to_fresh_hosts,
     },
     Drill {
         name: "patroni-members",
         cases: &[],
         tier: Tier::Quick,
-        ground: Ground::Applied,
-        disturbs: false,
+        start_state: StartState::Applied,
+        modifies_hosts: false,
         expected: "1 leader, 3 streaming, NAS last",
-        run: patroni,
+        run: check_patroni_members,
     },
     Drill {
         name: "etcd-voters",
         cases: &[],
         tier: Tier::Quick,
-        ground: Ground::Applied,
-        disturbs: false,
+        start_state: StartState::Applied,
+        modifies_hosts: false,
         expected: "5 healthy voters, TLS, auth",
-        run: etcd,
+        run: check_etcd_voters,
     },
     Drill {
         name: "sql-through-vip",
         cases: &[],
         tier: Tier::Quick,
-        ground: Ground::Applied,
-        disturbs: false,
+        start_state: StartState::Applied,
+        modifies_hosts: false,
         expected: "TLS and password only",
-        run: sql,
+        run: check_sql_through_vip,
     },
 ];
 
-fn apply(stage: &mut Stage) -> Result<String> {
+fn apply_to_fresh_hosts(stage: &mut Stage) -> Result<String> {
     let output = stage.apply()?;
     Ok(format!("exit 0 in {:.1} s", output.took.as_secs_f64()))
 }
 
 /// Checks the members' roles with `patronictl`, and that the NAS has the lowest failover priority.
-fn patroni(stage: &mut Stage) -> Result<String> {
+fn check_patroni_members(stage: &mut Stage) -> Result<String> {
     let rows = stage.cluster()?.patronictl("node1")?;
     let rows = rows.as_array().ok_or("patronictl printed no list")?;
     let count = |role: &str, state: &str| {
-        rows.iter().filter(|r| text(r, "Role") == role && text(r, "State") == state).count()
+        rows.iter().filter(|r| string_field(r, "Role") == role && string_field(r, "State") == state).count()
     };
     let (leaders, streaming) = (count("Leader", "running"), count("Replica", "streaming"));
     ensure!(
         leaders == 1 && streaming == 3 && rows.len() == 4,
         "{leaders} leaders, {streaming} streaming: {rows:?}"
     );
-    let said = stage.lab.on_all(&HOSTS, "sed -n 's/^ *failover_priority: *//p' /etc/patroni/config.yml")?;
-    let priorities: Vec<u32> = said.iter().filter_map(|s| s.trim().parse().ok()).collect();
-    ensure!(priorities.len() == 4, "failover_priority of {HOSTS:?}: {said:?}");
-    let nas = priorities[3];
+    let outputs =
+        stage.lab.on_all(&HOSTS, "sed -n 's/^ *failover_priority: *//p' /etc/patroni/config.yml")?;
+    let priorities: Vec<u32> = outputs.iter().filter_map(|s| s.trim().parse().ok()).collect();
+    ensure!(priorities.len() == 4, "failover_priority of {HOSTS:?}: {outputs:?}");
+    let nas_priority = priorities[3];
     ensure!(
-        priorities[..3].iter().all(|p| *p > nas) && nas > 0,
+        priorities[..3].iter().all(|p| *p > nas_priority) && nas_priority > 0,
         "failover_priority of {HOSTS:?}: {priorities:?}"
     );
     Ok(format!("1 leader, 3 streaming, priorities {priorities:?}"))
 }
 
-fn etcd(stage: &mut Stage) -> Result<String> {
+fn check_etcd_voters(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     for host in NODES {
-        let voters = cluster.voters(host)?;
-        let mut names: Vec<&str> = voters.iter().filter(|v| !v.learner).map(|v| v.name.as_str()).collect();
+        let voters = cluster.etcd_members(host)?;
+        let mut names: Vec<&str> = voters.iter().filter(|v| !v.is_learner).map(|v| v.name.as_str()).collect();
         names.sort_unstable();
         ensure!(names == VOTERS, "{host} lists the voters {names:?}");
         ensure!(
@@ -87,18 +88,18 @@ fn etcd(stage: &mut Stage) -> Result<String> {
     }
     let (healthy, leader) = cluster.etcd_health("node1")?;
     ensure!(healthy == VOTERS, "healthy: {healthy:?}");
-    let (status, said) = cluster.etcdctl_without_user("node1", "put /hac/drill x")?;
-    let refused = said.contains("permission denied") || said.contains("user name is empty");
-    ensure!(status != 0 && refused, "a put without credentials: exit {status}, {said}");
+    let (status, output) = cluster.etcdctl_without_user("node1", "put /hac/drill x")?;
+    let is_refused = output.contains("permission denied") || output.contains("user name is empty");
+    ensure!(status != 0 && is_refused, "a put without credentials: exit {status}, {output}");
     // etcd must reject both a client without a certificate and a client without TLS.
     let url = "192.168.15.101:2479/health";
-    let said = stage.lab.sh(
+    let output = stage.lab.sh(
         "node1",
         &format!(
             "curl -sk -m 3 https://{url} >/dev/null; echo $?; curl -s -m 3 http://{url} >/dev/null; echo $?"
         ),
     )?;
-    let codes: Vec<&str> = said.lines().collect();
+    let codes: Vec<&str> = output.lines().collect();
     ensure!(
         codes.len() == 2 && !codes.contains(&"0"),
         "{url} answered a client without certificate or TLS: {codes:?}"
@@ -106,12 +107,12 @@ fn etcd(stage: &mut Stage) -> Result<String> {
     Ok(format!("5 healthy voters ({leader} leads), strangers refused"))
 }
 
-fn sql(stage: &mut Stage) -> Result<String> {
+fn check_sql_through_vip(stage: &mut Stage) -> Result<String> {
     let sql = stage.sql()?;
     sql.run("create table if not exists probe (n int)")?;
     sql.run("insert into probe values (42)")?;
-    let read = sql.run("select max(n) from probe")?;
-    ensure!(read == "42", "read '{read}' instead of 42");
+    let value = sql.run("select max(n) from probe")?;
+    ensure!(value == "42", "read '{value}' instead of 42");
     let version = sql
         .run("select version || ' ' || pg_is_in_recovery() from pg_stat_ssl where pid = pg_backend_pid()")?;
     ensure!(

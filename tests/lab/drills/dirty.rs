@@ -9,21 +9,21 @@ use serde::Deserialize;
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "dirty-hosts",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Fresh,
-    disturbs: true,
+    start_state: StartState::Fresh,
+    modifies_hosts: true,
     expected: "applied, nothing more to do, changed, a host replaced; what is theirs stays",
-    run: dirty,
+    run: apply_to_dirty_hosts,
 }];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Oddity {
+struct HostQuirk {
     name: String,
     host: String,
     make: String,
@@ -32,51 +32,55 @@ struct Oddity {
 }
 
 #[derive(Deserialize)]
-struct Table {
-    oddity: Vec<Oddity>,
+struct QuirkTable {
+    oddity: Vec<HostQuirk>,
 }
 
 /// The minimum number of quirks for the hosts to count as dirty.
-const LEAST: usize = 25;
+const MIN_QUIRKS: usize = 25;
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
-fn dirty(stage: &mut Stage) -> Result<String> {
-    let Table { oddity: all } =
+fn apply_to_dirty_hosts(stage: &mut Stage) -> Result<String> {
+    let QuirkTable { oddity: quirks } =
         toml::from_str(include_str!("dirty.toml")).map_err(|why| format!("dirty.toml: {why}"))?;
-    ensure!(all.len() >= LEAST, "only {} oddities", all.len());
-    on_each(stage, &all, |oddity| Some(&oddity.make))?;
+    ensure!(quirks.len() >= MIN_QUIRKS, "only {} oddities", quirks.len());
+    run_quirk_scripts(stage, &quirks, |oddity| Some(&oddity.make))?;
     let first = stage.expect(0, &APPLY)?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
-    well(stage)?;
+    wait_until_healthy(stage)?;
 
-    stage.folder.edit("preset  = \"fast\"", "preset  = \"fast\"\nmax_connections = 150")?;
+    stage.workdir.edit("preset  = \"fast\"", "preset  = \"fast\"\nmax_connections = 150")?;
     let rolled = stage.expect(0, &APPLY)?;
     stage.expect_converged()?;
-    on_each(stage, &all, |oddity| oddity.still.as_deref())?;
+    run_quirk_scripts(stage, &quirks, |oddity| oddity.still.as_deref())?;
 
-    stage.excuse("node3");
-    stage.lab.power(&["reset", "node3"])?;
-    on_each(stage, &all, |oddity| Some(&*oddity.make).filter(|_| oddity.host == "node3"))?;
+    stage.allow_outage("node3");
+    stage.lab.control(&["reset", "node3"])?;
+    run_quirk_scripts(stage, &quirks, |oddity| Some(&*oddity.make).filter(|_| oddity.host == "node3"))?;
     let replaced = stage.expect(0, &APPLY)?;
-    well(stage)?;
+    wait_until_healthy(stage)?;
     stage.expect_converged()?;
     let took = [first, rolled, replaced].map(|run| format!("{:.0}", run.took.as_secs_f64()));
-    Ok(format!("{} oddities; applied, changed, replaced in {} s", all.len(), took.join(", ")))
+    Ok(format!("{} oddities; applied, changed, replaced in {} s", quirks.len(), took.join(", ")))
 }
 
 /// Waits until `status` succeeds. The quirks would also break the harness's own health queries.
-fn well(stage: &Stage) -> Result {
+fn wait_until_healthy(stage: &Stage) -> Result {
     wait_for("all are well", seconds(60), seconds(1), || {
-        stage.folder.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
+        stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
     })
 }
 
 /// Runs `script` for each quirk, in one shell session per host. A failure names the quirk.
-fn on_each<'o>(stage: &Stage, all: &'o [Oddity], script: impl Fn(&'o Oddity) -> Option<&'o str>) -> Result {
+fn run_quirk_scripts<'o>(
+    stage: &Stage,
+    quirks: &'o [HostQuirk],
+    script: impl Fn(&'o HostQuirk) -> Option<&'o str>,
+) -> Result {
     for host in HOSTS {
         let mut text = String::new();
-        for oddity in all.iter().filter(|oddity| oddity.host == host) {
+        for oddity in quirks.iter().filter(|oddity| oddity.host == host) {
             let Some(script) = script(oddity) else { continue };
             let _ = writeln!(text, "( {script}\n) || {{ echo \"not so: {}\"; exit 1; }}", oddity.name);
         }

@@ -6,21 +6,21 @@ use std::path::Path;
 
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, seconds};
-use crate::page::{Page, printed_word};
+use crate::page::{DocPage, printed_word};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "docs-quick-start",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Fresh,
-    disturbs: true,
+    start_state: StartState::Fresh,
+    modifies_hosts: true,
     expected: "every command works as printed; the recovery key alone decrypts the secrets",
     run: |stage| {
         let result = quick_start(stage);
         // The timer must not check the clusters of later drills.
-        let stopped = stage.lab.power(&["kill", LAPTOP]);
+        let stopped = stage.lab.control(&["kill", LAPTOP]);
         result.and_then(|seen| stopped.map(|_| seen))
     },
 }];
@@ -32,7 +32,7 @@ const KEY_WARNING: &str = "the recovery key is still on this machine";
 
 fn quick_start(stage: &mut Stage) -> Result<String> {
     prepare_laptop(stage)?;
-    let mut page = Page::read_section("README.md", "Quick start")?;
+    let mut page = DocPage::read_section("README.md", "Quick start")?;
     page.use_host(Some(LAPTOP));
     let initialized = page.run_typing(stage, "hacluster init", &HOSTS.map(|_| "yes"))?;
     let planned = page.run(stage, "hacluster plan")?;
@@ -49,18 +49,18 @@ fn quick_start(stage: &mut Stage) -> Result<String> {
 }
 
 fn prepare_laptop(stage: &Stage) -> Result {
-    stage.lab.call(seconds(300), &["up", LAPTOP])?;
-    stage.lab.power(&["reset", LAPTOP])?;
-    let disk = stage.lab.call(seconds(5), &["root", LAPTOP])?.stdout;
+    stage.lab.run(seconds(300), &["up", LAPTOP])?;
+    stage.lab.control(&["reset", LAPTOP])?;
+    let disk = stage.lab.run(seconds(5), &["root", LAPTOP])?.stdout;
     let files = [
-        (stage.folder.binary().to_owned(), "usr/local/bin/hacluster"),
+        (stage.workdir.binary().to_owned(), "usr/local/bin/hacluster"),
         (stage.lab.cache.join("id_ed25519"), "root/.ssh/id_ed25519"),
         (stage.lab.cache.join("id_ed25519.pub"), "root/.ssh/id_ed25519.pub"),
     ];
     for (from, to) in files {
         fs::copy(from, Path::new(disk.trim()).join(to)).map_err(|error| format!("{to}: {error}"))?;
     }
-    stage.lab.script(LAPTOP, seconds(180), INSTALL)?.ok().map(drop)
+    stage.lab.try_sh(LAPTOP, seconds(180), INSTALL)?.ok().map(drop)
 }
 
 /// Step 4: the files to commit hold no private key, and the warning ends when the key is moved.
@@ -69,7 +69,7 @@ fn store_recovery_key(stage: &Stage, key: &str) -> Result {
     ensure!(files == "cluster.toml\nsecrets.age\n", "the inventory's directory holds:\n{files}");
     let moved =
         format!("cd cold && mv {key} /mnt/key && hacluster --identity /mnt/key plan --detailed-exitcode");
-    let planned = stage.lab.script(LAPTOP, seconds(60), &moved)?.ok()?;
+    let planned = stage.lab.try_sh(LAPTOP, seconds(60), &moved)?.ok()?;
     ensure!(!planned.stderr.contains(KEY_WARNING), "{}", planned.describe());
     Ok(())
 }
@@ -79,7 +79,7 @@ fn init_with_own_recipient(stage: &Stage) -> Result {
     let init = |key: &str| {
         let script =
             format!("hacluster --file other.toml init 192.168.15.101 --recovery-recipient \"{key}\"");
-        stage.lab.script(LAPTOP, seconds(60), &script)
+        stage.lab.try_sh(LAPTOP, seconds(60), &script)
     };
     for (key, error) in [("$(cat .ssh/id_ed25519.pub)", "own key"), ("age1typo", "damaged age key")] {
         let refused = init(key)?;

@@ -5,124 +5,145 @@
 
 use std::collections::BTreeSet;
 
-use super::idempotent::starts;
+use super::idempotent::unit_start_times;
 use crate::command::{Result, ensure};
 use crate::lab::HOSTS;
-use crate::product::counts;
+use crate::operator_dir::plan_counts;
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
-    Drill { name, cases: &[], tier: Tier::Quick, ground: Ground::Applied, disturbs: false, expected, run }
+    Drill {
+        name,
+        cases: &[],
+        tier: Tier::Quick,
+        start_state: StartState::Applied,
+        modifies_hosts: false,
+        expected,
+        run,
+    }
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("drift-file", "exit 2, diff shown, mended", |s| drift(s, &FILE)),
-    drill("drift-unit", "exit 2, named, mended", |s| drift(s, &UNIT)),
-    drill("drift-package", "exit 2, named, mended", |s| drift(s, &PACKAGE)),
-    drill("drift-sysctl", "exit 2, diff shown, mended", |s| drift(s, &SYSCTL)),
-    drill("pending-configuration", "exit 3, 2 with drift", pending),
+    drill("drift-file", "exit 2, diff shown, mended", |s| detect_and_repair(s, &FILE)),
+    drill("drift-unit", "exit 2, named, mended", |s| detect_and_repair(s, &UNIT)),
+    drill("drift-package", "exit 2, named, mended", |s| detect_and_repair(s, &PACKAGE)),
+    drill("drift-sysctl", "exit 2, diff shown, mended", |s| detect_and_repair(s, &SYSCTL)),
+    drill("pending-configuration", "exit 3, 2 with drift", check_pending_change),
 ];
 
 /// One kind of drift, and how it must be reported and repaired.
-struct Case {
+struct DriftCase {
     host: &'static str,
-    breaks: &'static str,
+    drift_script: &'static str,
     /// Strings that must all appear in the output of `drift-check`.
-    shown: &'static [&'static str],
+    expected_output: &'static [&'static str],
     /// The maximum number of planned changes: the resource itself, plus any unit that it notifies.
-    changes: usize,
-    mended: &'static str,
+    max_changes: usize,
+    verify_script: &'static str,
     /// The unit that the repair may start or restart.
     unit: Option<&'static str>,
     /// The path prefixes under which the repair may write.
-    writes: &'static [&'static str],
+    writable_paths: &'static [&'static str],
 }
 
-const FILE: Case = Case {
+const FILE: DriftCase = DriftCase {
     host: "node2",
-    breaks: "echo 'server 203.0.113.7 # drill-was-here' >>/etc/chrony/conf.d/hacluster.conf",
-    shown: &["node2", "/etc/chrony/conf.d/hacluster.conf", "-server 203.0.113.7 # drill-was-here"],
-    changes: 2,
-    mended: "! grep -q drill-was-here /etc/chrony/conf.d/hacluster.conf && systemctl is-active chrony",
+    drift_script: "echo 'server 203.0.113.7 # drill-was-here' >>/etc/chrony/conf.d/hacluster.conf",
+    expected_output: &["node2", "/etc/chrony/conf.d/hacluster.conf", "-server 203.0.113.7 # drill-was-here"],
+    max_changes: 2,
+    verify_script: "! grep -q drill-was-here /etc/chrony/conf.d/hacluster.conf && systemctl is-active chrony",
     unit: Some("chrony.service"),
-    writes: &["/etc/chrony/conf.d"],
+    writable_paths: &["/etc/chrony/conf.d"],
 };
 
-const UNIT: Case = Case {
+const UNIT: DriftCase = DriftCase {
     host: "node3",
-    breaks: "systemctl stop chrony",
-    shown: &["node3", "chrony.service"],
-    changes: 1,
-    mended: "systemctl is-active chrony",
+    drift_script: "systemctl stop chrony",
+    expected_output: &["node3", "chrony.service"],
+    max_changes: 1,
+    verify_script: "systemctl is-active chrony",
     unit: Some("chrony.service"),
-    writes: &[],
+    writable_paths: &[],
 };
 
-const PACKAGE: Case = Case {
+const PACKAGE: DriftCase = DriftCase {
     host: "nas",
-    breaks: "dpkg --remove etcd-client >/dev/null",
-    shown: &["nas", "etcd-client"],
-    changes: 1,
-    mended: "dpkg-query -W -f '${db:Status-Status}' etcd-client | grep -qx installed",
+    drift_script: "dpkg --remove etcd-client >/dev/null",
+    expected_output: &["nas", "etcd-client"],
+    max_changes: 1,
+    verify_script: "dpkg-query -W -f '${db:Status-Status}' etcd-client | grep -qx installed",
     unit: None,
-    writes: &["/usr/bin", "/usr/share", "/etc/ld.so.cache"],
+    writable_paths: &["/usr/bin", "/usr/share", "/etc/ld.so.cache"],
 };
 
-const SYSCTL: Case = Case {
+const SYSCTL: DriftCase = DriftCase {
     host: "node1",
-    breaks: "sysctl -qw net.ipv4.tcp_keepalive_time=7100",
-    shown: &["node1", "net.ipv4.tcp_keepalive_time", "7100"],
-    changes: 1,
-    mended: "test $(sysctl -n net.ipv4.tcp_keepalive_time) = 60",
+    drift_script: "sysctl -qw net.ipv4.tcp_keepalive_time=7100",
+    expected_output: &["node1", "net.ipv4.tcp_keepalive_time", "7100"],
+    max_changes: 1,
+    verify_script: "test $(sysctl -n net.ipv4.tcp_keepalive_time) = 60",
     unit: None,
-    writes: &[],
+    writable_paths: &[],
 };
 
-fn drift(stage: &mut Stage, case: &Case) -> Result<String> {
-    let units = starts(stage)?;
-    stage.lab.sh(case.host, case.breaks)?;
-    let paths = listing(stage)?;
+fn detect_and_repair(stage: &mut Stage, case: &DriftCase) -> Result<String> {
+    let units = unit_start_times(stage)?;
+    stage.lab.sh(case.host, case.drift_script)?;
+    let paths = list_files(stage)?;
     let checked = stage.expect(2, &["drift-check"])?;
-    for shown in case.shown {
+    for expected in case.expected_output {
         ensure!(
-            checked.stdout.contains(shown),
-            "drift-check does not show '{shown}': {}",
+            checked.stdout.contains(expected),
+            "drift-check does not show '{expected}': {}",
             checked.describe()
         );
     }
-    let planned = counts(&stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout)?;
+    let planned = plan_counts(&stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout)?;
     let changes: usize = planned.into_iter().flatten().sum();
-    ensure!((1..=case.changes).contains(&changes), "{changes} changes planned instead of {}", case.changes);
+    ensure!(
+        (1..=case.max_changes).contains(&changes),
+        "{changes} changes planned instead of {}",
+        case.max_changes
+    );
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
-    stage.lab.sh(case.host, case.mended).map_err(|why| format!("not mended: {why}"))?;
-    untouched(stage, case, &paths, &units)?;
+    stage.lab.sh(case.host, case.verify_script).map_err(|why| format!("not mended: {why}"))?;
+    ensure_nothing_else_changed(stage, case, &paths, &units)?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
     Ok(format!("named, {changes} change, mended in {:.1} s", applied.took.as_secs_f64()))
 }
 
 /// Lists the configuration and program files of all hosts, as lines of host, ctime and path.
-fn listing(stage: &Stage) -> Result<BTreeSet<String>> {
-    let said = stage.lab.on_all(&HOSTS, "find /etc /usr /srv /root /opt -xdev -printf '%C@ %p\\n'")?;
-    let lines = HOSTS.iter().zip(&said).flat_map(|(h, text)| text.lines().map(move |l| format!("{h} {l}")));
+fn list_files(stage: &Stage) -> Result<BTreeSet<String>> {
+    let outputs = stage.lab.on_all(&HOSTS, "find /etc /usr /srv /root /opt -xdev -printf '%C@ %p\\n'")?;
+    let lines =
+        HOSTS.iter().zip(&outputs).flat_map(|(h, text)| text.lines().map(move |l| format!("{h} {l}")));
     Ok(lines.collect())
 }
 
-fn untouched(stage: &Stage, case: &Case, paths: &BTreeSet<String>, units: &[String]) -> Result {
-    let now = listing(stage)?;
-    let allowed = |line: &&String| {
-        let mut words = line.splitn(3, ' ');
-        let (host, path) = (words.next(), words.nth(1).unwrap_or_default());
-        host == Some(case.host) && case.writes.iter().any(|w| path.starts_with(w))
+fn ensure_nothing_else_changed(
+    stage: &Stage,
+    case: &DriftCase,
+    paths: &BTreeSet<String>,
+    units: &[String],
+) -> Result {
+    let now = list_files(stage)?;
+    let is_allowed = |line: &&String| {
+        let mut fields = line.splitn(3, ' ');
+        let (host, path) = (fields.next(), fields.nth(1).unwrap_or_default());
+        host == Some(case.host) && case.writable_paths.iter().any(|w| path.starts_with(w))
     };
-    let others: Vec<&String> = paths.symmetric_difference(&now).filter(|l| !allowed(l)).collect();
+    let others: Vec<&String> = paths.symmetric_difference(&now).filter(|l| !is_allowed(l)).collect();
     ensure!(others.is_empty(), "mending also wrote {others:?}");
-    let now = starts(stage)?;
+    let now = unit_start_times(stage)?;
     for (host, (before, after)) in HOSTS.iter().zip(units.iter().zip(&now)) {
-        for (one, two) in before.split("\n\n").zip(after.split("\n\n")) {
-            let ours = *host == case.host && case.unit.is_some_and(|u| one.contains(u));
-            ensure!(one == two || ours, "mending also started a unit of {host}:\n{one}\n{two}");
+        for (old_state, new_state) in before.split("\n\n").zip(after.split("\n\n")) {
+            let is_repaired_unit = *host == case.host && case.unit.is_some_and(|u| old_state.contains(u));
+            ensure!(
+                old_state == new_state || is_repaired_unit,
+                "mending also started a unit of {host}:\n{old_state}\n{new_state}"
+            );
         }
     }
     Ok(())
@@ -130,20 +151,20 @@ fn untouched(stage: &Stage, case: &Case, paths: &BTreeSet<String>, units: &[Stri
 
 /// Checks that `drift-check` exits with 3 for an unapplied inventory change, and with 2 if there is
 /// also drift. In the second case it must list both.
-fn pending(stage: &mut Stage) -> Result<String> {
-    let edited = stage.folder.fresh_clone(&stage.lab)?;
+fn check_pending_change(stage: &mut Stage) -> Result<String> {
+    let edited = stage.workdir.fresh_clone(&stage.lab)?;
     edited.edit("preset  = \"fast\"", "preset  = \"fast\"\nmax_connections = 120")?;
-    let mine = std::mem::replace(&mut stage.folder, edited);
-    let result = pending_seen(stage);
-    stage.folder = mine;
-    let mended = stage.lab.sh("node1", "sysctl -qw net.ipv4.tcp_keepalive_time=60");
-    let seen = result?;
-    mended?;
+    let original = std::mem::replace(&mut stage.workdir, edited);
+    let result = ensure_pending_change_reported(stage);
+    stage.workdir = original;
+    let reverted = stage.lab.sh("node1", "sysctl -qw net.ipv4.tcp_keepalive_time=60");
+    let summary = result?;
+    reverted?;
     stage.expect_converged()?;
-    Ok(seen)
+    Ok(summary)
 }
 
-fn pending_seen(stage: &mut Stage) -> Result<String> {
+fn ensure_pending_change_reported(stage: &mut Stage) -> Result<String> {
     let checked = stage.expect(3, &["drift-check"])?;
     ensure!(
         checked.stdout.contains("max_connections"),
@@ -152,9 +173,9 @@ fn pending_seen(stage: &mut Stage) -> Result<String> {
     );
     stage.expect(2, &["plan", "--detailed-exitcode"])?;
     stage.expect(0, &["plan"])?;
-    stage.lab.sh("node1", SYSCTL.breaks)?;
+    stage.lab.sh("node1", SYSCTL.drift_script)?;
     let both = stage.expect(2, &["drift-check"])?;
-    let lists = ["max_connections", "net.ipv4.tcp_keepalive_time"];
-    ensure!(lists.iter().all(|l| both.stdout.contains(l)), "not both lists: {}", both.describe());
+    let expected = ["max_connections", "net.ipv4.tcp_keepalive_time"];
+    ensure!(expected.iter().all(|l| both.stdout.contains(l)), "not both lists: {}", both.describe());
     Ok("exit 3; with a drift beside it exit 2, both listed".to_owned())
 }

@@ -5,33 +5,33 @@ use std::path::Path;
 
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};
-use crate::product::read;
+use crate::operator_dir::read;
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "drift-timer",
         cases: &[],
         tier: Tier::Full,
-        ground: Ground::Applied,
-        disturbs: true,
+        start_state: StartState::Applied,
+        modifies_hosts: true,
         expected: "the timer mails a test message, drift, its own failures, and health with stale secrets, each once",
-        run: timer,
+        run: check_timer,
     },
     Drill {
         name: "drift-cron",
         cases: &[],
         tier: Tier::Full,
-        ground: Ground::Applied,
-        disturbs: true,
+        start_state: StartState::Applied,
+        modifies_hosts: true,
         expected: "cron runs the printed line, and one mail arrives",
-        run: cron,
+        run: check_cron,
     },
 ];
 
 /// The lab host that stands in for the control machine.
-const MACHINE: &str = "nas";
+const CONTROL_MACHINE: &str = "nas";
 const SET_UP: &str =
     "set -e; chmod 600 /srv/operator/*; install -m 0755 /srv/operator/hacluster /usr/local/bin/
 DEBIAN_FRONTEND=noninteractive apt-get install -qy cron exim4-daemon-light bsd-mailx
@@ -45,30 +45,31 @@ const CHECK: &str = "systemctl start hacluster-drift-cold.service; systemctl sho
 const FILE: &str = "/etc/security/limits.d/60-hacluster.conf";
 
 /// Copies the inventory, the secrets, the binary and the SSH files to the control machine.
-fn move_in(stage: &Stage) -> Result {
-    let disk = stage.lab.call(seconds(5), &["root", MACHINE])?.stdout;
-    let folder = Path::new(disk.trim()).join("srv/operator");
-    fs::create_dir_all(&folder).map_err(|error| error.to_string())?;
-    let text = read(&stage.folder.path("cluster.toml"))?;
+fn copy_operator_files(stage: &Stage) -> Result {
+    let disk = stage.lab.run(seconds(5), &["root", CONTROL_MACHINE])?.stdout;
+    let dir = Path::new(disk.trim()).join("srv/operator");
+    fs::create_dir_all(&dir).map_err(|error| error.to_string())?;
+    let text = read(&stage.workdir.path("cluster.toml"))?;
     let cache = stage.lab.cache.to_string_lossy().into_owned();
-    fs::write(folder.join("cluster.toml"), text.replace(&cache, "/srv/operator"))
-        .map_err(|e| e.to_string())?;
-    let own = [stage.folder.path("secrets.toml"), stage.folder.binary().to_owned()];
-    for file in own.into_iter().chain(["id_ed25519", "known_hosts"].map(|name| stage.lab.cache.join(name))) {
+    fs::write(dir.join("cluster.toml"), text.replace(&cache, "/srv/operator")).map_err(|e| e.to_string())?;
+    let operator_files = [stage.workdir.path("secrets.toml"), stage.workdir.binary().to_owned()];
+    for file in
+        operator_files.into_iter().chain(["id_ed25519", "known_hosts"].map(|name| stage.lab.cache.join(name)))
+    {
         let name = file.file_name().ok_or("a file without a name")?;
-        fs::copy(&file, folder.join(name)).map_err(|error| format!("{}: {error}", file.display()))?;
+        fs::copy(&file, dir.join(name)).map_err(|error| format!("{}: {error}", file.display()))?;
     }
     Ok(())
 }
 
 fn set_up(stage: &Stage) -> Result {
     stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
-    move_in(stage)?;
-    stage.lab.script(MACHINE, seconds(300), SET_UP)?.ok().map(drop)
+    copy_operator_files(stage)?;
+    stage.lab.try_sh(CONTROL_MACHINE, seconds(300), SET_UP)?.ok().map(drop)
 }
 
 fn inbox(stage: &Stage) -> Result<String> {
-    stage.lab.sh(MACHINE, "cat /var/mail/oncall 2>/dev/null; exit 0")
+    stage.lab.sh(CONTROL_MACHINE, "cat /var/mail/oncall 2>/dev/null; exit 0")
 }
 
 /// Waits for a mail with this text, and returns the whole inbox.
@@ -82,13 +83,13 @@ fn wait_for_mail(stage: &Stage, text: &str, timeout: u64) -> Result<String> {
 
 /// Runs the timer's service twice. Both runs must exit with `status`, and only one may send mail.
 fn expect_one_mail(stage: &Stage, status: &str, text: &str) -> Result<String> {
-    stage.lab.sh(MACHINE, "rm -f /var/mail/oncall /srv/operator/notified")?;
+    stage.lab.sh(CONTROL_MACHINE, "rm -f /var/mail/oncall /srv/operator/notified")?;
     for _ in 0..2 {
-        let ended = stage.lab.script(MACHINE, seconds(180), CHECK)?;
-        ensure!(ended.stdout.trim() == status, "not exit {status} for '{text}': {}", ended.describe());
+        let output = stage.lab.try_sh(CONTROL_MACHINE, seconds(180), CHECK)?;
+        ensure!(output.stdout.trim() == status, "not exit {status} for '{text}': {}", output.describe());
     }
     let inbox = wait_for_mail(stage, text, 30)?;
-    ensure!(stage.lab.sh(MACHINE, "cat /srv/operator/notified")? == "run\n", "sent twice: {inbox}");
+    ensure!(stage.lab.sh(CONTROL_MACHINE, "cat /srv/operator/notified")? == "run\n", "sent twice: {inbox}");
     ensure!(inbox.contains("Subject: 50% 2") && inbox.contains(SUBJECT), "{inbox}");
     Ok(inbox)
 }
@@ -96,28 +97,32 @@ fn expect_one_mail(stage: &Stage, status: &str, text: &str) -> Result<String> {
 fn install_timer(stage: &Stage) -> Result {
     let install = |options: &str| {
         let script = format!("cd /srv/operator; hacluster drift-check timer {options}");
-        stage.lab.script(MACHINE, seconds(60), &script)
+        stage.lab.try_sh(CONTROL_MACHINE, seconds(60), &script)
     };
     let refused = install("--metrics cluster.toml/a.prom")?;
     ensure!(refused.status == 1 && refused.stderr.contains("cannot write metrics"), "{}", refused.describe());
-    let broken = install("--tell no-such-mailer")?;
-    ensure!(broken.status == 1 && broken.stderr.contains("the test message"), "{}", broken.describe());
+    let bad_mailer = install("--tell no-such-mailer")?;
+    ensure!(
+        bad_mailer.status == 1 && bad_mailer.stderr.contains("the test message"),
+        "{}",
+        bad_mailer.describe()
+    );
     install(&format!("--every 90 --metrics metrics/hacluster.prom {NOTIFY}"))?.ok()?;
     wait_for_mail(stage, "This is a test message", 30)?;
-    stage.lab.sh(MACHINE, "systemctl is-enabled hacluster-drift-cold.timer")?;
+    stage.lab.sh(CONTROL_MACHINE, "systemctl is-enabled hacluster-drift-cold.timer")?;
     // A member may still be catching up.
     wait_for("a clean check", seconds(120), seconds(2), || {
-        let status = stage.lab.sh(MACHINE, CHECK)?;
+        let status = stage.lab.sh(CONTROL_MACHINE, CHECK)?;
         ensure!(status == "0\n", "exit {status}");
         Ok(())
     })
 }
 
-fn timer(stage: &mut Stage) -> Result<String> {
+fn check_timer(stage: &mut Stage) -> Result<String> {
     set_up(stage)?;
     install_timer(stage)?;
     let on_machine =
-        |stage: &Stage, script: &str| stage.lab.sh(MACHINE, &format!("cd /srv/operator; {script}"));
+        |stage: &Stage, script: &str| stage.lab.sh(CONTROL_MACHINE, &format!("cd /srv/operator; {script}"));
     stage.lab.sh("node1", &format!("echo '# by hand' >>{FILE}"))?;
     expect_one_mail(stage, "2", &format!("file:{FILE} on node1"))?;
     on_machine(stage, "grep -x 'hacluster_drift{cluster=\"cold\"} 1' metrics/hacluster.prom")?;
@@ -130,7 +135,7 @@ fn timer(stage: &mut Stage) -> Result<String> {
     on_machine(stage, "mv away.toml cluster.toml")?;
 
     // Another operator adds a user, which makes the control machine's secrets stale.
-    stage.folder.edit("[timescaledb]", "[[postgres.user]]\nname = \"billing\"\n\n[timescaledb]")?;
+    stage.workdir.edit("[timescaledb]", "[[postgres.user]]\nname = \"billing\"\n\n[timescaledb]")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     expect_one_mail(stage, "1", "was given generation")?;
     stage.lab.sh("node1", "systemctl stop redis-server")?;
@@ -144,24 +149,26 @@ fn timer(stage: &mut Stage) -> Result<String> {
     Ok("exim delivered the test message and six alerts".to_owned())
 }
 
-fn cron(stage: &mut Stage) -> Result<String> {
+fn check_cron(stage: &mut Stage) -> Result<String> {
     set_up(stage)?;
     stage.lab.sh("node1", &format!("echo '# by hand' >>{FILE}"))?;
-    stage.lab.sh(MACHINE, "chown -R oncall /srv/operator")?;
+    stage.lab.sh(CONTROL_MACHINE, "chown -R oncall /srv/operator")?;
     let install = format!(
         "cd /srv/operator; runuser -u oncall -- hacluster drift-check timer --every 1 --metrics m.prom {NOTIFY}"
     );
-    let printed = stage.lab.sh(MACHINE, &install)?;
+    let printed = stage.lab.sh(CONTROL_MACHINE, &install)?;
     wait_for_mail(stage, "This is a test message", 30)?;
     let entry = printed.lines().find(|line| line.starts_with('*')).ok_or(printed.clone())?;
-    stage.lab.sh(MACHINE, &format!("rm /var/mail/oncall; crontab -u oncall - <<'END'\n{entry}\nEND"))?;
+    stage
+        .lab
+        .sh(CONTROL_MACHINE, &format!("rm /var/mail/oncall; crontab -u oncall - <<'END'\n{entry}\nEND"))?;
     wait_for("two checks by cron", seconds(240), seconds(3), || {
-        let log = stage.lab.sh(MACHINE, "journalctl -t hacluster-drift-cold")?;
+        let log = stage.lab.sh(CONTROL_MACHINE, "journalctl -t hacluster-drift-cold")?;
         ensure!(log.matches("cold: 1 drifted").count() >= 2, "{log}");
         Ok(())
     })?;
     let inbox = wait_for_mail(stage, &format!("file:{FILE} on node1"), 30)?;
     ensure!(inbox.matches("\nSubject: ").count() == 1 && inbox.contains(SUBJECT), "{inbox}");
-    stage.lab.sh(MACHINE, "grep -x 'hacluster_drift{cluster=\"cold\"} 1' /srv/operator/m.prom")?;
+    stage.lab.sh(CONTROL_MACHINE, "grep -x 'hacluster_drift{cluster=\"cold\"} 1' /srv/operator/m.prom")?;
     Ok("two checks by cron, one mail".to_owned())
 }

@@ -2,25 +2,25 @@
 //! one is replicating again.
 
 use crate::command::{Result, ensure, wait_for};
-use crate::inserter::{Inserter, clock};
+use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "nas-hands-back",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "the NAS leads without nodes, and a node after five good minutes",
-    run: back,
+    run: check_hand_back,
 }];
 
 /// A script that runs the hand-back service five times, as its timer does in five minutes.
-const MINUTES: &str = "for minute in 1 2 3 4 5; do systemctl start patroni-hand-back; done";
+const RUN_TIMER_FIVE_TIMES: &str = "for minute in 1 2 3 4 5; do systemctl start patroni-hand-back; done";
 
-fn back(stage: &mut Stage) -> Result<String> {
+fn check_hand_back(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
     stage.lab.on_all(&NODES, "systemctl stop patroni")?;
@@ -34,13 +34,13 @@ fn back(stage: &mut Stage) -> Result<String> {
     ensure!(cluster.leader("nas")? == "nas", "somebody took over already");
 
     let inserter = Inserter::start(stage)?;
-    let at = clock();
-    inserter.wait_acks(at, 10, seconds(30))?;
-    stage.lab.sh("nas", MINUTES)?;
+    let started_at = unix_time();
+    inserter.wait_acks(started_at, 10, seconds(30))?;
+    stage.lab.sh("nas", RUN_TIMER_FIVE_TIMES)?;
     let leader = cluster.wait_healthy(&HOSTS, seconds(60))?;
-    inserter.wait_acks(clock(), 10, seconds(30))?;
+    inserter.wait_acks(unix_time(), 10, seconds(30))?;
     let log = inserter.finish()?;
-    let ((lost, _), gap) = (log.lost(at), log.gap(at)?);
+    let ((lost, _), gap) = (log.lost(started_at), log.longest_gap(started_at)?);
     ensure!(leader != "nas" && lost == 0, "{leader} leads, {lost} rows are lost");
     stage.figure("without a write", gap);
     Ok(format!("{leader} leads again; nobody could write for {gap:.1} s, 0 lost"))

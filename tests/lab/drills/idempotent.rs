@@ -1,19 +1,19 @@
 //! Drills for idempotence: a second apply changes nothing, even from another operator's directory.
 
-use crate::cluster::json;
+use crate::cluster::parse_json;
 use crate::command::{Result, ensure};
 use crate::lab::HOSTS;
-use crate::product::counts;
+use crate::operator_dir::plan_counts;
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "second-apply",
         cases: &[],
         tier: Tier::Quick,
-        ground: Ground::Applied,
-        disturbs: false,
+        start_state: StartState::Applied,
+        modifies_hosts: false,
         expected: "0 changes, exit 0, every step",
         run: second_apply,
     },
@@ -21,8 +21,8 @@ pub const DRILLS: &[Drill] = &[
         name: "fresh-clone",
         cases: &[],
         tier: Tier::Quick,
-        ground: Ground::Applied,
-        disturbs: false,
+        start_state: StartState::Applied,
+        modifies_hosts: false,
         expected: "0 changes with only the secrets",
         run: fresh_clone,
     },
@@ -30,24 +30,24 @@ pub const DRILLS: &[Drill] = &[
 
 /// Checks that a second apply plans no changes and, according to systemd, restarts no unit.
 fn second_apply(stage: &mut Stage) -> Result<String> {
-    let before = starts(stage)?;
+    let before = unit_start_times(stage)?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
-    let done = counts(&applied.stdout)?;
-    ensure!(done.is_none_or(|c| c == [0; 3]), "the second apply had a plan of {done:?}");
+    let change_counts = plan_counts(&applied.stdout)?;
+    ensure!(change_counts.is_none_or(|c| c == [0; 3]), "the second apply had a plan of {change_counts:?}");
     let planned = stage.expect_converged()?;
-    let after = starts(stage)?;
+    let after = unit_start_times(stage)?;
     ensure!(before == after, "units were started again:\nbefore {before:?}\nafter {after:?}");
-    let total = remembered(stage)?;
-    quiet(stage)?;
+    let total = count_ledger_resources(stage)?;
+    ensure_json_plan_empty(stage)?;
     let seconds = (applied.took.as_secs_f64(), planned.took.as_secs_f64());
     Ok(format!("0 of {total} resources; apply {:.2} s, plan {:.2} s", seconds.0, seconds.1))
 }
 
 /// Returns the number of distinct resources in the hosts' ledgers.
-fn remembered(stage: &Stage) -> Result<usize> {
+fn count_ledger_resources(stage: &Stage) -> Result<usize> {
     let mut ids = std::collections::BTreeSet::new();
     for ledger in stage.lab.on_all(&HOSTS, "cat /var/lib/hacluster/ledger.json")? {
-        let resources = json(&ledger)?["resources"].as_object().cloned().unwrap_or_default();
+        let resources = parse_json(&ledger)?["resources"].as_object().cloned().unwrap_or_default();
         ids.extend(resources.into_iter().map(|(id, _)| id));
     }
     ensure!(ids.len() > 100, "only {} resources in the ledgers", ids.len());
@@ -55,11 +55,11 @@ fn remembered(stage: &Stage) -> Result<usize> {
 }
 
 /// Checks that the JSON plan is also empty, with no planned, deferred or later changes.
-fn quiet(stage: &mut Stage) -> Result {
-    let said = stage.expect(0, &["plan", "--json"])?;
-    let rows: Vec<_> = said.stdout.lines().map(json).collect::<Result<_>>()?;
-    let loud = rows.iter().find(|r| matches!(r["type"].as_str(), Some("planned_change" | "deferred")));
-    ensure!(loud.is_none(), "a plan that is empty for people says: {loud:?}");
+fn ensure_json_plan_empty(stage: &mut Stage) -> Result {
+    let output = stage.expect(0, &["plan", "--json"])?;
+    let rows: Vec<_> = output.stdout.lines().map(parse_json).collect::<Result<_>>()?;
+    let unexpected = rows.iter().find(|r| matches!(r["type"].as_str(), Some("planned_change" | "deferred")));
+    ensure!(unexpected.is_none(), "a plan that is empty for people says: {unexpected:?}");
     let summary = rows.iter().find(|r| r["type"] == "plan_summary").ok_or("no plan_summary")?;
     let numbers = ["add", "change", "remove", "later"].map(|n| summary[n].as_u64());
     ensure!(numbers == [Some(0); 4], "plan_summary: {summary}");
@@ -67,25 +67,28 @@ fn quiet(stage: &mut Stage) -> Result {
 }
 
 /// Returns, for each host, the PIDs and start times of the main units that hacluster manages.
-pub fn starts(stage: &Stage) -> Result<Vec<String>> {
+pub fn unit_start_times(stage: &Stage) -> Result<Vec<String>> {
     let show = "systemctl show -p Id,MainPID,ExecMainStartTimestampMonotonic 'etcd-patroni@*' patroni keepalived chrony";
     stage.lab.on_all(&HOSTS, show)
 }
 
 fn fresh_clone(stage: &mut Stage) -> Result<String> {
-    let other = stage.folder.fresh_clone(&stage.lab)?;
-    let mine = std::mem::replace(&mut stage.folder, other);
-    let result = clone_converged(stage);
-    stage.folder = mine;
+    let other = stage.workdir.fresh_clone(&stage.lab)?;
+    let original = std::mem::replace(&mut stage.workdir, other);
+    let result = ensure_clone_converged(stage);
+    stage.workdir = original;
     result
 }
 
-fn clone_converged(stage: &mut Stage) -> Result<String> {
-    ensure!(!stage.folder.path("state").exists(), "the clone has a state folder");
+fn ensure_clone_converged(stage: &mut Stage) -> Result<String> {
+    ensure!(!stage.workdir.path("state").exists(), "the clone has a state folder");
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
-    let done = counts(&applied.stdout)?;
-    ensure!(done.is_none_or(|c| c == [0; 3]), "apply from a fresh clone had a plan of {done:?}");
+    let change_counts = plan_counts(&applied.stdout)?;
+    ensure!(
+        change_counts.is_none_or(|c| c == [0; 3]),
+        "apply from a fresh clone had a plan of {change_counts:?}"
+    );
     Ok("plan, drift-check, apply: 0 changes".to_owned())
 }

@@ -3,151 +3,162 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use crate::artifacts::Program;
+use crate::artifacts::Artifact;
 use crate::command::{Result, ensure, wait_for};
 use crate::kubernetes;
-use crate::lab::{NODES, root, seconds};
-use crate::product::read;
+use crate::lab::{NODES, repository_root, seconds};
+use crate::operator_dir::read;
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "k3s",
         cases: &[],
         tier: Tier::Artifacts,
-        ground: Ground::Carriers,
-        disturbs: true,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
         expected: "three servers and their pods come up, and back from a power cut and an empty disk; then all of it goes",
-        run: k3s,
+        run: check_server_lifecycle,
     },
     Drill {
         name: "k3s-agents",
         cases: &[],
         tier: Tier::Artifacts,
-        ground: Ground::Carriers,
-        disturbs: true,
+        start_state: StartState::FreshWithContainers,
+        modifies_hosts: true,
         expected: "two agents join a server, run its pods, come back from a power cut, and are upgraded after it",
-        run: agents,
+        run: check_agent_lifecycle,
     },
 ];
 
 /// The application's images, which are preloaded because the lab cannot reach a registry.
 const IMAGES: [&str; 1] = ["docker.io/library/busybox:1.36"];
 
-pub(super) fn inventory(stage: &Stage, version: &str) -> Result {
-    let text = read(&root().join("inventories/lab-k3s.toml"))?;
+pub(super) fn write_k3s_inventory(stage: &Stage, version: &str) -> Result {
+    let text = read(&repository_root().join("inventories/lab-k3s.toml"))?;
     let text = text.replace("~/.cache/hacluster-lab", &stage.lab.cache.to_string_lossy());
-    stage.folder.write("cluster.toml", &text.replace("v1.36.6+k3s1", version)).map(drop)
+    stage.workdir.write("cluster.toml", &text.replace("v1.36.6+k3s1", version)).map(drop)
 }
 
 /// Waits until all three nodes are healthy and every pod responds to a client on the LAN, and
 /// returns the seconds that this took. Also checks cluster DNS.
-pub(super) fn well(stage: &Stage) -> Result<f64> {
+pub(super) fn wait_until_serving(stage: &Stage) -> Result<f64> {
     let start = Instant::now();
     wait_for("K3s is well", seconds(180), seconds(1), || {
-        stage.folder.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok()
+        stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok()
     })?;
-    let mut heard = BTreeSet::new();
+    let mut responses = BTreeSet::new();
     wait_for("every pod answers", seconds(180), seconds(0), || {
-        let ask = ["curl", "-sS", "--fail", "--max-time", "2", "http://192.168.15.101:30080/"];
-        heard.insert(stage.lab.inside(seconds(5), &ask).run()?.ok()?.stdout);
-        ensure!(heard.len() == NODES.len(), "heard {heard:?}");
+        let request = ["curl", "-sS", "--fail", "--max-time", "2", "http://192.168.15.101:30080/"];
+        responses.insert(stage.lab.in_network(seconds(5), &request).run()?.ok()?.stdout);
+        ensure!(responses.len() == NODES.len(), "heard {responses:?}");
         Ok(())
     })?;
     let took = start.elapsed().as_secs_f64();
-    stage.lab.sh("node1", READY)?;
-    wait_for("a pod finds others by name", seconds(120), seconds(1), || stage.lab.sh("node1", ASK))?;
+    stage.lab.sh("node1", WAIT_FOR_NODES)?;
+    wait_for("a pod finds others by name", seconds(120), seconds(1), || {
+        stage.lab.sh("node1", FETCH_BY_SERVICE_NAME)
+    })?;
     Ok(took)
 }
 
-const READY: &str = "kubectl wait --for=condition=Ready --timeout=50s node/node1 node/node2 node/node3";
-const ASK: &str = "kubectl exec deployment/web -- wget -T 3 -qO- http://web.default.svc.cluster.local";
+const WAIT_FOR_NODES: &str =
+    "kubectl wait --for=condition=Ready --timeout=50s node/node1 node/node2 node/node3";
+const FETCH_BY_SERVICE_NAME: &str =
+    "kubectl exec deployment/web -- wget -T 3 -qO- http://web.default.svc.cluster.local";
 
 /// Destroys the cluster and checks that no K3s process, network interface or mount remains.
-fn gone(stage: &mut Stage) -> Result {
+fn destroy_and_check(stage: &mut Stage) -> Result {
     stage.expect(0, &["destroy", "--confirm", "kube"])?;
-    let look =
+    let script =
         "pgrep -af 'containerd|^/pause' || ls -d /sys/class/net/cni0 || grep ' /run/k3s/' /proc/mounts || :";
-    let left = stage.lab.on_all(&NODES, look)?.concat();
-    ensure!(left.trim().is_empty(), "left of K3s: {left}");
+    let leftovers = stage.lab.on_all(&NODES, script)?.concat();
+    ensure!(leftovers.trim().is_empty(), "left of K3s: {leftovers}");
     Ok(())
 }
 
-fn k3s(stage: &mut Stage) -> Result<String> {
-    let servers = Program::all("k3s")?;
-    kubernetes::playbook(stage, &servers, &IMAGES)?;
-    stage.folder.write("playbooks/web.toml", include_str!("k3s_web.toml"))?;
-    inventory(stage, &servers[0].version)?;
+fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
+    let servers = Artifact::all_named("k3s")?;
+    kubernetes::write_playbook(stage, &servers, &IMAGES)?;
+    stage.workdir.write("playbooks/web.toml", include_str!("k3s_web.toml"))?;
+    write_k3s_inventory(stage, &servers[0].version)?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
-    well(stage)?;
+    wait_until_serving(stage)?;
     stage.lab.sh("node2", "kubectl create configmap proof --from-literal=a=b")?;
 
-    stage.lab.power(&[&["kill"][..], &NODES].concat())?;
-    stage.lab.power(&[&["boot"][..], &NODES].concat())?;
-    let back = well(stage)?;
+    stage.lab.control(&[&["kill"][..], &NODES].concat())?;
+    stage.lab.control(&[&["boot"][..], &NODES].concat())?;
+    let recovery_secs = wait_until_serving(stage)?;
 
     // The first host in the inventory must rejoin after a reset, not bootstrap a second cluster.
-    stage.lab.power(&["reset", "node1"])?;
+    stage.lab.control(&["reset", "node1"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    well(stage)?;
+    wait_until_serving(stage)?;
     let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
     ensure!(proof.trim() == "b", "node1 has another cluster: '{proof}'");
 
     let mut upgraded = String::new();
     for newer in &servers[1..] {
-        inventory(stage, &newer.version)?;
+        write_k3s_inventory(stage, &newer.version)?;
         let rolled = stage.expect(0, &["apply", "--auto-approve"])?;
-        let said = stage.lab.sh("node1", "kubectl version -o json")?;
-        ensure!(said.contains(&newer.version), "node1 does not run {}: {said}", newer.version);
-        let kept = stage.lab.on_all(&NODES, "ls /var/lib/rancher/k3s/server/db/snapshots || true")?.concat();
-        ensure!(kept.contains("before-v1"), "no snapshot was taken first: {kept}");
-        well(stage)?;
+        let output = stage.lab.sh("node1", "kubectl version -o json")?;
+        ensure!(output.contains(&newer.version), "node1 does not run {}: {output}", newer.version);
+        let snapshots =
+            stage.lab.on_all(&NODES, "ls /var/lib/rancher/k3s/server/db/snapshots || true")?.concat();
+        ensure!(snapshots.contains("before-v1"), "no snapshot was taken first: {snapshots}");
+        wait_until_serving(stage)?;
         upgraded = format!("; {} in {:.0} s", newer.version, rolled.took.as_secs_f64());
     }
-    gone(stage)?;
+    destroy_and_check(stage)?;
     Ok(format!(
-        "applied in {:.0} s; well {back:.0} s after a power cut{upgraded}",
+        "applied in {:.0} s; well {recovery_secs:.0} s after a power cut{upgraded}",
         applied.took.as_secs_f64()
     ))
 }
 
-fn agents(stage: &mut Stage) -> Result<String> {
-    let servers = Program::all("k3s")?;
-    kubernetes::playbook(stage, &servers, &IMAGES)?;
-    stage.folder.write("playbooks/web.toml", include_str!("k3s_web.toml"))?;
-    with_agents(stage, &servers[0].version)?;
+fn check_agent_lifecycle(stage: &mut Stage) -> Result<String> {
+    let servers = Artifact::all_named("k3s")?;
+    kubernetes::write_playbook(stage, &servers, &IMAGES)?;
+    stage.workdir.write("playbooks/web.toml", include_str!("k3s_web.toml"))?;
+    write_agent_inventory(stage, &servers[0].version)?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
-    well(stage)?;
-    let votes = stage.lab.sh("node1", "kubectl get node -l node-role.kubernetes.io/etcd -o name")?;
-    ensure!(votes.trim() == "node/node1", "these have a vote: {votes}");
-    stage.lab.power(&[&["kill"][..], &NODES].concat())?;
-    stage.lab.power(&[&["boot"][..], &NODES].concat())?;
-    let back = well(stage)?;
+    wait_until_serving(stage)?;
+    let etcd_nodes = stage.lab.sh("node1", "kubectl get node -l node-role.kubernetes.io/etcd -o name")?;
+    ensure!(etcd_nodes.trim() == "node/node1", "these have a vote: {etcd_nodes}");
+    stage.lab.control(&[&["kill"][..], &NODES].concat())?;
+    stage.lab.control(&[&["boot"][..], &NODES].concat())?;
+    let recovery_secs = wait_until_serving(stage)?;
     for newer in &servers[1..] {
-        with_agents(stage, &newer.version)?;
-        let rolled = stage.expect(0, &["apply", "--auto-approve"])?.both();
-        let at = |unit: &str| rolled.find(&format!("/unit:{unit}.service: changed"));
-        ensure!(at("k3s").is_some() && at("k3s") < at("k3s-agent"), "agents were not last: {rolled}");
+        write_agent_inventory(stage, &newer.version)?;
+        let rolled = stage.expect(0, &["apply", "--auto-approve"])?.combined();
+        let position_of = |unit: &str| rolled.find(&format!("/unit:{unit}.service: changed"));
+        ensure!(
+            position_of("k3s").is_some() && position_of("k3s") < position_of("k3s-agent"),
+            "agents were not last: {rolled}"
+        );
         let versions = "kubectl get node -o 'jsonpath={.items[*].status.nodeInfo.kubeletVersion}'";
         wait_for("all nodes run the newer one", seconds(60), seconds(1), || {
-            let all = stage.lab.sh("node1", versions)?;
-            ensure!(all.split(' ').all(|version| version.trim() == newer.version), "nodes run {all}");
+            let node_versions = stage.lab.sh("node1", versions)?;
+            ensure!(
+                node_versions.split(' ').all(|version| version.trim() == newer.version),
+                "nodes run {node_versions}"
+            );
             Ok(())
         })?;
-        well(stage)?;
+        wait_until_serving(stage)?;
     }
-    Ok(format!("applied in {:.0} s; well {back:.0} s after a power cut", applied.took.as_secs_f64()))
+    Ok(format!("applied in {:.0} s; well {recovery_secs:.0} s after a power cut", applied.took.as_secs_f64()))
 }
 
 /// Writes an inventory in which every node except the first is a K3s agent.
-fn with_agents(stage: &Stage, version: &str) -> Result {
-    inventory(stage, version)?;
+fn write_agent_inventory(stage: &Stage, version: &str) -> Result {
+    write_k3s_inventory(stage, version)?;
     NODES[1..].iter().try_for_each(|agent| {
         let name = format!("name    = \"{agent}\"\n");
-        stage.folder.edit(&name, &format!("{name}roles   = [\"k3s_agent\"]\n"))
+        stage.workdir.edit(&name, &format!("{name}roles   = [\"k3s_agent\"]\n"))
     })
 }

@@ -4,26 +4,26 @@
 
 use std::time::Instant;
 
-use super::k3s_kept::begin_from;
-use crate::artifacts::Program;
-use crate::bucket::Bucket;
+use super::k3s_availability::restore_snapshot;
+use crate::artifacts::Artifact;
+use crate::bucket::S3Server;
 use crate::command::{Result, ensure};
 use crate::kubernetes;
 use crate::lab::NODES;
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-hardened",
     cases: &[],
     tier: Tier::Artifacts,
-    ground: Ground::Carriers,
-    disturbs: true,
+    start_state: StartState::FreshWithContainers,
+    modifies_hosts: true,
     expected: "a pod that could take over its node is refused, who asked is written down, and a bucket brings back what all disks lost",
-    run: hardened,
+    run: check_hardening_and_restore,
 }];
 
-const MORE: &str = r#"[s3]
+const HARDENED_SETTINGS: &str = r#"[s3]
 enabled  = false
 endpoint = "s3.example.org"
 bucket   = "cold"
@@ -31,45 +31,49 @@ bucket   = "cold"
 [k3s]
 hardened = true
 "#;
-const POD: &str = "kubectl run taker --image=docker.io/library/busybox:1.36 --restart=Never --overrides=\
+const RUN_HOST_PID_POD: &str = "kubectl run taker --image=docker.io/library/busybox:1.36 --restart=Never --overrides=\
     '{\"spec\": {\"hostPID\": true}}' 2>&1 || :";
-const SAVE: &str = "kubectl create configmap proof --from-literal=a=b && k3s etcd-snapshot save --name kept";
-const PROOF: &str = "kubectl get configmap proof -o jsonpath={.data.a}";
+const SAVE_SNAPSHOT: &str =
+    "kubectl create configmap proof --from-literal=a=b && k3s etcd-snapshot save --name kept";
+const READ_MARKER: &str = "kubectl get configmap proof -o jsonpath={.data.a}";
 
-fn hardened(stage: &mut Stage) -> Result<String> {
-    let bucket = Bucket::start(stage)?;
-    bucket.introduce(stage)?;
-    let servers = Program::all("k3s")?;
-    kubernetes::playbook(stage, &servers, &["docker.io/library/busybox:1.36"])?;
-    super::k3s::inventory(stage, &servers[0].version)?;
-    stage.folder.edit("[k3s]\n", MORE)?;
+fn check_hardening_and_restore(stage: &mut Stage) -> Result<String> {
+    let bucket = S3Server::start(stage)?;
+    bucket.install_ca(stage)?;
+    let servers = Artifact::all_named("k3s")?;
+    kubernetes::write_playbook(stage, &servers, &["docker.io/library/busybox:1.36"])?;
+    super::k3s::write_k3s_inventory(stage, &servers[0].version)?;
+    stage.workdir.edit("[k3s]\n", HARDENED_SETTINGS)?;
     stage.expect(0, &["secrets", "init"])?;
-    Bucket::declare(stage)?;
+    S3Server::add_to_inventory(stage)?;
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
-    ensure!(applied.both().contains("bucket cold does not exist"), "{}", applied.describe());
-    Bucket::make(stage, "cold")?;
+    ensure!(applied.combined().contains("bucket cold does not exist"), "{}", applied.describe());
+    S3Server::create_bucket(stage, "cold")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
-    let refused = stage.lab.sh("node2", POD)?;
+    let refused = stage.lab.sh("node2", RUN_HOST_PID_POD)?;
     ensure!(refused.contains("violates PodSecurity"), "the pod was taken: {refused}");
     let audit = stage.lab.on_all(&NODES, "grep -c configmaps /var/log/k3s/audit.log || :")?;
     ensure!(audit.iter().any(|count| count.trim() != "0"), "nothing was written down: {audit:?}");
 
-    stage.lab.sh("node1", SAVE)?;
+    stage.lab.sh("node1", SAVE_SNAPSHOT)?;
     let list = stage.lab.sh("node1", "k3s etcd-snapshot ls 2>/dev/null")?;
-    let kept = list.lines().find(|line| line.contains("kept") && line.contains("s3://"));
-    let kept = kept.ok_or(format!("the bucket has no snapshot: {list}"))?;
-    let name = kept.split_whitespace().next().unwrap_or_default().to_owned();
+    let snapshot_line = list.lines().find(|line| line.contains("kept") && line.contains("s3://"));
+    let snapshot_line = snapshot_line.ok_or(format!("the bucket has no snapshot: {list}"))?;
+    let name = snapshot_line.split_whitespace().next().unwrap_or_default().to_owned();
     let status = stage.expect(0, &["status"])?.stdout;
     ensure!(status.contains("newest in the bucket 0 min ago"), "{status}");
 
-    stage.lab.power(&[&["reset"][..], &NODES].concat())?;
-    bucket.introduce(stage)?;
+    stage.lab.control(&[&["reset"][..], &NODES].concat())?;
+    bucket.install_ca(stage)?;
     let start = Instant::now();
     stage.expect(0, &["apply", "--auto-approve"])?;
-    begin_from(stage, &name)?;
-    let proof = stage.lab.sh("node3", PROOF)?;
+    restore_snapshot(stage, &name)?;
+    let proof = stage.lab.sh("node3", READ_MARKER)?;
     ensure!(proof.trim() == "b", "the snapshot is not what node3 has: '{proof}'");
-    let back = start.elapsed().as_secs_f64();
-    Ok(format!("applied in {:.0} s; back {back:.0} s after all disks were lost", applied.took.as_secs_f64()))
+    let recovery_secs = start.elapsed().as_secs_f64();
+    Ok(format!(
+        "applied in {:.0} s; back {recovery_secs:.0} s after all disks were lost",
+        applied.took.as_secs_f64()
+    ))
 }

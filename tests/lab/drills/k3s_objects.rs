@@ -5,22 +5,22 @@
 
 use crate::command::{Result, ensure};
 use crate::kubernetes;
-use crate::product::read;
+use crate::operator_dir::read;
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-objects",
     cases: &[],
     tier: Tier::Quick,
-    ground: Ground::Carriers,
-    disturbs: true,
+    start_state: StartState::FreshWithContainers,
+    modifies_hosts: true,
     expected: "three servers form one cluster, an empty one joins it; objects are foretold, made, mended and deleted",
     run,
 }];
 
 /// A user playbook with an application's objects. `MORE` is a placeholder for further objects.
-const SHOP: &str = r#"[playbook]
+const SHOP_PLAYBOOK: &str = r#"[playbook]
 name  = "shop"
 title = "what an application has in Kubernetes"
 on    = "k3s"
@@ -48,8 +48,8 @@ data:
 MORE
 """
 "#;
-const COLOUR: &str = "kubectl -n shop get configmap app -o jsonpath={.data.colour}";
-const ANOTHER: &str = r"---
+const READ_COLOUR: &str = "kubectl -n shop get configmap app -o jsonpath={.data.colour}";
+const EXTRA_CONFIG_MAP: &str = r"---
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -86,37 +86,42 @@ metadata: { name: open, namespace: shop }
 "#;
 
 /// Checks that the output of `plan` contains each of `lines`.
-fn foretold(stage: &mut Stage, lines: &[&str]) -> Result {
+fn ensure_plan_shows(stage: &mut Stage, lines: &[&str]) -> Result {
     let plan = stage.expect(0, &["plan"])?;
     for line in lines {
-        ensure!(plan.stdout.lines().any(|said| said.trim() == *line), "no {line}: {}", plan.describe());
+        ensure!(
+            plan.stdout.lines().any(|plan_line| plan_line.trim() == *line),
+            "no {line}: {}",
+            plan.describe()
+        );
     }
     Ok(())
 }
 
 /// Checks that an object with another field manager is left unchanged, and that the error names the
 /// manager.
-fn another_owner(stage: &mut Stage) -> Result {
-    let made =
+fn check_ownership_conflict(stage: &mut Stage) -> Result {
+    let create =
         "kubectl create namespace shop && kubectl -n shop create configmap app --from-literal=colour=red";
-    stage.lab.sh("node3", made)?;
+    stage.lab.sh("node3", create)?;
     let conflict = "@@ ConfigMap shop app: conflict with kubectl-create @@";
-    foretold(stage, &[conflict, "-data.colour: red", "+data.colour: blue"])?;
-    let refused = stage.expect(1, &["apply", "--auto-approve"])?.both();
+    ensure_plan_shows(stage, &[conflict, "-data.colour: red", "+data.colour: blue"])?;
+    let refused = stage.expect(1, &["apply", "--auto-approve"])?.combined();
     ensure!(refused.contains("kubectl-create"), "nobody is named: {refused}");
-    let colour = stage.lab.sh("node3", COLOUR)?;
+    let colour = stage.lab.sh("node3", READ_COLOUR)?;
     ensure!(colour.trim() == "red", "it is {colour} now");
     stage.lab.sh("node3", "kubectl -n shop delete configmap app").map(drop)
 }
 
 /// Checks that objects are created, repaired after a manual edit, and deleted when no longer
 /// declared.
-fn objects(stage: &mut Stage) -> Result {
-    let shop =
-        |stage: &Stage, more: &str| stage.folder.write("playbooks/shop.toml", &SHOP.replace("MORE", more));
-    shop(stage, ANOTHER)?;
-    another_owner(stage)?;
-    shop(stage, &format!("{ANOTHER}{WITH_WEBHOOK}"))?;
+fn check_object_lifecycle(stage: &mut Stage) -> Result {
+    let write_playbook = |stage: &Stage, extra_objects: &str| {
+        stage.workdir.write("playbooks/shop.toml", &SHOP_PLAYBOOK.replace("MORE", extra_objects))
+    };
+    write_playbook(stage, EXTRA_CONFIG_MAP)?;
+    check_ownership_conflict(stage)?;
+    write_playbook(stage, &format!("{EXTRA_CONFIG_MAP}{WITH_WEBHOOK}"))?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     stage.lab.sh("node3", "kubectl -n shop patch configmap app -p '{\"data\": {\"colour\": \"red\"}}'")?;
@@ -127,46 +132,46 @@ fn objects(stage: &mut Stage) -> Result {
         drift.describe()
     );
     let edited = "@@ ConfigMap shop app, changed by kubectl-patch @@";
-    foretold(stage, &[edited, "-data.colour: red", "+data.colour: blue"])?;
+    ensure_plan_shows(stage, &[edited, "-data.colour: red", "+data.colour: blue"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    let mended = stage.lab.sh("node1", COLOUR)?;
-    ensure!(mended.trim() == "blue", "the application's colour is {mended}");
+    let colour = stage.lab.sh("node1", READ_COLOUR)?;
+    ensure!(colour.trim() == "blue", "the application's colour is {colour}");
 
-    shop(stage, "")?;
-    foretold(stage, &["-ConfigMap shop more", "-Sign shop open"])?;
+    write_playbook(stage, "")?;
+    ensure_plan_shows(stage, &["-ConfigMap shop more", "-Sign shop open"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    let left = stage.lab.sh("node1", "kubectl -n shop get configmap -o name")?;
-    ensure!(left.contains("/app") && !left.contains("/more"), "left: {left}");
-    std::fs::remove_file(stage.folder.path("playbooks/shop.toml")).map_err(|e| e.to_string())?;
+    let remaining = stage.lab.sh("node1", "kubectl -n shop get configmap -o name")?;
+    ensure!(remaining.contains("/app") && !remaining.contains("/more"), "left: {remaining}");
+    std::fs::remove_file(stage.workdir.path("playbooks/shop.toml")).map_err(|e| e.to_string())?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    let gone =
+    let leftover =
         stage.lab.sh("node1", "kubectl -n kube-system get configmap hacluster-shop --ignore-not-found")?;
-    ensure!(gone.trim().is_empty(), "left: {gone}");
+    ensure!(leftover.trim().is_empty(), "left: {leftover}");
     stage.expect_converged().map(drop)
 }
 
-fn run(stage: &mut Stage) -> Result<String> {
+fn check_cluster_and_objects(stage: &mut Stage) -> Result<String> {
     let servers = kubernetes::servers(stage)?;
-    kubernetes::playbook(stage, &servers, &[])?;
-    super::k3s::inventory(stage, &servers[0].version)?;
+    kubernetes::write_playbook(stage, &servers, &[])?;
+    super::k3s::write_k3s_inventory(stage, &servers[0].version)?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
     stage.lab.sh("node2", "kubectl create configmap proof --from-literal=a=b")?;
 
     // The first host in the inventory must rejoin after a reset, not bootstrap a second cluster.
-    stage.lab.power(&["reset", "node1"])?;
+    stage.lab.control(&["reset", "node1"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
     ensure!(proof.trim() == "b", "node1 has another cluster: '{proof}'");
-    objects(stage)?;
+    check_object_lifecycle(stage)?;
     stage.expect(0, &["kubeconfig", "--merge", "--context", "own"])?;
-    let config = read(&stage.folder.path("home/.kube/config"))?;
+    let config = read(&stage.workdir.path("home/.kube/config"))?;
     ensure!(
         config.contains("name: own") && config.contains("server: https://192.168.15."),
         "{}",
         config.len()
     );
-    let version = kubernetes::word(&servers);
+    let version = kubernetes::version_label(&servers);
     Ok(format!("{version}: applied in {:.0} s", applied.took.as_secs_f64()))
 }

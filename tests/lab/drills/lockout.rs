@@ -6,32 +6,32 @@
 use std::fs;
 
 use crate::command::{Result, ensure, wait_for};
-use crate::inserter::clock;
+use crate::inserter::unix_time;
 use crate::lab::{HOSTS, NODES, seconds};
-use crate::product::counts;
+use crate::operator_dir::plan_counts;
 use crate::runner::{Drill, Tier};
-use crate::stage::{APPLY_LIMIT, Ground, Stage};
+use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
 
-use super::stopped::ensure_nothing_left;
+use super::interrupted::ensure_nothing_left;
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "lockout-reverts",
     cases: &["F19", "F20"],
     tier: Tier::Full,
-    ground: Ground::Synchronous,
-    disturbs: true,
+    start_state: StartState::Synchronous,
+    modifies_hosts: true,
     expected: "taken back in <= 40 s, one host touched; a good one stays, sshd anew is no matter",
-    run: |stage| stage.as_another(lockout),
+    run: |stage| stage.as_second_operator(check_lockout_protection),
 }];
 
 const PLAYBOOK: &str = "playbooks/logins.toml";
-const LOGINS: &str = "/etc/ssh/sshd_config.d/10-drill.conf";
-const SUDO: &str = "/etc/sudoers.d/zz-drill";
+const SSHD_CONFIG: &str = "/etc/ssh/sshd_config.d/10-drill.conf";
+const SUDOERS_FILE: &str = "/etc/sudoers.d/zz-drill";
 /// The longest acceptable duration of a reverted `apply`, in seconds: the host's 30-second rollback
 /// timer plus the rest of the run.
-const LIMIT: f64 = 40.0;
+const MAX_ROLLBACK_SECS: f64 = 40.0;
 
-fn step(path: &str, mode: &str, line: &str) -> String {
+fn login_playbook(path: &str, mode: &str, line: &str) -> String {
     format!(
         "[playbook]\nname = \"logins\"\ntitle = \"the drill's\"\non = \"base\"\nneeds = [\"base\"]\n
 [[step]]\nname = \"logins\"\nconfirm = true\nnotify = [\"ssh\"]
@@ -40,36 +40,39 @@ file = {{ path = \"{path}\", mode = \"{mode}\", content = \"{line}\\n\" }}\n
     )
 }
 
-fn put(stage: &Stage, text: &str) -> Result {
-    fs::create_dir_all(stage.folder.path("playbooks")).map_err(|e| e.to_string())?;
-    stage.folder.write(PLAYBOOK, text).map(drop)
+fn write_playbook(stage: &Stage, text: &str) -> Result {
+    fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|e| e.to_string())?;
+    stage.workdir.write(PLAYBOOK, text).map(drop)
 }
 
-fn lockout(stage: &mut Stage) -> Result<String> {
-    stage.folder.edit("user        = \"root\"", "user        = \"ops\"")?;
+fn check_lockout_protection(stage: &mut Stage) -> Result<String> {
+    stage.workdir.edit("user        = \"root\"", "user        = \"ops\"")?;
     stage.expect_converged()?;
     // The drill's playbook manages `ssh.service` from here on. The unit predates hacluster, so it
     // must keep running when the hardening is removed.
-    stage.folder.edit("hardened    = true", "hardened    = false")?;
+    stage.workdir.edit("hardened    = true", "hardened    = false")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.lab.on_all(&HOSTS, "systemctl is-active ssh.service && systemctl is-enabled ssh.service")?;
-    let users = taken_back(stage, LOGINS, &step(LOGINS, "0644", "AllowUsers nobody"))?;
-    let sudo = taken_back(stage, SUDO, &step(SUDO, "0440", "ops ALL=(ALL) ALL"))?;
-    let killed = without_us(stage)?;
-    put(stage, &step(LOGINS, "0644", "ClientAliveInterval 33"))?;
+    let users =
+        check_rollback(stage, SSHD_CONFIG, &login_playbook(SSHD_CONFIG, "0644", "AllowUsers nobody"))?;
+    let sudo =
+        check_rollback(stage, SUDOERS_FILE, &login_playbook(SUDOERS_FILE, "0440", "ops ALL=(ALL) ALL"))?;
+    let killed = check_rollback_after_kill(stage)?;
+    write_playbook(stage, &login_playbook(SSHD_CONFIG, "0644", "ClientAliveInterval 33"))?;
     let good = stage.expect(0, &["apply", "--auto-approve"])?;
-    let stays = good.both().matches(CONFIRMED).count();
-    ensure!(stays >= HOSTS.len(), "not confirmed on all hosts: {}", good.describe());
+    let confirmations = good.combined().matches(CONFIRMED).count();
+    ensure!(confirmations >= HOSTS.len(), "not confirmed on all hosts: {}", good.describe());
     std::thread::sleep(seconds(31));
-    stage
-        .lab
-        .on_all(&HOSTS, &format!("grep -q 33 {LOGINS} && sshd -T | grep -qix 'clientaliveinterval 33'"))?;
+    stage.lab.on_all(
+        &HOSTS,
+        &format!("grep -q 33 {SSHD_CONFIG} && sshd -T | grep -qix 'clientaliveinterval 33'"),
+    )?;
     stage.expect_converged()?;
-    let anew = cut_by_ourselves(stage)?;
-    let firewall = shut_out(stage)?;
-    let booted = power_cut(stage)?;
+    let reconnect = check_reconnect(stage)?;
+    let firewall = check_firewall_rollback(stage)?;
+    let booted = check_rollback_at_boot(stage)?;
     Ok(format!(
-        "back after {users:.0} s (AllowUsers), {sudo:.0} s (sudo), {firewall:.0} s (firewall), {killed:.0} s (Port, apply killed), {booted:.0} s (AllowUsers, power cut and back); good: {:.1} s, with our connections cut {anew:.1} s",
+        "back after {users:.0} s (AllowUsers), {sudo:.0} s (sudo), {firewall:.0} s (firewall), {killed:.0} s (Port, apply killed), {booted:.0} s (AllowUsers, power cut and back); good: {:.1} s, with our connections cut {reconnect:.1} s",
         good.took.as_secs_f64()
     ))
 }
@@ -79,31 +82,37 @@ const CONFIRMED: &str = "a fresh connection works with the change";
 
 /// Checks that a run reconnects, confirms and continues when its own step restarts sshd and closes
 /// all connections. Returns the duration of the apply in seconds.
-fn cut_by_ourselves(stage: &mut Stage) -> Result<f64> {
-    let all = "[Service]\\nKillMode=control-group\\n";
-    let end_with_it =
-        format!("mkdir {DROP_IN}; printf '{all}' >{DROP_IN}/drill.conf; systemctl daemon-reload");
-    stage.lab.on_all(&HOSTS, &end_with_it)?;
-    let restart = step(LOGINS, "0644", "ClientAliveInterval 34").replace("\"reload\"", "\"restart\"");
-    put(
+fn check_reconnect(stage: &mut Stage) -> Result<f64> {
+    let drop_in = "[Service]\\nKillMode=control-group\\n";
+    let install_drop_in =
+        format!("mkdir {DROP_IN}; printf '{drop_in}' >{DROP_IN}/drill.conf; systemctl daemon-reload");
+    stage.lab.on_all(&HOSTS, &install_drop_in)?;
+    let restart =
+        login_playbook(SSHD_CONFIG, "0644", "ClientAliveInterval 34").replace("\"reload\"", "\"restart\"");
+    write_playbook(
         stage,
         &format!(
             "{restart}\n[[step]]\nname = \"next\"\nafter = [\"ssh\"]\nfile = {{ path = \"/etc/drill-next\", content = \"next\\n\" }}\n"
         ),
     )?;
-    let before = sshd(stage)?;
+    let before = sshd_pids_and_logins(stage)?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
-    let after = sshd(stage)?;
-    let said = applied.both();
+    let after = sshd_pids_and_logins(stage)?;
+    let output = applied.combined();
     ensure!(
-        said.matches(CONFIRMED).count() >= HOSTS.len(),
+        output.matches(CONFIRMED).count() >= HOSTS.len(),
         "not confirmed on all hosts: {}",
         applied.describe()
     );
-    for (host, ((old, logins), (new, more))) in HOSTS.iter().zip(before.iter().zip(&after)) {
-        ensure!(old != new, "{host}: sshd was not restarted: {}", applied.describe());
+    for (host, ((old_pid, logins), (new_pid, logins_after))) in HOSTS.iter().zip(before.iter().zip(&after)) {
+        ensure!(old_pid != new_pid, "{host}: sshd was not restarted: {}", applied.describe());
         // The run logs in at the start, after the interrupted step, and to confirm the change.
-        ensure!(*more >= logins + 3, "{host}: {} logins: {}", more - logins, applied.describe());
+        ensure!(
+            *logins_after >= logins + 3,
+            "{host}: {} logins: {}",
+            logins_after - logins,
+            applied.describe()
+        );
     }
     stage
         .lab
@@ -111,48 +120,48 @@ fn cut_by_ourselves(stage: &mut Stage) -> Result<f64> {
     std::thread::sleep(seconds(31));
     stage
         .lab
-        .on_all(&HOSTS, &format!("grep -q 34 {LOGINS} && rm -r {DROP_IN} && systemctl daemon-reload"))?;
+        .on_all(&HOSTS, &format!("grep -q 34 {SSHD_CONFIG} && rm -r {DROP_IN} && systemctl daemon-reload"))?;
     let again = stage.expect(0, &["apply", "--auto-approve"])?;
-    ensure!(counts(&again.stdout)?.is_none_or(|c| c == [0; 3]), "changes twice: {}", again.describe());
+    ensure!(plan_counts(&again.stdout)?.is_none_or(|c| c == [0; 3]), "changes twice: {}", again.describe());
     stage.expect_converged()?;
     Ok(applied.took.as_secs_f64())
 }
 
 /// Returns each host's sshd PID and the number of logins as `ops`.
-fn sshd(stage: &Stage) -> Result<Vec<(String, usize)>> {
-    let look = "systemctl show -P MainPID ssh.service; journalctl -q -o cat -u ssh.service | grep -c '^Accepted publickey for ops ' || :";
-    let row = |said: String| {
-        let (pid, logins) = said.trim().split_once('\n').ok_or_else(|| format!("no numbers: {said}"))?;
-        Ok((pid.to_owned(), logins.parse().map_err(|e| format!("{said}: {e}"))?))
+fn sshd_pids_and_logins(stage: &Stage) -> Result<Vec<(String, usize)>> {
+    let script = "systemctl show -P MainPID ssh.service; journalctl -q -o cat -u ssh.service | grep -c '^Accepted publickey for ops ' || :";
+    let parse_output = |output: String| {
+        let (pid, logins) = output.trim().split_once('\n').ok_or_else(|| format!("no numbers: {output}"))?;
+        Ok((pid.to_owned(), logins.parse().map_err(|e| format!("{output}: {e}"))?))
     };
-    stage.lab.on_all(&HOSTS, look)?.into_iter().map(row).collect()
+    stage.lab.on_all(&HOSTS, script)?.into_iter().map(parse_output).collect()
 }
 
 /// Returns, for each host, the modification times of the directories that a change would write to,
 /// and any pending sshd restart.
-fn marks(stage: &Stage, hosts: &[&str]) -> Result<Vec<String>> {
+fn change_markers(stage: &Stage, hosts: &[&str]) -> Result<Vec<String>> {
     stage.lab.on_all(
         hosts,
         "stat -c %y /etc/ssh/sshd_config.d /etc/sudoers.d; cat /var/lib/hacluster/debt/ssh* 2>/dev/null || :",
     )
 }
 
-fn ensure_gone(stage: &Stage, path: &str) -> Result {
+fn ensure_absent(stage: &Stage, path: &str) -> Result {
     stage.lab.on_all(&HOSTS, &format!("test ! -e {path}")).map(drop)
 }
 
 /// Checks that the first host reverts the change, that no other host is touched, and that the plan
 /// still shows the change. Returns the duration of the apply in seconds.
-fn taken_back(stage: &mut Stage, path: &str, playbook: &str) -> Result<f64> {
-    put(stage, playbook)?;
-    let before = marks(stage, &NODES)?;
+fn check_rollback(stage: &mut Stage, path: &str, playbook: &str) -> Result<f64> {
+    write_playbook(stage, playbook)?;
+    let before = change_markers(stage, &NODES)?;
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
     let took = applied.took.as_secs_f64();
-    let told = "nas took the change back by itself and answers again";
-    ensure!(applied.both().contains(told), "'{told}' is not said: {}", applied.describe());
-    ensure!(took <= LIMIT, "it took {took:.0} s: {}", applied.describe());
-    ensure!(marks(stage, &NODES)? == before, "another host was touched: {}", applied.describe());
-    ensure_gone(stage, path)?;
+    let expected = "nas took the change back by itself and answers again";
+    ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
+    ensure!(took <= MAX_ROLLBACK_SECS, "it took {took:.0} s: {}", applied.describe());
+    ensure!(change_markers(stage, &NODES)? == before, "another host was touched: {}", applied.describe());
+    ensure_absent(stage, path)?;
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
     ensure!(planned.stdout.contains(&format!("+ file:{path}, on all 4 hosts")), "{}", planned.describe());
     Ok(took)
@@ -160,91 +169,97 @@ fn taken_back(stage: &mut Stage, path: &str, playbook: &str) -> Result<f64> {
 
 /// Checks the rollback of firewall rules that exclude the control machine. Returns the duration of
 /// the apply in seconds.
-fn shut_out(stage: &mut Stage) -> Result<f64> {
-    let (mine, others) = ("ssh_from = [\"192.168.15.0/24\"]", "ssh_from = [\"10.99.0.0/24\"]");
-    stage.folder.edit(mine, others)?;
+fn check_firewall_rollback(stage: &mut Stage) -> Result<f64> {
+    let (lab_network, other_network) = ("ssh_from = [\"192.168.15.0/24\"]", "ssh_from = [\"10.99.0.0/24\"]");
+    stage.workdir.edit(lab_network, other_network)?;
     let rules = "nft -s list table inet hacluster; sha256sum /etc/hacluster-firewall.nft";
     let before = stage.lab.on_all(&HOSTS, rules)?;
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
     let took = applied.took.as_secs_f64();
-    let told = "took the change back by itself and answers again";
-    ensure!(applied.both().contains(told), "'{told}' is not said: {}", applied.describe());
-    ensure!(took <= LIMIT, "it took {took:.0} s: {}", applied.describe());
+    let expected = "took the change back by itself and answers again";
+    ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
+    ensure!(took <= MAX_ROLLBACK_SECS, "it took {took:.0} s: {}", applied.describe());
     ensure!(
         stage.lab.on_all(&HOSTS, rules)? == before,
         "not all rules are as before: {}",
         applied.describe()
     );
-    stage.folder.edit(others, mine)?;
+    stage.workdir.edit(other_network, lab_network)?;
     stage.expect_converged()?;
     Ok(took)
 }
 
 /// Checks that the host reverts a change when `apply` is killed before it can confirm the change.
 /// Returns the seconds until port 22 is open again.
-fn without_us(stage: &mut Stage) -> Result<f64> {
-    put(stage, &step(LOGINS, "0644", "Port 2222"))?;
-    let call = stage.folder.hacluster(&stage.lab, seconds(9), &["apply", "--auto-approve"]).start()?;
-    let listens = |stage: &Stage, port: u16| {
-        let said = stage.lab.enter("nas", "ss -Hltn")?;
-        ensure!(said.lines().any(|l| l.contains(&format!("0.0.0.0:{port} "))), "{port} is shut: {said}");
+fn check_rollback_after_kill(stage: &mut Stage) -> Result<f64> {
+    write_playbook(stage, &login_playbook(SSHD_CONFIG, "0644", "Port 2222"))?;
+    let call = stage.workdir.hacluster(&stage.lab, seconds(9), &["apply", "--auto-approve"]).start()?;
+    let ensure_listening = |stage: &Stage, port: u16| {
+        let sockets = stage.lab.enter("nas", "ss -Hltn")?;
+        ensure!(
+            sockets.lines().any(|l| l.contains(&format!("0.0.0.0:{port} "))),
+            "{port} is shut: {sockets}"
+        );
         Ok(())
     };
-    wait_for("port 2222", seconds(20), seconds(1), || listens(stage, 2222))?;
-    let at = clock();
+    wait_for("port 2222", seconds(20), seconds(1), || ensure_listening(stage, 2222))?;
+    let locked_out_at = unix_time();
     call.wait()?;
-    wait_for("port 22 again", seconds(45), seconds(1), || listens(stage, 22))?;
-    let took = clock() - at;
-    ensure!(took <= LIMIT, "port 22 was open again after {took:.0} s");
-    ensure_gone(stage, LOGINS)?;
+    wait_for("port 22 again", seconds(45), seconds(1), || ensure_listening(stage, 22))?;
+    let took = unix_time() - locked_out_at;
+    ensure!(took <= MAX_ROLLBACK_SECS, "port 22 was open again after {took:.0} s");
+    ensure_absent(stage, SSHD_CONFIG)?;
     stage.expect(2, &["plan", "--detailed-exitcode"])?;
     Ok(took)
 }
 
 /// Returns the rollback state and logs of the NAS, for a failure message.
-fn left(stage: &Stage) -> String {
-    let look = format!(
-        "cat {LOGINS}; ls -lR /run/hacluster /var/lib/hacluster/undo; cat /var/lib/hacluster/undo/.guard/*ed
+fn rollback_diagnostics(stage: &Stage) -> String {
+    let script = format!(
+        "cat {SSHD_CONFIG}; ls -lR /run/hacluster /var/lib/hacluster/undo; cat /var/lib/hacluster/undo/.guard/*ed
         ls -l /etc/systemd/system/*/hacluster-revert.service; journalctl -q --no-pager -b -u hacluster-revert.service -u 'ssh*'"
     );
-    stage.lab.enter("nas", &format!("{{ {look}; }} 2>&1")).unwrap_or_else(|why| why)
+    stage.lab.enter("nas", &format!("{{ {script}; }} 2>&1")).unwrap_or_else(|error| error)
 }
 
 /// Cuts the power of a locked-out host before its rollback timer fires.
 ///
 /// The host must restore the old configuration during boot, before sshd starts. Returns the seconds
 /// until SSH works again.
-fn power_cut(stage: &mut Stage) -> Result<f64> {
-    stage.excuse("nas");
-    put(stage, &step(LOGINS, "0644", "AllowUsers nobody"))?;
-    let before = marks(stage, &NODES)?;
-    let call = stage.folder.hacluster(&stage.lab, APPLY_LIMIT, &["apply", "--auto-approve"]).start()?;
-    let shut = "test -e /var/lib/hacluster/undo/.guard/armed && sshd -T | grep -qix 'allowusers nobody'
+fn check_rollback_at_boot(stage: &mut Stage) -> Result<f64> {
+    stage.allow_outage("nas");
+    write_playbook(stage, &login_playbook(SSHD_CONFIG, "0644", "AllowUsers nobody"))?;
+    let before = change_markers(stage, &NODES)?;
+    let call = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &["apply", "--auto-approve"]).start()?;
+    let lockout_check =
+        "test -e /var/lib/hacluster/undo/.guard/armed && sshd -T | grep -qix 'allowusers nobody'
         test -L /etc/systemd/system/sysinit.target.wants/hacluster-revert.service
         ! journalctl -q -o cat -u hacluster-revert.service | grep -q Finished";
-    let shut = format!("set -e\n{shut}");
-    wait_for("the nas lets nobody in", seconds(20), seconds(1), || stage.lab.enter("nas", &shut).map(drop))?;
-    let at = clock();
-    stage.lab.power(&["kill", "nas"])?;
+    let lockout_check = format!("set -e\n{lockout_check}");
+    wait_for("the nas lets nobody in", seconds(20), seconds(1), || {
+        stage.lab.enter("nas", &lockout_check).map(drop)
+    })?;
+    let killed_at = unix_time();
+    stage.lab.control(&["kill", "nas"])?;
     // `lab boot` returns only when the host accepts SSH connections.
-    stage.lab.power(&["boot", "nas"]).map_err(|why| format!("{why}\n{}", left(stage)))?;
-    let took = clock() - at;
+    stage.lab.control(&["boot", "nas"]).map_err(|why| format!("{why}\n{}", rollback_diagnostics(stage)))?;
+    let took = unix_time() - killed_at;
     let applied = call.wait()?;
     ensure!(applied.status == 1, "{}", applied.describe());
     stage.lab.sh(
         "nas",
         &format!(
-            "grep -qx 'ClientAliveInterval 34' {LOGINS} && test -e /var/lib/hacluster/undo/.guard/reverted"
+            "grep -qx 'ClientAliveInterval 34' {SSHD_CONFIG} && test -e /var/lib/hacluster/undo/.guard/reverted"
         ),
     )?;
-    ensure!(marks(stage, &NODES)? == before, "another host was touched: {}", applied.describe());
+    ensure!(change_markers(stage, &NODES)? == before, "another host was touched: {}", applied.describe());
     ensure_nothing_left(stage)?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
-    put(stage, &step(LOGINS, "0644", "ClientAliveInterval 34"))?;
+    write_playbook(stage, &login_playbook(SSHD_CONFIG, "0644", "ClientAliveInterval 34"))?;
     // The file has its earlier content again, so the apply only removes what an earlier playbook
     // added.
     let again = stage.expect(0, &["apply", "--auto-approve"])?;
-    ensure!(counts(&again.stdout)?.is_some_and(|c| c[..2] == [0; 2]), "changes: {}", again.describe());
+    ensure!(plan_counts(&again.stdout)?.is_some_and(|c| c[..2] == [0; 2]), "changes: {}", again.describe());
     stage.expect_converged()?;
     Ok(took)
 }

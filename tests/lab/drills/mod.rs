@@ -11,28 +11,28 @@
 //! No drill may depend on what another drill left behind, because any drill can be run alone. The
 //! order only reduces how often the cluster has to be rebuilt.
 
-mod adopted;
+mod adopt;
 mod alter_system;
-mod apt;
-mod archive_alone;
-mod asked;
-mod asked_for;
-mod authority;
+mod apt_lock;
+mod restore_from_s3;
+mod member_commands;
+mod drill_command;
+mod rotate_ca;
 mod bookworm;
-mod boot;
-mod bucket_fails;
-mod budget;
-mod canary;
-mod certificate;
+mod boot_order;
+mod s3_faults;
+mod disruption_budget;
+mod secret_canary;
+mod public_certificate;
 mod components;
 mod confirmation;
-mod cut_off;
+mod partition;
 mod data_disk;
 mod database;
 mod databases;
 mod destroyed;
 mod dirty;
-mod divided;
+mod split_brain;
 mod docs_nodes;
 mod docs_quick_start;
 mod docs_secrets;
@@ -41,20 +41,20 @@ mod drift_postgres;
 mod drift_table;
 mod drift_timer;
 mod faults;
-mod guard;
+mod rolling_degraded;
 mod hand_back;
 mod idempotent;
 mod init;
 mod k3s;
 mod k3s_bundled;
 mod k3s_hardened;
-mod k3s_kept;
+mod k3s_availability;
 mod k3s_objects;
 mod killed;
-mod last;
+mod last_man_standing;
 mod lock;
 mod lockout;
-mod major;
+mod major_upgrade;
 mod members;
 mod pitr;
 mod ports;
@@ -63,9 +63,9 @@ mod offsite;
 mod power;
 mod promotion_hook;
 mod prune;
-mod put_back;
+mod file_rollback;
 mod quorum_lost;
-mod reach;
+mod jump_host;
 mod readonly;
 mod rebuilt;
 mod recovery;
@@ -77,72 +77,72 @@ mod rolled_back;
 mod rolling;
 mod rotate;
 mod scanners;
-mod secret;
+mod secret_leaks;
 mod secrets_recover;
 mod selected;
 mod sentinel;
-mod skew;
+mod clock_skew;
 mod slots;
 mod speed;
-mod spoiled;
-mod stamps;
-mod stopped;
+mod backup_faults;
+mod hash_cache;
+mod interrupted;
 mod storm;
 mod storm_faults;
-mod strangers;
+mod address_conflicts;
 mod switchover;
 mod synchronous;
 mod systemd;
 mod timescaledb;
-mod told;
-mod trial;
+mod diagnostics;
+mod restore_tests;
 mod truenas;
 mod unreachable;
 mod updates;
 mod url;
-mod way_back;
-mod wrong;
+mod settings_rollback;
+mod invalid_inventory;
 
 use crate::runner::Drill;
 
 /// Returns the drills of the two lanes, which are balanced to take about the same time.
 pub fn lanes() -> [Vec<Drill>; 2] {
-    [[FIRST.concat(), faults::drills()].concat(), SECOND.concat()]
+    [[FIRST_LANE.concat(), faults::drills()].concat(), SECOND_LANE.concat()]
 }
 
 /// The drills that run at the end of each lane, because they inspect the output of all the others.
-pub const LAST: &[Drill] = secret::DRILLS;
+pub const LAST: &[Drill] = secret_leaks::DRILLS;
 
 /// The first lane. The K3s drill and the first apply both need fresh hosts, so they come first.
-const FIRST: &[&[Drill]] = &[
+const FIRST_LANE: &[&[Drill]] = &[
     k3s_objects::DRILLS,
     database::DRILLS,
     idempotent::DRILLS,
     readonly::DRILLS,
     releases::JSON,
-    wrong::DRILLS,
+    invalid_inventory::DRILLS,
     init::DRILLS,
     speed::DRILLS,
     systemd::DRILLS,
     drift::DRILLS,
-    stamps::DRILLS,
+    hash_cache::DRILLS,
     drift_postgres::DRILLS,
     drift_table::DRILLS,
     unreachable::DRILLS,
     selected::DRILLS,
     lock::DRILLS,
-    skew::DRILLS,
+    clock_skew::DRILLS,
     rebuilt::DRILLS,
     ports::DRILLS,
-    stopped::DRILLS,
-    reach::DRILLS,
-    apt::DRILLS,
+    interrupted::DRILLS,
+    jump_host::DRILLS,
+    apt_lock::DRILLS,
     scanners::DRILLS,
-    divided::DRILLS,
-    told::DRILLS,
-    canary::DRILLS,
+    split_brain::DRILLS,
+    diagnostics::DRILLS,
+    secret_canary::DRILLS,
     components::DRILLS,
-    budget::DRILLS,
+    disruption_budget::DRILLS,
     sentinel::DRILLS,
     sentinel::start_guard::DRILLS,
     synchronous::DRILLS,
@@ -154,40 +154,40 @@ const FIRST: &[&[Drill]] = &[
 
 /// The second lane. Drills that need fresh hosts come first, because any drill after one of them
 /// has to rebuild the cluster.
-const SECOND: &[&[Drill]] = &[
+const SECOND_LANE: &[&[Drill]] = &[
     reset::DRILLS,
     init::FRESH,
     docs_quick_start::DRILLS,
     releases::UPGRADES,
-    adopted::DRILLS,
-    major::DRILLS,
+    adopt::DRILLS,
+    major_upgrade::DRILLS,
     bookworm::DRILLS,
     k3s::DRILLS,
     k3s_bundled::DRILLS,
     k3s_hardened::DRILLS,
-    k3s_kept::DRILLS,
+    k3s_availability::DRILLS,
     url::DRILLS,
-    certificate::DRILLS,
+    public_certificate::DRILLS,
     truenas::DRILLS,
     dirty::DRILLS,
     killed::DRILLS,
-    strangers::DRILLS,
+    address_conflicts::DRILLS,
     power::DRILLS,
-    asked_for::DRILLS,
+    drill_command::DRILLS,
     rolled_back::DRILLS,
     storm::DRILLS,
-    boot::DRILLS,
-    cut_off::DRILLS,
+    boot_order::DRILLS,
+    partition::DRILLS,
     hand_back::DRILLS,
-    last::DRILLS,
+    last_man_standing::DRILLS,
     data_disk::DRILLS,
     databases::DRILLS,
     restored::DRILLS,
     pitr::DRILLS,
     offsite::DRILLS,
-    archive_alone::DRILLS,
-    bucket_fails::DRILLS,
-    spoiled::DRILLS,
+    restore_from_s3::DRILLS,
+    s3_faults::DRILLS,
+    backup_faults::DRILLS,
     destroyed::DRILLS,
     timescaledb::DRILLS,
     prune::DRILLS,
@@ -197,17 +197,17 @@ const SECOND: &[&[Drill]] = &[
     promotion_hook::DRILLS,
     alter_system::DRILLS,
     lockout::DRILLS,
-    put_back::DRILLS,
+    file_rollback::DRILLS,
     rotate::DRILLS,
-    authority::DRILLS,
+    rotate_ca::DRILLS,
     secrets_recover::DRILLS,
     docs_secrets::DRILLS,
     members::DRILLS,
     docs_nodes::DRILLS,
-    asked::DRILLS,
+    member_commands::DRILLS,
     slots::DRILLS,
     updates::DRILLS,
-    way_back::DRILLS,
-    guard::DRILLS,
+    settings_rollback::DRILLS,
+    rolling_degraded::DRILLS,
     recovery::DRILLS,
 ];

@@ -3,27 +3,27 @@
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "data-mount-point",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "no member is created on a mount point, an existing one stays manageable, and no other file is deleted",
-    run: mount_point,
+    run: check_mount_point,
 }];
 
 const DATA: &str = "/var/lib/postgresql/17/cold";
 
-fn expect_refusal(stage: &mut Stage, words: &[&str], text: &str) -> Result {
-    let output = stage.expect(1, words)?;
-    ensure!(output.both().contains(text), "{}", output.describe());
+fn expect_refusal(stage: &mut Stage, args: &[&str], text: &str) -> Result {
+    let output = stage.expect(1, args)?;
+    ensure!(output.combined().contains(text), "{}", output.describe());
     Ok(())
 }
 
-fn mount_point(stage: &mut Stage) -> Result<String> {
+fn check_mount_point(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.leader("nas")?;
     let host = NODES.into_iter().rfind(|host| *host != leader).ok_or("no replica")?;

@@ -3,10 +3,10 @@
 use std::time::Instant;
 
 use crate::command::{Result, ensure};
-use crate::inserter::{Inserter, clock};
+use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 const fn drill(
     name: &'static str,
@@ -14,150 +14,174 @@ const fn drill(
     expected: &'static str,
     run: fn(&mut Stage) -> Result<String>,
 ) -> Drill {
-    Drill { name, cases: &[], tier, ground: Ground::Applied, disturbs: true, expected, run }
+    Drill { name, cases: &[], tier, start_state: StartState::Applied, modifies_hosts: true, expected, run }
 }
 
 pub const DRILLS: &[Drill] = &[
     drill("leader-killed", Tier::Quick, "etcd is led elsewhere by then: writes in <= 25 s", |s| {
-        leader(s, Etcd::Left, 1, 25.0)
+        kill_primary(s, EtcdLeaderPlacement::MovedAway, 1, 25.0)
     }),
-    drill("two-killed", Tier::Quick, "survivor leads, VIP follows", |s| two(s, 45.0)),
+    drill("two-killed", Tier::Quick, "survivor leads, VIP follows", |s| kill_two_nodes(s, 45.0)),
     Drill {
         cases: &["F82"],
-        ground: Ground::Synchronous,
-        ..drill("all-killed", Tier::Full, "all rejoin in 75 s, plan empty", all_killed)
+        start_state: StartState::Synchronous,
+        ..drill("all-killed", Tier::Full, "all rejoin in 75 s, plan empty", kill_all_hosts)
     },
-    drill("leader-killed-fast-etcd-on", Tier::Full, "3 x <= 30 s", |s| leader(s, Etcd::Here, 3, 30.0)),
-    drill("leader-killed-fast-etcd-off", Tier::Full, "3 x <= 30 s", |s| leader(s, Etcd::Elsewhere, 3, 30.0)),
-    drill("leader-killed-norm-etcd-on", Tier::Full, "3 x <= 60 s", |s| norm(s, Etcd::Here)),
-    drill("leader-killed-norm-etcd-off", Tier::Full, "3 x <= 60 s", |s| norm(s, Etcd::Elsewhere)),
+    drill("leader-killed-fast-etcd-on", Tier::Full, "3 x <= 30 s", |s| {
+        kill_primary(s, EtcdLeaderPlacement::SameHost, 3, 30.0)
+    }),
+    drill("leader-killed-fast-etcd-off", Tier::Full, "3 x <= 30 s", |s| {
+        kill_primary(s, EtcdLeaderPlacement::OtherHost, 3, 30.0)
+    }),
+    drill("leader-killed-norm-etcd-on", Tier::Full, "3 x <= 60 s", |s| {
+        kill_primary_with_norm_preset(s, EtcdLeaderPlacement::SameHost)
+    }),
+    drill("leader-killed-norm-etcd-off", Tier::Full, "3 x <= 60 s", |s| {
+        kill_primary_with_norm_preset(s, EtcdLeaderPlacement::OtherHost)
+    }),
 ];
 
 /// The location of the etcd leader when the primary's host loses power.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Etcd {
+enum EtcdLeaderPlacement {
     /// The etcd leader is on the primary's host.
-    Here,
-    Elsewhere,
+    SameHost,
+    OtherHost,
     /// The etcd leader was on the primary's host until `etcd-leader.service`, which runs every
     /// minute, moved it.
-    Left,
+    MovedAway,
 }
 
 /// The seconds before a power cut in which an acknowledged row may be lost, because replication is
 /// asynchronous.
-const UNSENT: f64 = 1.0;
+const LOSS_WINDOW_SECS: f64 = 1.0;
 
 /// The longest acceptable time from the return of power until the database responds on the VIP, in
 /// seconds.
-const ANSWERS: f64 = 75.0;
+const MAX_RECOVERY_SECS: f64 = 75.0;
 
 /// The measurements from one power cut.
-pub struct Cut {
+pub struct PowerCutResult {
     pub gap: f64,
     pub acked: usize,
     pub lost: usize,
-    pub rejoined: f64,
+    pub rejoin_secs: f64,
     pub leader: String,
 }
 
 /// Cuts the power of `victims` under write load, and boots them again once writes have resumed.
-pub fn cut(stage: &Stage, victims: &[&str]) -> Result<Cut> {
+pub fn cut_power(stage: &Stage, victims: &[&str]) -> Result<PowerCutResult> {
     let cluster = stage.cluster()?;
     let survivors: Vec<&str> = HOSTS.into_iter().filter(|h| !victims.contains(h)).collect();
     let inserter = Inserter::start(stage)?;
-    let at = clock();
-    stage.lab.power(&[&["kill"][..], victims].concat())?;
-    let off = clock();
-    inserter.wait_acks(off + 0.5, 10, seconds(100))?;
+    let started_at = unix_time();
+    stage.lab.control(&[&["kill"][..], victims].concat())?;
+    let killed_at = unix_time();
+    inserter.wait_acks(killed_at + 0.5, 10, seconds(100))?;
     let leader = cluster.leader(survivors[0])?;
     let holders = cluster.vip_holders(&survivors)?;
     ensure!(survivors.contains(&leader.as_str()), "{leader} leads, and has no power");
     ensure!(holders == [leader.clone()], "{leader} leads, the address is on {holders:?}");
     let log = inserter.finish()?;
-    let (lost, oldest) = log.lost(at);
+    let (lost, oldest) = log.lost(started_at);
     ensure!(
-        oldest < UNSENT,
+        oldest < LOSS_WINDOW_SECS,
         "{lost} acknowledged rows are lost, one acknowledged {oldest:.1} s before the cut"
     );
     let start = Instant::now();
-    stage.lab.power(&[&["boot"][..], victims].concat())?;
+    stage.lab.control(&[&["boot"][..], victims].concat())?;
     cluster.wait_healthy(&HOSTS, seconds(120))?;
     let rejoined = start.elapsed().as_secs_f64();
-    Ok(Cut { gap: log.gap(at)?, acked: log.acked(), lost, rejoined, leader })
+    Ok(PowerCutResult {
+        gap: log.longest_gap(started_at)?,
+        acked: log.acked(),
+        lost,
+        rejoin_secs: rejoined,
+        leader,
+    })
 }
 
 /// Cuts the power of the primary's host `times` times, and fails if any downtime exceeds `limit`
 /// seconds.
-fn leader(stage: &mut Stage, place: Etcd, times: usize, limit: f64) -> Result<String> {
-    let mut seen = Vec::new();
+fn kill_primary(
+    stage: &mut Stage,
+    placement: EtcdLeaderPlacement,
+    times: usize,
+    limit: f64,
+) -> Result<String> {
+    let mut results = Vec::new();
     for _ in 0..times {
         let cluster = stage.cluster()?;
         let victim = cluster.wait_healthy(&HOSTS, seconds(90))?;
-        let here = place != Etcd::Elsewhere;
-        let mut etcd = cluster.move_etcd_leader(|voter| (voter.host() == victim) == here)?;
-        if place == Etcd::Left {
+        let is_same_host = placement != EtcdLeaderPlacement::OtherHost;
+        let mut etcd_leader = cluster.move_etcd_leader(|voter| (voter.host() == victim) == is_same_host)?;
+        if placement == EtcdLeaderPlacement::MovedAway {
             stage.lab.sh(&victim, "systemctl start etcd-leader")?;
-            let left = cluster.etcd_health(&victim)?.1;
-            ensure!(left != etcd, "{victim} leads PostgreSQL, and etcd too");
-            etcd = left;
+            let moved_to = cluster.etcd_health(&victim)?.1;
+            ensure!(moved_to != etcd_leader, "{victim} leads PostgreSQL, and etcd too");
+            etcd_leader = moved_to;
         }
-        let cut = cut(stage, &[&victim])?;
+        let cut = cut_power(stage, &[&victim])?;
         println!(
-            "    {victim} killed, etcd's leader was {etcd}: gap {:.1} s, {} acked, {} lost, {} leads, rejoined in {:.1} s",
-            cut.gap, cut.acked, cut.lost, cut.leader, cut.rejoined
+            "    {victim} killed, etcd's leader was {etcd_leader}: gap {:.1} s, {} acked, {} lost, {} leads, rejoined in {:.1} s",
+            cut.gap, cut.acked, cut.lost, cut.leader, cut.rejoin_secs
         );
         ensure!(cut.gap <= limit, "writes stopped for {:.1} s, more than {limit} s", cut.gap);
         ensure!(cut.leader != "nas", "the NAS leads while nodes live");
         stage.figure("without a write", cut.gap);
-        seen.push(cut);
+        results.push(cut);
     }
     stage.expect_converged()?;
-    let all =
-        |of: fn(&Cut) -> f64| seen.iter().map(|c| format!("{:.1}", of(c))).collect::<Vec<_>>().join(", ");
-    let lost: usize = seen.iter().map(|c| c.lost).sum();
-    Ok(format!("gap {} s, {lost} lost, rejoined in {} s", all(|c| c.gap), all(|c| c.rejoined)))
+    let format_all = |field: fn(&PowerCutResult) -> f64| {
+        results.iter().map(|c| format!("{:.1}", field(c))).collect::<Vec<_>>().join(", ")
+    };
+    let lost: usize = results.iter().map(|c| c.lost).sum();
+    Ok(format!(
+        "gap {} s, {lost} lost, rejoined in {} s",
+        format_all(|c| c.gap),
+        format_all(|c| c.rejoin_secs)
+    ))
 }
 
 /// Cuts the power of the primary and one other node at the same instant.
-fn two(stage: &mut Stage, limit: f64) -> Result<String> {
+fn kill_two_nodes(stage: &mut Stage, limit: f64) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
     let other = NODES.into_iter().find(|n| *n != leader).ok_or("no other node")?;
-    let cut = cut(stage, &[&leader, other])?;
+    let cut = cut_power(stage, &[&leader, other])?;
     ensure!(cut.leader != "nas", "the NAS leads while a node lives");
     ensure!(cut.gap <= limit, "writes stopped for {:.1} s, more than {limit} s", cut.gap);
     stage.figure("without a write", cut.gap);
     stage.expect_converged()?;
     Ok(format!(
         "{} leads; gap {:.1} s, {} lost, rejoined in {:.1} s",
-        cut.leader, cut.gap, cut.lost, cut.rejoined
+        cut.leader, cut.gap, cut.lost, cut.rejoin_secs
     ))
 }
 
-pub fn all_killed(stage: &mut Stage) -> Result<String> {
+pub fn kill_all_hosts(stage: &mut Stage) -> Result<String> {
     // Every host keeps its disk, so everything that was fsynced survives.
-    stage.limit_gap(ANSWERS);
+    stage.limit_downtime(MAX_RECOVERY_SECS);
     for host in HOSTS {
-        stage.excuse(host);
+        stage.allow_outage(host);
     }
-    stage.lab.power(&[&["kill"][..], &HOSTS].concat())?;
-    let off = Instant::now();
-    stage.lab.power(&["boot"])?;
-    let booted = off.elapsed().as_secs_f64();
+    stage.lab.control(&[&["kill"][..], &HOSTS].concat())?;
+    let killed_at = Instant::now();
+    stage.lab.control(&["boot"])?;
+    let booted = killed_at.elapsed().as_secs_f64();
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
-    let healthy = off.elapsed().as_secs_f64();
+    let healthy = killed_at.elapsed().as_secs_f64();
     stage.figure("until all members are well", healthy);
     stage.expect_converged()?;
     Ok(format!("booted in {booted:.1} s, {leader} leads, all well after {healthy:.1} s"))
 }
 
 /// Applies the `norm` preset to the running cluster and then runs `kill_primary`.
-fn norm(stage: &mut Stage, place: Etcd) -> Result<String> {
-    let edited = stage.folder.fresh_clone(&stage.lab)?;
+fn kill_primary_with_norm_preset(stage: &mut Stage, placement: EtcdLeaderPlacement) -> Result<String> {
+    let edited = stage.workdir.fresh_clone(&stage.lab)?;
     edited.edit("preset  = \"fast\"", "preset  = \"norm\"")?;
-    let mine = std::mem::replace(&mut stage.folder, edited);
-    let result = stage.apply().and_then(|_| leader(stage, place, 3, 60.0));
-    stage.folder = mine;
+    let original = std::mem::replace(&mut stage.workdir, edited);
+    let result = stage.apply().and_then(|_| kill_primary(stage, placement, 3, 60.0));
+    stage.workdir = original;
     result
 }

@@ -3,14 +3,14 @@
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "promotion-hook",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "status names a missing hook at once, and a failing hook when it blocks a failover",
     run,
 }];
@@ -27,7 +27,7 @@ fn run(stage: &mut Stage) -> Result<String> {
     let primary = stage.cluster()?.leader("node1")?;
     let others: Vec<&str> = HOSTS.into_iter().filter(|host| *host != primary).collect();
     stage.lab.on_all(&others, &format!("sed -i '2i exit 7' {HOOK}"))?;
-    stage.lab.power(&["kill", &primary])?;
+    stage.lab.control(&["kill", &primary])?;
     wait_for("status to name the hook", seconds(120), seconds(2), || {
         let status = stage.expect(4, &["status"])?;
         ensure!(status.stdout.contains(&format!("{HOOK} exited with status 7")), "{}", status.describe());

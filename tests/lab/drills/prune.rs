@@ -10,20 +10,28 @@ use serde_json::Value;
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
-    Drill { name, cases: &[], tier: Tier::Full, ground: Ground::Applied, disturbs: true, expected, run }
+    Drill {
+        name,
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Applied,
+        modifies_hosts: true,
+        expected,
+        run,
+    }
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("prune-and-refuse", "all of it gone in order, data and others' things stay", prune),
-    drill("prune-members", "leave one at a time, majority kept, come back", members),
+    drill("prune-and-refuse", "all of it gone in order, data and others' things stay", prune_resources),
+    drill("prune-members", "leave one at a time, majority kept, come back", prune_members),
 ];
 
 const PLAYBOOK: &str = "playbooks/own.toml";
 /// A playbook with one resource of each kind, and two packages of which the hosts already have one.
-const OWN: &str = r#"[playbook]
+const PLAYBOOK_TEXT: &str = r#"[playbook]
 name  = "own"
 title = "the drill's"
 on    = "base"
@@ -59,63 +67,68 @@ unit  = { name = "drill.service", state = "started", enabled = true }
 name      = "data"
 directory = { path = "/srv/drill", owner = "drill", data = true }
 "#;
-const TAKEN: &str = "/etc/drill-taken.conf";
+const FOREIGN_FILE: &str = "/etc/drill-taken.conf";
 
-fn put(stage: &Stage, text: &str) -> Result {
-    let folder = stage.folder.path("playbooks");
-    fs::create_dir_all(&folder).map_err(|e| e.to_string())?;
-    stage.folder.write(PLAYBOOK, text).map(drop)
+fn write_playbook(stage: &Stage, text: &str) -> Result {
+    let dir = stage.workdir.path("playbooks");
+    fs::create_dir_all(&dir).map_err(|e| e.to_string())?;
+    stage.workdir.write(PLAYBOOK, text).map(drop)
 }
 
-fn prune(stage: &mut Stage) -> Result<String> {
-    put(stage, OWN)?;
+fn prune_resources(stage: &mut Stage) -> Result<String> {
+    write_playbook(stage, PLAYBOOK_TEXT)?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    renamed(stage)?;
-    foreign(stage)?;
-    let took = gone(stage)?;
-    data(stage)?;
+    check_rename(stage)?;
+    check_adoption(stage)?;
+    let took = check_removal(stage)?;
+    check_data_removal(stage)?;
     Ok(format!("6 kinds gone in {took:.1} s in order; data, adopted and needed things stayed"))
 }
 
 /// Checks that renaming a playbook and a step plans no change.
-fn renamed(stage: &mut Stage) -> Result {
-    let other =
-        OWN.replace("\"settings\"", "\"its settings\"").replace("name  = \"own\"", "name  = \"mine\"");
-    put(stage, &other)?;
+fn check_rename(stage: &mut Stage) -> Result {
+    let other = PLAYBOOK_TEXT
+        .replace("\"settings\"", "\"its settings\"")
+        .replace("name  = \"own\"", "name  = \"mine\"");
+    write_playbook(stage, &other)?;
     stage.expect_converged()?;
-    put(stage, OWN)
+    write_playbook(stage, PLAYBOOK_TEXT)
 }
 
 /// Checks that an unmanaged file is overwritten only with `--adopt`, and that its old content is
 /// saved.
-fn foreign(stage: &mut Stage) -> Result {
-    stage.lab.sh("node3", &format!("echo theirs >{TAKEN}"))?;
-    let more = format!(
-        "{OWN}\n[[step]]\nname = \"taken\"\nfile = {{ path = \"{TAKEN}\", content = \"ours\\n\" }}\n"
+fn check_adoption(stage: &mut Stage) -> Result {
+    stage.lab.sh("node3", &format!("echo theirs >{FOREIGN_FILE}"))?;
+    let playbook = format!(
+        "{PLAYBOOK_TEXT}\n[[step]]\nname = \"taken\"\nfile = {{ path = \"{FOREIGN_FILE}\", content = \"ours\\n\" }}\n"
     );
-    put(stage, &more)?;
+    write_playbook(stage, &playbook)?;
     let planned = stage.expect(0, &["plan"])?;
-    let shown = format!("! file:{TAKEN} is in the way, on node3");
-    ensure!(planned.stdout.contains(&shown), "no '{shown}' in {}", planned.describe());
+    let expected = format!("! file:{FOREIGN_FILE} is in the way, on node3");
+    ensure!(planned.stdout.contains(&expected), "no '{expected}' in {}", planned.describe());
     let refused = stage.expect(1, &["apply", "--auto-approve"])?;
-    ensure!(refused.both().contains(&format!("node3/file:{TAKEN}")), "not named: {}", refused.describe());
-    let found = stage.lab.on_all(&HOSTS, &format!("cat {TAKEN} 2>/dev/null || :"))?;
+    ensure!(
+        refused.combined().contains(&format!("node3/file:{FOREIGN_FILE}")),
+        "not named: {}",
+        refused.describe()
+    );
+    let found = stage.lab.on_all(&HOSTS, &format!("cat {FOREIGN_FILE} 2>/dev/null || :"))?;
     ensure!(found == ["", "", "theirs\n", ""], "something was written: {found:?}");
-    stage.expect(0, &["apply", "--auto-approve", "--adopt", TAKEN])?;
-    let found = stage.lab.on_all(&HOSTS, &format!("cat {TAKEN}"))?;
+    stage.expect(0, &["apply", "--auto-approve", "--adopt", FOREIGN_FILE])?;
+    let found = stage.lab.on_all(&HOSTS, &format!("cat {FOREIGN_FILE}"))?;
     ensure!(found.iter().all(|text| text == "ours\n"), "not taken over: {found:?}");
-    stage.lab.sh("node3", &format!("grep -qx theirs /var/lib/hacluster/previous/*{TAKEN}"))?;
+    stage.lab.sh("node3", &format!("grep -qx theirs /var/lib/hacluster/previous/*{FOREIGN_FILE}"))?;
     stage.expect_converged().map(drop)
 }
 
 /// Deletes the playbook while another package on node1 depends on one of its packages. Returns the
 /// duration of the apply in seconds.
-fn gone(stage: &mut Stage) -> Result<f64> {
+fn check_removal(stage: &mut Stage) -> Result<f64> {
     stage.lab.on_all(&HOSTS, "echo precious >/srv/drill/rows")?;
     stage.lab.sh("node1", "apt-get -q -y install jq >/dev/null 2>&1")?;
-    fs::remove_file(stage.folder.path(PLAYBOOK)).map_err(|e| e.to_string())?;
+    fs::remove_file(stage.workdir.path(PLAYBOOK)).map_err(|e| e.to_string())?;
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
-    for shown in [
+    for expected in [
         "- unit:drill.service, on all 4 hosts (there is no playbook own any more)",
         "- file:/etc/drill/drill.conf, on all 4 hosts",
         "- file:/etc/systemd/system/drill.service, on all 4 hosts",
@@ -124,28 +137,28 @@ fn gone(stage: &mut Stage) -> Result<f64> {
         ". package:sudo is only forgotten, on all 4 hosts (it was there before hacluster)",
         "node1 keeps package:libjq1, which nothing asks for any more: its removal would also remove jq",
         "it holds data; `apply --allow-destroy` removes it",
-        &format!(". file:{TAKEN} is only forgotten, on node3"),
+        &format!(". file:{FOREIGN_FILE} is only forgotten, on node3"),
     ] {
-        ensure!(planned.stdout.contains(shown), "no '{shown}' in {}", planned.describe());
+        ensure!(planned.stdout.contains(expected), "no '{expected}' in {}", planned.describe());
     }
     let drift = stage.expect(3, &["drift-check"])?;
     ensure!(!drift.stdout.contains("Drift:"), "a removal is no drift: {}", drift.describe());
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
-    ordered(stage)?;
-    let left = "! systemctl is-active -q drill && ! systemctl is-enabled -q drill 2>/dev/null &&
+    ensure_removal_order(stage)?;
+    let verify_remaining = "! systemctl is-active -q drill && ! systemctl is-enabled -q drill 2>/dev/null &&
         test ! -e /etc/drill -a ! -e /etc/systemd/system/drill.service -a -e /srv/drill/rows &&
         id drill >/dev/null && command -v sudo >/dev/null";
-    stage.lab.on_all(&HOSTS, left)?;
+    stage.lab.on_all(&HOSTS, verify_remaining)?;
     stage.lab.sh("node1", "jq -n 1 >/dev/null")?;
-    let lacks = "test \"$(dpkg-query -W -f '${db:Status-Status}' libjq1)\" != installed";
-    stage.lab.on_all(&["node2", "node3", "nas"], lacks)?;
+    let verify_uninstalled = "test \"$(dpkg-query -W -f '${db:Status-Status}' libjq1)\" != installed";
+    stage.lab.on_all(&["node2", "node3", "nas"], verify_uninstalled)?;
     stage.expect_converged()?;
     Ok(applied.took.as_secs_f64())
 }
 
 /// Checks the order of the removals on node2 in the newest journal.
-fn ordered(stage: &Stage) -> Result {
-    let runs = stage.folder.runs()?;
+fn ensure_removal_order(stage: &Stage) -> Result {
+    let runs = stage.workdir.journal_dir()?;
     let mut files: Vec<_> =
         fs::read_dir(&runs).map_err(|e| e.to_string())?.flatten().map(|e| e.path()).collect();
     files.sort();
@@ -163,7 +176,7 @@ fn ordered(stage: &Stage) -> Result {
 }
 
 /// Checks that `--allow-destroy` removes the data directory and the user that owns it.
-fn data(stage: &mut Stage) -> Result {
+fn check_data_removal(stage: &mut Stage) -> Result {
     stage.lab.sh("node1", "apt-get -q -y remove jq >/dev/null 2>&1")?;
     stage.expect(0, &["apply", "--auto-approve", "--allow-destroy"])?;
     stage.lab.on_all(&HOSTS, "test ! -e /srv/drill && ! id drill 2>/dev/null")?;
@@ -174,32 +187,33 @@ fn data(stage: &mut Stage) -> Result {
 
 /// Removes keepalived from all hosts and etcd from the NAS, destroys the NAS's etcd data, and then
 /// restores the original inventory.
-fn members(stage: &mut Stage) -> Result<String> {
+fn prune_members(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
-    let as_it_was = fs::read_to_string(stage.folder.path("cluster.toml")).map_err(|e| e.to_string())?;
+    let original_inventory =
+        fs::read_to_string(stage.workdir.path("cluster.toml")).map_err(|e| e.to_string())?;
     for (name, address) in NODES.into_iter().zip(["101", "102", "103"]) {
         let line = format!("address = \"192.168.15.{address}\"");
-        ensure!(as_it_was.contains(name), "the inventory has no {name}");
-        stage.folder.edit(&line, &format!("{line}\nroles = [\"-keepalived\"]"))?;
+        ensure!(original_inventory.contains(name), "the inventory has no {name}");
+        stage.workdir.edit(&line, &format!("{line}\nroles = [\"-keepalived\"]"))?;
     }
-    stage.folder.edit("etcd_members = 2", "etcd_members = 2\nroles = [\"-keepalived\", \"-etcd\"]")?;
+    stage.workdir.edit("etcd_members = 2", "etcd_members = 2\nroles = [\"-keepalived\", \"-etcd\"]")?;
     let planned = stage.expect(0, &["plan"])?;
     ensure!(planned.stdout.contains("nas keeps "), "the NAS's data is not kept: {}", planned.describe());
     ensure!(planned.stdout.contains("- unit:keepalived.service, on all 4 hosts"), "{}", planned.describe());
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     let holders = cluster.vip_holders(&HOSTS)?;
     ensure!(holders.is_empty(), "the address is still on {holders:?}");
-    let gone = "! systemctl is-active -q keepalived && test ! -e /etc/keepalived/keepalived.conf";
-    stage.lab.on_all(&HOSTS, gone)?;
+    let verify_removed = "! systemctl is-active -q keepalived && test ! -e /etc/keepalived/keepalived.conf";
+    stage.lab.on_all(&HOSTS, verify_removed)?;
     let (healthy, _) = cluster.etcd_health("node1")?;
-    ensure!(healthy == NODES && cluster.voters("node1")?.len() == 3, "healthy: {healthy:?}");
+    ensure!(healthy == NODES && cluster.etcd_members("node1")?.len() == 3, "healthy: {healthy:?}");
     stage.lab.sh("nas", "test -d /var/lib/etcd-patroni/nas-a/member && ! pgrep -x etcd")?;
     stage.expect_converged()?;
 
     stage.expect(0, &["apply", "--auto-approve", "--allow-destroy"])?;
     stage.lab.sh("nas", "test ! -e /var/lib/etcd-patroni")?;
     stage.expect_converged()?;
-    stage.folder.write("cluster.toml", &as_it_was)?;
+    stage.workdir.write("cluster.toml", &original_inventory)?;
     let again = stage.expect(0, &["apply", "--auto-approve"])?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
     stage.expect_converged()?;

@@ -4,14 +4,14 @@
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "quorum-lost",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "no host has the VIP, replicas serve reads, and status counts the running etcd members",
     run: quorum_lost,
 }];
@@ -22,7 +22,7 @@ fn quorum_lost(stage: &mut Stage) -> Result<String> {
     stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     let predicted = stage.expect(0, &["explain", "faults", "--without", "node3,nas"])?;
     ensure!(predicted.stdout.contains("no VIP; reads only at"), "{}", predicted.describe());
-    stage.lab.power(&["kill", "node3", "nas"])?;
+    stage.lab.control(&["kill", "node3", "nas"])?;
     wait_for("read-only replicas without the VIP", seconds(180), seconds(2), || {
         let script = "! ip -4 addr | grep -qF 192.168.15.200/ && \
                       runuser -u postgres -- psql -AtXc 'select pg_is_in_recovery()' | grep -x t";

@@ -6,16 +6,16 @@ use std::thread::sleep;
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "plan-writes-nothing",
     cases: &[],
     tier: Tier::Quick,
-    ground: Ground::Applied,
-    disturbs: false,
+    start_state: StartState::Applied,
+    modifies_hosts: false,
     expected: "no path changed on any host",
-    run: writes_nothing,
+    run: ensure_nothing_written,
 }];
 
 /// A script that lists every path with its ctime.
@@ -31,26 +31,27 @@ find /run/hacluster -printf '%C@ %p\\n' 2>/dev/null || :";
 
 /// A script that runs the services of all one-minute timers now, which postpones their next run. It
 /// then prints how many timers are still due within 50 seconds.
-const TIMERS: &str = "cd /etc/systemd/system
+const POSTPONE_TIMERS: &str = "cd /etc/systemd/system
 grep -slx OnUnitActiveSec=60 *.timer | sed s/timer$/service/ | xargs -r systemctl start || exit
 systemctl list-timers -o json | grep -o '\"next\":[0-9][0-9]*' |
     awk -F: -v now=$(date +%s) '$2 / 1e6 < now + 50 { due++ } END { print NR ? due + 0 : \"none listed\" }'";
 
 /// A script with deliberate changes that the comparison must detect and the control period must not
 /// mask.
-const PLANT: &str = "touch /etc/drill /tmp/drill && rm /etc/drill /tmp/drill && chmod 0644 /etc/hostname";
-const PLANTED: [&str; 3] = ["node1 /etc", "node1 /tmp", "node1 /etc/hostname"];
+const MAKE_TEST_CHANGES: &str =
+    "touch /etc/drill /tmp/drill && rm /etc/drill /tmp/drill && chmod 0644 /etc/hostname";
+const TEST_CHANGE_PATHS: [&str; 3] = ["node1 /etc", "node1 /tmp", "node1 /etc/hostname"];
 
 type Listings = Vec<BTreeSet<String>>;
 
-fn listings(stage: &Stage) -> Result<Listings> {
-    let said = stage.lab.on_all(&HOSTS, LISTING)?;
-    Ok(said.iter().map(|text| text.lines().map(str::to_owned).collect()).collect())
+fn list_paths(stage: &Stage) -> Result<Listings> {
+    let outputs = stage.lab.on_all(&HOSTS, LISTING)?;
+    Ok(outputs.iter().map(|text| text.lines().map(str::to_owned).collect()).collect())
 }
 
 /// Returns the paths that were added, were removed or have a new ctime, each prefixed with its
 /// host.
-fn changed(before: &Listings, after: &Listings) -> BTreeSet<String> {
+fn changed_paths(before: &Listings, after: &Listings) -> BTreeSet<String> {
     let path = |line: &String| line.split_once(' ').map_or(String::new(), |(_, p)| p.to_owned());
     let pairs = HOSTS.iter().zip(before.iter().zip(after));
     pairs
@@ -64,32 +65,39 @@ fn changed(before: &Listings, after: &Listings) -> BTreeSet<String> {
 ///
 /// No timer may fire in the meantime, because a service with a private `/tmp` changes the real
 /// `/tmp`, just as a temporary file of hacluster would.
-fn during(stage: &mut Stage, work: impl FnOnce(&mut Stage) -> Result) -> Result<BTreeSet<String>> {
+fn paths_changed_during(
+    stage: &mut Stage,
+    work: impl FnOnce(&mut Stage) -> Result,
+) -> Result<BTreeSet<String>> {
     wait_for("a time without timers", seconds(180), seconds(2), || {
-        let due = stage.lab.on_all(&HOSTS, TIMERS)?;
+        let due = stage.lab.on_all(&HOSTS, POSTPONE_TIMERS)?;
         ensure!(due.iter().all(|count| count.trim() == "0"), "timers that are due, by host: {due:?}");
         Ok(())
     })?;
-    let before = listings(stage)?;
+    let before = list_paths(stage)?;
     work(stage)?;
-    Ok(changed(&before, &listings(stage)?))
+    Ok(changed_paths(&before, &list_paths(stage)?))
 }
 
-pub(super) fn writes_nothing(stage: &mut Stage) -> Result<String> {
+pub(super) fn ensure_nothing_written(stage: &mut Stage) -> Result<String> {
     // A control period with a similar wait and logins shows what changes without hacluster.
-    let control = during(stage, |stage| {
+    let control = paths_changed_during(stage, |stage| {
         sleep(seconds(8));
         stage.lab.on_all(&HOSTS, "true").map(drop)
     })?;
-    let ours = &during(stage, read)? - &control;
-    ensure!(ours.is_empty(), "{} paths changed: {ours:?}", ours.len());
-    let seen = &during(stage, |stage| stage.lab.sh("node1", PLANT).map(drop))? - &control;
-    ensure!(PLANTED.iter().all(|path| seen.contains(*path)), "a planted change was missed: {seen:?}");
-    let paths: usize = listings(stage)?.iter().map(BTreeSet::len).sum();
+    let written = &paths_changed_during(stage, run_read_only_commands)? - &control;
+    ensure!(written.is_empty(), "{} paths changed: {written:?}", written.len());
+    let detected =
+        &paths_changed_during(stage, |stage| stage.lab.sh("node1", MAKE_TEST_CHANGES).map(drop))? - &control;
+    ensure!(
+        TEST_CHANGE_PATHS.iter().all(|path| detected.contains(*path)),
+        "a planted change was missed: {detected:?}"
+    );
+    let paths: usize = list_paths(stage)?.iter().map(BTreeSet::len).sum();
     Ok(format!("0 of {paths} paths ({} by the hosts alone)", control.len()))
 }
 
-fn read(stage: &mut Stage) -> Result {
+fn run_read_only_commands(stage: &mut Stage) -> Result {
     for command in ["plan", "drift-check", "status"] {
         stage.expect(0, &[command])?;
     }

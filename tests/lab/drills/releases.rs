@@ -7,18 +7,26 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::thread::sleep;
 
-use super::restored::first_backup;
-use crate::command::{Call, Result, ensure};
-use crate::inserter::{Inserter, clock};
+use super::restored::wait_for_first_backup;
+use crate::command::{Result, TimedCommand, ensure};
+use crate::inserter::{Inserter, unix_time};
 use crate::json_fields::{RELEASES, broken_fields};
-use crate::lab::{HOSTS, root, seconds};
-use crate::product::read;
+use crate::lab::{HOSTS, repository_root, seconds};
+use crate::operator_dir::read;
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 const fn upgrade_drill(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
     let expected = "no row lost, the VIP never on a replica, a second apply changes nothing, failover works";
-    Drill { name, cases: &[], tier: Tier::Full, ground: Ground::Fresh, disturbs: true, expected, run }
+    Drill {
+        name,
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Fresh,
+        modifies_hosts: true,
+        expected,
+        run,
+    }
 }
 
 pub const UPGRADES: &[Drill] = &[
@@ -30,10 +38,10 @@ pub const JSON: &[Drill] = &[Drill {
     name: "json-fields",
     cases: &[],
     tier: Tier::Quick,
-    ground: Ground::Applied,
-    disturbs: false,
+    start_state: StartState::Applied,
+    modifies_hosts: false,
     expected: "every JSON field of the earlier releases is still there, with the same type",
-    run: |stage| stage.as_another(json_fields),
+    run: |stage| stage.as_second_operator(json_fields),
 }];
 
 const APPLY: &[&str] = &["apply", "--auto-approve"];
@@ -77,7 +85,7 @@ END
 systemd-run --quiet --unit=watch-vip --property=RuntimeMaxSec=1800 sh /run/watch-vip"#;
 
 fn fixtures(release: &str) -> PathBuf {
-    root().join("tests/compat").join(release)
+    repository_root().join("tests/compat").join(release)
 }
 
 fn json_fields(stage: &mut Stage) -> Result<String> {
@@ -98,8 +106,8 @@ fn json_outputs(stage: &mut Stage) -> Result<Vec<(&'static str, String)>> {
         stage.expect(status, &[&["--json"], arguments].concat()).map(|output| (name, output.stdout))
     };
     let mut outputs = CONVERGED.into_iter().map(|sample| run(stage, sample)).collect::<Result<Vec<_>>>()?;
-    fs::create_dir_all(stage.folder.path("playbooks")).map_err(|error| error.to_string())?;
-    let playbook = stage.folder.write("playbooks/sample.toml", PLAYBOOK)?;
+    fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|error| error.to_string())?;
+    let playbook = stage.workdir.write("playbooks/sample.toml", PLAYBOOK)?;
     for sample in PENDING {
         outputs.push(run(stage, sample)?);
     }
@@ -109,11 +117,11 @@ fn json_outputs(stage: &mut Stage) -> Result<Vec<(&'static str, String)>> {
 }
 
 fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
-    let script = root().join("tests/compat/build-release");
-    let built = Call::new(seconds(1800), [script.as_os_str(), release.as_ref()]).run()?.ok()?;
-    let current = stage.folder.use_program(built.stdout.trim().into());
+    let script = repository_root().join("tests/compat/build-release");
+    let built = TimedCommand::new(seconds(1800), [script.as_os_str(), release.as_ref()]).run()?.ok()?;
+    let current = stage.workdir.use_program(built.stdout.trim().into());
     let prepared = apply_earlier_release(stage, release);
-    stage.folder.use_program(current);
+    stage.workdir.use_program(current);
     let restore_target = prepared?;
 
     stage.expect(0, &["history"]).and_then(|history| {
@@ -142,10 +150,10 @@ fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
 fn apply_earlier_release(stage: &mut Stage, release: &str) -> Result<Option<String>> {
     let inventory = read(&fixtures(release).join("cluster.toml"))?;
     let cache = stage.lab.cache.to_string_lossy();
-    stage.folder.write("cluster.toml", &inventory.replace("~/.cache/hacluster-lab", &cache))?;
+    stage.workdir.write("cluster.toml", &inventory.replace("~/.cache/hacluster-lab", &cache))?;
     stage.expect(0, APPLY)?;
     // The next drill must not mistake these hosts for fresh ones.
-    stage.disturbed();
+    stage.mark_modified();
     stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
     stage.expect(0, &["plan", "--out", "old.plan"])?;
     if std::env::var_os("HACLUSTER_LAB_RECORD").is_some() {
@@ -154,9 +162,9 @@ fn apply_earlier_release(stage: &mut Stage, release: &str) -> Result<Option<Stri
     if release == RELEASES[0] {
         return Ok(None);
     }
-    stage.folder.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
+    stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
     stage.expect(0, APPLY)?;
-    first_backup(stage)?;
+    wait_for_first_backup(stage)?;
     let sql = stage.sql()?;
     sql.run("create table letters as select 'kept' as letter")?;
     sleep(seconds(2));
@@ -174,11 +182,11 @@ fn record(stage: &mut Stage, directory: &Path) -> Result {
     }
     // The newest journal is short, because its run removed only the sample directory.
     let journal = "cat \"$(find state -name '*.jsonl' | sort | tail -n 1)\"";
-    let journal = stage.folder.shell(&stage.lab, seconds(10), journal)?.run()?.ok()?.stdout;
+    let journal = stage.workdir.shell(&stage.lab, seconds(10), journal)?.run()?.ok()?.stdout;
     files.push(("journal.jsonl".to_owned(), journal));
     files.push(("ledger.json".to_owned(), stage.lab.sh("node1", "cat /var/lib/hacluster/ledger.json")?));
-    files.push(("saved.plan".to_owned(), read(&stage.folder.path("old.plan"))?));
-    files.push(("stored-secrets.toml".to_owned(), read(&stage.folder.path("secrets.toml"))?));
+    files.push(("saved.plan".to_owned(), read(&stage.workdir.path("old.plan"))?));
+    files.push(("stored-secrets.toml".to_owned(), read(&stage.workdir.path("secrets.toml"))?));
     fs::create_dir_all(directory.join("json")).map_err(|error| error.to_string())?;
     files.iter().try_for_each(|(name, text)| fs::write(directory.join(name), text).map_err(|e| e.to_string()))
 }
@@ -187,25 +195,25 @@ fn record(stage: &mut Stage, directory: &Path) -> Result {
 fn upgrade_under_load(stage: &mut Stage) -> Result<(usize, f64)> {
     stage.lab.on_all(&HOSTS, WATCH_VIP)?;
     let inserter = Inserter::start(stage)?;
-    let began = clock();
+    let began = unix_time();
     stage.expect(0, APPLY)?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
-    inserter.wait_acks(clock(), 10, seconds(30))?;
+    inserter.wait_acks(unix_time(), 10, seconds(30))?;
     let log = inserter.finish()?;
     ensure!(log.lost(began).0 == 0, "{} acknowledged rows are lost", log.lost(began).0);
     let events = stage.lab.on_all(&HOSTS, "systemctl stop watch-vip && cat /run/vip-events")?;
     for (host, events) in HOSTS.iter().zip(events) {
         ensure!(events.lines().all(|line| line == "f"), "the VIP was on the replica {host}: {events}");
     }
-    Ok((log.acked(), log.gap(began)?))
+    Ok((log.acked(), log.longest_gap(began)?))
 }
 
 fn fail_over(stage: &mut Stage) -> Result {
     let primary = stage.cluster()?.leader("node1")?;
     let others: Vec<&str> = HOSTS.into_iter().filter(|host| *host != primary).collect();
-    stage.lab.power(&["kill", &primary])?;
+    stage.lab.control(&["kill", &primary])?;
     stage.cluster()?.wait_healthy(&others, seconds(120))?;
     Inserter::start(stage)?.finish()?;
-    stage.lab.power(&["boot", &primary])?;
+    stage.lab.control(&["boot", &primary])?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120)).map(drop)
 }

@@ -2,33 +2,33 @@
 
 use crate::command::{Result, ensure};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "reset-frees",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Fresh,
-    disturbs: false,
+    start_state: StartState::Fresh,
+    modifies_hosts: false,
     expected: "the store has its room back",
-    run: frees,
+    run: check_reset_frees_space,
 }];
 
 const MEBIBYTES: i64 = 1024;
 
-fn frees(stage: &mut Stage) -> Result<String> {
+fn check_reset_frees_space(stage: &mut Stage) -> Result<String> {
     let lab = &stage.lab;
     // Only container hosts share storage. Under Vagrant, this call makes the runner skip the drill.
-    lab.power(&["root", "node1"])?;
+    lab.control(&["root", "node1"])?;
     let used = || -> Result<i64> {
-        let said = lab.sh("nas", "df -m --output=used / | tail -n 1")?;
-        said.trim().parse().map_err(|_| format!("df said {said}"))
+        let output = lab.sh("nas", "df -m --output=used / | tail -n 1")?;
+        output.trim().parse().map_err(|_| format!("df said {output}"))
     };
     // Started after node1, node2 holds a copy of node1's mount.
-    lab.power(&["reset", "node2"])?;
+    lab.control(&["reset", "node2"])?;
     lab.sh("node1", &format!("head -c {MEBIBYTES}M /dev/zero >/var/ballast"))?;
     let before = used()?;
-    lab.power(&["reset", "node1"])?;
+    lab.control(&["reset", "node1"])?;
     let freed = before - used()?;
     ensure!(freed >= MEBIBYTES / 2, "{freed} of {MEBIBYTES} MiB came back");
     Ok(format!("{freed} MiB came back of a host that had written {MEBIBYTES}"))

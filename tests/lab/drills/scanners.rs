@@ -4,52 +4,52 @@
 use std::path::PathBuf;
 use std::thread;
 
-use crate::command::{Call, Result, ensure};
+use crate::command::{Result, TimedCommand, ensure};
 use crate::lab::{HOSTS, Lab, address, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "scanners",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
+    start_state: StartState::Applied,
     // The drill leaves a fifth host running.
-    disturbs: true,
+    modifies_hosts: true,
     expected: "ssh-audit passes; etcd <= 5.0, our other units <= 7.0; lynis not less",
-    run: scanners,
+    run: run_scanners,
 }];
 
 const SSH_AUDIT: &str = "ssh-audit==3.9.0";
 pub const DEBIAN_12: &str = "Hardened Debian 12 (version 3)";
 const DEBIAN_13: &str = "Hardened Debian 13 (version 1)";
 /// A freshly installed host that serves as the baseline.
-const BARE: &str = "node4";
+const BASELINE_HOST: &str = "node4";
 
-fn scanners(stage: &mut Stage) -> Result<String> {
-    stage.lab.call(seconds(300), &["up", BARE])?;
-    let before = passes(&stage.lab, BARE, DEBIAN_13)?;
-    ensure!(!before, "a bare host passes '{DEBIAN_13}' already: the test proves nothing");
+fn run_scanners(stage: &mut Stage) -> Result<String> {
+    stage.lab.run(seconds(300), &["up", BASELINE_HOST])?;
+    let baseline_passes = passes_ssh_audit(&stage.lab, BASELINE_HOST, DEBIAN_13)?;
+    ensure!(!baseline_passes, "a bare host passes '{DEBIAN_13}' already: the test proves nothing");
     for host in HOSTS {
-        ensure!(passes(&stage.lab, host, DEBIAN_13)?, "{host} does not pass '{DEBIAN_13}'");
+        ensure!(passes_ssh_audit(&stage.lab, host, DEBIAN_13)?, "{host} does not pass '{DEBIAN_13}'");
     }
-    let units = exposures(stage)?;
-    let lynis = lynis(stage)?;
+    let units = check_unit_exposure(stage)?;
+    let lynis = check_lynis_index(stage)?;
     Ok(format!("ssh-audit: fails before, 4 hosts pass after; {units}; {lynis}"))
 }
 
 /// Returns whether the sshd of `host` passes an ssh-audit policy.
 ///
 /// The first call installs ssh-audit into the lab's cache with `pip`.
-pub fn passes(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
-    let place: PathBuf = lab.cache.join("ssh-audit");
-    let program = place.join("bin/ssh-audit").to_string_lossy().into_owned();
-    if !place.join("bin/ssh-audit").exists() {
-        Call::new(seconds(120), ["python3", "-m", "venv", &place.to_string_lossy()]).run()?.ok()?;
-        let pip = place.join("bin/pip").to_string_lossy().into_owned();
-        Call::new(seconds(120), [&pip, "install", "--quiet", SSH_AUDIT]).run()?.ok()?;
+pub fn passes_ssh_audit(lab: &Lab, host: &str, policy: &str) -> Result<bool> {
+    let venv: PathBuf = lab.cache.join("ssh-audit");
+    let program = venv.join("bin/ssh-audit").to_string_lossy().into_owned();
+    if !venv.join("bin/ssh-audit").exists() {
+        TimedCommand::new(seconds(120), ["python3", "-m", "venv", &venv.to_string_lossy()]).run()?.ok()?;
+        let pip = venv.join("bin/pip").to_string_lossy().into_owned();
+        TimedCommand::new(seconds(120), [&pip, "install", "--quiet", SSH_AUDIT]).run()?.ok()?;
     }
-    let output = lab.inside(seconds(60), &[&program, "-P", policy, address(host)]).run()?;
+    let output = lab.in_network(seconds(60), &[&program, "-P", policy, address(host)]).run()?;
     // Exit status 3 means that the policy is violated. Any other nonzero status is an error.
     ensure!([0, 3].contains(&output.status), "{}", output.describe());
     Ok(output.status == 0)
@@ -68,42 +68,43 @@ const UNITS: [(&str, &str, f64); 7] = [
 ];
 
 /// A script that lists the units for which hacluster manages a unit file or a drop-in.
-const OURS: &str =
+const LIST_MANAGED_UNITS: &str =
     "cd /etc/systemd/system; grep -l '^# Managed by hacluster' *.service */*.conf | sed 's,\\.d/.*,,'";
 
 /// Compares the exposure score of each managed unit with its limit and with Debian's packaged unit.
 ///
 /// The commands bypass SSH, because sshd temporarily refuses a client that has scanned it.
-fn exposures(stage: &Stage) -> Result<String> {
-    let figure = |unit: &str, how: &str| -> Result<f64> {
-        let said = stage.lab.enter("node1", &format!("systemd-analyze security --no-pager {how} {unit}"))?;
-        let number = said.trim().lines().last().and_then(|line| line.rsplit_once(": "));
+fn check_unit_exposure(stage: &Stage) -> Result<String> {
+    let score = |unit: &str, options: &str| -> Result<f64> {
+        let output =
+            stage.lab.enter("node1", &format!("systemd-analyze security --no-pager {options} {unit}"))?;
+        let number = output.trim().lines().last().and_then(|line| line.rsplit_once(": "));
         let number = number.and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
-        number.ok_or_else(|| format!("no figure: {said}"))
+        number.ok_or_else(|| format!("no figure: {output}"))
     };
-    let found = stage.lab.enter("node1", OURS)?;
+    let found = stage.lab.enter("node1", LIST_MANAGED_UNITS)?;
     let mut found: Vec<&str> = found.lines().collect();
     found.sort_unstable();
-    let mut known = UNITS.map(|(_, ours, _)| ours);
+    let mut known = UNITS.map(|(_, managed, _)| managed);
     known.sort_unstable();
     ensure!(found == known, "units of ours are {found:?}, limits are known of {known:?}");
-    let mut shown = Vec::new();
-    for (shipped, ours, limit) in UNITS {
+    let mut summaries = Vec::new();
+    for (packaged, managed, limit) in UNITS {
         // Copy the unit under another name, so that hacluster's drop-ins do not apply to it.
         let copy = "/run/shipped.service";
-        stage.lab.enter("node1", &format!("cp /usr/lib/systemd/system/{shipped}.service {copy}"))?;
-        let before = figure(copy, "--offline=true")?;
-        let after = figure(&ours.replace("@.", "@node1."), "")?;
-        ensure!(after <= limit, "{ours} is at {after}, the limit is {limit}");
-        ensure!(after <= before, "{ours} is at {after}, Debian's own at {before}");
-        shown.push(format!("{} {before} to {after}", ours.trim_end_matches(".service")));
+        stage.lab.enter("node1", &format!("cp /usr/lib/systemd/system/{packaged}.service {copy}"))?;
+        let before = score(copy, "--offline=true")?;
+        let after = score(&managed.replace("@.", "@node1."), "")?;
+        ensure!(after <= limit, "{managed} is at {after}, the limit is {limit}");
+        ensure!(after <= before, "{managed} is at {after}, Debian's own at {before}");
+        summaries.push(format!("{} {before} to {after}", managed.trim_end_matches(".service")));
     }
-    Ok(shown.join(", "))
+    Ok(summaries.join(", "))
 }
 
 /// Checks that the Lynis hardening index of node1 is at least that of the baseline host. Lynis is
 /// installed from the image's package repository.
-fn lynis(stage: &Stage) -> Result<String> {
+fn check_lynis_index(stage: &Stage) -> Result<String> {
     let audit = "export DEBIAN_FRONTEND=noninteractive PATH=/usr/sbin:/usr/bin:/sbin:/bin
         { apt-get -qq update && apt-get -qq install -y --no-install-recommends lynis; } >&2 || exit 1
         lynis audit system --quick --no-colors --no-log </dev/null 2>/dev/null |
@@ -114,7 +115,7 @@ fn lynis(stage: &Stage) -> Result<String> {
         output.stdout.trim().parse().map_err(|_| format!("no index of {host}: {}", output.describe()))
     };
     let [bare, node] = thread::scope(|scope| {
-        let jobs = [BARE, "node1"].map(|host| scope.spawn(move || index(host)));
+        let jobs = [BASELINE_HOST, "node1"].map(|host| scope.spawn(move || index(host)));
         jobs.map(|job| job.join().unwrap_or_else(|_| Err("a thread ended badly".to_owned())))
     });
     let (bare, node) = (bare?, node?);

@@ -2,22 +2,22 @@
 
 use std::fs;
 
-use super::restored::{COUNT, first_backup, sql};
+use super::restored::{COUNT_ROWS, query_primary, wait_for_first_backup};
 use crate::command::{Result, ensure};
-use crate::inserter::{Inserter, clock};
+use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
-use crate::product::{Secrets, read};
+use crate::operator_dir::{Secrets, read};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "secrets-recover",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "converges with write gaps <= 5 s; a backup from before the loss restores",
-    run: |stage| stage.as_another(recover),
+    run: |stage| stage.as_second_operator(recover),
 }];
 
 /// A user and a database, to be inserted in place of the `[timescaledb]` heading.
@@ -34,14 +34,14 @@ const READ_BACK: [&str; 7] = [
 const RECOVER: [&str; 2] = ["secrets", "recover"];
 
 fn recover(stage: &mut Stage) -> Result<String> {
-    stage.folder.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
-    stage.folder.edit("[timescaledb]", APPLICATION)?;
+    stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
+    stage.workdir.edit("[timescaledb]", APPLICATION)?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    first_backup(stage)?;
-    sql(stage, "create table kept as select generate_series(1, 1000) as id")?;
-    sql(stage, "select pg_create_restore_point($$before-the-loss$$)")?;
-    sql(stage, "drop table kept")?;
-    let (lost, lost_file) = (stage.secrets()?, read(&stage.folder.path("secrets.toml"))?);
+    wait_for_first_backup(stage)?;
+    query_primary(stage, "create table kept as select generate_series(1, 1000) as id")?;
+    query_primary(stage, "select pg_create_restore_point($$before-the-loss$$)")?;
+    query_primary(stage, "drop table kept")?;
+    let (lost, lost_file) = (stage.secrets()?, read(&stage.workdir.path("secrets.toml"))?);
     remove_secrets(stage)?;
     let refused = stage.expect(1, &["plan"])?;
     ensure!(refused.stderr.contains("hacluster secrets recover"), "{}", refused.describe());
@@ -56,7 +56,7 @@ fn recover(stage: &mut Stage) -> Result<String> {
     }
     stage.expect_converged()?;
     stage.sql_as("app", "app", "postgres-app")?.run("select 1")?;
-    super::rotate::outdated(stage, &lost_file)?;
+    super::rotate::ensure_outdated_secrets_rejected(stage, &lost_file)?;
     restore_old_backup(stage)?;
     gap = gap.max(from_outdated_file(stage)?);
     ensure!(gap <= 5.0, "the recovery succeeded, but writes stopped for {gap:.1} s");
@@ -67,7 +67,7 @@ fn recover(stage: &mut Stage) -> Result<String> {
 }
 
 fn remove_secrets(stage: &Stage) -> Result {
-    fs::remove_file(stage.folder.path("secrets.toml")).map_err(|error| error.to_string())
+    fs::remove_file(stage.workdir.path("secrets.toml")).map_err(|error| error.to_string())
 }
 
 /// Only the backup host has the passphrase, and no command may invent a new one.
@@ -75,7 +75,7 @@ fn without_backup_host(stage: &mut Stage) -> Result {
     stage.lab.sh("nas", "systemctl stop ssh.socket ssh.service || systemctl stop ssh.service")?;
     let refused = stage.expect(4, &RECOVER)?;
     ensure!(refused.stderr.contains("backup-cipher"), "{}", refused.describe());
-    ensure!(!stage.folder.path("secrets.toml").exists(), "a refused recovery wrote a file");
+    ensure!(!stage.workdir.path("secrets.toml").exists(), "a refused recovery wrote a file");
     stage.expect(4, &["secrets", "recover", "--allow-missing"])?;
     let planned = stage.expect(1, &["plan"])?;
     ensure!(planned.stderr.contains("has no backup-cipher"), "{}", planned.describe());
@@ -93,13 +93,13 @@ fn compare(lost: &Secrets, recovered: &Secrets) -> Result {
 /// Returns the longest time without a write, in seconds.
 fn apply_while_writing(stage: &mut Stage) -> Result<f64> {
     // As documented, the client trusts the CA file that the hosts had before this run.
-    let ca = stage.folder.write("clients.crt", &stage.lab.sh("node1", "cat /etc/hacluster/pki/ca.crt")?)?;
+    let ca = stage.workdir.write("clients.crt", &stage.lab.sh("node1", "cat /etc/hacluster/pki/ca.crt")?)?;
     let inserter = Inserter::start_as(stage, stage.sql()?.trusting(ca))?;
-    let start = clock();
+    let start = unix_time();
     stage.expect(0, &["apply", "--auto-approve"])?;
-    inserter.wait_acks(clock(), 10, seconds(20))?;
+    inserter.wait_acks(unix_time(), 10, seconds(20))?;
     let log = inserter.finish()?;
-    let (lost, gap) = (log.lost(start).0, log.gap(start)?);
+    let (lost, gap) = (log.lost(start).0, log.longest_gap(start)?);
     ensure!(lost == 0, "{lost} acknowledged rows are lost");
     // The health check logs in to etcd with the reissued root password.
     stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
@@ -109,20 +109,20 @@ fn apply_while_writing(stage: &mut Stage) -> Result<f64> {
 fn restore_old_backup(stage: &mut Stage) -> Result {
     let restored = stage.expect(0, &["restore", "before-the-loss", "--confirm", "cold"])?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
-    ensure!(sql(stage, COUNT)? == "1000", "{}", restored.describe());
+    ensure!(query_primary(stage, COUNT_ROWS)? == "1000", "{}", restored.describe());
     Ok(())
 }
 
 /// An outdated copy still has the CA key, so one `apply` resets etcd's root password and is done.
 fn from_outdated_file(stage: &mut Stage) -> Result<f64> {
-    let (before, outdated) = (stage.secrets()?, read(&stage.folder.path("secrets.toml"))?);
+    let (before, outdated) = (stage.secrets()?, read(&stage.workdir.path("secrets.toml"))?);
     stage.expect(0, &["secrets", "rotate", "etcd.root", "postgres.replication"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     let rotated = stage.secrets()?;
-    stage.folder.write("secrets.toml", &outdated)?;
+    stage.workdir.write("secrets.toml", &outdated)?;
     stage.expect(0, &RECOVER)?;
     let recovered = stage.secrets()?;
-    ensure!(recovered.authority == before.authority, "the CA was replaced although its key is known");
+    ensure!(recovered.ca_pem == before.ca_pem, "the CA was replaced although its key is known");
     let name = "postgres.replication";
     ensure!(recovered.value(name)? == rotated.value(name)?, "{name} was not read back");
     let gap = apply_while_writing(stage)?;

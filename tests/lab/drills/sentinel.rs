@@ -14,36 +14,36 @@ pub(super) mod writer;
 
 use std::time::Duration;
 
-use client::Client;
+use client::SentinelClient;
 
-use super::destroyed::{opened, recipient};
+use super::destroyed::{decrypt_dump, dump_recipient};
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "sentinel",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "writes go on within 10 s of a power cut, none is lost, nor at new settings of a cache; a leader that is cut off loses 4 s at most; a new host is one of three",
-    run: sentinel,
+    run: check_failover,
 }];
 
 /// The longest acceptable downtime during a Sentinel failover.
-const GAP: Duration = Duration::from_secs(10);
+const MAX_DOWNTIME: Duration = Duration::from_secs(10);
 
 /// The longest period of unreplicated writes that may be lost, as documented in `docs/services.md`.
-const MOST_LOST: Duration = Duration::from_secs(4);
+const MAX_LOSS_WINDOW: Duration = Duration::from_secs(4);
 
 const CACHE: &str = "loss = \"cache\"";
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
 /// Prefixes `script` with a shell function `redis` that queries the local Redis with full
 /// privileges.
-fn redis(script: &str) -> String {
+fn redis_script(script: &str) -> String {
     format!(
         "export REDISCLI_AUTH=$(sed -n 's/^masterauth //p' /etc/redis/redis.conf)
         redis() {{ redis-cli --user hacluster --no-auth-warning --tls --cacert /etc/hacluster/pki/ca.crt \"$@\"; }}
@@ -52,50 +52,56 @@ fn redis(script: &str) -> String {
 }
 
 /// Replaces the single Redis with one on each of the three nodes, managed by Sentinel.
-pub(super) fn three(stage: &mut Stage) -> Result {
-    let three = "[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\nloss = \"1s\"";
-    stage.folder.edit("[redis]\nhosts = [\"node1\"]", three)?;
-    stage.folder.edit("[sentinel]\nenabled = false", "[sentinel]")?;
+pub(super) fn enable_sentinel(stage: &mut Stage) -> Result {
+    let settings = "[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\nloss = \"1s\"";
+    stage.workdir.edit("[redis]\nhosts = [\"node1\"]", settings)?;
+    stage.workdir.edit("[sentinel]\nenabled = false", "[sentinel]")?;
     stage.expect(0, &APPLY).map(drop)
 }
 
-fn sentinel(stage: &mut Stage) -> Result<String> {
-    let dumps = format!("[dumps]\nhosts = [\"node1\"]\nrecipients = [\"{}\"]", recipient(stage)?);
-    stage.folder.edit("[dumps]\nenabled    = false\nrecipients = []", &dumps)?;
-    three(stage)?;
+fn check_failover(stage: &mut Stage) -> Result<String> {
+    let dumps = format!("[dumps]\nhosts = [\"node1\"]\nrecipients = [\"{}\"]", dump_recipient(stage)?);
+    stage.workdir.edit("[dumps]\nenabled    = false\nrecipients = []", &dumps)?;
+    enable_sentinel(stage)?;
     stage.expect_converged()?;
-    let mut client = Client::new(stage)?;
+    let mut client = SentinelClient::new(stage)?;
     client.write_for(seconds(2))?;
-    dumped(stage)?;
+    check_dump(stage)?;
     replace_deleted_dumps(stage)?;
 
-    let victim = client.host()?;
-    stage.lab.power(&["kill", victim])?;
+    let victim = client.primary_host()?;
+    stage.lab.control(&["kill", victim])?;
     let gap = client.write_for(seconds(12))?;
-    ensure!(gap < GAP, "no write for {:.1} s", gap.as_secs_f64());
-    client.kept()?;
+    ensure!(gap < MAX_DOWNTIME, "no write for {:.1} s", gap.as_secs_f64());
+    client.ensure_no_writes_lost()?;
     stage.figure("without a write", gap.as_secs_f64());
-    stage.lab.power(&["boot", victim])?;
+    stage.lab.control(&["boot", victim])?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     wait_for("a plan without changes", seconds(60), seconds(3), || stage.expect_converged())?;
 
     // During the second change Redis is a cache, so no host has the data on disk.
-    let data = changed(stage, &mut client, "loss = \"1s\"", CACHE)?;
-    let cache = changed(stage, &mut client, CACHE, &format!("{CACHE}\nmaxmemory = \"128mb\""))?;
+    let persistent_gap = apply_edit_under_load(stage, &mut client, "loss = \"1s\"", CACHE)?;
+    let cache_gap =
+        apply_edit_under_load(stage, &mut client, CACHE, &format!("{CACHE}\nmaxmemory = \"128mb\""))?;
     let written = client.written;
-    let lost = cut_off::cut_off(stage, &mut client)?;
-    replaced(stage, &client)?;
+    let lost = cut_off::partition_primary(stage, &mut client)?;
+    rebuild_replica_host(stage, &client)?;
     Ok(format!(
-        "{:.1} s after a power cut, {data:.1} and {cache:.1} s at new settings, 0 of {written} lost; {lost}",
+        "{:.1} s after a power cut, {persistent_gap:.1} and {cache_gap:.1} s at new settings, 0 of {written} lost; {lost}",
         gap.as_secs_f64()
     ))
 }
 
 /// Applies an inventory edit under write load and returns the longest downtime in seconds.
-fn changed(stage: &mut Stage, client: &mut Client, from: &str, to: &str) -> Result<f64> {
-    stage.folder.edit(from, to)?;
+fn apply_edit_under_load(
+    stage: &mut Stage,
+    client: &mut SentinelClient,
+    from: &str,
+    to: &str,
+) -> Result<f64> {
+    stage.workdir.edit(from, to)?;
     let gap = std::thread::scope(|scope| {
-        let applied = scope.spawn(|| stage.folder.hacluster(&stage.lab, seconds(180), &APPLY).run());
+        let applied = scope.spawn(|| stage.workdir.hacluster(&stage.lab, seconds(180), &APPLY).run());
         let mut gap = client.write_for(seconds(1))?;
         while !applied.is_finished() {
             gap = gap.max(client.write_for(seconds(1))?);
@@ -103,24 +109,24 @@ fn changed(stage: &mut Stage, client: &mut Client, from: &str, to: &str) -> Resu
         applied.join().map_err(|_| "apply panicked".to_owned())??.ok()?;
         Ok::<_, String>(gap)
     })?;
-    client.kept()?;
+    client.ensure_no_writes_lost()?;
     stage.expect_converged()?;
     Ok(gap.as_secs_f64())
 }
 
 /// Checks that another Redis server can load the newest dump.
-fn dumped(stage: &Stage) -> Result {
+fn check_dump(stage: &Stage) -> Result {
     stage.lab.sh("node1", "systemctl start dump-databases")?;
     let file = stage.lab.sh("node1", "ls /srv/dumps | grep '^redis[.]20' | tail -n 1")?;
-    let opened = opened(stage, file.trim())?;
-    let read = format!(
-        "cd $(mktemp -d) && echo '{opened}' | base64 -d >dump.rdb
+    let dump = decrypt_dump(stage, file.trim())?;
+    let script = format!(
+        "cd $(mktemp -d) && echo '{dump}' | base64 -d >dump.rdb
         redis-server --port 0 --unixsocket $PWD/socket --daemonize yes >/dev/null
         sleep 1
         redis-cli -s $PWD/socket get key1
         redis-cli -s $PWD/socket shutdown nosave"
     );
-    let value = stage.lab.sh("node1", &read)?;
+    let value = stage.lab.sh("node1", &script)?;
     ensure!(value.trim() == "1", "the file has {value:?}");
     Ok(())
 }
@@ -136,26 +142,26 @@ fn replace_deleted_dumps(stage: &mut Stage) -> Result {
 
 /// Rebuilds a replica's host from an empty disk, and checks that each Sentinel then knows exactly
 /// two replicas and two other Sentinels.
-fn replaced(stage: &mut Stage, client: &Client) -> Result {
-    let (leader, cluster) = (client.host()?, stage.cluster()?);
+fn rebuild_replica_host(stage: &mut Stage, client: &SentinelClient) -> Result {
+    let (leader, cluster) = (client.primary_host()?, stage.cluster()?);
     let host = if leader == "node3" { "node2" } else { "node3" };
-    stage.excuse(host);
-    stage.lab.power(&["reset", host])?;
+    stage.allow_outage(host);
+    stage.lab.control(&["reset", host])?;
     wait_for("a leader of PostgreSQL elsewhere", seconds(60), seconds(1), || {
         ensure!(cluster.leader("node1")? != host, "still {host}");
         Ok(())
     })?;
     stage.expect(0, &APPLY)?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
-    let ask = redis(
+    let query = redis_script(
         "redis -p 26379 sentinel ckquorum cold
         redis -p 26379 sentinel master cold | grep -A 1 -x -e num-slaves -e num-other-sentinels | grep -v -e --",
     );
     let expected = "OK 3 usable Sentinels. Quorum and failover authorization can be reached
 num-slaves\n2\nnum-other-sentinels\n2";
     wait_for("three that know each other", seconds(30), seconds(1), || {
-        let said = stage.lab.on_all(&NODES, &ask)?;
-        ensure!(said.iter().all(|one| one.trim() == expected), "{said:?}");
+        let outputs = stage.lab.on_all(&NODES, &query)?;
+        ensure!(outputs.iter().all(|output| output.trim() == expected), "{outputs:?}");
         Ok(())
     })?;
     stage.expect_converged().map(drop)

@@ -1,11 +1,11 @@
 //! Drill for logical replication slots: a consumer must see every change after a switchover and a
 //! failover.
 
-use super::restored::sql;
+use super::restored::query_primary;
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "logical-slot",
@@ -13,56 +13,58 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     // PostgreSQL renames directories, which the overlay file system of a restored host does not
     // allow.
-    ground: Ground::Fresh,
-    disturbs: true,
+    start_state: StartState::Fresh,
+    modifies_hosts: true,
     expected: "every change is there after a switchover, and after the leader died",
-    run: slot,
+    run: check_slot_failover,
 }];
 
-const SLOT: &str = "preset  = \"fast\"";
-const MORE: &str = r#"
+const PRESET_LINE: &str = "preset  = \"fast\"";
+const SLOT_TABLE: &str = r#"
 
 [[postgres.slot]]
 name     = "feed"
 database = "postgres"
 plugin   = "test_decoding""#;
 
-fn slot(stage: &mut Stage) -> Result<String> {
-    stage.folder.edit(SLOT, &format!("{SLOT}{MORE}"))?;
+fn check_slot_failover(stage: &mut Stage) -> Result<String> {
+    stage.workdir.edit(PRESET_LINE, &format!("{PRESET_LINE}{SLOT_TABLE}"))?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
-    everywhere(stage)?;
-    sql(stage, "create table fed (id int)")?;
-    sql(stage, "insert into fed values (1)")?;
+    wait_for_slot_on_all_members(stage)?;
+    query_primary(stage, "create table fed (id int)")?;
+    query_primary(stage, "insert into fed values (1)")?;
     stage.expect(0, &["switchover"])?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
-    everywhere(stage)?;
-    sql(stage, "insert into fed values (2)")?;
+    wait_for_slot_on_all_members(stage)?;
+    query_primary(stage, "insert into fed values (2)")?;
     std::thread::sleep(seconds(12));
 
     let leader = cluster.leader("node1")?;
-    stage.excuse(&leader);
-    stage.lab.power(&["kill", &leader])?;
+    stage.allow_outage(&leader);
+    stage.lab.control(&["kill", &leader])?;
     let alive = if leader == "node1" { "node2" } else { "node1" };
     let next = wait_for("another leader", seconds(60), seconds(1), || {
         let now = cluster.leader(alive)?;
         ensure!(now != leader, "still {leader}");
         Ok(now)
     })?;
-    let read = "cd / && runuser -u postgres -- psql -qAtXc \"select data from pg_logical_slot_get_changes('feed', null, null)\"";
-    let said = stage.lab.sh(&next, read)?;
-    let rows = said.lines().filter(|line| line.contains("table public.fed: INSERT")).count();
-    ensure!(rows == 2, "{rows} of 2 changes on {next}: {said}");
-    stage.lab.power(&["boot", &leader])?;
+    let read_changes = "cd / && runuser -u postgres -- psql -qAtXc \"select data from pg_logical_slot_get_changes('feed', null, null)\"";
+    let changes = stage.lab.sh(&next, read_changes)?;
+    let rows = changes.lines().filter(|line| line.contains("table public.fed: INSERT")).count();
+    ensure!(rows == 2, "{rows} of 2 changes on {next}: {changes}");
+    stage.lab.control(&["boot", &leader])?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
     Ok(format!("{rows} changes on {next}, the third leader"))
 }
 
 /// Waits until every member has the slot. Patroni copies it to the replicas a few seconds after the
 /// primary has it.
-fn everywhere(stage: &Stage) -> Result {
-    let there = "cd / && runuser -u postgres -- psql -qAtXc \"select 1 from pg_replication_slots where slot_name = 'feed'\" | grep -q 1";
-    wait_for("the slot on all members", seconds(90), seconds(2), || stage.lab.on_all(&HOSTS, there).map(drop))
+fn wait_for_slot_on_all_members(stage: &Stage) -> Result {
+    let script = "cd / && runuser -u postgres -- psql -qAtXc \"select 1 from pg_replication_slots where slot_name = 'feed'\" | grep -q 1";
+    wait_for("the slot on all members", seconds(90), seconds(2), || {
+        stage.lab.on_all(&HOSTS, script).map(drop)
+    })
 }

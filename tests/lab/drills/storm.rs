@@ -7,95 +7,100 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use super::sentinel;
-use super::sentinel::writer::Writer;
-use super::storm_faults::{FAULTS, clocks};
+use super::sentinel::writer::BackgroundRedisWriter;
+use super::storm_faults::{FAULTS, enable_clock_faults};
 use crate::command::{Result, ensure};
 use crate::history;
-use crate::inserter::{BANK, Inserter, clock};
+use crate::inserter::{BANK, Inserter, unix_time};
+use crate::invariant_monitor::InvariantMonitor;
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
-use crate::watch::Watch;
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "storm",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Synchronous,
-    disturbs: true,
+    start_state: StartState::Synchronous,
+    modifies_hosts: true,
     expected: "20 minutes of faults by lot: no acknowledged row lost, never two primaries, every sum and the order right; Redis loses what it may",
-    run: storm,
+    run: run_storm,
 }];
 
-const LASTS: Duration = Duration::from_mins(20);
+const STORM_DURATION: Duration = Duration::from_mins(20);
 /// The longest acceptable downtime, in seconds. `explain faults` promises 30 for the loss of one
 /// host.
-const GAP: f64 = 30.0;
+const MAX_DOWNTIME_SECS: f64 = 30.0;
 
 /// A xorshift random number generator. The same seed produces the same faults.
-struct Lot(u64);
+struct XorshiftRng(u64);
 
-impl Lot {
+impl XorshiftRng {
     /// Returns a number below `bound`, using Marsaglia's xorshift.
-    fn draw(&mut self, most: usize) -> usize {
+    fn next_below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        usize::try_from(self.0 % most as u64).unwrap_or_default()
+        usize::try_from(self.0 % bound as u64).unwrap_or_default()
     }
 }
 
 /// Injects one random fault on one host and waits until all members are healthy again.
-fn strike(stage: &mut Stage, lot: &mut Lot) -> Result {
-    let (word, begin, end) = FAULTS[lot.draw(FAULTS.len())];
+fn inject_random_fault(stage: &mut Stage, rng: &mut XorshiftRng) -> Result {
+    let (fault_name, begin, end) = FAULTS[rng.next_below(FAULTS.len())];
     // Half of the faults target the primary, and the other half any host.
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(150))?;
-    let host = if lot.draw(2) == 0 { leader } else { HOSTS[lot.draw(HOSTS.len())].to_owned() };
-    let watch = Watch::start(stage)?;
-    let long = seconds(2 + lot.draw(24) as u64);
-    println!("    {word}: {host}, {} s", long.as_secs());
+    let host = if rng.next_below(2) == 0 { leader } else { HOSTS[rng.next_below(HOSTS.len())].to_owned() };
+    let watch = InvariantMonitor::start(stage)?;
+    let duration = seconds(2 + rng.next_below(24) as u64);
+    println!("    {fault_name}: {host}, {} s", duration.as_secs());
     begin(stage, &host)?;
-    sleep(long);
+    sleep(duration);
     end.map_or(Ok(()), |end| end(stage, &host))?;
     stage
         .cluster()?
         .wait_healthy(&HOSTS, seconds(150))
-        .map_err(|why| format!("after {word} on {host}: {why}"))?;
-    Writer::followed(stage).map_err(|why| format!("after {word} on {host}: {why}"))?;
+        .map_err(|why| format!("after {fault_name} on {host}: {why}"))?;
+    BackgroundRedisWriter::wait_for_replicas(stage)
+        .map_err(|why| format!("after {fault_name} on {host}: {why}"))?;
     // A fault can also stop members on other hosts, so excuse all hosts. Only the checks for two
     // primaries and two VIP holders remain.
-    watch.finish(&HOSTS).map_err(|why| format!("{word} on {host}: {why}")).map(drop)
+    watch.finish(&HOSTS).map_err(|why| format!("{fault_name} on {host}: {why}")).map(drop)
 }
 
-fn storm(stage: &mut Stage) -> Result<String> {
-    let seed = clock().to_bits();
+fn run_storm(stage: &mut Stage) -> Result<String> {
+    let seed = unix_time().to_bits();
     println!("    drawn with {seed}");
-    sentinel::three(stage)?;
-    Writer::followed(stage)?;
-    clocks(stage)?;
-    let redis = Writer::start(stage)?;
+    sentinel::enable_sentinel(stage)?;
+    BackgroundRedisWriter::wait_for_replicas(stage)?;
+    enable_clock_faults(stage)?;
+    let redis = BackgroundRedisWriter::start(stage)?;
     let inserter = Inserter::start_bank(stage)?;
-    let (begun, at, mut draws, mut struck) = (Instant::now(), clock(), Lot(seed), 0);
-    while begun.elapsed() < LASTS {
-        strike(stage, &mut draws).map_err(|why| format!("{why}; drawn with {seed}"))?;
-        struck += 1;
+    let (begun, started_at, mut rng, mut fault_count) = (Instant::now(), unix_time(), XorshiftRng(seed), 0);
+    while begun.elapsed() < STORM_DURATION {
+        inject_random_fault(stage, &mut rng).map_err(|why| format!("{why}; drawn with {seed}"))?;
+        fault_count += 1;
     }
-    inserter.wait_acks(clock(), 10, seconds(30))?;
+    inserter.wait_acks(unix_time(), 10, seconds(30))?;
     let log = inserter.finish()?;
-    let (lost, _) = log.lost(at);
+    let (lost, _) = log.lost(started_at);
     ensure!(lost == 0, "{lost} of {} acknowledged rows are lost; drawn with {seed}", log.acked());
-    let wrong = stage.sql()?.run(BANK.wrong)?;
-    ensure!(wrong == "0", "{wrong} accounts have another sum than their transfers; drawn with {seed}");
-    let history = history::wrong(&log, &stage.sql()?)?;
+    let inconsistent_accounts = stage.sql()?.run(BANK.violations_query)?;
+    ensure!(
+        inconsistent_accounts == "0",
+        "{inconsistent_accounts} accounts have another sum than their transfers; drawn with {seed}"
+    );
+    let history = history::find_anomaly(&log, &stage.sql()?)?;
     ensure!(history.is_none(), "{}; drawn with {seed}", history.unwrap_or_default());
-    let gap = log.gap(at)?;
-    ensure!(gap <= GAP, "nobody could write for {gap:.1} s; drawn with {seed}");
+    let gap = log.longest_gap(started_at)?;
+    ensure!(gap <= MAX_DOWNTIME_SECS, "nobody could write for {gap:.1} s; drawn with {seed}");
     stage.figure("without a write", gap);
-    let (written, gone, waited) = redis.finish(stage).map_err(|why| format!("{why}; drawn with {seed}"))?;
+    let (written, redis_lost, redis_gap) =
+        redis.finish(stage).map_err(|why| format!("{why}; drawn with {seed}"))?;
     stage.expect_converged()?;
     Ok(format!(
-        "{struck} faults, {} rows acknowledged, 0 lost, longest gap {gap:.1} s; \
-        Redis took {written}, lost {gone}, longest gap {waited:.1} s",
+        "{fault_count} faults, {} rows acknowledged, 0 lost, longest gap {gap:.1} s; \
+        Redis took {written}, lost {redis_lost}, longest gap {redis_gap:.1} s",
         log.acked()
     ))
 }

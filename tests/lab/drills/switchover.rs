@@ -5,64 +5,75 @@
 use std::time::Instant;
 
 use super::components::add_user;
-use super::members::{block, lead};
+use super::members::{make_primary, node_table};
 use crate::command::{Result, ensure, wait_for};
-use crate::inserter::{Inserter, Log, clock};
+use crate::inserter::{Inserter, WriteLog, unix_time};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::sql::Sql;
-use crate::stage::{Ground, Stage};
+use crate::sql::SqlClient;
+use crate::stage::{Stage, StartState};
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
-    Drill { name, cases: &[], tier: Tier::Full, ground: Ground::Applied, disturbs: true, expected, run }
+    Drill {
+        name,
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Applied,
+        modifies_hosts: true,
+        expected,
+        run,
+    }
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("switchover-gap", "median of 5 <= 1.0 s, none lost", gap),
+    drill("switchover-gap", "median of 5 <= 1.0 s, none lost", measure_downtime),
     drill("switchover-pooled", "0 errors by four commands; a pause ends by itself", |stage| {
-        stage.as_another(pooled)
+        stage.as_second_operator(check_pooled_clients)
     }),
 ];
 
 /// The longest acceptable median downtime, in seconds. It catches etcd requests that wait for
 /// acknowledgements, which add 0.3, and Patroni's sleep, which adds 1.
-const GAP: f64 = 1.0;
+const MAX_DOWNTIME_SECS: f64 = 1.0;
 /// The longest acceptable wait for a pooled client, in seconds. About 2 is typical, and 2.9 while a
 /// second lab is running.
-const WAIT: f64 = 3.0;
+const MAX_POOL_WAIT_SECS: f64 = 3.0;
 const APPLY: &[&str] = &["apply", "--auto-approve"];
 
-fn gap(stage: &mut Stage) -> Result<String> {
+fn measure_downtime(stage: &mut Stage) -> Result<String> {
     let mut gaps = Vec::new();
     for round in 1..=5 {
         raise_connections(stage, round)?;
-        let (gap, _) = switched(stage, stage.sql()?, APPLY)?;
+        let (gap, _) = switch_under_load(stage, stage.sql()?, APPLY)?;
         stage.figure("without a write", gap);
         gaps.push(gap);
     }
     stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     gaps.sort_by(f64::total_cmp);
-    ensure!(gaps[2] <= GAP, "nobody could write for {gaps:.2?} s");
+    ensure!(gaps[2] <= MAX_DOWNTIME_SECS, "nobody could write for {gaps:.2?} s");
     Ok(format!("gaps {gaps:.2?} s"))
 }
 
-fn pooled(stage: &mut Stage) -> Result<String> {
-    stage.folder.edit("[pgbouncer]\nenabled = false", "[pgbouncer]")?;
+fn check_pooled_clients(stage: &mut Stage) -> Result<String> {
+    stage.workdir.edit("[pgbouncer]\nenabled = false", "[pgbouncer]")?;
     add_user(stage)?;
     stage.apply()?;
     // Use the pool on the NAS, which is neither the old nor the new primary.
     let pool = stage.sql_as("app", "app", "postgres-app")?.through("nas", 6432);
     raise_connections(stage, 1)?;
-    let mut waits = vec![unnoticed(stage, &pool, APPLY)?, unnoticed(stage, &pool, &["switchover"])?];
+    let mut waits = vec![
+        switch_without_errors(stage, &pool, APPLY)?,
+        switch_without_errors(stage, &pool, &["switchover"])?,
+    ];
     let leader = stage.cluster()?.leader("node1")?;
-    waits.push(unnoticed(stage, &pool, &["node", "hand-over", &leader])?);
+    waits.push(switch_without_errors(stage, &pool, &["node", "hand-over", &leader])?);
     stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
-    lead(stage, &stage.cluster()?, "node3", &HOSTS)?;
-    stage.folder.edit(&block("node3"), "")?;
-    stage.folder.edit("etcd_members = 2", "etcd_members = 1")?;
-    waits.push(unnoticed(stage, &pool, &["node", "remove", "node3", "--auto-approve"])?);
-    let alone = left_alone(stage, &pool)?;
-    Ok(format!("0 errors, clients waited {waits:.1?} s; a pause that was left ended after {alone:.0} s"))
+    make_primary(stage, &stage.cluster()?, "node3", &HOSTS)?;
+    stage.workdir.edit(&node_table("node3"), "")?;
+    stage.workdir.edit("etcd_members = 2", "etcd_members = 1")?;
+    waits.push(switch_without_errors(stage, &pool, &["node", "remove", "node3", "--auto-approve"])?);
+    let pause_secs = measure_abandoned_pause(stage, &pool)?;
+    Ok(format!("0 errors, clients waited {waits:.1?} s; a pause that was left ended after {pause_secs:.0} s"))
 }
 
 /// Raises `max_connections` in the inventory, which requires a restart of every member.
@@ -70,38 +81,38 @@ fn raise_connections(stage: &Stage, round: u32) -> Result {
     let preset = "preset  = \"fast\"";
     let line = |round| format!("{preset}\nmax_connections = {}", 100 + round);
     let before = if round == 1 { preset.to_owned() } else { line(round - 1) };
-    stage.folder.edit(&before, &line(round)).map(drop)
+    stage.workdir.edit(&before, &line(round)).map(drop)
 }
 
 /// Runs `command` under write load and checks that it moves the primary. Returns the longest
 /// downtime in seconds and the inserter's log.
-fn switched(stage: &mut Stage, sql: Sql, command: &[&str]) -> Result<(f64, Log)> {
+fn switch_under_load(stage: &mut Stage, sql: SqlClient, command: &[&str]) -> Result<(f64, WriteLog)> {
     let cluster = stage.cluster()?;
     let old = cluster.wait_healthy(&HOSTS, seconds(90))?;
-    let (inserter, at) = (Inserter::start_patient(stage, sql)?, clock());
+    let (inserter, started_at) = (Inserter::start_with_long_timeout(stage, sql)?, unix_time());
     stage.expect(0, command)?;
-    inserter.wait_acks(clock(), 10, seconds(20))?;
+    inserter.wait_acks(unix_time(), 10, seconds(20))?;
     ensure!(cluster.leader("node1")? != old, "{old} still leads after {command:?}");
     let log = inserter.finish()?;
-    let (lost, _) = log.lost(clock());
+    let (lost, _) = log.lost(unix_time());
     ensure!(lost == 0, "{lost} acknowledged rows are lost by {command:?}");
-    Ok((log.gap(at)?, log))
+    Ok((log.longest_gap(started_at)?, log))
 }
 
 /// Runs `switch_under_load` through the pool and checks that every insert succeeds at its first
 /// attempt.
-fn unnoticed(stage: &mut Stage, pool: &Sql, command: &[&str]) -> Result<f64> {
-    let (gap, log) = switched(stage, pool.clone(), command)?;
+fn switch_without_errors(stage: &mut Stage, pool: &SqlClient, command: &[&str]) -> Result<f64> {
+    let (gap, log) = switch_under_load(stage, pool.clone(), command)?;
     let failed = log.failed();
     ensure!(failed == 0, "{failed} inserts failed during {command:?}, with a gap of {gap:.1} s");
-    ensure!(gap <= WAIT, "clients waited {gap:.1} s during {command:?}");
+    ensure!(gap <= MAX_POOL_WAIT_SECS, "clients waited {gap:.1} s during {command:?}");
     stage.figure("that clients wait", gap);
     Ok(gap)
 }
 
 /// Pauses the pool without resuming it, as a run would if it died just before its switchover.
 /// Returns the seconds until the pause ends by itself.
-fn left_alone(stage: &Stage, pool: &Sql) -> Result<f64> {
+fn measure_abandoned_pause(stage: &Stage, pool: &SqlClient) -> Result<f64> {
     stage.lab.sh("nas", "pgbouncer-pause")?;
     let began = Instant::now();
     wait_for("the end of the pause", seconds(25), seconds(1), || pool.run("select 1"))?;

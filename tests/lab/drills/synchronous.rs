@@ -1,18 +1,18 @@
 //! Drills for strict and quorum synchronous replication.
 
 use crate::command::{Result, ensure, wait_for};
-use crate::inserter::{Inserter, clock};
+use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[
     Drill {
         name: "synchronous-strict",
         cases: &[],
         tier: Tier::Full,
-        ground: Ground::Fresh,
-        disturbs: true,
+        start_state: StartState::Fresh,
+        modifies_hosts: true,
         expected: "the first apply, a switchover and a rolling restart work; commits block without a standby",
         run: strict,
     },
@@ -20,8 +20,8 @@ pub const DRILLS: &[Drill] = &[
         name: "synchronous-quorum",
         cases: &[],
         tier: Tier::Full,
-        ground: Ground::Applied,
-        disturbs: true,
+        start_state: StartState::Applied,
+        modifies_hosts: true,
         expected: "a switchover, a rolling restart and a failover lose no acknowledged row",
         run: quorum,
     },
@@ -32,8 +32,8 @@ const STRICT: &str = "synchronous_mode_strict = true";
 const QUORUM: &str = "synchronous_mode = \"quorum\"\nsynchronous_node_count = 2";
 
 fn configure(stage: &Stage, options: &str) -> Result {
-    stage.folder.edit("[truenas]", "[truenas]\nfailover_priority = 0\nnosync = true")?;
-    stage.folder.edit("[postgres]", &format!("[postgres]\nsynchronous = true\n{options}"))
+    stage.workdir.edit("[truenas]", "[truenas]\nfailover_priority = 0\nnosync = true")?;
+    stage.workdir.edit("[postgres]", &format!("[postgres]\nsynchronous = true\n{options}"))
 }
 
 fn wait_for_status(stage: &mut Stage, code: i32, text: &str) -> Result {
@@ -52,7 +52,7 @@ fn switch_over_and_restart(stage: &mut Stage, standby_role: &str) -> Result {
     stage.expect(0, &["switchover"])?;
     wait_for_status(stage, 0, standby_role)?;
     ensure!(cluster.leader("nas")? != leader, "{leader} is still the leader");
-    stage.folder.edit("[postgres]", "[postgres]\nmax_connections = 120")?;
+    stage.workdir.edit("[postgres]", "[postgres]\nmax_connections = 120")?;
     stage.expect(0, &APPLY)?;
     wait_for_status(stage, 0, standby_role)?;
     stage.expect_converged().map(drop)
@@ -61,7 +61,7 @@ fn switch_over_and_restart(stage: &mut Stage, standby_role: &str) -> Result {
 fn strict(stage: &mut Stage) -> Result<String> {
     configure(stage, STRICT)?;
     // Creating a user is a commit, which needs a standby.
-    stage.folder.edit("[timescaledb]", "[[postgres.user]]\nname = \"app\"\n\n[timescaledb]")?;
+    stage.workdir.edit("[timescaledb]", "[[postgres.user]]\nname = \"app\"\n\n[timescaledb]")?;
     stage.expect(0, &APPLY)?;
     let inserter = Inserter::start(stage)?;
     switch_over_and_restart(stage, "sync_standby")?;
@@ -92,7 +92,7 @@ fn strict(stage: &mut Stage) -> Result<String> {
 fn commits_within(stage: &Stage, host: &str, limit: u64) -> Result<bool> {
     let insert = "insert into drill values (-txid_current())";
     let script = format!("cd / && timeout {limit} runuser -u postgres -- psql -Xqc '{insert}'");
-    let output = stage.lab.script(host, seconds(limit + 15), &script)?;
+    let output = stage.lab.try_sh(host, seconds(limit + 15), &script)?;
     ensure!([0, 124].contains(&output.status), "{}", output.describe());
     Ok(output.status == 0)
 }
@@ -104,7 +104,7 @@ fn quorum(stage: &mut Stage) -> Result<String> {
     let inserter = Inserter::start(stage)?;
     switch_over_and_restart(stage, "quorum_standby")?;
 
-    stage.folder.edit("synchronous_node_count = 2", STRICT)?;
+    stage.workdir.edit("synchronous_node_count = 2", STRICT)?;
     stage.expect(0, &APPLY)?;
     let (cluster, sql) = (stage.cluster()?, stage.sql()?);
     let leader = cluster.leader("nas")?;
@@ -114,9 +114,9 @@ fn quorum(stage: &mut Stage) -> Result<String> {
         ensure!(names == format!("ANY 1 ({})", standbys.join(",")), "{names}");
         Ok(())
     })?;
-    stage.lab.power(&["kill", &leader])?;
-    inserter.wait_acks(clock(), 10, seconds(120))?;
-    stage.lab.power(&["boot", &leader])?;
+    stage.lab.control(&["kill", &leader])?;
+    inserter.wait_acks(unix_time(), 10, seconds(120))?;
+    stage.lab.control(&["boot", &leader])?;
     cluster.wait_healthy(&HOSTS, seconds(120))?;
     wait_for_status(stage, 0, "quorum, strict, 1 standby")?;
     finish(inserter)
@@ -124,7 +124,7 @@ fn quorum(stage: &mut Stage) -> Result<String> {
 
 fn finish(inserter: Inserter) -> Result<String> {
     let log = inserter.finish()?;
-    let (lost, _) = log.lost(clock());
+    let (lost, _) = log.lost(unix_time());
     ensure!(lost == 0, "{lost} of {} acknowledged rows are lost", log.acked());
     Ok(format!("{} rows acknowledged, 0 lost", log.acked()))
 }

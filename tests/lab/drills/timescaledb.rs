@@ -7,29 +7,29 @@ use std::thread::sleep;
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::seconds;
 use crate::runner::{Drill, Tier};
-use crate::sql::Sql;
-use crate::stage::{Ground, Stage};
+use crate::sql::SqlClient;
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "timescaledb",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "users may what they should; an older extension and ALTER SYSTEM are named and mended; a newer package comes",
-    run: timescaledb,
+    run: check_timescaledb,
 }];
 
 const HOST: &str = "node1";
-const TABLE: &str = "create table heat (time timestamptz not null, degrees float); \
+const CREATE_HYPERTABLE: &str = "create table heat (time timestamptz not null, degrees float); \
                      select create_hypertable('heat', 'time'); \
                      insert into heat select now() - i * interval '1 hour', i from generate_series(1, 1000) i";
-const COUNT: &str = "select count(*) from heat";
+const COUNT_ROWS: &str = "select count(*) from heat";
 const PACKAGE: &str = "postgresql-17-timescaledb";
 
 /// Inventory sections that declare users, a database, a grant and an HBA rule for TimescaleDB, in
 /// the same way as for the main cluster.
-const DECLARED: &str = r#"[[postgres.user]]
+const DECLARATIONS: &str = r#"[[postgres.user]]
 name      = "grafana"
 of        = "timescaledb"
 member_of = ["pg_read_all_data"]
@@ -66,7 +66,7 @@ method   = "reject"
 
 /// A script that repackages TimescaleDB as a newer version and prints that version. Like a real
 /// release, the package includes an update script from the previous version.
-const NEWER: &str = r#"set -e
+const PUBLISH_NEWER_PACKAGE: &str = r#"set -e
 dpkg-deb -R "$(ls /srv/repo/postgresql-17-timescaledb_*.deb | head -n 1)" /tmp/newer
 cd /tmp/newer
 sed -i 's/^Version: .*/&+hac1/' DEBIAN/control
@@ -87,12 +87,12 @@ printf '\n%s\nFilename: ./%s\nSize: %s\nSHA256: %s\n' "$(cat DEBIAN/control)" "$
 echo $new"#;
 
 /// Returns a client that connects over TLS as the owner of the `metrics` database.
-fn owner(stage: &Stage) -> Result<Sql> {
+fn owner_client(stage: &Stage) -> Result<SqlClient> {
     Ok(stage.sql_as("metrics", "metrics", "timescaledb-password")?.at(HOST, 5433))
 }
 
 /// Runs SQL as the superuser, who can connect only through the Unix socket.
-fn by_hand(stage: &Stage, database: &str, text: &str) -> Result<String> {
+fn query_as_superuser(stage: &Stage, database: &str, text: &str) -> Result<String> {
     let psql = "runuser -u postgres -- env PGOPTIONS='-c timescaledb.disable_load=on' psql -p 5433";
     let script = format!("cd / && {psql} -v ON_ERROR_STOP=1 -qAtX -d {database} <<'SQL'\n{text}\nSQL");
     stage.lab.sh(HOST, &script)
@@ -100,57 +100,58 @@ fn by_hand(stage: &Stage, database: &str, text: &str) -> Result<String> {
 
 /// Returns the main cluster's members and timelines. A restarting member would be missing, and a
 /// failover would change the timeline.
-fn beside(stage: &Stage) -> Result<Vec<(String, Option<u64>)>> {
+fn main_cluster_timelines(stage: &Stage) -> Result<Vec<(String, Option<u64>)>> {
     let members = stage.cluster()?.members(HOST)?;
     Ok(members.into_iter().map(|member| (member.name, member.timeline)).collect())
 }
 
-fn timescaledb(stage: &mut Stage) -> Result<String> {
-    stage.folder.edit("[timescaledb]", DECLARED)?;
-    stage.folder.edit("[postgres_exporter]\nenabled = false", "[postgres_exporter]")?;
+fn check_timescaledb(stage: &mut Stage) -> Result<String> {
+    stage.workdir.edit("[timescaledb]", DECLARATIONS)?;
+    stage.workdir.edit("[postgres_exporter]\nenabled = false", "[postgres_exporter]")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
-    let before = beside(stage)?;
+    let before = main_cluster_timelines(stage)?;
 
-    owner(stage)?.run(TABLE)?;
-    declared(stage)?;
-    drifted(stage)?;
-    let new = updated(stage)?;
-    let seen = owner(stage)?.run(COUNT)?;
-    ensure!(seen == "1000", "after its updates the extension shows {seen} rows");
-    let after = beside(stage)?;
+    owner_client(stage)?.run(CREATE_HYPERTABLE)?;
+    check_privileges_and_metrics(stage)?;
+    check_drift_repair(stage)?;
+    let new = update_extension(stage)?;
+    let row_count = owner_client(stage)?.run(COUNT_ROWS)?;
+    ensure!(row_count == "1000", "after its updates the extension shows {row_count} rows");
+    let after = main_cluster_timelines(stage)?;
     ensure!(before == after, "the cluster beside it went from {before:?} to {after:?}");
     Ok(format!("mended, and updated to {new}; the cluster beside it untouched"))
 }
 
 /// Checks the declared privileges and that the exporter serves metrics.
-fn declared(stage: &Stage) -> Result {
+fn check_privileges_and_metrics(stage: &Stage) -> Result {
     for reader in ["grafana", "reports"] {
-        let reads = stage.sql_as(reader, "metrics", &format!("timescaledb-{reader}"))?.at(HOST, 5433);
-        let seen = reads.run(COUNT)?;
-        ensure!(seen == "1000", "{reader} sees {seen} rows");
-        let written = reads.tried("delete from heat")?;
+        let client = stage.sql_as(reader, "metrics", &format!("timescaledb-{reader}"))?.at(HOST, 5433);
+        let row_count = client.run(COUNT_ROWS)?;
+        ensure!(row_count == "1000", "{reader} sees {row_count} rows");
+        let written = client.try_run("delete from heat")?;
         ensure!(written.stderr.contains("permission denied"), "{reader} may write: {}", written.describe());
     }
     let steam = stage.sql_as("steam", "steam", "timescaledb-steam")?.at(HOST, 5433);
     steam.run("create table steam (time timestamptz not null); select create_hypertable('steam', 'time')")?;
-    let out = stage.sql_as("reports", "steam", "timescaledb-reports")?.at(HOST, 5433).tried("select 1")?;
-    ensure!(out.stderr.contains("pg_hba.conf rejects"), "reports came in: {}", out.describe());
-    let figures = stage.lab.sh("node2", "curl -qsf --noproxy '*' http://node1:9188/metrics")?;
-    ensure!(figures.contains("pg_database_size_bytes{datname=\"steam\"}"), "{figures}");
+    let rejected =
+        stage.sql_as("reports", "steam", "timescaledb-reports")?.at(HOST, 5433).try_run("select 1")?;
+    ensure!(rejected.stderr.contains("pg_hba.conf rejects"), "reports came in: {}", rejected.describe());
+    let metrics = stage.lab.sh("node2", "curl -qsf --noproxy '*' http://node1:9188/metrics")?;
+    ensure!(metrics.contains("pg_database_size_bytes{datname=\"steam\"}"), "{metrics}");
     Ok(())
 }
 
 /// Checks that two kinds of drift are reported and repaired: an outdated extension, as after a
 /// manual package update, and an undeclared setting.
-fn drifted(stage: &mut Stage) -> Result {
-    let older = "update pg_extension set extversion = '2.19.2' where extname = 'timescaledb'; \
+fn check_drift_repair(stage: &mut Stage) -> Result {
+    let downgrade = "update pg_extension set extversion = '2.19.2' where extname = 'timescaledb'; \
                  update _timescaledb_catalog.metadata set value = '2.19.2' where key = 'timescaledb_version';";
-    by_hand(stage, "metrics", older)?;
-    by_hand(stage, "postgres", "alter system set work_mem = '5MB'")?;
+    query_as_superuser(stage, "metrics", downgrade)?;
+    query_as_superuser(stage, "postgres", "alter system set work_mem = '5MB'")?;
     let drifted = stage.expect(2, &["drift-check"])?;
-    for told in ["timescaledb/postgresql.auto.conf", "postgres_extension:metrics/timescaledb"] {
-        ensure!(drifted.stdout.contains(told), "{told} is not named: {}", drifted.describe());
+    for expected in ["timescaledb/postgresql.auto.conf", "postgres_extension:metrics/timescaledb"] {
+        ensure!(drifted.stdout.contains(expected), "{expected} is not named: {}", drifted.describe());
     }
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged().map(drop)
@@ -158,44 +159,49 @@ fn drifted(stage: &mut Stage) -> Result {
 
 /// Updates the package, checks that every database has the new extension version, and returns that
 /// version.
-fn updated(stage: &mut Stage) -> Result<String> {
-    let new = stage.lab.sh(HOST, NEWER)?.trim().to_owned();
+fn update_extension(stage: &mut Stage) -> Result<String> {
+    let new = stage.lab.sh(HOST, PUBLISH_NEWER_PACKAGE)?.trim().to_owned();
     let old = stage.lab.sh(HOST, &format!("dpkg-query -W -f='${{Version}}' {PACKAGE}"))?;
     let (header, pin) = ("[packages.versions]", format!("{PACKAGE} = \"{old}+hac1\""));
-    stage.folder.edit(header, &format!("{header}\n{pin}"))?;
+    stage.workdir.edit(header, &format!("{header}\n{pin}"))?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     for database in ["metrics", "steam"] {
-        let has =
-            by_hand(stage, database, "select extversion from pg_extension where extname = 'timescaledb'")?;
-        ensure!(has.trim() == new, "{database} has {has}, not {new}");
+        let installed = query_as_superuser(
+            stage,
+            database,
+            "select extversion from pg_extension where extname = 'timescaledb'",
+        )?;
+        ensure!(installed.trim() == new, "{database} has {installed}, not {new}");
     }
     Ok(new)
 }
 
 /// Drops a table, restores it, and returns the duration of the restore in seconds. Backups must
 /// already be enabled.
-pub fn restored(stage: &mut Stage) -> Result<f64> {
+pub fn restore_dropped_hypertable(stage: &mut Stage) -> Result<f64> {
     wait_for("a first backup of TimescaleDB", seconds(180), seconds(2), || {
-        let ask = "runuser -u postgres -- pgbackrest --stanza=cold-timescaledb info --output=json";
-        let known = stage.lab.sh("nas", ask)?;
-        ensure!(known.contains("\"label\""), "{known}");
+        let script = "runuser -u postgres -- pgbackrest --stanza=cold-timescaledb info --output=json";
+        let backups = stage.lab.sh("nas", script)?;
+        ensure!(backups.contains("\"label\""), "{backups}");
         Ok(())
     })?;
-    owner(stage)?.run(TABLE)?;
-    let at = stage.lab.sh(HOST, "sleep 1; date -u '+%F %T.%6N+00'")?;
+    owner_client(stage)?.run(CREATE_HYPERTABLE)?;
+    let target_time = stage.lab.sh(HOST, "sleep 1; date -u '+%F %T.%6N+00'")?;
     sleep(seconds(1));
-    owner(stage)?.run("drop table heat")?;
-    let copy = ["restore", at.trim(), "--of", "timescaledb", "--beside", "--port", "5500"];
+    owner_client(stage)?.run("drop table heat")?;
+    let copy = ["restore", target_time.trim(), "--of", "timescaledb", "--beside", "--port", "5500"];
     stage.expect(0, &copy)?;
-    let seen = stage
-        .lab
-        .sh(HOST, &format!("cd / && runuser -u postgres -- psql -p 5500 -qAtX -d metrics -c '{COUNT}'"))?;
-    ensure!(seen.trim() == "1000", "{seen} rows are beside the data");
+    let row_count = stage.lab.sh(
+        HOST,
+        &format!("cd / && runuser -u postgres -- psql -p 5500 -qAtX -d metrics -c '{COUNT_ROWS}'"),
+    )?;
+    ensure!(row_count.trim() == "1000", "{row_count} rows are beside the data");
     stage.lab.sh(HOST, "systemctl stop postgres-beside")?;
-    let back = stage.expect(0, &["restore", at.trim(), "--of", "timescaledb", "--confirm", "cold"])?;
-    let seen = owner(stage)?.run(COUNT)?;
-    ensure!(seen == "1000", "{seen} rows are back: {}", back.describe());
+    let restore =
+        stage.expect(0, &["restore", target_time.trim(), "--of", "timescaledb", "--confirm", "cold"])?;
+    let row_count = owner_client(stage)?.run(COUNT_ROWS)?;
+    ensure!(row_count == "1000", "{row_count} rows are back: {}", restore.describe());
     stage.expect_converged()?;
-    Ok(back.took.as_secs_f64())
+    Ok(restore.took.as_secs_f64())
 }

@@ -4,28 +4,29 @@
 //! pending restart must be reported and then performed by `apply`.
 
 use super::rolling::{
-    ETCD, GAP, POSTGRES, apply_under_load, began, ensure_order, restarts, sorted, standbys, watched,
+    ETCD_ENDPOINTS, MAX_DOWNTIME_SECS, POSTGRES_ENDPOINTS, apply_under_load, ensure_etcd_restart_order,
+    monitor_members_during, restart_order, sorted, standbys, started_steps,
 };
 use crate::command::{Result, ensure};
-use crate::inserter::{Inserter, clock};
+use crate::inserter::{Inserter, unix_time};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "rolling-packages",
     cases: &[],
     tier: Tier::Full,
-    ground: Ground::Applied,
-    disturbs: true,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
     expected: "<= 5 s, none lost, one member down, in order",
-    run: |stage| stage.as_another(rolling_packages),
+    run: |stage| stage.as_second_operator(rolling_packages),
 }];
 
 const PACKAGES: [&str; 4] = ["postgresql-17", "patroni", "etcd-server", "keepalived"];
 
 /// A script that publishes copies of the packages that differ only in their higher version number.
-const NEWER: &str = r#"set -e
+const PUBLISH_NEWER_PACKAGES: &str = r#"set -e
 newer() {
     dpkg-deb -R "$(ls /srv/repo/"$1"_*.deb | grep -v hac | head -n 1)" /tmp/newer
     sed -i "s/^Version: .*/&+$2/" /tmp/newer/DEBIAN/control
@@ -39,7 +40,7 @@ newer postgresql-17 hac2"#;
 
 /// The start of a script that installs packages without restarting their services, as an
 /// administrator might. The caller appends the package names.
-const BY_HAND: &str = r"set -e
+const INSTALL_WITHOUT_RESTART: &str = r"set -e
 printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
 chmod +x /usr/sbin/policy-rc.d
 trap 'rm /usr/sbin/policy-rc.d' EXIT
@@ -48,54 +49,57 @@ apt-get -q update
 apt-get -q -y install";
 
 /// A script that counts the starts of the services that package scripts would restart.
-const STARTS: &str = "for unit in patroni keepalived chrony; do journalctl -q -o cat -u $unit | grep -c \"^Started $unit\" || true; done";
+const COUNT_STARTS: &str = "for unit in patroni keepalived chrony; do journalctl -q -o cat -u $unit | grep -c \"^Started $unit\" || true; done";
 
 fn rolling_packages(stage: &mut Stage) -> Result<String> {
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
-    let voter = stage.cluster()?.move_etcd_leader(|voter| voter.host() == "node2")?;
-    stage.lab.on_all(&HOSTS, NEWER)?;
-    let old = versions(stage)?;
+    let etcd_leader = stage.cluster()?.move_etcd_leader(|voter| voter.host() == "node2")?;
+    stage.lab.on_all(&HOSTS, PUBLISH_NEWER_PACKAGES)?;
+    let old = installed_versions(stage)?;
     let header = "[packages.versions]";
     let pins: String = old.iter().map(|(name, old)| format!("\n{name} = \"{old}+hac1\"")).collect();
-    stage.folder.edit(header, &format!("{header}{pins}\n#"))?;
-    let said = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
-    for sentence in told(&leader, &voter, &old) {
-        ensure!(said.contains(&sentence), "the plan does not say '{sentence}':\n{said}");
+    stage.workdir.edit(header, &format!("{header}{pins}\n#"))?;
+    let plan = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
+    for sentence in expected_plan_text(&leader, &etcd_leader, &old) {
+        ensure!(plan.contains(&sentence), "the plan does not say '{sentence}':\n{plan}");
     }
-    let before = starts(stage)?;
-    let ((gap, steps), looks) = watched(stage, &[ETCD, POSTGRES], apply_under_load)?;
-    ensure_order(&steps, &voter)?;
-    ensure_members(&steps, &leader)?;
-    let new = versions(stage)?;
+    let before = count_service_starts(stage)?;
+    let ((gap, steps), polls) =
+        monitor_members_during(stage, &[ETCD_ENDPOINTS, POSTGRES_ENDPOINTS], apply_under_load)?;
+    ensure_etcd_restart_order(&steps, &etcd_leader)?;
+    ensure_restart_order(&steps, &leader)?;
+    let new = installed_versions(stage)?;
     ensure!(
         new.iter().zip(&old).all(|((_, new), (_, old))| *new == format!("{old}+hac1")),
         "installed: {new:?}"
     );
     // hacluster restarts Patroni and keepalived once each. chrony was not updated.
-    for (before, after) in before.iter().zip(starts(stage)?) {
-        let right = [before[0] + 1, before[1] + 1, before[2]];
-        ensure!(after == right, "starts of patroni, keepalived, chrony: {before:?}, then {after:?}");
+    for (before, after) in before.iter().zip(count_service_starts(stage)?) {
+        let expected = [before[0] + 1, before[1] + 1, before[2]];
+        ensure!(after == expected, "starts of patroni, keepalived, chrony: {before:?}, then {after:?}");
     }
-    stage.folder.edit(&format!("{header}{pins}\n#"), header)?;
-    let other = by_hand(stage, &old)?;
-    Ok(format!("gap {gap:.1} s, 0 lost, at most 1 member down in {looks} looks; by hand: gap {other:.1} s"))
+    stage.workdir.edit(&format!("{header}{pins}\n#"), header)?;
+    let manual_gap = check_manual_update(stage, &old)?;
+    Ok(format!(
+        "gap {gap:.1} s, 0 lost, at most 1 member down in {polls} looks; by hand: gap {manual_gap:.1} s"
+    ))
 }
 
-fn versions(stage: &Stage) -> Result<Vec<(&'static str, String)>> {
-    let each =
+fn installed_versions(stage: &Stage) -> Result<Vec<(&'static str, String)>> {
+    let script =
         format!("for name in {}; do dpkg-query -W -f='${{Version}}\\n' $name; done", PACKAGES.join(" "));
-    let all = stage.lab.on_all(&HOSTS, &each)?;
-    ensure!(all.iter().all(|said| *said == all[0]), "versions on {HOSTS:?}: {all:?}");
-    Ok(PACKAGES.into_iter().zip(all[0].lines().map(str::to_owned)).collect())
+    let outputs = stage.lab.on_all(&HOSTS, &script)?;
+    ensure!(outputs.iter().all(|output| *output == outputs[0]), "versions on {HOSTS:?}: {outputs:?}");
+    Ok(PACKAGES.into_iter().zip(outputs[0].lines().map(str::to_owned)).collect())
 }
 
 /// Returns the sentences that the plan for the updates must contain.
-fn told(leader: &str, voter: &str, old: &[(&str, String)]) -> Vec<String> {
-    let moves = old.iter().map(|(_, old)| format!("version: {old} -> {old}+hac1"));
-    let more = [
+fn expected_plan_text(leader: &str, etcd_leader: &str, old: &[(&str, String)]) -> Vec<String> {
+    let version_changes = old.iter().map(|(_, old)| format!("version: {old} -> {old}+hac1"));
+    let effects = [
         "because packages.versions.patroni changed (cluster.toml:".to_owned(),
         format!(
-            "an update of etcd-server, one at a time behind its health, {voter} last, after a move-leader to "
+            "an update of etcd-server, one at a time behind its health, {etcd_leader} last, after a move-leader to "
         ),
         "Patroni restarts for an update of patroni, and PostgreSQL with it, one member at a time".to_owned(),
         format!("then a switchover from {leader} to "),
@@ -103,67 +107,73 @@ fn told(leader: &str, voter: &str, old: &[(&str, String)]) -> Vec<String> {
         "standbys that stream: 3 before, 2 during".to_owned(),
         "keepalived.service restarts for an update of keepalived, one host at a time".to_owned(),
     ];
-    moves.chain(more).collect()
+    version_changes.chain(effects).collect()
 }
 
-fn starts(stage: &Stage) -> Result<Vec<[usize; 3]>> {
-    let said = stage.lab.on_all(&HOSTS, STARTS)?;
-    let numbers = |said: &String| {
-        let mut lines = said.lines().map(|line| line.parse().unwrap_or(0));
+fn count_service_starts(stage: &Stage) -> Result<Vec<[usize; 3]>> {
+    let outputs = stage.lab.on_all(&HOSTS, COUNT_STARTS)?;
+    let parse_counts = |output: &String| {
+        let mut lines = output.lines().map(|line| line.parse().unwrap_or(0));
         [0; 3].map(|_: usize| lines.next().unwrap_or(0))
     };
-    Ok(said.iter().map(numbers).collect())
+    Ok(outputs.iter().map(parse_counts).collect())
 }
 
 /// Checks the order of the Patroni and keepalived restarts.
 ///
 /// Patroni restarts on the replicas, and after a switchover on the old primary. PostgreSQL restarts
 /// only together with Patroni. keepalived restarts last on the new primary.
-fn ensure_members(steps: &[String], leader: &str) -> Result {
-    let of = |unit: &str| -> Vec<String> {
-        let word = |step: &String| {
+fn ensure_restart_order(steps: &[String], leader: &str) -> Result {
+    let order_of = |unit: &str| -> Vec<String> {
+        let label = |step: &String| {
             let moved = step.strip_prefix("cluster/switchover:").map(|moved| moved.replace(" to ", ">"));
             step.strip_suffix(unit).map(str::to_owned).or(moved)
         };
-        steps.iter().filter_map(word).collect()
+        steps.iter().filter_map(label).collect()
     };
-    let patroni = of("/unit:patroni.service");
-    let right = patroni.len() == 5 && sorted(&patroni[..3]) == standbys(leader) && patroni[4] == leader;
+    let patroni = order_of("/unit:patroni.service");
+    let is_ordered = patroni.len() == 5 && sorted(&patroni[..3]) == standbys(leader) && patroni[4] == leader;
     let new = patroni.get(3).and_then(|moved| moved.strip_prefix(&format!("{leader}>"))).unwrap_or_default();
-    ensure!(right && !new.is_empty(), "Patroni restarted in this order: {patroni:?}");
+    ensure!(is_ordered && !new.is_empty(), "Patroni restarted in this order: {patroni:?}");
     let keepalived: Vec<String> =
-        of("/unit:keepalived.service").into_iter().filter(|step| !step.contains('>')).collect();
+        order_of("/unit:keepalived.service").into_iter().filter(|step| !step.contains('>')).collect();
     let last = keepalived.last().map(String::as_str);
     ensure!(keepalived.len() == 4 && last == Some(new), "keepalived restarted in this order: {keepalived:?}");
-    ensure!(restarts(steps).len() == 1, "PostgreSQL restarted once more: {:?}", restarts(steps));
+    ensure!(restart_order(steps).len() == 1, "PostgreSQL restarted once more: {:?}", restart_order(steps));
     Ok(())
 }
 
 /// Updates PostgreSQL on the primary by hand without a restart, and checks that `apply` performs
 /// the pending restart. Returns the downtime in seconds.
-fn by_hand(stage: &mut Stage, old: &[(&str, String)]) -> Result<f64> {
+fn check_manual_update(stage: &mut Stage, old: &[(&str, String)]) -> Result<f64> {
     stage.expect_converged()?;
     let leader = stage.cluster()?.leader("node1")?;
     let version = format!("{}+hac2", old[0].1);
-    stage.lab.sh(&leader, &format!("{BY_HAND} postgresql-17={version}"))?;
-    let debt = format!("postgresql-17 was updated to {version} after it started");
-    let said = stage.expect(0, &["status"])?.stdout;
-    ensure!(said.contains(&format!("{leader}: PostgreSQL owes a restart: {debt}")), "status:\n{said}");
-    let said = stage.expect(3, &["drift-check"])?.stdout;
-    ensure!(said.contains(&format!("on {leader}: owes a restart ({debt})")), "drift-check:\n{said}");
-    let said = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
-    ensure!(said.contains(&format!("will restart, on {leader} ({debt})")), "plan:\n{said}");
+    stage.lab.sh(&leader, &format!("{INSTALL_WITHOUT_RESTART} postgresql-17={version}"))?;
+    let restart_reason = format!("postgresql-17 was updated to {version} after it started");
+    let output = stage.expect(0, &["status"])?.stdout;
+    ensure!(
+        output.contains(&format!("{leader}: PostgreSQL owes a restart: {restart_reason}")),
+        "status:\n{output}"
+    );
+    let output = stage.expect(3, &["drift-check"])?.stdout;
+    ensure!(
+        output.contains(&format!("on {leader}: owes a restart ({restart_reason})")),
+        "drift-check:\n{output}"
+    );
+    let output = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
+    ensure!(output.contains(&format!("will restart, on {leader} ({restart_reason})")), "plan:\n{output}");
     let inserter = Inserter::start(stage)?;
-    let at = clock();
+    let started_at = unix_time();
     stage.expect(0, &["apply", "--auto-approve"])?;
-    inserter.wait_acks(clock(), 10, seconds(20))?;
+    inserter.wait_acks(unix_time(), 10, seconds(20))?;
     let log = inserter.finish()?;
-    ensure!(log.lost(clock()).0 == 0, "acknowledged rows are lost");
-    let order = restarts(&began(stage)?);
-    let paid = order.len() == 1 && order[0].starts_with(&format!("{leader}>"));
-    ensure!(paid, "paid for by {order:?}");
+    ensure!(log.lost(unix_time()).0 == 0, "acknowledged rows are lost");
+    let order = restart_order(&started_steps(stage)?);
+    let is_single_switchover = order.len() == 1 && order[0].starts_with(&format!("{leader}>"));
+    ensure!(is_single_switchover, "paid for by {order:?}");
     stage.expect_converged()?;
-    let gap = log.gap(at)?;
-    ensure!(gap <= GAP, "nobody could write for {gap:.1} s, more than {GAP} s");
+    let gap = log.longest_gap(started_at)?;
+    ensure!(gap <= MAX_DOWNTIME_SECS, "nobody could write for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
     Ok(gap)
 }

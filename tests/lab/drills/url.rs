@@ -5,22 +5,22 @@
 
 use std::time::Instant;
 
-use crate::artifacts::Program;
-use crate::asker::{Browser, Page};
+use crate::artifacts::Artifact;
+use crate::browser::{Browser, WebPage};
 use crate::command::{Result, ensure, wait_for};
 use crate::kubernetes;
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
     name: "url",
     cases: &[],
     tier: Tier::Artifacts,
-    ground: Ground::Carriers,
-    disturbs: true,
+    start_state: StartState::FreshWithContainers,
+    modifies_hosts: true,
     expected: "no more than 30 s without the page whichever node dies, none at a release, back 2:15 after a power cut",
-    run: url,
+    run: check_url_availability,
 }];
 
 const IMAGES: [&str; 5] = [
@@ -31,12 +31,12 @@ const IMAGES: [&str; 5] = [
     "lab.invalid/app:2",
 ];
 
-const PAGE: Page<'_> = Page { name: "app.ailakshya.in", path: "/db" };
-const SECOND: Page<'_> = Page { name: "shop.ailakshya.in", path: "/healthz" };
+const PAGE: WebPage<'_> = WebPage { name: "app.ailakshya.in", path: "/db" };
+const SHOP_PAGE: WebPage<'_> = WebPage { name: "shop.ailakshya.in", path: "/healthz" };
 
 /// The inventory edits, as old and new text, that enable the components which the lab normally
 /// disables.
-const ASKED: [(&str, &str); 6] = [
+const INVENTORY_EDITS: [(&str, &str); 6] = [
     ("[k3s]\nenabled = false", "[k3s]\nversion = \"VERSION\"\ndisable = [\"servicelb\", \"local-storage\"]"),
     ("[metallb]\nenabled = false", "[metallb]"),
     (
@@ -66,7 +66,7 @@ data:
 
 /// A script that replaces `mount.nfs` with a bind mount of a local directory, because the lab's
 /// kernel may lack NFS.
-const SHARE: &str = r#"cat >/usr/local/sbin/mount.nfs <<'END'
+const FAKE_NFS: &str = r#"cat >/usr/local/sbin/mount.nfs <<'END'
 #!/bin/sh
 mkdir -p "/srv/$1" && exec mount --bind "/srv/$1" "$2"
 END
@@ -76,85 +76,91 @@ ln -sf /usr/local/sbin/mount.nfs /usr/sbin/mount.nfs"#;
 
 /// The recovery milestones after a power cut: a name, the target in seconds, and a script that
 /// checks the milestone from a node.
-const MARKS: [(&str, u32, &str); 5] = [
+const MILESTONES: [(&str, u32, &str); 5] = [
     ("network", 30, "for node in node2 node3; do : </dev/tcp/$node/22; done"),
     ("PostgreSQL", 45, "for node in node1 node2 node3; do pg_isready -h $node; done"),
     ("leader", 60, "curl -skf -m 2 https://{node1,node2,node3}:8008/primary -w '%{http_code}' | grep -q 200"),
     ("its address", 75, "pg_isready -h 192.168.15.200"),
     ("Kubernetes", 90, "kubectl --request-timeout=2s get --raw /readyz"),
 ];
-const URL: u32 = 135;
+const MAX_URL_RECOVERY_SECS: u32 = 135;
 
-fn inventory(stage: &Stage, server: &Program) -> Result {
-    stage.folder.write_inventory(&stage.lab)?;
-    std::fs::create_dir_all(stage.folder.path("templates")).map_err(|e| e.to_string())?;
-    stage.folder.write("templates/notes.yaml", NOTES)?;
-    ASKED.iter().try_for_each(|(from, to)| stage.folder.edit(from, &to.replace("VERSION", &server.version)))
+fn write_full_stack_inventory(stage: &Stage, server: &Artifact) -> Result {
+    stage.workdir.write_inventory(&stage.lab)?;
+    std::fs::create_dir_all(stage.workdir.path("templates")).map_err(|e| e.to_string())?;
+    stage.workdir.write("templates/notes.yaml", NOTES)?;
+    INVENTORY_EDITS
+        .iter()
+        .try_for_each(|(from, to)| stage.workdir.edit(from, &to.replace("VERSION", &server.version)))
 }
 
 /// Waits until the application serves a page from the primary database.
-fn answers(stage: &Stage, browser: &Browser) -> Result {
+fn wait_for_page(stage: &Stage, browser: &Browser) -> Result {
     wait_for("the page from the database", seconds(420), seconds(1), || {
-        let said = browser.fetch(stage, PAGE)?;
-        ensure!(said.contains("in_recovery=false"), "the application asked a standby: {said}");
+        let body = browser.fetch(stage, PAGE)?;
+        ensure!(body.contains("in_recovery=false"), "the application asked a standby: {body}");
         Ok(())
     })
 }
 
-fn well(stage: &Stage) -> Result {
+fn wait_until_healthy(stage: &Stage) -> Result {
     wait_for("all are well", seconds(240), seconds(2), || {
-        stage.folder.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
+        stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
     })
 }
 
 /// Cuts the power of `node` and returns the page's downtime in seconds.
-fn lost(stage: &Stage, browser: &Browser, node: &str) -> Result<f64> {
-    let asker = browser.ask(stage, PAGE)?;
+fn measure_node_loss(stage: &Stage, browser: &Browser, node: &str) -> Result<f64> {
+    let poller = browser.start_polling(stage, PAGE)?;
     std::thread::sleep(seconds(5));
-    stage.lab.power(&["kill", node])?;
+    stage.lab.control(&["kill", node])?;
     std::thread::sleep(seconds(60));
-    let seen = asker.finish()?;
-    ensure!(seen.gap < 30.0, "no page for {:.1} s without {node}", seen.gap);
-    stage.lab.power(&["boot", node])?;
-    well(stage)?;
-    Ok(seen.gap)
+    let stats = poller.finish()?;
+    ensure!(stats.gap < 30.0, "no page for {:.1} s without {node}", stats.gap);
+    stage.lab.control(&["boot", node])?;
+    wait_until_healthy(stage)?;
+    Ok(stats.gap)
 }
 
 /// Cuts the power of all hosts and boots them without Internet access, the NAS last.
 ///
 /// Returns the measured and the target seconds of each milestone. Only the target for the URL is
 /// enforced.
-fn power_cut(stage: &Stage, browser: &Browser) -> Result<String> {
-    stage.lab.power(&[&["kill"][..], &HOSTS].concat())?;
+fn measure_full_power_cut(stage: &Stage, browser: &Browser) -> Result<String> {
+    stage.lab.control(&[&["kill"][..], &HOSTS].concat())?;
     let start = Instant::now();
-    stage.lab.power(&[&["boot"][..], &NODES].concat())?;
-    let mut seen = Vec::new();
-    let mut mark = |what: &str, promised: u32| {
+    stage.lab.control(&[&["boot"][..], &NODES].concat())?;
+    let mut timings = Vec::new();
+    let mut record = |milestone: &str, target: u32| {
         let took = start.elapsed().as_secs_f64();
-        seen.push(format!("{what} {took:.0} of {promised}"));
+        timings.push(format!("{milestone} {took:.0} of {target}"));
         took
     };
-    for (what, promised, look) in MARKS {
-        let look = format!("set -e; {look}");
-        wait_for(what, seconds(240), seconds(0), || {
-            stage.lab.command(seconds(10), &["sh", "node1", "bash", "-s"]).stdin(&*look).run()?.ok()
+    for (milestone, target, script) in MILESTONES {
+        let script = format!("set -e; {script}");
+        wait_for(milestone, seconds(240), seconds(0), || {
+            stage.lab.command(seconds(10), &["sh", "node1", "bash", "-s"]).stdin(&*script).run()?.ok()
         })?;
-        mark(what, promised);
+        record(milestone, target);
     }
-    answers(stage, browser)?;
-    let back = mark("URL", URL);
-    ensure!(back < f64::from(URL), "the URL was promised after {URL} s: {}", seen.join(", "));
-    stage.lab.power(&["boot", "nas"])?;
-    well(stage)?;
-    Ok(seen.join(", "))
+    wait_for_page(stage, browser)?;
+    let url_secs = record("URL", MAX_URL_RECOVERY_SECS);
+    ensure!(
+        url_secs < f64::from(MAX_URL_RECOVERY_SECS),
+        "the URL was promised after {MAX_URL_RECOVERY_SECS} s: {}",
+        timings.join(", ")
+    );
+    stage.lab.control(&["boot", "nas"])?;
+    wait_until_healthy(stage)?;
+    Ok(timings.join(", "))
 }
 
 /// Checks that the shop application scales up under load.
-fn scaled(stage: &Stage) -> Result {
-    let name = format!("{}:443:192.168.15.100", SECOND.name);
-    let many = format!("https://{}{}?[1-99999999]", SECOND.name, SECOND.path);
-    let ask = ["curl", "-qsk", "-o", "/dev/null", "--resolve", &name, &many];
-    let _busy = stage.lab.inside(seconds(300), &ask).start()?;
+fn check_autoscaling(stage: &Stage) -> Result {
+    let name = format!("{}:443:192.168.15.100", SHOP_PAGE.name);
+    let url_range = format!("https://{}{}?[1-99999999]", SHOP_PAGE.name, SHOP_PAGE.path);
+    let load_command = ["curl", "-qsk", "-o", "/dev/null", "--resolve", &name, &url_range];
+    let _busy = stage.lab.in_network(seconds(300), &load_command).start()?;
     wait_for("more than two pods of the shop", seconds(240), seconds(2), || {
         let ready = "kubectl -n shop get deployment shop -o jsonpath={.status.readyReplicas}";
         let ready = stage.lab.sh("node1", ready)?;
@@ -164,44 +170,47 @@ fn scaled(stage: &Stage) -> Result {
 }
 
 /// Checks that no request fails while a new image is rolled out.
-fn release(stage: &mut Stage, browser: &Browser) -> Result {
-    let asker = browser.ask(stage, PAGE)?;
-    stage.folder.edit(
+fn check_rolling_release(stage: &mut Stage, browser: &Browser) -> Result {
+    let poller = browser.start_polling(stage, PAGE)?;
+    stage.workdir.edit(
         "lab.invalid/app:1\"\nhealth = \"/healthz\"\ndatabase",
         "lab.invalid/app:2\"\nhealth = \"/healthz\"\ndatabase",
     )?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    let seen = asker.finish()?;
-    ensure!(seen.failed == 0, "{} requests failed at a release", seen.failed);
+    let stats = poller.finish()?;
+    ensure!(stats.failed == 0, "{} requests failed at a release", stats.failed);
     Ok(())
 }
 
-fn url(stage: &mut Stage) -> Result<String> {
-    let servers = Program::all("k3s")?;
+fn check_url_availability(stage: &mut Stage) -> Result<String> {
+    let servers = Artifact::all_named("k3s")?;
     let newest = servers.last().ok_or("no K3s")?;
-    kubernetes::playbook(stage, &servers, &IMAGES)?;
-    Program::all("manifest")?.iter().try_for_each(|manifest| manifest.bundle(&stage.folder))?;
-    inventory(stage, newest)?;
-    stage.lab.on_all(&NODES, SHARE)?;
-    let words = ["apply", "--auto-approve"];
-    let applied = stage.folder.hacluster(&stage.lab, seconds(900), &words).run()?.ok()?;
+    kubernetes::write_playbook(stage, &servers, &IMAGES)?;
+    Artifact::all_named("manifest")?
+        .iter()
+        .try_for_each(|manifest| manifest.add_to_bundle(&stage.workdir))?;
+    write_full_stack_inventory(stage, newest)?;
+    stage.lab.on_all(&NODES, FAKE_NFS)?;
+    let args = ["apply", "--auto-approve"];
+    let applied = stage.workdir.hacluster(&stage.lab, seconds(900), &args).run()?.ok()?;
     let browser = Browser::new(stage, &["node1", "node2"])?;
-    answers(stage, &browser)?;
-    browser.fetch(stage, SECOND)?;
+    wait_for_page(stage, &browser)?;
+    browser.fetch(stage, SHOP_PAGE)?;
     let notes = stage.lab.sh("node3", "kubectl -n shop get configmap notes -o jsonpath={.data.database}")?;
     ensure!(notes == "192.168.15.200", "the manifest of our own says {notes:?}");
     stage.lab.on_all(&NODES, "grep 'kubernetes.io~nfs/share-1 ' /proc/mounts")?;
     stage.expect_converged()?;
-    super::readonly::writes_nothing(stage)?;
-    let (speed, _) = super::speed::compared(stage)?;
-    scaled(stage)?;
+    super::readonly::ensure_nothing_written(stage)?;
+    let (speed, _) = super::speed::benchmark_plan(stage)?;
+    check_autoscaling(stage)?;
 
-    let gaps = NODES.iter().map(|node| lost(stage, &browser, node).map(|gap| format!("{gap:.1}")));
+    let gaps =
+        NODES.iter().map(|node| measure_node_loss(stage, &browser, node).map(|gap| format!("{gap:.1}")));
     let gaps = gaps.collect::<Result<Vec<_>>>()?.join(", ");
-    release(stage, &browser)?;
-    let marks = power_cut(stage, &browser)?;
+    check_rolling_release(stage, &browser)?;
+    let milestones = measure_full_power_cut(stage, &browser)?;
     let applied = applied.took.as_secs_f64();
     Ok(format!(
-        "applied in {applied:.0} s; without a node {gaps} s; 0 failed at a release; {marks}; plan: {speed}"
+        "applied in {applied:.0} s; without a node {gaps} s; 0 failed at a release; {milestones}; plan: {speed}"
     ))
 }

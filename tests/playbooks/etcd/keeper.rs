@@ -8,13 +8,13 @@ use std::fs;
 use std::process::Command;
 
 use hacluster::inventory;
-use hacluster::quorum::{gains, majority};
+use hacluster::quorum::{majority, would_removal_increase_margin};
 
 use super::super::Cluster;
 
 /// The state of one member. Sets of members are bit masks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-struct Member {
+struct RaftMember {
     /// The position of the member's last log entry, relative to those of the other members.
     rank: u8,
     /// The voters in the last configuration that the member knows to be committed.
@@ -23,28 +23,28 @@ struct Member {
     change: u8,
 }
 
-type State<const N: usize> = [Member; N];
+type State<const N: usize> = [RaftMember; N];
 
-struct Model<const N: usize> {
+struct RaftModel<const N: usize> {
     /// Returns the quorum size for a number of voters.
     quorum: fn(usize) -> usize,
     /// Every permutation of the members.
-    orders: Vec<[usize; N]>,
+    permutations: Vec<[usize; N]>,
 }
 
 fn count(members: u8) -> usize {
     members.count_ones() as usize
 }
 
-fn has(members: u8, one: usize) -> bool {
-    members >> one & 1 == 1
+fn contains(members: u8, member: usize) -> bool {
+    members >> member & 1 == 1
 }
 
 fn subsets(of: u8) -> impl Iterator<Item = u8> {
     (0..=of).filter(move |some| some & !of == 0)
 }
 
-impl<const N: usize> Model<N> {
+impl<const N: usize> RaftModel<N> {
     const ALL: u8 = (1 << N) - 1;
 
     fn new(quorum: fn(usize) -> usize) -> Self {
@@ -57,74 +57,81 @@ impl<const N: usize> Model<N> {
             };
             orders = orders.iter().flat_map(longer).collect();
         }
-        Self { quorum, orders: orders.into_iter().map(|order| order.try_into().unwrap()).collect() }
+        Self { quorum, permutations: orders.into_iter().map(|order| order.try_into().unwrap()).collect() }
     }
 
     /// Returns whether `member` could be elected, and therefore write, within the partition
     /// `group`.
-    fn leads(&self, state: &State<N>, group: u8, one: usize) -> bool {
-        let Member { rank, voters, .. } = state[one];
-        let votes = (0..N).filter(|other| has(group & voters, *other) && state[*other].rank <= rank);
-        has(group & voters, one) && votes.count() >= (self.quorum)(count(voters))
+    fn can_lead(&self, state: &State<N>, group: u8, member: usize) -> bool {
+        let RaftMember { rank, voters, .. } = state[member];
+        let votes = (0..N).filter(|other| contains(group & voters, *other) && state[*other].rank <= rank);
+        contains(group & voters, member) && votes.count() >= (self.quorum)(count(voters))
     }
 
-    fn writes(&self, state: &State<N>, group: u8) -> bool {
-        (0..N).any(|one| self.leads(state, group, one))
+    fn can_write(&self, state: &State<N>, group: u8) -> bool {
+        (0..N).any(|one| self.can_lead(state, group, one))
     }
 
     /// Returns the smallest equivalent state. Members are interchangeable, and only the order of
     /// the ranks matters.
-    fn normal(&self, state: &State<N>) -> State<N> {
+    fn canonical(&self, state: &State<N>) -> State<N> {
         let mut ranks = state.map(|member| member.rank).to_vec();
         ranks.sort_unstable();
         ranks.dedup();
         let rank = |of: u8| u8::try_from(ranks.iter().position(|rank| *rank == of).unwrap()).unwrap();
         let renamed = |order: &[usize; N]| {
             let named = |members: u8| {
-                order.iter().enumerate().map(|(new, old)| u8::from(has(members, *old)) << new).sum::<u8>()
+                order
+                    .iter()
+                    .enumerate()
+                    .map(|(new, old)| u8::from(contains(members, *old)) << new)
+                    .sum::<u8>()
             };
             order.map(|old| {
-                let Member { rank: of, voters, change } = state[old];
-                Member { rank: rank(of), voters: named(voters), change: named(change) }
+                let RaftMember { rank: of, voters, change } = state[old];
+                RaftMember { rank: rank(of), voters: named(voters), change: named(change) }
             })
         };
         let sorted = |order: &&[usize; N]| order.is_sorted_by_key(|one| state[*one].rank);
-        self.orders.iter().filter(sorted).map(renamed).min().unwrap()
+        self.permutations.iter().filter(sorted).map(renamed).min().unwrap()
     }
 
     /// Returns the state after a new entry has reached the members in `reached`, and whether the
     /// entry is committed.
-    fn written(&self, state: &State<N>, leader: usize, reached: u8, change: u8) -> (State<N>, bool) {
+    fn replicate(&self, state: &State<N>, leader: usize, reached: u8, change: u8) -> (State<N>, bool) {
         let rank = state.iter().map(|member| member.rank).max().unwrap() + 1;
         let voters = state[leader].voters;
-        let decided = count(reached & voters) >= (self.quorum)(count(voters));
+        let committed = count(reached & voters) >= (self.quorum)(count(voters));
         let mut after = *state;
-        for one in (0..N).filter(|one| has(reached, *one)) {
-            after[one] = Member { rank, voters, change };
+        for one in (0..N).filter(|one| contains(reached, *one)) {
+            after[one] = RaftMember { rank, voters, change };
         }
-        if decided {
+        if committed {
             after[leader].voters = change;
         }
-        (after, decided)
+        (after, committed)
     }
 
     /// Returns the states that can follow when `leader` is elected in `group` and possibly changes
     /// the voters.
-    fn following(&self, state: &State<N>, group: u8, leader: usize) -> Vec<State<N>> {
+    fn successors(&self, state: &State<N>, group: u8, leader: usize) -> Vec<State<N>> {
         let (others, own) = (group & !(1 << leader), 1 << leader);
         let mut all = Vec::new();
         for reached in subsets(others) {
             // A new leader's first entry commits its pending change. It proposes no other change
             // before then.
-            let (led, decided) = self.written(state, leader, reached | own, state[leader].change);
+            let (led, committed) = self.replicate(state, leader, reached | own, state[leader].change);
             all.push(led);
             let voters = led[leader].voters;
-            let back = (0..N).filter(|one| has(group & !voters, *one)).map(|one| voters | 1 << one);
-            let useless = gains(count(voters & group), count(voters));
-            let gone =
-                (0..N).filter(|one| useless && has(voters & !group, *one)).map(|one| voters & !(1 << one));
-            for change in back.chain(gone).filter(|_| decided) {
-                all.extend(subsets(others).map(|told| self.written(&led, leader, told | own, change).0));
+            let rejoins = (0..N).filter(|one| contains(group & !voters, *one)).map(|one| voters | 1 << one);
+            let should_evict = would_removal_increase_margin(count(voters & group), count(voters));
+            let evictions = (0..N)
+                .filter(|one| should_evict && contains(voters & !group, *one))
+                .map(|one| voters & !(1 << one));
+            for change in rejoins.chain(evictions).filter(|_| committed) {
+                all.extend(
+                    subsets(others).map(|receivers| self.replicate(&led, leader, receivers | own, change).0),
+                );
             }
         }
         all
@@ -133,17 +140,18 @@ impl<const N: usize> Model<N> {
     /// Returns the number of reachable states, or a state in which both sides of a partition could
     /// write.
     fn explore(&self) -> Result<usize, State<N>> {
-        let start = [Member { rank: 0, voters: Self::ALL, change: Self::ALL }; N];
+        let start = [RaftMember { rank: 0, voters: Self::ALL, change: Self::ALL }; N];
         let (mut seen, mut new) = (HashSet::from([start]), vec![start]);
         while let Some(state) = new.pop() {
-            if subsets(Self::ALL).any(|one| self.writes(&state, one) && self.writes(&state, Self::ALL & !one))
+            if subsets(Self::ALL)
+                .any(|one| self.can_write(&state, one) && self.can_write(&state, Self::ALL & !one))
             {
                 return Err(state);
             }
             let sides = subsets(Self::ALL).flat_map(|group| (0..N).map(move |one| (group, one)));
-            for (group, leader) in sides.filter(|(group, one)| self.leads(&state, *group, *one)) {
+            for (group, leader) in sides.filter(|(group, one)| self.can_lead(&state, *group, *one)) {
                 let after =
-                    self.following(&state, group, leader).into_iter().map(|after| self.normal(&after));
+                    self.successors(&state, group, leader).into_iter().map(|after| self.canonical(&after));
                 new.extend(after.filter(|after| seen.insert(*after)));
             }
         }
@@ -152,40 +160,42 @@ impl<const N: usize> Model<N> {
 }
 
 #[test]
-fn two_never_write_whoever_is_taken_out() {
-    assert_eq!(Model::<4>::new(majority).explore(), Ok(3221));
+fn eviction_never_causes_split_brain() {
+    assert_eq!(RaftModel::<4>::new(majority).explore(), Ok(3221));
     // With a quorum that is too small, the search must find split brain.
-    assert!(Model::<4>::new(|all| all / 2).explore().is_err());
+    assert!(RaftModel::<4>::new(|all| all / 2).explore().is_err());
 }
 
 /// Runs Python code with the keeper script importable as `keeper`, and returns its output.
-fn answer(ask: &str) -> String {
-    let folder = tempfile::tempdir().unwrap();
+fn run_with_keeper(code: &str) -> String {
+    let dir = tempfile::tempdir().unwrap();
     let text = include_str!("../../../inventories/lab.toml");
     let text = text.replace("[etcd]", "[etcd]\nlast_man_standing = true");
-    let script = Cluster::of(inventory::parse("lab.toml", text.as_bytes()).unwrap())
-        .text("node1/file:/usr/local/sbin/etcd-keeper");
-    fs::write(folder.path().join("keeper.py"), script.replace("/run/hacluster/", "")).unwrap();
-    let said = Command::new("python3").args(["-c", ask]).current_dir(folder.path()).output().unwrap();
-    assert!(said.status.success(), "{}", String::from_utf8_lossy(&said.stderr));
-    String::from_utf8(said.stdout).unwrap()
+    let script = Cluster::from_inventory(inventory::parse("lab.toml", text.as_bytes()).unwrap())
+        .file_text("node1/file:/usr/local/sbin/etcd-keeper");
+    fs::write(dir.path().join("keeper.py"), script.replace("/run/hacluster/", "")).unwrap();
+    let output = Command::new("python3").args(["-c", code]).current_dir(dir.path()).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
-fn no_other_user_can_hold_a_lock_that_the_keeper_made() {
-    let ask = "import keeper, os; os.umask(0o022); keeper.alone(); print(oct(os.stat('lock').st_mode))";
-    assert_eq!(answer(ask), "0o100600\n");
+fn the_keeper_lock_is_not_accessible_to_other_users() {
+    let code = "import keeper, os; os.umask(0o022); keeper.alone(); print(oct(os.stat('lock').st_mode))";
+    assert_eq!(run_with_keeper(code), "0o100600\n");
 }
 
 /// The script must evict members in exactly the situations that `explain faults` assumes.
 #[test]
-fn the_keeper_takes_out_what_gains() {
-    let ask = "import keeper
+fn the_keeper_evicts_only_if_fault_tolerance_improves() {
+    let code = "import keeper
 for voters in range(1, 8):
     for alive in range(voters + 1):
         print(len(keeper.useless(set(range(voters)), set(range(alive)))))";
-    let expected = |(voters, alive): (usize, usize)| if gains(alive, voters) { voters - alive } else { 0 };
+    let expected = |(voters, alive): (usize, usize)| {
+        if would_removal_increase_margin(alive, voters) { voters - alive } else { 0 }
+    };
     let all = (1..8).flat_map(|voters| (0..=voters).map(move |alive| (voters, alive)));
     let expected: String = all.map(|one| format!("{}\n", expected(one))).collect();
-    assert_eq!(answer(ask), expected);
+    assert_eq!(run_with_keeper(code), expected);
 }

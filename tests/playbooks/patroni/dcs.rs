@@ -8,22 +8,22 @@ use hacluster::resource::Kind;
 use crate::playbooks::{Cluster, NOW, lab_with};
 
 #[test]
-fn settings_of_the_whole_cluster_are_the_same_json_at_both_places() {
+fn cluster_wide_settings_are_the_same_in_etcd_and_in_the_bootstrap_section() {
     let cluster = lab_with(
         "preset  = \"fast\"",
         "parameters = { work_mem = \"8MB\", jit = false }\nmax_connections = 150",
     );
     let id = "cluster/patroni_config:settings of the whole cluster";
-    let Kind::PatroniConfig(config) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+    let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
     let postgresql = &config.config["postgresql"];
     assert_eq!(postgresql["parameters"]["work_mem"], "8MB");
     assert_eq!(postgresql["parameters"]["jit"], "off");
     assert_eq!(postgresql["parameters"]["max_connections"], 150);
     assert_eq!(config.config["ttl"], 30);
     let id = "node1/postgres_in_force:what is in force";
-    let Kind::PostgresInForce(live) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+    let Kind::PostgresInForce(live) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
     assert_eq!(live.config["cluster"], config.config);
-    let yaml = cluster.text("node1/file:/etc/patroni/config.yml");
+    let yaml = cluster.file_text("node1/file:/etc/patroni/config.yml");
     let local = yaml.split_once("\n  parameters:\n").unwrap().1.split_once("\n\n").unwrap().0;
     let member = live.config["member"].as_object().unwrap();
     for line in local.lines() {
@@ -35,7 +35,7 @@ fn settings_of_the_whole_cluster_are_the_same_json_at_both_places() {
 }
 
 #[test]
-fn a_template_that_gives_no_json_is_told_with_its_line() {
+fn a_template_that_renders_invalid_json_is_reported_with_its_line() {
     let overrides = tempfile::tempdir().unwrap();
     std::fs::create_dir(overrides.path().join("patroni")).unwrap();
     std::fs::write(overrides.path().join("patroni/dcs.json.j2"), "{\n  \"ttl\": 30,\n}\n").unwrap();
@@ -53,16 +53,19 @@ fn a_template_that_gives_no_json_is_told_with_its_line() {
 /// Restarting a crashed primary in place would drop its synchronous standby, so that standby takes
 /// over immediately. Without a synchronous standby, a failover can lose rows.
 #[test]
-fn a_crashed_leader_hands_over_at_once_only_where_nothing_is_lost() {
+fn a_crashed_primary_fails_over_immediately_only_in_synchronous_mode() {
     let timeout = |cluster: Cluster| {
         let id = "cluster/patroni_config:settings of the whole cluster";
-        let Kind::PatroniConfig(config) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+        let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
         config.config["primary_start_timeout"].clone()
     };
     let text = include_str!("../../../inventories/lab.toml");
     let text = text.replace("[truenas]", "[truenas]\nfailover_priority = 0");
     let text = text.replace("preset  = \"fast\"", "synchronous = true");
-    assert_eq!(timeout(Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap())), 0);
+    assert_eq!(
+        timeout(Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap())),
+        0
+    );
     assert_eq!(timeout(Cluster::lab()), 30);
 }
 
@@ -72,12 +75,14 @@ fn synchronous_options_reach_patroni_only_when_they_are_set() {
         let text = include_str!("../../../inventories/lab.toml")
             .replace("[truenas]", "[truenas]\nfailover_priority = 0\nnosync = true")
             .replace("preset  = \"fast\"", &format!("synchronous = true\n{options}"));
-        let cluster = Cluster::of(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
-        let has_tag =
-            |host| cluster.text(&format!("{host}/file:/etc/patroni/config.yml")).contains("nosync: true");
+        let cluster =
+            Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());
+        let has_tag = |host| {
+            cluster.file_text(&format!("{host}/file:/etc/patroni/config.yml")).contains("nosync: true")
+        };
         assert_eq!(["node1", "nas"].map(has_tag), [false, true]);
         let id = "cluster/patroni_config:settings of the whole cluster";
-        let Kind::PatroniConfig(patroni) = cluster.kind(id, |_| ()) else { panic!("{id}") };
+        let Kind::PatroniConfig(patroni) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
         ["synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"]
             .map(|key| patroni.config[key].to_string())
     };

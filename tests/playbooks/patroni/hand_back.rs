@@ -7,29 +7,29 @@ use std::process::Command;
 use super::Cluster;
 
 /// Stubs for Patroni: `curl` prints the cluster state, and `patronictl` records its arguments.
-const PROGRAMS: [(&str, &str); 2] =
+const STUBS: [(&str, &str); 2] =
     [("curl", "#!/bin/sh\ncat \"$HERE/cluster\""), ("patronictl", "#!/bin/sh\necho \"$@\" >>\"$HERE/told\"")];
 
 /// Runs the script once for each of up to seven simulated minutes, and returns the minute and the
 /// candidate of its switchover, if any.
-fn handed(members: &str) -> Option<(usize, String)> {
-    let folder = tempfile::tempdir().unwrap();
-    let here = folder.path();
-    let script = Cluster::lab().text("nas/file:/usr/local/sbin/patroni-hand-back");
-    fs::write(here.join("hand-back"), script.replace("/run/hacluster/", &format!("{}/", here.display())))
+fn switchover_result(members: &str) -> Option<(usize, String)> {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let dir = temp_dir.path();
+    let script = Cluster::lab().file_text("nas/file:/usr/local/sbin/patroni-hand-back");
+    fs::write(dir.join("hand-back"), script.replace("/run/hacluster/", &format!("{}/", dir.display())))
         .unwrap();
-    fs::write(here.join("cluster"), members).unwrap();
-    for (name, text) in PROGRAMS {
-        fs::write(here.join(name), text).unwrap();
-        fs::set_permissions(here.join(name), fs::Permissions::from_mode(0o755)).unwrap();
+    fs::write(dir.join("cluster"), members).unwrap();
+    for (name, text) in STUBS {
+        fs::write(dir.join(name), text).unwrap();
+        fs::set_permissions(dir.join(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
-    let path = format!("{}:{}", here.display(), std::env::var("PATH").unwrap());
+    let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
     (1..=7).find_map(|minute| {
         let mut run = Command::new("python3");
-        let done = run.arg(here.join("hand-back")).env("PATH", &path).env("HERE", here).output().unwrap();
-        assert!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-        let told = fs::read_to_string(here.join("told")).ok()?;
-        let to = told.split("--candidate ").nth(1)?.split(' ').next()?;
+        let output = run.arg(dir.join("hand-back")).env("PATH", &path).env("HERE", dir).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let calls = fs::read_to_string(dir.join("told")).ok()?;
+        let to = calls.split("--candidate ").nth(1)?.split(' ').next()?;
         Some((minute, to.to_owned()))
     })
 }
@@ -41,22 +41,28 @@ fn member(name: &str, role: &str, lag: u32, priority: u32) -> String {
 }
 
 #[test]
-fn a_nas_gives_back_what_a_node_can_lead() {
+fn the_nas_switches_over_to_a_caught_up_node() {
     let cluster = |more: &str, members: &[String]| format!("{{{more}\"members\": [{}]}}", members.join(", "));
     let nas = member("nas", "leader", 0, 1);
     let (node1, node2) = (member("node1", "replica", 9, 100), member("node2", "replica", 0, 100));
-    assert_eq!(handed(&cluster("", &[nas.clone(), node1.clone(), node2.clone()])), Some((5, "node2".into())));
-    assert_eq!(handed(&cluster("\"pause\": true, ", &[nas.clone(), node2.clone()])), None);
-    assert_eq!(handed(&cluster("", &[nas.clone(), node1.clone()])), None);
+    assert_eq!(
+        switchover_result(&cluster("", &[nas.clone(), node1.clone(), node2.clone()])),
+        Some((5, "node2".into()))
+    );
+    assert_eq!(switchover_result(&cluster("\"pause\": true, ", &[nas.clone(), node2.clone()])), None);
+    assert_eq!(switchover_result(&cluster("", &[nas.clone(), node1.clone()])), None);
     // In synchronous mode, only a synchronous standby is a candidate. Nothing happens while a node
     // is the primary.
     let quorum = member("node1", "quorum_standby", 0, 100);
-    assert_eq!(handed(&cluster("", &[nas.clone(), node2.clone(), quorum])), Some((5, "node1".into())));
-    let synchronous = member("node1", "sync_standby", 0, 100);
-    assert_eq!(handed(&cluster("", &[nas, node2, synchronous])), Some((5, "node1".into())));
     assert_eq!(
-        handed(&cluster("", &[member("node1", "leader", 0, 100), member("nas", "replica", 0, 1)])),
+        switchover_result(&cluster("", &[nas.clone(), node2.clone(), quorum])),
+        Some((5, "node1".into()))
+    );
+    let synchronous = member("node1", "sync_standby", 0, 100);
+    assert_eq!(switchover_result(&cluster("", &[nas, node2, synchronous])), Some((5, "node1".into())));
+    assert_eq!(
+        switchover_result(&cluster("", &[member("node1", "leader", 0, 100), member("nas", "replica", 0, 1)])),
         None
     );
-    assert_eq!(handed(""), None);
+    assert_eq!(switchover_result(""), None);
 }

@@ -21,25 +21,25 @@ use survey::{Sighting, Survey};
 
 use crate::age::AgeError;
 use crate::cli::Globals;
-use crate::cmd::unlock::Vault;
+use crate::cmd::unlock::SecretsAccess;
 use crate::cmd::world::World;
 use crate::cmd::{block_on, own_key, reach, reading};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::now;
-use crate::plan::Observed;
+use crate::plan::ObservedState;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
-use crate::secrets::{GENERATED, Salvage, Secrets, SecretsError, number};
+use crate::secrets::{BUILTIN_SECRETS, Salvage, Secrets, SecretsError, generation_number};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
+    let world = World::load(globals, SecretsAccess::Skip)?;
     let _lock = world.store.lock()?;
     let existing = load_existing(ui, &world)?;
     world.store.check_recipients().map_err(|error| recipients_failure(&world, error))?;
     let survey = Survey::new(&world);
-    let reporter = Reporter::reading(ui);
+    let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = reach::probers(&world, &reading::names(&world), &reporter).await?;
+        let reached = reach::connect_probers(&world, &reading::managed_host_names(&world), &reporter).await?;
         reach::observe(&world, &reached, &survey.needs(&world), &reporter).await
     });
     reporter.finish();
@@ -67,7 +67,8 @@ fn load_existing(ui: &Ui, world: &World) -> Result<Option<Secrets>, Failure> {
 }
 
 fn recipients_failure(world: &World, error: SecretsError) -> Failure {
-    let SecretsError::Age { source: AgeError::NotForUs { .. } | AgeError::NoIdentity { .. }, .. } = error
+    let SecretsError::Age { source: AgeError::NoMatchingKey { .. } | AgeError::NoIdentity { .. }, .. } =
+        error
     else {
         return error.into();
     };
@@ -75,7 +76,7 @@ fn recipients_failure(world: &World, error: SecretsError) -> Failure {
         "cannot recover secrets: no key on this machine belongs to `recipients` in [secrets] of {}",
         world.file.display()
     );
-    Failure::new(Reason::Secrets, message).hint(match own_key::public() {
+    Failure::new(Reason::Secrets, message).hint(match own_key::default_public_key() {
         Some(key) => format!("replace the lost key in that list with your new one: \"{key}\""),
         None => "create a key with `ssh-keygen -t ed25519`, and replace the lost key in that list with it"
             .to_owned(),
@@ -85,15 +86,20 @@ fn recipients_failure(world: &World, error: SecretsError) -> Failure {
 fn recover(
     world: &World,
     survey: &Survey<'_>,
-    observed: &Observed,
+    observed: &ObservedState,
     existing: Option<&Secrets>,
     allow_missing: bool,
 ) -> Result<Recovery, Failure> {
     check_cluster(world, observed)?;
-    let generation = observed.heads().map(|(_, head)| number(head.secrets.as_deref())).max().unwrap_or(0);
+    let generation = observed
+        .ledger_heads()
+        .map(|(_, head)| generation_number(head.secrets.as_deref()))
+        .max()
+        .unwrap_or(0);
     let mut salvage =
         Salvage { trusted: survey.common_authorities(observed)?, generation, ..Salvage::default() };
-    let current = existing.filter(|file| observed.outdated(file).is_none() && salvage.is_related_to(file));
+    let current =
+        existing.filter(|file| observed.find_outdated_secrets(file).is_none() && salvage.is_related_to(file));
     let given: Vec<String> = world.inventory.secrets_given().into_iter().map(|one| one.name).collect();
     let used = survey.used_names();
     let mut outcomes = BTreeMap::new();
@@ -101,7 +107,7 @@ fn recover(
         let is_in = |file: Option<&Secrets>| file.is_some_and(|file| file.get(&name).is_some());
         let sightings = if is_in(current) { Vec::new() } else { survey.sightings(&name, observed) };
         let unread = survey.unread_files(&name, observed);
-        let is_replaceable = GENERATED.contains(&name.as_str()) || survey.is_hashed(&name);
+        let is_replaceable = BUILTIN_SECRETS.contains(&name.as_str()) || survey.is_hashed(&name);
         let outcome = match &sightings[..] {
             [common, others @ ..] => read_back(common, others),
             [] if is_in(existing) => Outcome::Kept,
@@ -124,7 +130,7 @@ fn recover(
 
 fn required_names(world: &World, used: &BTreeSet<String>, given: &[String]) -> BTreeSet<String> {
     let of_components = world.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
-    used.iter().chain(given).cloned().chain(GENERATED.map(str::to_owned)).chain(of_components).collect()
+    used.iter().chain(given).cloned().chain(BUILTIN_SECRETS.map(str::to_owned)).chain(of_components).collect()
 }
 
 fn read_back(common: &Sighting, others: &[Sighting]) -> Outcome {
@@ -141,8 +147,8 @@ fn unread_failure(name: &str, files: &[String]) -> Failure {
 }
 
 /// Refuses hosts that were never set up, or that belong to a different cluster.
-fn check_cluster(world: &World, observed: &Observed) -> Result<(), Failure> {
-    if let Some((host, head)) = observed.heads().find(|(_, head)| head.cluster != world.name()) {
+fn check_cluster(world: &World, observed: &ObservedState) -> Result<(), Failure> {
+    if let Some((host, head)) = observed.ledger_heads().find(|(_, head)| head.cluster != world.name()) {
         let message = format!(
             "cannot recover secrets: {host} belongs to cluster {}, not {}",
             head.cluster,
@@ -151,7 +157,7 @@ fn check_cluster(world: &World, observed: &Observed) -> Result<(), Failure> {
         return Err(Failure::new(Reason::Foreign, message)
             .hint(format!("check the cluster name and the addresses in {}", world.file.display())));
     }
-    if observed.heads().next().is_none() {
+    if observed.ledger_heads().next().is_none() {
         let message = "cannot recover secrets: hacluster has not set up any reachable host";
         return Err(Failure::new(Reason::Secrets, message)
             .hint("for a new cluster, `hacluster plan` creates the secrets"));

@@ -7,10 +7,10 @@ use serde_json::json;
 use super::outcome::{Outcome, Recovery};
 use crate::cmd::world::World;
 use crate::error::{Exit, Failure};
-use crate::plan::Observed;
-use crate::report::table::aligned;
+use crate::plan::ObservedState;
+use crate::report::table::format_table;
 use crate::report::ui::Ui;
-use crate::secrets::{AUTHORITY, GENERATED, Secrets, Stage};
+use crate::secrets::{BUILTIN_SECRETS, CA_SECRET_NAME, CaRotationStage, Secrets};
 
 const NEW_CA: &str = "\nThe CA key is never stored on a host, so a new CA replaces the old one in three runs of `hacluster apply`.\n\
     The cluster stays available. After the first run, give /etc/hacluster/pki/ca.crt from any host to every\n\
@@ -18,7 +18,7 @@ const NEW_CA: &str = "\nThe CA key is never stored on a host, so a new CA replac
 
 pub(super) struct Report<'a> {
     pub(super) world: &'a World,
-    pub(super) observed: &'a Observed,
+    pub(super) observed: &'a ObservedState,
     pub(super) recovery: &'a Recovery,
     pub(super) existing: Option<&'a Secrets>,
     /// Where the replaced file was saved.
@@ -26,7 +26,7 @@ pub(super) struct Report<'a> {
 }
 
 impl Outcome {
-    fn word(&self) -> &'static str {
+    fn as_str(&self) -> &'static str {
         match self {
             Self::ReadBack { .. } => "read back",
             Self::Kept => "kept",
@@ -43,7 +43,7 @@ impl Outcome {
             },
             Self::Kept => "from the existing file, unverified".to_owned(),
             Self::Reissued { is_used: false } => "not in use; no effect on clients".to_owned(),
-            Self::Reissued { .. } if name == AUTHORITY => "the CA key is not stored on hosts".to_owned(),
+            Self::Reissued { .. } if name == CA_SECRET_NAME => "the CA key is not stored on hosts".to_owned(),
             Self::Reissued { .. } if is_internal(name) => "internal; no effect on clients".to_owned(),
             Self::Reissued { .. } => "hosts store only a hash; clients need the new value".to_owned(),
             Self::Missing => "not found in any file on the hosts".to_owned(),
@@ -53,7 +53,7 @@ impl Outcome {
 
 /// Whether only the cluster itself logs in with this secret.
 fn is_internal(name: &str) -> bool {
-    GENERATED.contains(&name) && name != "postgres.superuser"
+    BUILTIN_SECRETS.contains(&name) && name != "postgres.superuser"
 }
 
 impl Report<'_> {
@@ -82,7 +82,7 @@ impl Report<'_> {
         for warning in self.warnings() {
             ui.note(&format!("warning: {warning}"));
         }
-        Ok(ui.say(&self.text())?)
+        Ok(ui.print(&self.text())?)
     }
 
     pub(super) fn text(&self) -> String {
@@ -91,7 +91,7 @@ impl Report<'_> {
             let unchanged = format!("{} is readable and up to date. Nothing was changed.\n", path.display());
             return unchanged + &self.missing_advice();
         }
-        let mut text = aligned(&["NAME", "RESULT", "DETAIL"], &self.rows());
+        let mut text = format_table(&["NAME", "RESULT", "DETAIL"], &self.rows());
         text.push_str(&format!("\nWrote {}. No host was changed.\n", path.display()));
         if let Some(copy) = &self.copy {
             text.push_str(&format!("The previous file is saved as {}.\n", copy.display()));
@@ -109,7 +109,7 @@ impl Report<'_> {
 
     fn has_new_ca(&self) -> bool {
         let secrets = &self.recovery.secrets;
-        secrets.stage() == Some(Stage::Recover)
+        secrets.ca_rotation_stage() == Some(CaRotationStage::Recover)
             && self.existing.is_none_or(|old| old.authority != secrets.authority)
     }
 
@@ -118,9 +118,9 @@ impl Report<'_> {
         let authority = if is_kept { Outcome::Kept } else { Outcome::Reissued { is_used: true } };
         let values = self.recovery.outcomes.iter().map(|(name, outcome)| (name.as_str(), outcome));
         let row = |(name, outcome): (&str, &Outcome)| {
-            vec![name.to_owned(), outcome.word().to_owned(), outcome.detail(name)]
+            vec![name.to_owned(), outcome.as_str().to_owned(), outcome.detail(name)]
         };
-        [(AUTHORITY, &authority)].into_iter().chain(values).map(row).collect()
+        [(CA_SECRET_NAME, &authority)].into_iter().chain(values).map(row).collect()
     }
 
     fn names(&self, wanted: &Outcome) -> Vec<&str> {
@@ -131,7 +131,7 @@ impl Report<'_> {
     fn warnings(&self) -> Vec<String> {
         let unreachable = self.observed.unreachable.iter();
         let mut warnings: Vec<String> =
-            unreachable.map(|(host, away)| format!("cannot read from {host}: {}", away.why)).collect();
+            unreachable.map(|(host, error)| format!("cannot read from {host}: {}", error.why)).collect();
         for (name, outcome) in &self.recovery.outcomes {
             if let Outcome::ReadBack { conflicting, .. } = outcome
                 && !conflicting.is_empty()

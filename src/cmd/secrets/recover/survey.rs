@@ -9,11 +9,11 @@ use crate::error::{Failure, Reason};
 use crate::expand::Resource;
 use crate::facts::{Fact, Facts, Needs};
 use crate::pki::split_bundle;
-use crate::plan::Observed;
+use crate::plan::ObservedState;
 use crate::render::Renderer;
 use crate::resource::{Kind, sha256};
 use crate::secret::Secret;
-use crate::secrets::AUTHORITY;
+use crate::secrets::CA_SECRET_NAME;
 
 /// A file on a host, with the template output that it corresponds to.
 struct Location<'w> {
@@ -30,7 +30,7 @@ impl Location<'_> {
         self.pattern.contains(&placeholder(name))
     }
 
-    fn content<'o>(&self, observed: &'o Observed) -> Option<&'o Fact<String>> {
+    fn content<'o>(&self, observed: &'o ObservedState) -> Option<&'o Fact<String>> {
         observed.facts.get(self.host)?.contents.get(self.path)
     }
 
@@ -77,7 +77,7 @@ impl<'w> Survey<'w> {
         });
         let mut survey = Self { renderer, lookups, locations: Vec::new(), hashed: BTreeSet::new() };
         for resource in &world.resources {
-            survey.hashed.extend(resource.kind.manage().secret().map(str::to_owned));
+            survey.hashed.extend(resource.kind.manage().generated_secret_name().map(str::to_owned));
             for template in resource.kind.manage().templates() {
                 survey.add(resource, template);
             }
@@ -106,7 +106,7 @@ impl<'w> Survey<'w> {
     /// Returns the secrets that any template or resource uses.
     pub(super) fn used_names(&self) -> BTreeSet<String> {
         let requested = &lock(&self.lookups).requested;
-        requested.union(&self.hashed).filter(|name| *name != AUTHORITY).cloned().collect()
+        requested.union(&self.hashed).filter(|name| *name != CA_SECRET_NAME).cloned().collect()
     }
 
     pub(super) fn is_hashed(&self, name: &str) -> bool {
@@ -123,7 +123,7 @@ impl<'w> Survey<'w> {
     }
 
     /// Returns the distinct values of a secret, the most common first.
-    pub(super) fn sightings(&self, name: &str, observed: &Observed) -> Vec<Sighting> {
+    pub(super) fn sightings(&self, name: &str, observed: &ObservedState) -> Vec<Sighting> {
         let mut sightings: Vec<Sighting> = Vec::new();
         for location in self.locations.iter().filter(|location| location.holds(name)) {
             let Some(value) = self.read(location, name, observed) else { continue };
@@ -136,7 +136,7 @@ impl<'w> Survey<'w> {
         sightings
     }
 
-    fn read(&self, location: &Location<'_>, name: &str, observed: &Observed) -> Option<Secret> {
+    fn read(&self, location: &Location<'_>, name: &str, observed: &ObservedState) -> Option<Secret> {
         let content = location.content(observed)?.present()?;
         let confirmed = candidates(&location.pattern, name, content).into_iter().find(|candidate| {
             lock(&self.lookups).candidate = Some((name.to_owned(), Secret::new(&candidate.value)));
@@ -147,7 +147,7 @@ impl<'w> Survey<'w> {
     }
 
     /// Returns the files that should hold a secret and could not be read, as `host:path`.
-    pub(super) fn unread_files(&self, name: &str, observed: &Observed) -> Vec<String> {
+    pub(super) fn unread_files(&self, name: &str, observed: &ObservedState) -> Vec<String> {
         let is_unread = |location: &&Location<'_>| {
             location.holds(name) && matches!(location.content(observed), None | Some(Fact::Unreadable(_)))
         };
@@ -156,10 +156,10 @@ impl<'w> Survey<'w> {
 
     /// Returns the CA certificates that are in every bundle. A CA that only some hosts trust has
     /// issued no certificate in use, and must not spread to the others.
-    pub(super) fn common_authorities(&self, observed: &Observed) -> Result<Vec<String>, Failure> {
+    pub(super) fn common_authorities(&self, observed: &ObservedState) -> Result<Vec<String>, Failure> {
         let mut common: Option<Vec<String>> = None;
         let bundles =
-            self.locations.iter().filter(|location| location.pattern.trim() == placeholder(AUTHORITY));
+            self.locations.iter().filter(|location| location.pattern.trim() == placeholder(CA_SECRET_NAME));
         for location in bundles {
             let content = location.content(observed).and_then(Fact::present);
             let own = content.map(|text| split_bundle(text)).unwrap_or_default();
@@ -173,7 +173,7 @@ impl<'w> Survey<'w> {
                     "cannot recover secrets: {} shares no CA with the other CA files",
                     location.label()
                 );
-                return Err(Failure::new(Reason::Divided, message).hint(
+                return Err(Failure::new(Reason::SplitBrain, message).hint(
                     "compare /etc/hacluster/pki/ca.crt on all hosts, and check that they are one cluster",
                 ));
             }

@@ -30,10 +30,10 @@ impl Cluster {
             .replace("[backup]\nenabled = false", "[backup]\nhost = \"nas\"");
         std::fs::write(&file, edit(text + "\n[[postgres.user]]\nname = \"app\"\n")).unwrap();
         let cli = Cli::parse_from(["hacluster", "--file", file.to_str().unwrap(), "validate"]);
-        let world = World::load(&cli.globals, Vault::Shut).unwrap();
+        let world = World::load(&cli.globals, SecretsAccess::Skip).unwrap();
         let names = required_names(&world, &Survey::new(&world).used_names(), &[]);
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let lost = change(Secrets::generate("cold", now()).unwrap().with(&names));
+        let lost = change(Secrets::generate("cold", now()).unwrap().with_generated(&names));
         let renderer = world.renderer_with(Some(lost.clone().into()));
         let ledger =
             Ledger { secrets: lost.generation().map(str::to_owned), ..Ledger::new("cold", "s".into()) };
@@ -54,8 +54,8 @@ impl Cluster {
         Self::new(|text| text, |secrets| secrets)
     }
 
-    fn observed(&self) -> Observed {
-        Observed::new(self.facts.clone(), BTreeMap::new(), now())
+    fn observed(&self) -> ObservedState {
+        ObservedState::new(self.facts.clone(), BTreeMap::new(), now())
     }
 
     fn recover(&self, existing: Option<&Secrets>, allow_missing: bool) -> Result<Recovery, Failure> {
@@ -77,7 +77,7 @@ fn reports_the_source_of_every_secret() {
         assert_eq!(is_same, matches!(outcome, Outcome::ReadBack { .. }), "{name}");
     }
     let (world, observed) = (&cluster.world, &cluster.observed());
-    assert_eq!(observed.outdated(&recovery.secrets), None);
+    assert_eq!(observed.find_outdated_secrets(&recovery.secrets), None);
     let report = Report { world, observed, recovery: &recovery, existing: None, copy: None };
     let text = report.text().replace(world.secrets_path().to_str().unwrap(), "secrets.toml");
     insta::assert_snapshot!(text, @"
@@ -150,14 +150,14 @@ fn leaves_a_current_file_unchanged() {
 fn one_deviating_host_does_not_decide() {
     let mut cluster = Cluster::plain();
     let password = cluster.lost.get("patroni.rest").unwrap().clone();
-    let stranger = Secrets::generate("other", now()).unwrap().trusted();
+    let foreign_ca = Secrets::generate("other", now()).unwrap().trust_bundle();
     cluster.edit("node1", "/etc/patroni/config.yml", |text| text.replace(password.expose(), "edited"));
-    cluster.edit("node1", "/etc/hacluster/pki/ca.crt", |text| format!("{text}{stranger}"));
+    cluster.edit("node1", "/etc/hacluster/pki/ca.crt", |text| format!("{text}{foreign_ca}"));
     let recovered = cluster.recover(None, false).unwrap().secrets;
-    assert_eq!(recovered.known("patroni.rest"), [password, Secret::new("edited")]);
-    assert!(!recovered.trusted().contains(&stranger));
-    cluster.edit("node1", "/etc/hacluster/pki/ca.crt", |_| stranger.clone());
-    assert_eq!(cluster.recover(None, false).err().unwrap().reason, Reason::Divided);
+    assert_eq!(recovered.current_and_previous("patroni.rest"), [password, Secret::new("edited")]);
+    assert!(!recovered.trust_bundle().contains(&foreign_ca));
+    cluster.edit("node1", "/etc/hacluster/pki/ca.crt", |_| foreign_ca.clone());
+    assert_eq!(cluster.recover(None, false).err().unwrap().reason, Reason::SplitBrain);
 }
 
 #[test]

@@ -6,18 +6,18 @@ use serde::Serialize;
 use crate::facts::Fact;
 use crate::inventory::{Certificate, Inventory};
 use crate::pki;
-use crate::report::section::{Cluster, Condition, Tone};
+use crate::report::section::{HealthFindings, LineSeverity, StatusContext};
 
 /// The certificate file that Traefik reads on each node, unless cert-manager manages the
 /// certificate.
-pub(super) const FILE: &str = "/etc/hacluster/ingress/tls.crt";
+pub(super) const CERTIFICATE_PATH: &str = "/etc/hacluster/ingress/tls.crt";
 const DAY: u64 = 86_400;
 /// The number of days before expiry at which `status` starts to warn and `apply` renews the
 /// certificate.
-const SOON: u64 = 30;
+const RENEWAL_DAYS: u64 = 30;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(super) struct Expiry {
+pub(super) struct CertificateExpiry {
     /// The expiry date, such as `2027-03-19`.
     ends: String,
     days_left: u64,
@@ -28,54 +28,60 @@ pub(super) struct Expiry {
 
 /// Returns whether cert-manager renews the certificate. It has no certificate if the ingress has no
 /// hostnames.
-pub(super) fn by_cert_manager(inventory: &Inventory) -> bool {
+pub(super) fn is_managed_by_cert_manager(inventory: &Inventory) -> bool {
     inventory.ingress.certificate == Certificate::Dns01 && !inventory.ingress.hostnames.is_empty()
 }
 
-impl Expiry {
+impl CertificateExpiry {
     /// Returns the earliest expiry, together with the problems about missing or unreadable
     /// certificates.
-    pub(super) fn read(cluster: &Cluster<'_>) -> (Option<Self>, Condition) {
+    pub(super) fn assess(cluster: &StatusContext<'_>) -> (Option<Self>, HealthFindings) {
         match cluster.inventory.ingress.certificate {
-            Certificate::Dns01 if by_cert_manager(cluster.inventory) => Self::issued(cluster),
-            Certificate::Dns01 => (None, Condition::default()),
-            Certificate::SelfSigned => Self::of_files(cluster, "run `hacluster apply` to renew it"),
-            Certificate::Provided => Self::of_files(cluster, "provide a new certificate"),
+            Certificate::Dns01 if is_managed_by_cert_manager(cluster.inventory) => {
+                Self::from_cert_manager(cluster)
+            }
+            Certificate::Dns01 => (None, HealthFindings::default()),
+            Certificate::SelfSigned => Self::from_files(cluster, "run `hacluster apply` to renew it"),
+            Certificate::Provided => Self::from_files(cluster, "provide a new certificate"),
         }
     }
 
-    fn issued(cluster: &Cluster<'_>) -> (Option<Self>, Condition) {
-        let (mut found, now) = (Condition::default(), cluster.view.now);
-        let Some(known) = cluster.view.services.kubernetes.certificate else {
-            found.unknown.push("the expiry date of the ingress certificate is unknown".to_owned());
-            return (None, found);
+    fn from_cert_manager(cluster: &StatusContext<'_>) -> (Option<Self>, HealthFindings) {
+        let (mut condition, now) = (HealthFindings::default(), cluster.view.now);
+        let Some(issued) = cluster.view.services.kubernetes.certificate else {
+            condition.unknown.push("the expiry date of the ingress certificate is unknown".to_owned());
+            return (None, condition);
         };
-        let Some(ends) = known.ends else {
-            found.wrong.push("cert-manager has not issued the ingress certificate yet".to_owned());
-            return (None, found);
+        let Some(ends) = issued.expires else {
+            condition.problems.push("cert-manager has not issued the ingress certificate yet".to_owned());
+            return (None, condition);
         };
-        let due = known.renewal.map_or(ends.saturating_sub(SOON * DAY), |renewal| renewal + DAY);
-        (Some(Self::new(ends, now, (now > due).then_some("cert-manager did not renew it"))), found)
+        let due = issued.renewal.map_or(ends.saturating_sub(RENEWAL_DAYS * DAY), |renewal| renewal + DAY);
+        (Some(Self::new(ends, now, (now > due).then_some("cert-manager did not renew it"))), condition)
     }
 
-    fn of_files(cluster: &Cluster<'_>, way: &'static str) -> (Option<Self>, Condition) {
-        let (mut found, mut ends) = (Condition::default(), Vec::new());
+    fn from_files(cluster: &StatusContext<'_>, advice: &'static str) -> (Option<Self>, HealthFindings) {
+        let (mut condition, mut ends) = (HealthFindings::default(), Vec::new());
         // Unreachable hosts are skipped because they are reported elsewhere.
         for (name, facts) in
-            cluster.with("ingress").filter_map(|host| cluster.facts.get_key_value(&host.name))
+            cluster.hosts_with_role("ingress").filter_map(|host| cluster.facts.get_key_value(&host.name))
         {
-            match facts.contents.get(FILE) {
-                Some(Fact::Present(text)) => match pki::describe(text) {
+            match facts.contents.get(CERTIFICATE_PATH) {
+                Some(Fact::Present(text)) => match pki::parse_certificate(text) {
                     Some(certificate) => ends.push(certificate.not_after),
-                    None => found.wrong.push(format!("{FILE} on {name} is not a certificate")),
+                    None => {
+                        condition.problems.push(format!("{CERTIFICATE_PATH} on {name} is not a certificate"))
+                    }
                 },
-                Some(Fact::Absent) => found.wrong.push(format!("the ingress has no certificate on {name}")),
-                _ => found.unknown.push(format!("{FILE} on {name} could not be read")),
+                Some(Fact::Absent) => {
+                    condition.problems.push(format!("the ingress has no certificate on {name}"))
+                }
+                _ => condition.unknown.push(format!("{CERTIFICATE_PATH} on {name} could not be read")),
             }
         }
         let now = cluster.view.now;
-        let soon = |ends: u64| ends <= now + SOON * DAY;
-        (ends.into_iter().min().map(|ends| Self::new(ends, now, soon(ends).then_some(way))), found)
+        let is_due = |ends: u64| ends <= now + RENEWAL_DAYS * DAY;
+        (ends.into_iter().min().map(|ends| Self::new(ends, now, is_due(ends).then_some(advice))), condition)
     }
 
     fn new(ends: u64, now: u64, renew: Option<&'static str>) -> Self {
@@ -84,18 +90,18 @@ impl Expiry {
         Self { ends: ends_on, days_left: ends.saturating_sub(now) / DAY, expired: ends <= now, renew }
     }
 
-    pub(super) fn words(&self) -> (String, Tone) {
+    pub(super) fn summary(&self) -> (String, LineSeverity) {
         let ends = &self.ends;
         match self.renew {
-            Some(renew) if self.expired => (format!("expired on {ends}: {renew}"), Tone::Alarm),
-            None if self.expired => (format!("expired on {ends}"), Tone::Alarm),
-            Some(renew) => (format!("expires on {ends}: {renew}"), Tone::Warning),
-            None => (format!("valid until {ends}"), Tone::Calm),
+            Some(renew) if self.expired => (format!("expired on {ends}: {renew}"), LineSeverity::Critical),
+            None if self.expired => (format!("expired on {ends}"), LineSeverity::Critical),
+            Some(renew) => (format!("expires on {ends}: {renew}"), LineSeverity::Warning),
+            None => (format!("valid until {ends}"), LineSeverity::Normal),
         }
     }
 
-    pub(super) fn condition(&self) -> Condition {
-        let says = || format!("the ingress certificate expired on {}", self.ends);
-        Condition { wrong: self.expired.then(says).into_iter().collect(), unknown: Vec::new() }
+    pub(super) fn condition(&self) -> HealthFindings {
+        let message = || format!("the ingress certificate expired on {}", self.ends);
+        HealthFindings { problems: self.expired.then(message).into_iter().collect(), unknown: Vec::new() }
     }
 }

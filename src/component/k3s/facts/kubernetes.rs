@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use crate::component::rest::answers;
+use crate::component::rest::json_responses;
 use crate::reading::Health;
 
 /// The header that requests tables like those of kubectl. A full node object is large because it
@@ -25,18 +25,18 @@ pub(crate) const SNAPSHOTS: &str = "/apis/k3s.cattle.io/v1/etcdsnapshotfiles?inc
 
 /// The creation times of K3s's etcd snapshots, in Unix seconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Snapshots {
+pub struct SnapshotTimes {
     /// The time of the newest snapshot in the S3 bucket.
-    pub sent: Option<u64>,
+    pub newest_uploaded: Option<u64>,
     /// The time of the oldest local snapshot that is newer than all snapshots in the bucket.
-    pub waiting: Option<u64>,
+    pub oldest_pending: Option<u64>,
 }
 
 /// The expiry and renewal times of a cert-manager certificate, in Unix seconds. Both are `None`
 /// until it is issued.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Issued {
-    pub ends: Option<u64>,
+pub struct CertificateTimes {
+    pub expires: Option<u64>,
     pub renewal: Option<u64>,
 }
 
@@ -49,13 +49,13 @@ pub struct KubernetesFact {
     /// The nodes that announce the ingress VIP.
     pub announcers: Option<Vec<String>>,
     /// The ingress certificate, if cert-manager manages it.
-    pub certificate: Option<Issued>,
-    pub snapshots: Option<Snapshots>,
+    pub certificate: Option<CertificateTimes>,
+    pub snapshots: Option<SnapshotTimes>,
 }
 
 impl KubernetesFact {
     /// Fills in missing fields from another server's response. All servers report the same state.
-    pub(crate) fn add(&mut self, other: &Self) {
+    pub(crate) fn merge(&mut self, other: &Self) {
         self.nodes = self.nodes.take().or_else(|| other.nodes.clone());
         self.announcers = self.announcers.take().or_else(|| other.announcers.clone());
         self.certificate = self.certificate.or(other.certificate);
@@ -64,23 +64,28 @@ impl KubernetesFact {
 }
 
 /// Parses the API responses in any order, and ignores unrelated lines.
-pub(crate) fn read(body: &str) -> KubernetesFact {
+pub(crate) fn parse_fact(body: &str) -> KubernetesFact {
     let mut fact = KubernetesFact::default();
-    for json in answers(body) {
-        if let Some(nodes) = cells(&json, ["Name", "Status", "Age", "Roles"]) {
-            let node = |[name, status, age, _]: [&str; 4]| (name.to_owned(), ready(status, age));
+    for json in json_responses(body) {
+        if let Some(nodes) = select_columns(&json, ["Name", "Status", "Age", "Roles"]) {
+            let node = |[name, status, age, _]: [&str; 4]| (name.to_owned(), node_health(status, age));
             fact.nodes = Some(nodes.into_iter().map(node).collect());
-        } else if let Some(all) = cells(&json, ["Allocated Node", "Service Name", "Service Namespace"]) {
-            let own = all.iter().filter(|[_, name, space]| (*name, *space) == ("traefik", "ingress"));
-            fact.announcers = Some(own.map(|[node, ..]| (*node).to_owned()).collect());
-        } else if let Some(all) = cells(&json, ["SnapshotName", "Location"]) {
-            fact.snapshots = Some(snapshots(&all));
+        } else if let Some(all) =
+            select_columns(&json, ["Allocated Node", "Service Name", "Service Namespace"])
+        {
+            let traefik =
+                all.iter().filter(|[_, name, namespace]| (*name, *namespace) == ("traefik", "ingress"));
+            fact.announcers = Some(traefik.map(|[node, ..]| (*node).to_owned()).collect());
+        } else if let Some(all) = select_columns(&json, ["SnapshotName", "Location"]) {
+            fact.snapshots = Some(snapshot_times(&all));
         } else if json["rows"][0]["object"]["kind"] == "Certificate" {
             let status = &json["rows"][0]["object"]["status"];
-            fact.certificate =
-                Some(Issued { ends: time(&status["notAfter"]), renewal: time(&status["renewalTime"]) });
+            fact.certificate = Some(CertificateTimes {
+                expires: parse_timestamp(&status["notAfter"]),
+                renewal: parse_timestamp(&status["renewalTime"]),
+            });
         } else if json["reason"] == "NotFound" && json["details"]["kind"] == "certificates" {
-            fact.certificate = Some(Issued::default());
+            fact.certificate = Some(CertificateTimes::default());
         }
     }
     fact
@@ -88,41 +93,44 @@ pub(crate) fn read(body: &str) -> KubernetesFact {
 
 /// Derives the times from the snapshot names, which end in a timestamp:
 /// `etcd-snapshot-node1-1797857942`.
-fn snapshots(all: &[[&str; 2]]) -> Snapshots {
-    let times = |bucket: bool| {
-        let there = all.iter().filter(move |[_, place]| place.starts_with("s3:") == bucket);
-        there.filter_map(|[name, _]| name.trim_end_matches(".zip").rsplit_once('-')?.1.parse::<u64>().ok())
+fn snapshot_times(rows: &[[&str; 2]]) -> SnapshotTimes {
+    let times = |is_in_bucket: bool| {
+        let matching = rows.iter().filter(move |[_, location]| location.starts_with("s3:") == is_in_bucket);
+        matching.filter_map(|[name, _]| name.trim_end_matches(".zip").rsplit_once('-')?.1.parse::<u64>().ok())
     };
-    let sent = times(true).max();
-    Snapshots { sent, waiting: times(false).filter(|time| Some(*time) > sent).min() }
+    let newest_uploaded = times(true).max();
+    SnapshotTimes {
+        newest_uploaded,
+        oldest_pending: times(false).filter(|time| Some(*time) > newest_uploaded).min(),
+    }
 }
 
 /// Returns the given columns of each row, or `None` if the table lacks any of them.
-fn cells<'t, const N: usize>(table: &'t Value, columns: [&str; N]) -> Option<Vec<[&'t str; N]>> {
-    let heads = table["columnDefinitions"].as_array()?;
-    let place = |name: &str| heads.iter().position(|head| head["name"] == name);
-    let places = columns.map(place);
-    if places.contains(&None) {
+fn select_columns<'t, const N: usize>(table: &'t Value, columns: [&str; N]) -> Option<Vec<[&'t str; N]>> {
+    let definitions = table["columnDefinitions"].as_array()?;
+    let index_of = |name: &str| definitions.iter().position(|definition| definition["name"] == name);
+    let indexes = columns.map(index_of);
+    if indexes.contains(&None) {
         return None;
     }
     let row =
-        |row: &'t Value| places.map(|at| at.and_then(|at| row["cells"][at].as_str()).unwrap_or_default());
+        |row: &'t Value| indexes.map(|at| at.and_then(|at| row["cells"][at].as_str()).unwrap_or_default());
     // An empty table has `null` rows.
     Some(table["rows"].as_array().into_iter().flatten().map(row).collect())
 }
 
 /// Converts a node's status, such as `Ready,SchedulingDisabled` or `NotReady`, to its health. A
 /// node counts as new if its age is in seconds (`41s`), which is the case below two minutes.
-fn ready(status: &str, age: &str) -> Health {
-    let young = age.strip_suffix('s').is_some_and(|seconds| seconds.parse::<u32>().is_ok());
+fn node_health(status: &str, age: &str) -> Health {
+    let is_new = age.strip_suffix('s').is_some_and(|seconds| seconds.parse::<u32>().is_ok());
     match status.split(',').next() {
         Some("Ready") => Health::Well,
-        _ if young => Health::Unknown,
+        _ if is_new => Health::Unknown,
         _ => Health::Broken,
     }
 }
 
-fn time(value: &Value) -> Option<u64> {
+fn parse_timestamp(value: &Value) -> Option<u64> {
     let time: jiff::Timestamp = value.as_str()?.parse().ok()?;
     u64::try_from(time.as_second()).ok()
 }
@@ -133,9 +141,9 @@ mod tests {
 
     /// The input is a shortened response of K3s 1.36.
     #[test]
-    fn snapshots_on_disks_and_in_the_bucket_are_told_apart() {
-        let row = |name: &str, place: &str| {
-            format!(r#"{{"cells": ["{name}", "node1", "{place}", "6000000", "5m"]}}"#)
+    fn local_and_uploaded_snapshots_are_distinguished() {
+        let row = |name: &str, location: &str| {
+            format!(r#"{{"cells": ["{name}", "node1", "{location}", "6000000", "5m"]}}"#)
         };
         let rows = [
             row("etcd-snapshot-node1-1797850000", "file:///var/lib/rancher/k3s/server/db/snapshots/a"),
@@ -144,8 +152,9 @@ mod tests {
         ];
         let heads = ["SnapshotName", "Node", "Location", "Size", "CreationTime"];
         let heads = heads.map(|name| format!(r#"{{"name": "{name}"}}"#)).join(", ");
-        let said = format!(r#"{{"columnDefinitions": [{heads}], "rows": [{}]}}"#, rows.join(", "));
-        let seen = Snapshots { sent: Some(1_797_850_000), waiting: Some(1_797_857_942) };
-        assert_eq!(read(&said).snapshots, Some(seen));
+        let response = format!(r#"{{"columnDefinitions": [{heads}], "rows": [{}]}}"#, rows.join(", "));
+        let expected =
+            SnapshotTimes { newest_uploaded: Some(1_797_850_000), oldest_pending: Some(1_797_857_942) };
+        assert_eq!(parse_fact(&response).snapshots, Some(expected));
     }
 }

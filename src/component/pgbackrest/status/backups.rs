@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 use crate::component::pgbackrest::catalog::{Catalog, is_corrupt};
 use crate::component::pgbackrest::ranges::{Range, TimelineState, recoverable_ranges};
 use crate::component::pgbackrest::target_time::format_time;
-use crate::report::size::bytes;
-use crate::report::table::aligned;
+use crate::report::size::format_bytes;
+use crate::report::table::format_table;
 
 /// The command whose output [`Backups::parse`] reads.
-pub(crate) const QUESTION: &str = "runuser -u postgres -- pgbackrest --output=json info";
+pub(crate) const INFO_COMMAND: &str = "runuser -u postgres -- pgbackrest --output=json info";
 
 /// One backup in the repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -48,30 +48,36 @@ pub(crate) struct Backups {
 impl Backups {
     /// Parses the output of `pgbackrest --output=json info`, which exits successfully even if it
     /// reports an error. The cluster's backups come first.
-    pub(crate) fn read(text: &str, cluster: &str) -> Result<Vec<Self>, String> {
+    pub(crate) fn parse(text: &str, cluster: &str) -> Result<Vec<Self>, String> {
         let stanzas: Vec<Value> = serde_json::from_str(text)
             .map_err(|_| "pgBackRest cannot read the repository: check the passphrase".to_owned())?;
-        let own = stanzas.iter().find(|stanza| stanza["name"] == cluster);
-        let own = own.ok_or_else(|| format!("the repository has no stanza for {cluster} yet"))?;
+        let cluster_stanza = stanzas.iter().find(|stanza| stanza["name"] == cluster);
+        let cluster_stanza =
+            cluster_stanza.ok_or_else(|| format!("the repository has no stanza for {cluster} yet"))?;
         let component = |stanza: &&Value| {
             let name = stanza["name"].as_str()?.strip_prefix(cluster)?.strip_prefix('-')?;
-            Some(Self::of(stanza, Some(name.to_owned())))
+            Some(Self::from_stanza(stanza, Some(name.to_owned())))
         };
         let others = stanzas.iter().filter_map(|stanza| component(&stanza));
-        std::iter::once(Self::of(own, None)).chain(others).collect()
+        std::iter::once(Self::from_stanza(cluster_stanza, None)).chain(others).collect()
     }
 
-    fn of(own: &Value, of: Option<String>) -> Result<Self, String> {
+    fn from_stanza(stanza: &Value, of: Option<String>) -> Result<Self, String> {
         // Status 2 means that the repository has no backup yet.
-        if !matches!(own["status"]["code"].as_u64(), Some(0 | 2)) {
-            let said = own["repo"][0]["status"]["message"].as_str().or(own["status"]["message"].as_str());
-            return Err(said.unwrap_or("the repository cannot be read").to_owned());
+        if !matches!(stanza["status"]["code"].as_u64(), Some(0 | 2)) {
+            let message =
+                stanza["repo"][0]["status"]["message"].as_str().or(stanza["status"]["message"].as_str());
+            return Err(message.unwrap_or("the repository cannot be read").to_owned());
         }
-        let all =
-            own["backup"].as_array().into_iter().flatten().filter(|one| !is_corrupt(one)).filter_map(backup);
-        let lock = &own["status"]["lock"]["backup"];
-        let done = || Some(lock["size-cplt"].as_u64()? * 100 / lock["size"].as_u64()?.max(1));
-        let running = (lock["held"] == true).then(|| done().unwrap_or_default());
+        let all = stanza["backup"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|entry| !is_corrupt(entry))
+            .filter_map(parse_backup);
+        let lock = &stanza["status"]["lock"]["backup"];
+        let percent_done = || Some(lock["size-cplt"].as_u64()? * 100 / lock["size"].as_u64()?.max(1));
+        let running = (lock["held"] == true).then(|| percent_done().unwrap_or_default());
         Ok(Self { of, rows: all.collect(), running, ranges: None })
     }
 
@@ -96,17 +102,17 @@ impl Backups {
         if self.rows.is_empty() {
             return text + "There is no backup yet.\n";
         }
-        let row = |one: &Backup| {
+        let row = |backup: &Backup| {
             vec![
-                format_time(one.completed, zone),
-                one.kind.clone(),
-                bytes(one.size),
-                bytes(one.kept),
-                one.label.clone(),
+                format_time(backup.completed, zone),
+                backup.kind.clone(),
+                format_bytes(backup.size),
+                format_bytes(backup.kept),
+                backup.label.clone(),
             ]
         };
         let rows: Vec<Vec<String>> = self.rows.iter().map(row).collect();
-        text += &aligned(&["COMPLETED", "TYPE", "DB SIZE", "REPO SIZE", "LABEL"], &rows);
+        text += &format_table(&["COMPLETED", "TYPE", "DB SIZE", "REPO SIZE", "LABEL"], &rows);
         text + &self.ranges.as_ref().map(|ranges| self.ranges_text(ranges, zone)).unwrap_or_default()
     }
 
@@ -129,21 +135,21 @@ impl Backups {
             ]
         };
         let table =
-            aligned(&["TIMELINE", "FROM", "TO", "STATE"], &ranges.iter().map(row).collect::<Vec<_>>());
+            format_table(&["TIMELINE", "FROM", "TO", "STATE"], &ranges.iter().map(row).collect::<Vec<_>>());
         let of = self.of.as_ref().map(|of| format!(" --of {of}")).unwrap_or_default();
         format!("\n{table}\n`hacluster restore TIME{of}` recovers to any time in these ranges.\n")
     }
 }
 
-fn backup(one: &Value) -> Option<Backup> {
-    let completed = Timestamp::from_second(one["timestamp"]["stop"].as_i64()?).ok()?;
+fn parse_backup(entry: &Value) -> Option<Backup> {
+    let completed = Timestamp::from_second(entry["timestamp"]["stop"].as_i64()?).ok()?;
     Some(Backup {
-        label: one["label"].as_str()?.to_owned(),
-        kind: one["type"].as_str()?.to_owned(),
+        label: entry["label"].as_str()?.to_owned(),
+        kind: entry["type"].as_str()?.to_owned(),
         end: completed.strftime("%Y-%m-%dT%H:%M:%S+00").to_string(),
         completed,
-        size: one["info"]["size"].as_u64()?,
-        kept: one["info"]["repository"]["delta"].as_u64()?,
+        size: entry["info"]["size"].as_u64()?,
+        kept: entry["info"]["repository"]["delta"].as_u64()?,
     })
 }
 
@@ -155,11 +161,11 @@ mod tests {
     const INFO: &str = r#"[{"backup":[{"error":false,"info":{"delta":23498752,"repository":{"delta":2831155},"size":23498752},"label":"20261220-093134F","timestamp":{"start":1797759094,"stop":1797759103},"type":"full"}],"name":"cold","repo":[{"key":1,"status":{"code":0,"message":"ok"}}],"status":{"code":0,"message":"ok"}}]"#;
 
     #[test]
-    fn backups_are_listed_with_the_time_that_restore_takes() {
+    fn backups_are_listed_with_a_time_that_restore_accepts() {
         let other = r#"{"backup":[],"name":"cold-timescaledb","status":{"code":2}}"#;
         let both = format!("{},{other}]", INFO.trim_end_matches(']'));
-        let backups = Backups::read(&both, "cold").unwrap();
-        let backups: String = backups.iter().map(|one| one.text(&TimeZone::UTC)).collect();
+        let backups = Backups::parse(&both, "cold").unwrap();
+        let backups: String = backups.iter().map(|instance| instance.text(&TimeZone::UTC)).collect();
         insta::assert_snapshot!(backups, @"
         COMPLETED                  TYPE  DB SIZE   REPO SIZE  LABEL
         2026-12-20T09:31:43+00:00  full  22.4 MiB  2.6 MiB    20261220-093134F
@@ -172,13 +178,13 @@ mod tests {
     }
 
     #[test]
-    fn a_spoiled_one_does_not_count() {
-        let spoiled = INFO.replace(r#""error":false"#, r#""annotation":{"spoiled":"yes"},"error":false"#);
-        assert_eq!(Backups::read(&spoiled, "cold").unwrap()[0].rows, []);
+    fn a_corrupt_backup_is_not_listed() {
+        let corrupt = INFO.replace(r#""error":false"#, r#""annotation":{"spoiled":"yes"},"error":false"#);
+        assert_eq!(Backups::parse(&corrupt, "cold").unwrap()[0].rows, []);
     }
 
     #[test]
-    fn a_repository_that_cannot_be_read_says_why() {
+    fn an_unreadable_repository_reports_the_cause() {
         let failed =
             INFO.replace(r#""code":0,"message":"ok""#, r#""code":99,"message":"[HostConnectError] refused""#);
         let cases = [
@@ -186,8 +192,8 @@ mod tests {
             (INFO, "warm", "the repository has no stanza for warm yet"),
             ("\u{1}", "cold", "pgBackRest cannot read the repository: check the passphrase"),
         ];
-        for (text, cluster, why) in cases {
-            assert_eq!(Backups::read(text, cluster).unwrap_err(), why);
+        for (text, cluster, error) in cases {
+            assert_eq!(Backups::parse(text, cluster).unwrap_err(), error);
         }
     }
 }

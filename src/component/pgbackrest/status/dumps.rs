@@ -5,15 +5,15 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::report::size::bytes;
-use crate::report::table::aligned;
+use crate::report::size::format_bytes;
+use crate::report::table::format_table;
 
 /// The command whose output [`Dumps::parse`] reads.
-pub(crate) const QUESTION: &str = "/usr/local/sbin/dump-databases list";
+pub(crate) const LIST_DUMPS_COMMAND: &str = "/usr/local/sbin/dump-databases list";
 
 /// A summary of the dump files of one database.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub(crate) struct File {
+pub(crate) struct DumpSummary {
     pub of: String,
     /// The UTC timestamp in the newest file's name, such as `2026-12-20T030000`.
     pub newest: String,
@@ -25,12 +25,12 @@ pub(crate) struct File {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Dumps {
     pub host: String,
-    pub files: Vec<File>,
+    pub files: Vec<DumpSummary>,
 }
 
 impl Dumps {
     /// Parses lines of the form `NAME.TIME.age BYTES`.
-    pub(crate) fn read(host: &str, text: &str) -> Self {
+    pub(crate) fn parse(host: &str, text: &str) -> Self {
         let mut all: BTreeMap<&str, Vec<(&str, u64)>> = BTreeMap::new();
         for (file, size) in text.lines().filter_map(|line| line.rsplit_once(' ')) {
             let parts = file.strip_suffix(".age").and_then(|name| name.rsplit_once('.'));
@@ -40,7 +40,7 @@ impl Dumps {
         }
         let file = |(of, times): (&str, Vec<(&str, u64)>)| {
             let (newest, size) = times.iter().max().copied().unwrap_or_default();
-            File { of: of.to_owned(), newest: newest.to_owned(), size, kept: times.len() }
+            DumpSummary { of: of.to_owned(), newest: newest.to_owned(), size, kept: times.len() }
         };
         Self { host: host.to_owned(), files: all.into_iter().map(file).collect() }
     }
@@ -52,9 +52,15 @@ impl fmt::Display for Dumps {
             return writeln!(f, "\n{} has no dumps yet.", self.host);
         }
         writeln!(f, "\ndumps on {}", self.host)?;
-        let row =
-            |one: &File| vec![one.of.clone(), one.newest.clone(), bytes(one.size), one.kept.to_string()];
-        f.write_str(&aligned(
+        let row = |summary: &DumpSummary| {
+            vec![
+                summary.of.clone(),
+                summary.newest.clone(),
+                format_bytes(summary.size),
+                summary.kept.to_string(),
+            ]
+        };
+        f.write_str(&format_table(
             &["DATABASE", "NEWEST (UTC)", "SIZE", "FILES"],
             &self.files.iter().map(row).collect::<Vec<_>>(),
         ))
@@ -67,15 +73,15 @@ mod tests {
 
     #[test]
     fn the_newest_file_of_each_database_is_shown() {
-        let said = "postgres-shop.2026-12-20T030000.age 2048\npostgres-my.shop.2026-12-20T030000.age 10\n\
+        let output = "postgres-shop.2026-12-20T030000.age 2048\npostgres-my.shop.2026-12-20T030000.age 10\n\
                     postgres-shop.2026-12-21T030000.age 4096\nelse 1\n";
-        insta::assert_snapshot!(Dumps::read("node3", said).to_string(), @r"
+        insta::assert_snapshot!(Dumps::parse("node3", output).to_string(), @r"
 
         dumps on node3
         DATABASE          NEWEST (UTC)       SIZE     FILES
         postgres-my.shop  2026-12-20T030000  10 B     1
         postgres-shop     2026-12-21T030000  4.0 KiB  2
         ");
-        assert_eq!(Dumps::read("node3", "").to_string(), "\nnode3 has no dumps yet.\n");
+        assert_eq!(Dumps::parse("node3", "").to_string(), "\nnode3 has no dumps yet.\n");
     }
 }

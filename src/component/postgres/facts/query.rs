@@ -3,65 +3,70 @@
 
 use std::collections::BTreeSet;
 
-use super::in_force;
-use super::session::SOCKETS;
+use super::runtime_config;
+use super::session::SOCKET_DIR;
 use super::{GrantKey, GrantOn, PostgresNeeds};
 use crate::shell::quote;
 use crate::sql::{argument, conninfo, literal, literals};
 
 /// Returns the probe script. A host without a running server reports only that. A standby reports
 /// only its role and its effective configuration.
-pub(crate) fn ask(needs: &PostgresNeeds, seconds: u32) -> String {
+pub(crate) fn probe_script(needs: &PostgresNeeds, seconds: u32) -> String {
     let server = &needs.server;
     format!(
         "if [ ! -x {} ] || [ ! -S {} ]; then echo '{{\"server\": \"absent\"}}'; else\n\
          printf %s {} | timeout -k 1 {seconds} {} 2>&1\nfi",
         quote(&server.psql),
-        quote(&format!("{SOCKETS}/.s.PGSQL.{}", server.port)),
+        quote(&format!("{SOCKET_DIR}/.s.PGSQL.{}", server.port)),
         quote(&statements(needs)),
-        server.session("postgres", true)
+        server.psql_command("postgres", true)
     )
 }
 
 fn statements(needs: &PostgresNeeds) -> String {
-    let in_force = needs.in_force.as_ref().map(in_force::statement).unwrap_or_default();
+    let config_query =
+        needs.runtime_config.as_ref().map(runtime_config::runtime_config_query).unwrap_or_default();
     let mut text = format!(
         "SELECT pg_is_in_recovery() AS hac_follows \\gset\n\\if :hac_follows\n\
-         \\echo '{{\"server\": \"follows\"}}'\n{in_force}\\quit\n\\endif\n\
-         \\echo '{{\"server\": \"leads\"}}'\n{in_force}",
+         \\echo '{{\"server\": \"follows\"}}'\n{config_query}\\quit\n\\endif\n\
+         \\echo '{{\"server\": \"leads\"}}'\n{config_query}",
     );
-    if needs.powers {
-        text.push_str(in_force::POWERS);
+    if needs.elevated_privileges {
+        text.push_str(runtime_config::ELEVATED_PRIVILEGES_QUERY);
     }
     if !needs.roles.is_empty() {
-        text.push_str(&roles(&needs.roles));
+        text.push_str(&roles_query(&needs.roles));
     }
-    if !needs.holdings.is_empty() {
-        text.push_str(&holdings(&needs.holdings));
+    if !needs.ownership.is_empty() {
+        text.push_str(&ownership_query(&needs.ownership));
     }
     if !needs.databases.is_empty() {
-        text.push_str(&databases(&needs.databases));
+        text.push_str(&databases_query(&needs.databases));
     }
     let numbered: Vec<(usize, &GrantKey)> = needs.grants.iter().enumerate().collect();
     for (index, key) in numbered.iter().filter(|(_, key)| key.on == GrantOn::Database) {
-        text.push_str(&grant(*index, key));
+        text.push_str(&grant_query(*index, key));
     }
-    let inside = numbered.iter().filter(|(_, key)| key.on != GrantOn::Database);
+    let schema_grants = numbered.iter().filter(|(_, key)| key.on != GrantOn::Database);
     let names = needs.extensions.iter().map(|(database, _)| database);
-    let names: BTreeSet<&String> = names.chain(inside.clone().map(|(_, key)| &key.database)).collect();
+    let names: BTreeSet<&String> = names.chain(schema_grants.clone().map(|(_, key)| &key.database)).collect();
     for database in names {
-        let wanted = needs.extensions.iter().filter(|(of, _)| of == database).map(|(_, name)| name.as_str());
-        let mut body = extensions(wanted.collect());
-        let here = inside.clone().filter(|(_, key)| &key.database == database);
-        body.extend(here.map(|(index, key)| grant(*index, key)));
-        text.push_str(&within(database, &body));
+        let wanted = needs
+            .extensions
+            .iter()
+            .filter(|(extension_database, _)| extension_database == database)
+            .map(|(_, name)| name.as_str());
+        let mut body = extensions_query(wanted.collect());
+        let grants_in_database = schema_grants.clone().filter(|(_, key)| &key.database == database);
+        body.extend(grants_in_database.map(|(index, key)| grant_query(*index, key)));
+        text.push_str(&in_database(database, &body));
     }
     text.push_str("\\echo '{\"over\": true}'\n");
     text
 }
 
 /// Wraps statements so that they run in `database`, and are skipped if it does not exist yet.
-fn within(database: &str, body: &str) -> String {
+fn in_database(database: &str, body: &str) -> String {
     format!(
         "SELECT EXISTS (SELECT FROM pg_database WHERE datname = {}) AS hac_there \\gset\n\\if :hac_there\n\
          \\connect -reuse-previous=on {}\n{body}\\endif\n",
@@ -70,7 +75,7 @@ fn within(database: &str, body: &str) -> String {
     )
 }
 
-fn roles(names: &BTreeSet<String>) -> String {
+fn roles_query(names: &BTreeSet<String>) -> String {
     format!(
         "SELECT jsonb_build_object('role', r.rolname, 'login', r.rolcanlogin, 'superuser', r.rolsuper, \
          'createdb', r.rolcreatedb, 'createrole', r.rolcreaterole, 'replication', r.rolreplication, \
@@ -84,7 +89,7 @@ fn roles(names: &BTreeSet<String>) -> String {
 
 /// Returns the query for the databases and objects that the roles own. Default privileges do not
 /// count as objects.
-fn holdings(names: &BTreeSet<String>) -> String {
+fn ownership_query(names: &BTreeSet<String>) -> String {
     format!(
         "SELECT jsonb_build_object('holder', r.rolname, 'databases', (SELECT coalesce(jsonb_agg(d.datname), \
          '[]') FROM pg_database d WHERE d.datdba = r.oid), 'inside', (SELECT coalesce(jsonb_object_agg(\
@@ -96,7 +101,7 @@ fn holdings(names: &BTreeSet<String>) -> String {
     )
 }
 
-fn databases(names: &BTreeSet<String>) -> String {
+fn databases_query(names: &BTreeSet<String>) -> String {
     format!(
         "SELECT jsonb_build_object('database', datname, 'owner', pg_get_userbyid(datdba), \
          'connection_limit', datconnlimit) FROM pg_database WHERE datname IN ({});\n",
@@ -104,7 +109,7 @@ fn databases(names: &BTreeSet<String>) -> String {
     )
 }
 
-fn extensions(names: Vec<&str>) -> String {
+fn extensions_query(names: Vec<&str>) -> String {
     if names.is_empty() {
         return String::new();
     }
@@ -118,53 +123,55 @@ fn extensions(names: Vec<&str>) -> String {
 
 /// Returns the query for one grant, excluding objects that the user owns. It yields a row even if
 /// there are no objects, but no row if the database or schema is missing.
-fn grant(index: usize, key: &GrantKey) -> String {
-    let who = oid("pg_roles WHERE rolname", &key.user);
+fn grant_query(index: usize, key: &GrantKey) -> String {
+    let grantee = oid_subquery("pg_roles WHERE rolname", &key.user);
     let database = format!("pg_database WHERE datname = {}", literal(&key.database));
-    let space = oid("pg_namespace WHERE nspname", &key.schema);
+    let namespace = oid_subquery("pg_namespace WHERE nspname", &key.schema);
     let relations = |kinds: &str| {
         format!(
-            "SELECT oid, relacl AS acl FROM pg_class WHERE relnamespace = {space} AND relkind IN ({kinds}) \
-             AND relowner IS DISTINCT FROM {who}"
+            "SELECT oid, relacl AS acl FROM pg_class WHERE relnamespace = {namespace} AND relkind IN ({kinds}) \
+             AND relowner IS DISTINCT FROM {grantee}"
         )
     };
-    let among = match key.on {
+    let objects = match key.on {
         GrantOn::Database => {
-            format!("SELECT oid, datacl AS acl FROM {database} AND datdba IS DISTINCT FROM {who}")
+            format!("SELECT oid, datacl AS acl FROM {database} AND datdba IS DISTINCT FROM {grantee}")
         }
         GrantOn::Schema => format!(
-            "SELECT oid, nspacl AS acl FROM pg_namespace WHERE oid = {space} AND nspowner IS DISTINCT FROM {who}"
+            "SELECT oid, nspacl AS acl FROM pg_namespace WHERE oid = {namespace} AND nspowner IS DISTINCT FROM {grantee}"
         ),
         GrantOn::Tables => relations("'r', 'p', 'v', 'm', 'f'"),
         GrantOn::Sequences => relations("'S'"),
     };
-    let there = if key.on == GrantOn::Database { format!("(SELECT FROM {database})") } else { space.clone() };
-    let future = later(key, &space, &who).unwrap_or_else(|| "'[]'::jsonb".to_owned());
+    let container =
+        if key.on == GrantOn::Database { format!("(SELECT FROM {database})") } else { namespace.clone() };
+    let future =
+        default_privileges_query(key, &namespace, &grantee).unwrap_or_else(|| "'[]'::jsonb".to_owned());
     format!(
-        "WITH o AS ({among}) SELECT jsonb_build_object('grant', {index}, 'total', (SELECT count(*) FROM o), \
+        "WITH o AS ({objects}) SELECT jsonb_build_object('grant', {index}, 'total', (SELECT count(*) FROM o), \
          'held', (SELECT coalesce(jsonb_object_agg(h.p, h.n), '{{}}') FROM (SELECT a.privilege_type AS p, \
-         count(DISTINCT o.oid) AS n FROM o, aclexplode(o.acl) a WHERE a.grantee = {who} GROUP BY 1) h), \
-         'future', {future}) WHERE EXISTS {there};\n"
+         count(DISTINCT o.oid) AS n FROM o, aclexplode(o.acl) a WHERE a.grantee = {grantee} GROUP BY 1) h), \
+         'future', {future}) WHERE EXISTS {container};\n"
     )
 }
 
-fn oid(of: &str, name: &str) -> String {
-    format!("(SELECT oid FROM {of} = {})", literal(name))
+fn oid_subquery(lookup: &str, name: &str) -> String {
+    format!("(SELECT oid FROM {lookup} = {})", literal(name))
 }
 
 /// Returns the subquery for default privileges on objects that the database's owner creates in the
 /// future.
-fn later(key: &GrantKey, space: &str, who: &str) -> Option<String> {
+fn default_privileges_query(key: &GrantKey, namespace: &str, grantee: &str) -> Option<String> {
     let kind = match key.on {
         GrantOn::Tables => 'r',
         GrantOn::Sequences => 'S',
         GrantOn::Database | GrantOn::Schema => return None,
     };
-    let owner = oid("pg_roles WHERE rolname", &key.owner);
+    let owner = oid_subquery("pg_roles WHERE rolname", &key.owner);
     Some(format!(
         "(SELECT coalesce(jsonb_agg(DISTINCT a.privilege_type), '[]') \
-         FROM pg_default_acl f, aclexplode(f.defaclacl) a WHERE f.defaclnamespace = {space} \
-         AND f.defaclrole = {owner} AND f.defaclobjtype = '{kind}' AND a.grantee = {who})"
+         FROM pg_default_acl f, aclexplode(f.defaclacl) a WHERE f.defaclnamespace = {namespace} \
+         AND f.defaclrole = {owner} AND f.defaclobjtype = '{kind}' AND a.grantee = {grantee})"
     ))
 }
 
@@ -180,8 +187,8 @@ mod tests {
     }
 
     #[test]
-    fn a_server_that_is_asked_nothing_still_says_what_it_is() {
-        insta::assert_snapshot!(ask(&needs(), 10), @r#"
+    fn an_empty_probe_still_reports_the_server_role() {
+        insta::assert_snapshot!(probe_script(&needs(), 10), @r#"
         if [ ! -x /usr/lib/postgresql/17/bin/psql ] || [ ! -S /var/run/postgresql/.s.PGSQL.5432 ]; then echo '{"server": "absent"}'; else
         printf %s 'SELECT pg_is_in_recovery() AS hac_follows \gset
         \if :hac_follows
@@ -205,12 +212,12 @@ mod tests {
         assert!(text.contains("datname = 'it''s a=b')"), "{text}");
         assert!(text.contains(r#"\connect -reuse-previous=on "dbname='it\'s a=b'""#), "{text}");
         assert!(text.contains("extname IN ('x''y');\n"), "{text}");
-        let body = ask(&needs, 10);
+        let body = probe_script(&needs, 10);
         assert!(body.contains(r"WHERE r.rolname IN ('\''o'\'''\''Neil'\'');"), "{body}");
     }
 
     #[test]
-    fn grants_keep_their_numbers_wherever_they_are_asked() {
+    fn grants_keep_their_index_regardless_of_query_order() {
         let mut needs = needs();
         let key = |database: &str, schema: &str, on| GrantKey {
             user: "r".to_owned(),
@@ -222,8 +229,11 @@ mod tests {
         needs.grants.insert(key("a", "public", GrantOn::Tables));
         needs.grants.insert(key("b", "", GrantOn::Database));
         let text = statements(&needs);
-        let at = |what: &str| text.find(what).unwrap_or_else(|| panic!("no {what} in {text}"));
-        assert!(at("'grant', 1,") < at("\\connect") && at("\\connect") < at("'grant', 0,"));
+        let position = |needle: &str| text.find(needle).unwrap_or_else(|| panic!("no {needle} in {text}"));
+        assert!(
+            position("'grant', 1,") < position("\\connect")
+                && position("\\connect") < position("'grant', 0,")
+        );
         assert_eq!(text.matches("\\connect").count(), 1);
     }
 }

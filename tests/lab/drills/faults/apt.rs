@@ -1,23 +1,27 @@
 //! Drills in which a package is unavailable, comes from an untrusted repository, or would prompt
 //! about a configuration file.
 
-use super::{APPLY, fault, playbook, says, settled};
+use super::{APPLY, ensure_contains, fault_drill, run_and_recover, write_playbook};
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, seconds};
 use crate::runner::Drill;
 use crate::stage::Stage;
 
 pub const DRILLS: &[Drill] = &[
-    fault("mirror-down", &["F40"], "told, no file of a service before its package", |s| settled(s, mirror)),
-    fault("repository-not-trusted", &["F41"], "unsigned and expired refused, 0 packages", |s| {
-        settled(s, untrusted)
+    fault_drill("mirror-down", &["F40"], "told, no file of a service before its package", |s| {
+        run_and_recover(s, mirror_outage_skips_service)
     }),
-    fault("package-asks", &["F43"], "no question, our file stays, said", |s| settled(s, conffile)),
+    fault_drill("repository-not-trusted", &["F41"], "unsigned and expired refused, 0 packages", |s| {
+        run_and_recover(s, untrusted_repository_is_rejected)
+    }),
+    fault_drill("package-asks", &["F43"], "no question, our file stays, said", |s| {
+        run_and_recover(s, upgrade_keeps_edited_conffile)
+    }),
 ];
 
 /// Builds a package with `script` as its `postinst` on every host, and adds it to the host's local
 /// repository.
-pub(super) fn publish(stage: &Stage, name: &str, version: &str, script: &str) -> Result {
+pub(super) fn publish_package(stage: &Stage, name: &str, version: &str, script: &str) -> Result {
     let text = format!(
         "set -e
         rm -rf /var/tmp/drill-deb; mkdir -p /var/tmp/drill-deb/DEBIAN /var/tmp/drill-deb/etc; cd /var/tmp/drill-deb
@@ -36,7 +40,7 @@ pub(super) fn publish(stage: &Stage, name: &str, version: &str, script: &str) ->
 }
 
 /// Playbook steps for a service whose configuration file and unit depend on a package.
-const SERVICE: &str = r#"[[step]]
+const SERVICE_STEPS: &str = r#"[[step]]
 name    = "package"
 package = ["drill-far"]
 
@@ -59,16 +63,16 @@ name = "service"
 unit = { name = "drill-far.service", state = "started" }
 "#;
 
-fn mirror(stage: &mut Stage) -> Result<String> {
-    publish(stage, "drill-far", "1", "exit 0")?;
-    playbook(stage, SERVICE)?;
+fn mirror_outage_skips_service(stage: &mut Stage) -> Result<String> {
+    publish_package(stage, "drill-far", "1", "exit 0")?;
+    write_playbook(stage, SERVICE_STEPS)?;
     stage.lab.on_all(&HOSTS, "mv /srv/repo /srv/repo-away")?;
     let failed = stage.expect(1, &APPLY);
     stage.lab.on_all(&HOSTS, "mv /srv/repo-away /srv/repo")?;
     let failed = failed?;
-    says(&failed, &["drill-far", "/srv/repo", "Skipped"])?;
-    let none = "! ls -d /etc/drill-far/settings /etc/systemd/system/drill-far.service 2>/dev/null && ! systemctl is-active -q drill-far";
-    stage.lab.on_all(&HOSTS, none)?;
+    ensure_contains(&failed, &["drill-far", "/srv/repo", "Skipped"])?;
+    let check_absent = "! ls -d /etc/drill-far/settings /etc/systemd/system/drill-far.service 2>/dev/null && ! systemctl is-active -q drill-far";
+    stage.lab.on_all(&HOSTS, check_absent)?;
     let next = stage.expect(0, &APPLY)?;
     stage.lab.on_all(&HOSTS, "systemctl is-active -q drill-far && test -e /etc/drill-far/settings")?;
     let times = (failed.took.as_secs_f64(), next.took.as_secs_f64());
@@ -77,17 +81,17 @@ fn mirror(stage: &mut Stage) -> Result<String> {
 
 /// The APT sources file for a second, faulty repository. The next two constants are its possible
 /// contents.
-const SOURCE: &str = "/etc/apt/sources.list.d/drill.sources";
+const SOURCES_FILE: &str = "/etc/apt/sources.list.d/drill.sources";
 const UNSIGNED: &str = "Types: deb\\nURIs: file:/srv/drill-repo\\nSuites: ./\\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\\n";
 const TRUSTED: &str = "Types: deb\\nURIs: file:/srv/drill-repo\\nSuites: ./\\nTrusted: yes\\n";
 
-fn untrusted(stage: &mut Stage) -> Result<String> {
-    publish(stage, "drill-odd", "1", "exit 0")?;
-    playbook(stage, "[[step]]\nname = \"package\"\npackage = [\"drill-odd\"]\n")?;
-    let made = "rm -rf /srv/drill-repo; mkdir /srv/drill-repo; cp /srv/repo/Packages /srv/drill-repo/; cd /srv/drill-repo";
+fn untrusted_repository_is_rejected(stage: &mut Stage) -> Result<String> {
+    publish_package(stage, "drill-odd", "1", "exit 0")?;
+    write_playbook(stage, "[[step]]\nname = \"package\"\npackage = [\"drill-odd\"]\n")?;
+    let create_repo = "rm -rf /srv/drill-repo; mkdir /srv/drill-repo; cp /srv/repo/Packages /srv/drill-repo/; cd /srv/drill-repo";
     let release = "{ echo 'Date: Thu, 01 Jan 2026 00:00:00 UTC'; echo 'Valid-Until: Fri, 02 Jan 2026 00:00:00 UTC'; echo 'SHA256:'; echo \" $(sha256sum Packages | cut -d' ' -f1) $(stat -c %s Packages) Packages\"; } >Release";
-    let mut ways = 0;
-    for (source, more, words) in [
+    let mut rejected = 0;
+    for (source, extra_script, expected) in [
         (UNSIGNED, "", &["is not signed"][..]),
         (
             UNSIGNED,
@@ -96,30 +100,33 @@ fn untrusted(stage: &mut Stage) -> Result<String> {
         ),
         (TRUSTED, "", &["expired"]),
     ] {
-        stage.lab.on_all(&HOSTS, &format!("{made} && {release} {more}; printf '{source}' >{SOURCE}"))?;
+        stage.lab.on_all(
+            &HOSTS,
+            &format!("{create_repo} && {release} {extra_script}; printf '{source}' >{SOURCES_FILE}"),
+        )?;
         let failed = stage.expect(1, &APPLY);
-        stage.lab.on_all(&HOSTS, &format!("rm -rf {SOURCE} /srv/drill-repo"))?;
-        says(&failed?, words)?;
+        stage.lab.on_all(&HOSTS, &format!("rm -rf {SOURCES_FILE} /srv/drill-repo"))?;
+        ensure_contains(&failed?, expected)?;
         stage.lab.on_all(&HOSTS, "! dpkg-query -W drill-odd 2>/dev/null")?;
-        ways += 1;
+        rejected += 1;
     }
     stage.expect(0, &APPLY)?;
-    Ok(format!("{ways} ways refused, then installed"))
+    Ok(format!("{rejected} ways refused, then installed"))
 }
 
-fn conffile(stage: &mut Stage) -> Result<String> {
-    publish(stage, "drill-asks", "1", "exit 0")?;
-    playbook(stage, "[[step]]\nname = \"package\"\npackage = [\"drill-asks\"]\n")?;
+fn upgrade_keeps_edited_conffile(stage: &mut Stage) -> Result<String> {
+    publish_package(stage, "drill-asks", "1", "exit 0")?;
+    write_playbook(stage, "[[step]]\nname = \"package\"\npackage = [\"drill-asks\"]\n")?;
     stage.expect(0, &APPLY)?;
     stage.lab.on_all(&HOSTS, "echo 'by hand' >/etc/drill-asks.conf")?;
-    publish(stage, "drill-asks", "2", "exit 0")?;
+    publish_package(stage, "drill-asks", "2", "exit 0")?;
     let header = "[packages.versions]";
-    stage.folder.edit(header, &format!("{header}\ndrill-asks = \"2\"\n#"))?;
+    stage.workdir.edit(header, &format!("{header}\ndrill-asks = \"2\"\n#"))?;
     let updated = stage.expect(0, &APPLY)?;
     ensure!(updated.took < seconds(60), "{}", updated.describe());
-    let now =
+    let states =
         stage.lab.on_all(&HOSTS, "dpkg-query -W -f '${Version} ' drill-asks; cat /etc/drill-asks.conf")?;
-    ensure!(now.iter().all(|said| said == "2 by hand\n"), "{now:?}");
+    ensure!(states.iter().all(|state| state == "2 by hand\n"), "{states:?}");
     stage.lab.on_all(&HOSTS, "test -e /etc/drill-asks.conf.dpkg-dist")?;
     Ok(format!(
         "2 after 1 in {:.1} s, the file by hand is there, the new one beside it",

@@ -2,26 +2,26 @@
 
 use std::thread::sleep;
 
-use super::super::destroyed::recipient;
+use super::super::destroyed::dump_recipient;
 use super::{archived_time, enable_backups, insert, rows, wait_healthy};
 use crate::command::{Result, ensure};
 use crate::lab::seconds;
-use crate::page::Page;
-use crate::product::read;
+use crate::operator_dir::read;
+use crate::page::DocPage;
 use crate::stage::Stage;
 
 const NAME: &[&str] = &["cold"];
 
 pub fn run(stage: &mut Stage) -> Result<String> {
-    let dumps = format!("[dumps]\nhosts = [\"node3\"]\nrecipients = [\"{}\"]", recipient(stage)?);
-    stage.folder.edit("[dumps]\nenabled    = false\nrecipients = []", &dumps)?;
+    let dumps = format!("[dumps]\nhosts = [\"node3\"]\nrecipients = [\"{}\"]", dump_recipient(stage)?);
+    stage.workdir.edit("[dumps]\nenabled    = false\nrecipients = []", &dumps)?;
     enable_backups(stage)?;
     insert(stage, "A")?;
     Ok(format!("{}; {}", backups(stage)?, restore(stage)?))
 }
 
 fn backups(stage: &mut Stage) -> Result<String> {
-    let mut page = Page::read("docs/backups.md")?;
+    let mut page = DocPage::read("docs/backups.md")?;
     for command in
         ["backup now", "backup list", "status", "backup verify", "backup now --full", "backup expire"]
     {
@@ -48,7 +48,7 @@ fn backups(stage: &mut Stage) -> Result<String> {
 /// Gives root on `host` what the page's reader has: the key, the two files, and an empty database.
 fn bring_dumps(stage: &Stage, host: &str) -> Result {
     stage.lab.sh("node3", "systemctl start dump-databases; systemctl start dump-databases")?;
-    let key = read(&stage.folder.path("dumps.key"))?;
+    let key = read(&stage.workdir.path("dumps.key"))?;
     stage.lab.sh(host, &format!("mkdir -p cold && cat >cold/dumps.key <<'END'\n{key}END"))?;
     let files =
         [("postgres-postgres", "postgres-shop.2026-12-20T030000"), ("cluster", "cluster.2026-12-20T093000")];
@@ -65,7 +65,7 @@ fn bring_dumps(stage: &Stage, host: &str) -> Result {
 }
 
 fn restore(stage: &mut Stage) -> Result<String> {
-    let mut page = Page::read("docs/restore.md")?;
+    let mut page = DocPage::read("docs/restore.md")?;
     let time = archived_time(stage, |stage| page.run(stage, "hacluster backup list"))?;
     page.substitute("2026-12-20T09:08:43+01:00", &time)?;
     sleep(seconds(1));

@@ -3,7 +3,7 @@
 use super::{archive_wal, enable_backups, insert, now, query, restore, rows, wait_for_cleanup, wait_healthy};
 use crate::command::{Output, Result, ensure, signal};
 use crate::lab::{HOSTS, seconds};
-use crate::stage::{APPLY_LIMIT, Stage};
+use crate::stage::{APPLY_TIMEOUT, Stage};
 
 const ARCHIVE: &str = "/srv/backups/postgres/archive/cold";
 
@@ -53,14 +53,16 @@ fn fails(stage: &mut Stage, target: &str, cause: &str) -> Result {
 /// Signals `restore` while it recovers. The repository is frozen, so the switch cannot come first.
 fn interrupt(stage: &Stage, time: &str, name: &str) -> Result<Output> {
     let leader = stage.cluster()?.leader("node1")?;
-    let running =
-        stage.folder.hacluster(&stage.lab, APPLY_LIMIT, &["restore", time, "--confirm", "cold"]).start()?;
+    let running = stage
+        .workdir
+        .hacluster(&stage.lab, APPLY_TIMEOUT, &["restore", time, "--confirm", "cold"])
+        .start()?;
     let recovering =
         "timeout 60 sh -c 'until test -e /var/lib/postgresql/17/cold.restore; do sleep 0.02; done'";
     stage.lab.sh(&leader, recovering)?;
     stage.lab.sh("nas", "systemctl kill -s STOP pgbackrest")?;
-    let locked = stage.folder.hacluster(&stage.lab, seconds(60), &["backup", "now"]).run();
-    signal(name, stage.folder.process("restore")?)?;
+    let locked = stage.workdir.hacluster(&stage.lab, seconds(60), &["backup", "now"]).run();
+    signal(name, stage.workdir.find_pid("restore")?)?;
     let output = running.wait();
     let cleaned = wait_for_cleanup(stage);
     stage.lab.sh("nas", "systemctl kill -s CONT pgbackrest")?;

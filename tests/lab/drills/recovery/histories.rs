@@ -73,7 +73,7 @@ fn tablespaces(stage: &mut Stage) -> Result {
     stage.lab.sh(replica, &psql(5442, "drop table letters"))?;
     stage.lab.sh(replica, &psql(5442, "checkpoint"))?;
     ensure!(stage.lab.sh(replica, &psql(5432, count))?.trim() == "5", "the copy changed the live replica");
-    let write = stage.lab.script(
+    let write = stage.lab.try_sh(
         replica,
         seconds(20),
         &psql(5442, "copy (select) to '/var/lib/postgresql/17/cold/x'"),
@@ -93,11 +93,11 @@ fn with_a_node_off(stage: &mut Stage) -> Result {
     let leader = stage.cluster()?.leader("node1")?;
     let off = NODES.into_iter().find(|node| *node == leader).unwrap_or("node1");
     let others: Vec<&str> = HOSTS.into_iter().filter(|host| *host != off).collect();
-    stage.lab.power(&["kill", off])?;
+    stage.lab.control(&["kill", off])?;
     stage.cluster()?.wait_healthy(&others, seconds(90))?;
     let restored = stage.expect(0, &["restore", &time, "--confirm", "cold"])?;
     ensure!(rows(stage)? == "B C D E H", "{}", restored.describe());
-    stage.lab.power(&["boot", off])?;
+    stage.lab.control(&["boot", off])?;
     if stage.cluster()?.wait_healthy(&HOSTS, seconds(60)).is_err() {
         stage.expect(0, &["reinit", off])?;
     }

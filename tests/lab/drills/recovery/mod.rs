@@ -9,15 +9,23 @@ mod repository;
 use std::thread::sleep;
 use std::time::Duration;
 
-use super::restored::first_backup;
+use super::restored::wait_for_first_backup;
 use crate::command::{Output, Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};
-use crate::product::read;
+use crate::operator_dir::read;
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
-    Drill { name, cases: &[], tier: Tier::Full, ground: Ground::Applied, disturbs: true, expected, run }
+    Drill {
+        name,
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Applied,
+        modifies_hosts: true,
+        expected,
+        run,
+    }
 }
 
 const MODEL: &str =
@@ -45,9 +53,9 @@ pub const DRILLS: &[Drill] = &[
 
 /// Runs a drill that rotates passwords. The next drill starts from a snapshot with the old ones.
 fn keeping_secrets(stage: &mut Stage, drill: fn(&mut Stage) -> Result<String>) -> Result<String> {
-    let secrets = read(&stage.folder.path("secrets.toml"))?;
+    let secrets = read(&stage.workdir.path("secrets.toml"))?;
     let result = drill(stage);
-    stage.folder.write("secrets.toml", &secrets)?;
+    stage.workdir.write("secrets.toml", &secrets)?;
     result
 }
 
@@ -63,9 +71,9 @@ fn listed_time(stage: &mut Stage) -> Result<String> {
 
 /// Turns backups on, waits for the first ones, and creates the table that `insert` fills.
 fn enable_backups(stage: &mut Stage) -> Result {
-    stage.folder.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
+    stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    first_backup(stage)?;
+    wait_for_first_backup(stage)?;
     wait_for("the first backups", seconds(180), seconds(1), || {
         let info = stage.lab.sh("nas", "runuser -u postgres -- pgbackrest info")?;
         ensure!(info.matches("status: ok\n").count() == 2, "{info}");

@@ -11,7 +11,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::{enable_backups, insert, query, restore, rotate_passwords, rows, wait_for_cleanup, wait_healthy};
 use crate::command::{Result, ensure, signal, wait_for};
 use crate::lab::{HOSTS, seconds};
-use crate::stage::{APPLY_LIMIT, Stage};
+use crate::stage::{APPLY_TIMEOUT, Stage};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Step {
@@ -116,10 +116,10 @@ impl Model {
         let leader = stage.cluster()?.leader("node1")?;
         let any = HOSTS.choose(&mut self.random).copied().unwrap_or_default();
         let victim = if self.random.random() { leader.as_str() } else { any };
-        stage.lab.power(&["kill", victim])?;
+        stage.lab.control(&["kill", victim])?;
         let others: Vec<&str> = HOSTS.into_iter().filter(|host| *host != victim).collect();
         stage.cluster()?.wait_healthy(&others, seconds(120))?;
-        stage.lab.power(&["boot", victim])?;
+        stage.lab.control(&["boot", victim])?;
         wait_healthy(stage)
     }
 
@@ -127,10 +127,10 @@ impl Model {
     fn interrupt(&mut self, stage: &mut Stage) -> Result {
         let (time, restored) = self.earlier_time();
         let command =
-            stage.folder.hacluster(&stage.lab, APPLY_LIMIT, &["restore", &time, "--confirm", "cold"]);
+            stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &["restore", &time, "--confirm", "cold"]);
         let running = command.start()?;
         sleep(Duration::from_millis(self.random.random_range(1000..9000)));
-        signal("INT", stage.folder.process("restore")?)?;
+        signal("INT", stage.workdir.find_pid("restore")?)?;
         let output = running.wait()?;
         if output.stdout.contains("is the primary on timeline") {
             self.rows = restored;

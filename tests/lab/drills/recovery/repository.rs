@@ -19,7 +19,7 @@ pub fn run(stage: &mut Stage) -> Result<String> {
 
 /// The old primary must not wait for its archiver, and the WAL of the outage must not be lost.
 fn switchover_without_the_repository(stage: &mut Stage) -> Result<f64> {
-    stage.lab.power(&["kill", "nas"])?;
+    stage.lab.control(&["kill", "nas"])?;
     stage.cluster()?.wait_healthy(&NODES, seconds(90))?;
     insert(stage, "A")?;
     query(stage, "select pg_switch_wal()")?;
@@ -31,7 +31,7 @@ fn switchover_without_the_repository(stage: &mut Stage) -> Result<f64> {
     stage.expect(0, &["switchover"])?;
     stage.cluster()?.wait_healthy(&NODES, seconds(90))?;
     let stopped = began.elapsed().as_secs_f64();
-    stage.lab.power(&["boot", "nas"])?;
+    stage.lab.control(&["boot", "nas"])?;
     // PostgreSQL retries a failed archive command once a minute.
     wait_for("archiving to resume", seconds(240), seconds(3), || stage.expect(0, &["status"]))?;
     restore(stage, &[&time], "A")?;
@@ -55,10 +55,14 @@ fn rebuilt_timescaledb_host(stage: &mut Stage) -> Result {
     };
     metrics(stage)?.run("create table heat as select generate_series(1, 1000) as degrees")?;
     stage.expect(0, &["backup", "now"])?;
-    stage.lab.power(&["reset", "node1"])?;
+    stage.lab.control(&["reset", "node1"])?;
     stage.cluster()?.wait_healthy(&["node2", "node3", "nas"], seconds(90))?;
     let refused = stage.expect(1, &["apply", "--auto-approve"])?;
-    ensure!(refused.both().contains("`hacluster restore latest --of timescaledb`"), "{}", refused.describe());
+    ensure!(
+        refused.combined().contains("`hacluster restore latest --of timescaledb`"),
+        "{}",
+        refused.describe()
+    );
     stage.lab.sh("node1", "! test -e /var/lib/postgresql/17/timescaledb/PG_VERSION")?;
     stage.expect(0, &["restore", "latest", "--of", "timescaledb", "--confirm", "cold"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;

@@ -8,47 +8,53 @@ use crate::stage::Stage;
 
 /// An application that writes numbered keys to the Redis primary and counts the acknowledged
 /// writes.
-pub(super) struct Client {
+pub(super) struct SentinelClient {
     lab: Lab,
     ca: String,
     password: String,
     /// The address of the last known primary.
-    pub(super) leader: String,
+    pub(super) primary_address: String,
     pub(super) written: usize,
 }
 
-impl Client {
+impl SentinelClient {
     pub(super) fn new(stage: &Stage) -> Result<Self> {
         let secrets = stage.secrets()?;
-        let ca = stage.folder.write("ca.crt", &secrets.authority)?.to_string_lossy().into_owned();
+        let ca = stage.workdir.write("ca.crt", &secrets.ca_pem)?.to_string_lossy().into_owned();
         let password = secrets.value("redis")?.to_owned();
-        let mut client = Self { lab: stage.lab.clone(), ca, password, leader: String::new(), written: 0 };
-        client.leader = client.leads()?;
+        let mut client =
+            Self { lab: stage.lab.clone(), ca, password, primary_address: String::new(), written: 0 };
+        client.primary_address = client.discover_primary()?;
         Ok(client)
     }
 
-    fn ask(&self, address: &str, port: &str, words: &[&str]) -> Result<String> {
+    fn run_command(&self, address: &str, port: &str, args: &[&str]) -> Result<String> {
         let tls = ["redis-cli", "--tls", "--cacert", &self.ca, "--no-auth-warning"];
-        let call = [&tls[..], &["-h", address, "-p", port], words].concat();
-        let call = self.lab.inside(seconds(1), &call).env("REDISCLI_AUTH", &self.password);
-        Ok(call.run()?.both().trim().to_owned())
+        let call = [&tls[..], &["-h", address, "-p", port], args].concat();
+        let call = self.lab.in_network(seconds(1), &call).env("REDISCLI_AUTH", &self.password);
+        Ok(call.run()?.combined().trim().to_owned())
     }
 
     /// Returns the primary's address according to the first Sentinel that responds.
-    pub(super) fn leads(&self) -> Result<String> {
+    pub(super) fn discover_primary(&self) -> Result<String> {
         let call = ["sentinel", "get-master-addr-by-name", "cold"];
-        let said = |host: &&str| self.ask(address(host), "26379", &call).ok();
-        let known =
-            |said: String| said.lines().next().filter(|line| line.starts_with("192.")).map(str::to_owned);
-        HOSTS.iter().find_map(|host| said(host).and_then(known)).ok_or("no Sentinel answers".to_owned())
+        let query = |host: &&str| self.run_command(address(host), "26379", &call).ok();
+        let parse_address = |response: String| {
+            response.lines().next().filter(|line| line.starts_with("192.")).map(str::to_owned)
+        };
+        HOSTS
+            .iter()
+            .find_map(|host| query(host).and_then(parse_address))
+            .ok_or("no Sentinel answers".to_owned())
     }
 
     pub(super) fn write(&mut self) -> Result {
         let number = self.written.to_string();
-        let said = self.ask(&self.leader, "6379", &["set", &format!("key{number}"), &number]);
-        if said.as_deref() != Ok("OK") {
-            self.leader = self.leads()?;
-            return Err(format!("{said:?}"));
+        let response =
+            self.run_command(&self.primary_address, "6379", &["set", &format!("key{number}"), &number]);
+        if response.as_deref() != Ok("OK") {
+            self.primary_address = self.discover_primary()?;
+            return Err(format!("{response:?}"));
         }
         self.written += 1;
         Ok(())
@@ -56,26 +62,29 @@ impl Client {
 
     /// Writes continuously and returns the longest downtime. If writes are failing when `duration`
     /// ends, it continues until they succeed again.
-    pub(super) fn write_for(&mut self, time: Duration) -> Result<Duration> {
-        let (started, mut last, mut gap) = (Instant::now(), Instant::now(), Duration::ZERO);
-        while started.elapsed() < time || last.elapsed() > seconds(1) {
-            ensure!(last.elapsed() < seconds(60), "no write for a minute: {:?}", self.write());
+    pub(super) fn write_for(&mut self, duration: Duration) -> Result<Duration> {
+        let (started, mut last_write, mut gap) = (Instant::now(), Instant::now(), Duration::ZERO);
+        while started.elapsed() < duration || last_write.elapsed() > seconds(1) {
+            ensure!(last_write.elapsed() < seconds(60), "no write for a minute: {:?}", self.write());
             if self.write().is_ok() {
-                gap = gap.max(last.elapsed());
-                last = Instant::now();
+                gap = gap.max(last_write.elapsed());
+                last_write = Instant::now();
             }
         }
         Ok(gap)
     }
 
-    pub(super) fn kept(&self) -> Result {
-        let count = self.ask(&self.leader, "6379", &["dbsize"])?;
+    pub(super) fn ensure_no_writes_lost(&self) -> Result {
+        let count = self.run_command(&self.primary_address, "6379", &["dbsize"])?;
         ensure!(count == self.written.to_string(), "{} were acknowledged, {count} are there", self.written);
         Ok(())
     }
 
     /// Returns the host name of the last known primary.
-    pub(super) fn host(&self) -> Result<&'static str> {
-        HOSTS.into_iter().find(|host| address(host) == self.leader).ok_or("a stranger leads".to_owned())
+    pub(super) fn primary_host(&self) -> Result<&'static str> {
+        HOSTS
+            .into_iter()
+            .find(|host| address(host) == self.primary_address)
+            .ok_or("a stranger leads".to_owned())
     }
 }

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::client::Client;
-use super::{MOST_LOST, redis};
+use super::client::SentinelClient;
+use super::{MAX_LOSS_WINDOW, redis_script};
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::seconds;
 use crate::stage::Stage;
@@ -14,72 +14,76 @@ use crate::stage::Stage;
 ///
 /// Each write prints four lines: the response to `SET`, the seconds and microseconds from `TIME`,
 /// and the number of replicas from `WAIT`.
-const WRITER: &str = r"end=$(($(date +%s) + 15)) number=0
+const WRITE_SCRIPT: &str = r"end=$(($(date +%s) + 15)) number=0
 while test $(date +%s) -lt $end; do
     number=$((number + 1))
     printf 'set cut%s x\ntime\nwait 1 50\n' $number
     sleep 0.06
 done | redis";
 
-struct Write {
+struct AcknowledgedWrite {
     key: String,
     /// Whether `WAIT` reported that a replica had the write.
-    safe: bool,
+    is_replicated: bool,
     /// The server time of the write, in milliseconds since the Unix epoch.
-    at: u64,
+    time_ms: u64,
 }
 
 /// Parses the output of `WRITE_SCRIPT` and returns the acknowledged writes.
-fn writes(said: &str) -> Result<Vec<Write>> {
-    let lines: Vec<&str> = said.lines().filter(|line| !line.is_empty()).collect();
+fn parse_writes(output: &str) -> Result<Vec<AcknowledgedWrite>> {
+    let lines: Vec<&str> = output.lines().filter(|line| !line.is_empty()).collect();
     let mut writes = Vec::new();
-    for (number, four) in lines.chunks_exact(4).enumerate().filter(|(_, four)| four[0] == "OK") {
-        let part = |at: usize| four[at].parse::<u64>().map_err(|_| format!("no time: {four:?}"));
-        let at = part(1)? * 1000 + part(2)? / 1000;
-        writes.push(Write { key: format!("cut{}", number + 1), safe: four[3] != "0", at });
+    for (number, record) in lines.chunks_exact(4).enumerate().filter(|(_, four)| four[0] == "OK") {
+        let field = |index: usize| record[index].parse::<u64>().map_err(|_| format!("no time: {record:?}"));
+        let time_ms = field(1)? * 1000 + field(2)? / 1000;
+        writes.push(AcknowledgedWrite {
+            key: format!("cut{}", number + 1),
+            is_replicated: record[3] != "0",
+            time_ms,
+        });
     }
     Ok(writes)
 }
 
-pub(super) fn cut_off(stage: &mut Stage, client: &mut Client) -> Result<String> {
-    client.leader = client.leads()?;
-    let (old, lab) = (client.host()?, stage.lab.clone());
-    stage.excuse(old);
-    let said = std::thread::scope(|scope| {
-        let writer = scope.spawn(|| lab.enter(old, &redis(WRITER)));
+pub(super) fn partition_primary(stage: &mut Stage, client: &mut SentinelClient) -> Result<String> {
+    client.primary_address = client.discover_primary()?;
+    let (old, lab) = (client.primary_host()?, stage.lab.clone());
+    stage.allow_outage(old);
+    let output = std::thread::scope(|scope| {
+        let writer = scope.spawn(|| lab.enter(old, &redis_script(WRITE_SCRIPT)));
         let begun = wait_for("its first writes", seconds(10), Duration::from_millis(200), || {
-            let there = lab.enter(old, &redis("redis exists cut10"))?;
-            ensure!(there.trim() == "1", "{there}");
+            let exists = lab.enter(old, &redis_script("redis exists cut10"))?;
+            ensure!(exists.trim() == "1", "{exists}");
             Ok(())
         });
-        begun.and_then(|()| lab.power(&["link", old, "down"]))?;
+        begun.and_then(|()| lab.control(&["link", old, "down"]))?;
         writer.join().map_err(|_| "the writer panicked".to_owned())?
     });
-    lab.power(&["link", old, "up"])?;
-    let writes = writes(&said?)?;
+    lab.control(&["link", old, "up"])?;
+    let writes = parse_writes(&output?)?;
     // The old primary's own Sentinel may not know the new primary yet.
     let new = wait_for("another leader", seconds(10), Duration::from_millis(200), || {
-        client.leader = client.leads()?;
-        let new = client.host()?;
+        client.primary_address = client.discover_primary()?;
+        let new = client.primary_host()?;
         ensure!(new != old, "{old} still leads");
         Ok(new)
     })?;
     wait_for("a follower", seconds(30), seconds(1), || {
-        let role = lab.sh(old, &redis("redis role"))?;
+        let role = lab.sh(old, &redis_script("redis role"))?;
         ensure!(role.starts_with("slave"), "{role}");
         Ok(())
     })?;
-    let kept = lab.sh(new, &redis("redis keys 'cut*'"))?;
-    let kept: BTreeSet<&str> = kept.lines().collect();
-    let lost: Vec<&Write> = writes.iter().filter(|write| !kept.contains(&*write.key)).collect();
-    let time = Duration::from_millis(lost.last().map_or(0, |last| last.at - lost[0].at));
+    let keys = lab.sh(new, &redis_script("redis keys 'cut*'"))?;
+    let keys: BTreeSet<&str> = keys.lines().collect();
+    let lost: Vec<&AcknowledgedWrite> = writes.iter().filter(|write| !keys.contains(&*write.key)).collect();
+    let loss_window = Duration::from_millis(lost.last().map_or(0, |last| last.time_ms - lost[0].time_ms));
     ensure!(
-        kept.contains("cut1") && time <= MOST_LOST,
-        "{} of {} lost, of {time:?}",
+        keys.contains("cut1") && loss_window <= MAX_LOSS_WINDOW,
+        "{} of {} lost, of {loss_window:?}",
         lost.len(),
         writes.len()
     );
-    ensure!(lost.iter().all(|write| !write.safe), "a write is lost that WAIT said another host had");
-    stage.figure("lost where the leader is cut off", time.as_secs_f64());
-    Ok(format!("{} of {} lost by a leader that was cut off, of {time:?}", lost.len(), writes.len()))
+    ensure!(lost.iter().all(|write| !write.is_replicated), "a write is lost that WAIT said another host had");
+    stage.figure("lost where the leader is cut off", loss_window.as_secs_f64());
+    Ok(format!("{} of {} lost by a leader that was cut off, of {loss_window:?}", lost.len(), writes.len()))
 }

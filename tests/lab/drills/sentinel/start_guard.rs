@@ -1,13 +1,21 @@
 //! Drills for the Redis start guard: an empty or corrupt host never replaces the data.
 
-use super::{APPLY, CACHE, redis, three};
+use super::{APPLY, CACHE, enable_sentinel, redis_script};
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, NODES, seconds};
 use crate::runner::{Drill, Tier};
-use crate::stage::{Ground, Stage};
+use crate::stage::{Stage, StartState};
 
 const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
-    Drill { name, cases: &[], tier: Tier::Full, ground: Ground::Applied, disturbs: true, expected, run }
+    Drill {
+        name,
+        cases: &[],
+        tier: Tier::Full,
+        start_state: StartState::Applied,
+        modifies_hosts: true,
+        expected,
+        run,
+    }
 }
 
 pub const DRILLS: &[Drill] = &[
@@ -27,7 +35,7 @@ const CORRUPT: &str =
 
 /// Waits for one primary and two synchronized replicas with `keys` keys each; returns the primary.
 fn wait_for_keys(stage: &Stage, keys: usize) -> Result<&'static str> {
-    let query = redis("redis dbsize; redis info replication | grep -e ^role -e ^master_link_status");
+    let query = redis_script("redis dbsize; redis info replication | grep -e ^role -e ^master_link_status");
     wait_for("the keys on all hosts", seconds(120), seconds(1), || {
         let states = stage.lab.on_all(&NODES, &query)?;
         let replicas = states.iter().filter(|state| state.contains("status:up")).count();
@@ -42,7 +50,7 @@ fn wait_for_keys(stage: &Stage, keys: usize) -> Result<&'static str> {
 fn write_keys(stage: &Stage) -> Result<&'static str> {
     let primary = wait_for_keys(stage, 0)?;
     wait_for("a write", seconds(30), seconds(1), || {
-        stage.lab.sh(primary, &redis("redis mset a 1 b 2 c 3 | grep -x OK"))
+        stage.lab.sh(primary, &redis_script("redis mset a 1 b 2 c 3 | grep -x OK"))
     })?;
     wait_for("Sentinels that know the replicas", seconds(60), seconds(1), || {
         stage.lab.on_all(&NODES, "test $(grep -c '^sentinel known-replica' /var/lib/redis/sentinel.conf) = 2")
@@ -61,12 +69,12 @@ fn wait_for_log(stage: &Stage, host: &str, text: &str) -> Result {
 
 fn power_cut(stage: &Stage) -> Result {
     stage.lab.on_all(&NODES, "sync")?;
-    stage.lab.power(&["kill"])?;
-    stage.lab.power(&["boot"]).map(drop)
+    stage.lab.control(&["kill"])?;
+    stage.lab.control(&["boot"]).map(drop)
 }
 
 fn empty_primary(stage: &mut Stage) -> Result<String> {
-    three(stage)?;
+    enable_sentinel(stage)?;
     // An unused Redis has no keys to wait for.
     power_cut(stage)?;
     let first = write_keys(stage)?;
@@ -76,14 +84,14 @@ fn empty_primary(stage: &mut Stage) -> Result<String> {
 
     // After a power cut, the empty primary boots before the hosts that have the keys.
     stage.lab.sh(second, &format!("rm -r {AOF}; sync"))?;
-    stage.lab.power(&["kill"])?;
-    stage.lab.power(&["boot", second])?;
+    stage.lab.control(&["kill"])?;
+    stage.lab.control(&["boot", second])?;
     wait_for_log(stage, second, "may have data but do not respond")?;
-    stage.lab.power(&[&["boot", "nas"][..], &others(second)].concat())?;
+    stage.lab.control(&[&["boot", "nas"][..], &others(second)].concat())?;
     wait_for_keys(stage, 3)?;
 
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
-    stage.folder.edit("loss = \"1s\"", CACHE)?;
+    stage.workdir.edit("loss = \"1s\"", CACHE)?;
     stage.expect(0, &APPLY)?;
     stage.lab.sh(wait_for_keys(stage, 3)?, CRASH)?;
     wait_for_keys(stage, 3)?;
@@ -99,7 +107,7 @@ systemctl stop --no-block redis-server redis-sentinel
 while systemctl list-jobs | grep -q redis; do systemctl kill -s KILL redis-server redis-sentinel || :; sleep 0.2; done";
 
 fn rebuilt_hosts(stage: &mut Stage) -> Result<String> {
-    three(stage)?;
+    enable_sentinel(stage)?;
     // A rebuilt node1 is configured as the primary, and one Sentinel alone cannot fail over.
     ensure!(write_keys(stage)? == "node1", "node1 is not the first primary");
     stage.lab.on_all(&["node1", "node2"], ERASE)?;
@@ -124,7 +132,7 @@ fn rebuilt_hosts(stage: &mut Stage) -> Result<String> {
 }
 
 fn corrupt_aof(stage: &mut Stage) -> Result<String> {
-    three(stage)?;
+    enable_sentinel(stage)?;
     let replica = others(write_keys(stage)?)[0];
     stage.lab.sh(replica, &format!("{CORRUPT}; {CRASH}"))?;
     wait_for_keys(stage, 3)?;

@@ -1,0 +1,61 @@
+//! `restore TARGET --beside`: a temporary instance with the data of the target.
+
+use serde_json::json;
+
+use super::placement::for_side_restore;
+use super::replace::Recovered;
+use super::resolve::Request;
+use super::session::Session;
+use crate::cli::RestoreArgs;
+use crate::error::{Exit, Failure};
+
+pub(super) async fn restore(
+    session: &mut Session<'_>,
+    request: &Request<'_>,
+    args: &RestoreArgs,
+) -> Result<Exit, Failure> {
+    let resolved = request.resolve(session).await?;
+    let (plan, target) = (&resolved.plan, &resolved.description);
+    let member = for_side_restore(&session.members.states, args.on.as_deref(), plan.backup.size)?;
+    let (host, port) =
+        (session.members.states[member].host.clone(), args.port.unwrap_or(session.instance.port + 10));
+    session
+        .ui
+        .note(&format!("restoring {target} on timeline {} from {}", plan.target_timeline, plan.backup.label));
+    resolved.warnings.iter().for_each(|warning| session.ui.note(&format!("warning: {warning}")));
+
+    let mut stops = session.begin(&format!("{} --beside", resolved.argument)).await?;
+    let mut fields = plan.request();
+    fields["mode"] = "beside".into();
+    let unchanged = |failure: Failure| failure.hint("nothing was changed");
+    let recovered = session
+        .run_interruptible::<Recovered>(&mut stops, member, "recover", fields)
+        .await
+        .map_err(unchanged)?;
+    let Some(recovered) = recovered else { return Ok(Exit::Interrupted) };
+    session.ui.note(&recovered.describe(&request.zone));
+    let served =
+        session.run_interruptible::<()>(&mut stops, member, "serve_beside", json!({ "port": port })).await;
+    if served.map_err(unchanged)?.is_none() {
+        return Ok(Exit::Interrupted);
+    }
+    session.ui.json(
+        &json!({ "type": "restored_beside", "host": host, "port": port, "target": resolved.argument }),
+    )?;
+    session.ui.print_success(&format!(
+        "{host} runs a copy of the data at {target}.\nTo copy a table back, run this there as postgres:\n  \
+         pg_dump -p {port} -t TABLE DATABASE | psql -h {} -p {} -U OWNER DATABASE\n\
+         `systemctl stop postgres-beside` removes the copy.\n",
+        client_address(session),
+        session.instance.port,
+    ))?;
+    Ok(Exit::Clean)
+}
+
+/// Returns the address at which clients reach the live instance.
+fn client_address(session: &Session<'_>) -> String {
+    let vip = session.world.inventory.vip.database.filter(|_| session.instance.component().is_none());
+    let primary = session.members.states.iter().find(|state| state.is_primary);
+    let host = primary.and_then(|primary| session.world.hosts.iter().find(|host| host.name == primary.host));
+    vip.or(host.map(|host| host.address)).map_or_else(|| "PRIMARY".to_owned(), |address| address.to_string())
+}

@@ -1,0 +1,48 @@
+//! Removal of an etcd member: it leaves the cluster, its unit stops, and its data is deleted.
+
+use crate::facts::{Facts, View};
+use crate::resource::change::{ActualState, fields};
+use crate::resource::{EtcdMember, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
+use crate::shell::quote;
+
+impl EtcdMember {
+    /// Returns what remains of the member: its data, or its entry in the member list.
+    fn remaining_state(&self, host: &Facts, cluster: &View) -> ActualState {
+        match self.actual_state(host, cluster) {
+            ActualState::Absent if self.row(&cluster.services.etcd).is_some() => {
+                ActualState::Fields(fields([("member", "has a vote")]))
+            }
+            other => other,
+        }
+    }
+
+    /// Returns the script that removes the member. It leaves the cluster first, unless the whole
+    /// cluster is being removed. Its unit may already be stopped and deleted while its data
+    /// remains.
+    pub(crate) fn removal_script(&self) -> Script {
+        let deregister = || format!("{}etcd_leave {}\n", self.login_script(), quote(&self.name));
+        let deregister = if self.last { String::new() } else { deregister() };
+        let (unit, data) = (quote(&self.unit), quote(&self.data));
+        let is_inactive = format!("[ \"$(systemctl show -p ActiveState --value {unit})\" = inactive ]");
+        Script::new(format!("{deregister}{is_inactive} || systemctl stop {unit}\nhac_erase {data}/member"))
+    }
+}
+
+impl Removable for EtcdMember {
+    fn removal_policy(&self) -> RemovalPolicy {
+        let lost = format!("etcd member {}", self.name);
+        RemovalPolicy::WithData { stage: RemovalStage::Members, why: "it holds data", lost }
+    }
+
+    fn state_to_remove(&self, host: &Facts, cluster: &View) -> Option<ActualState> {
+        Some(self.remaining_state(host, cluster))
+    }
+
+    fn prepare_removal(&mut self, last: bool) {
+        self.last = last;
+    }
+
+    fn deregisters(&self) -> bool {
+        true
+    }
+}

@@ -1,0 +1,109 @@
+//! Parses the output of the PostgreSQL probe: one JSON document per line, mixed with error
+//! messages.
+
+use std::collections::BTreeSet;
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::{PostgresFacts, PostgresNeeds, ServerRole};
+use crate::reading::{Fact, TIMED_OUT};
+
+/// Parses the probe's output and exit status. Lines that are not JSON are error text. `result` is
+/// `None` if the probe's output lacks this section.
+pub(crate) fn parse_facts(needs: &PostgresNeeds, result: Option<(&str, i32)>) -> PostgresFacts {
+    let (body, status) = result.unwrap_or_default();
+    let rows: Vec<Value> = body.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    let is_complete = rows.iter().any(|row| row.get("over").is_some());
+    let reason = failure_reason(body, status, result.is_some());
+    let error_if_incomplete = || if is_complete { None } else { Some(reason.clone()) };
+    let row = |kind: &str, name: &Value| rows.iter().find(|row| row.get(kind) == Some(name));
+    let server_role = rows.iter().find_map(|row| row.get("server").and_then(Value::as_str));
+    let extension = |key: &(String, String)| {
+        let is_in_database = |row: &&Value| row.get("database").and_then(Value::as_str) == Some(&key.0);
+        let mut rows = rows.iter().filter(|row| row.get("extension").and_then(Value::as_str) == Some(&key.1));
+        rows.find(is_in_database)
+    };
+    let keyed = |names: &BTreeSet<String>| -> Vec<(String, Value)> {
+        names.iter().map(|name| (name.clone(), Value::from(name.as_str()))).collect()
+    };
+    let numbered = needs.grants.iter().enumerate().map(|(index, key)| (key.clone(), Value::from(index)));
+    PostgresFacts {
+        server_role: match server_role {
+            Some("absent") => Fact::Absent,
+            Some("leads") => Fact::Present(ServerRole::Primary),
+            Some("follows") => Fact::Present(ServerRole::Standby),
+            _ => Fact::Unreadable(reason.clone()),
+        },
+        roles: keyed(&needs.roles)
+            .into_iter()
+            .map(|(k, v)| (k, deserialize_fact(row("role", &v), error_if_incomplete())))
+            .collect(),
+        databases: keyed(&needs.databases)
+            .into_iter()
+            .map(|(k, v)| {
+                (
+                    k,
+                    deserialize_fact(
+                        row("database", &v).filter(|r| r.get("owner").is_some()),
+                        error_if_incomplete(),
+                    ),
+                )
+            })
+            .collect(),
+        extensions: needs
+            .extensions
+            .iter()
+            .map(|k| (k.clone(), deserialize_fact(extension(k), error_if_incomplete())))
+            .collect(),
+        grants: numbered
+            .map(|(k, v)| (k, deserialize_fact(row("grant", &v), error_if_incomplete())))
+            .collect(),
+        ownership: keyed(&needs.ownership)
+            .into_iter()
+            .map(|(k, v)| (k, deserialize_fact(row("holder", &v), error_if_incomplete())))
+            .collect(),
+        runtime_config: needs.runtime_config.as_ref().map(|_| server_wide_fact(&rows, "in_force", &reason)),
+        elevated_privileges: needs.elevated_privileges.then(|| server_wide_fact(&rows, "powers", &reason)),
+    }
+}
+
+/// Parses a result that describes the whole server. It is absent if no server is running.
+fn server_wide_fact<T: DeserializeOwned>(rows: &[Value], kind: &str, reason: &str) -> Fact<T> {
+    let is_absent = rows.iter().any(|row| row.get("server").is_some_and(|server| server == "absent"));
+    match rows.iter().find_map(|row| row.get(kind)) {
+        None if is_absent => Fact::Absent,
+        found => deserialize_fact(found, Some(reason.to_owned())),
+    }
+}
+
+fn to_fact<T>(found: Option<T>, error: Option<String>) -> Fact<T> {
+    match (found, error) {
+        (Some(found), _) => Fact::Present(found),
+        (None, Some(reason)) => Fact::Unreadable(reason),
+        (None, None) => Fact::Absent,
+    }
+}
+
+fn deserialize_fact<T: DeserializeOwned>(row: Option<&Value>, error: Option<String>) -> Fact<T> {
+    let Some(row) = row else { return to_fact(None, error) };
+    // The parser's error is discarded because it may quote the input, which can contain secrets.
+    let malformed = || Fact::Unreadable("PostgreSQL returned a response in an unexpected format".to_owned());
+    T::deserialize(row).map_or_else(|_| malformed(), Fact::Present)
+}
+
+/// Returns the reason for a missing result, preferring psql's own error message.
+fn failure_reason(body: &str, status: i32, has_section: bool) -> String {
+    if !has_section {
+        return "the probe ended before it returned this result".to_owned();
+    }
+    if TIMED_OUT.contains(&status) {
+        return "the PostgreSQL query timed out".to_owned();
+    }
+    let error_line = body.lines().rfind(|line| !line.trim().is_empty() && !line.starts_with('{'));
+    let fallback = || match status {
+        0 => "the response from PostgreSQL is incomplete".to_owned(),
+        status => format!("psql exited with status {status}"),
+    };
+    error_line.map_or_else(fallback, |line| line.trim().to_owned())
+}

@@ -1,0 +1,69 @@
+//! Recognizes setting and variable names that suggest a secret value.
+
+/// Substrings that mark a name as secret.
+const SECRET_SUBSTRINGS: &[&str] =
+    &["password", "passwd", "passphrase", "passwort", "secret", "token", "apikey", "credential"];
+/// Abbreviations that mark a name as secret if one of its words ends with them, ignoring trailing
+/// digits.
+const SECRET_WORD_ENDINGS: &[&str] = &["pass", "pw", "pwd", "psk"];
+const ORDINARY_WORDS: &[&str] = &["compass", "encompass", "bypass", "surpass", "trespass", "multipass"];
+/// The one-word names that particular services use for secrets.
+const SERVICE_SECRET_NAMES: &[&str] = &["requirepass", "masterauth"];
+/// The suffix of names that denote keys. Keys are secret unless [`PUBLIC_KEY_SUFFIXES`] lists them.
+const KEY_SUFFIX: &str = "_key";
+const PUBLIC_KEY_SUFFIXES: &[&str] =
+    &["public_key", "pub_key", "host_key", "primary_key", "foreign_key", "sort_key"];
+/// The suffixes of names that describe a secret but do not hold one.
+const METADATA_SUFFIXES: &[&str] =
+    &["_file", "_path", "_dir", "_command", "_encryption", "_ttl", "_lifetime", "_type", "_length", "_id"];
+const HARMLESS: &[&str] = &["initial_cluster_token"];
+/// Returns whether a value with this name may be a secret.
+pub fn is_secret_name(name: &str) -> bool {
+    let name = to_snake_case(name);
+    // A `secret_id` is one half of a login, unlike other names that end in `_id`.
+    if name.ends_with("secret_id") {
+        return true;
+    }
+    if METADATA_SUFFIXES.iter().any(|end| name.ends_with(end))
+        || HARMLESS.iter().any(|harmless| name.ends_with(harmless))
+    {
+        return false;
+    }
+    let is_secret_word = |word: &str| {
+        let word = word.trim_end_matches(|c: char| c.is_ascii_digit());
+        SECRET_WORD_ENDINGS.iter().any(|end| word.ends_with(end)) && !ORDINARY_WORDS.contains(&word)
+    };
+    SECRET_SUBSTRINGS.iter().any(|part| name.contains(part))
+        || name.split('_').any(is_secret_word)
+        || SERVICE_SECRET_NAMES.contains(&&*name)
+        || (name.ends_with(KEY_SUFFIX) && !PUBLIC_KEY_SUFFIXES.iter().any(|open| name.ends_with(open)))
+}
+
+/// Converts names such as `PrivateKey`, `private-key` and `private.key` to `private_key`.
+fn to_snake_case(name: &str) -> String {
+    let mut snake_case = String::with_capacity(name.len() + 4);
+    let mut follows_lowercase = false;
+    for c in name.chars() {
+        if follows_lowercase && c.is_uppercase() {
+            snake_case.push('_');
+        }
+        follows_lowercase = c.is_lowercase();
+        if ['-', '.', ' '].contains(&c) { snake_case.push('_') } else { snake_case.extend(c.to_lowercase()) }
+    }
+    snake_case
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secret_names_are_recognized_in_any_naming_style() {
+        for name in ["dbpass", "PrivateKey", "secret_id", "presharedKey", "db_pwd2", "mypw", "API-KEY"] {
+            assert!(is_secret_name(name), "{name}");
+        }
+        for name in ["compass", "bypass", "PublicKey", "HostKey", "access_key_id", "passwordFile", "powder"] {
+            assert!(!is_secret_name(name), "{name}");
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! Types for the dry run, verification and rollback of cluster-wide settings.
+//!
+//! Such settings are kept in a shared store and reach all members at once. Only the Patroni
+//! configuration works this way.
+
+use super::{Change, Kind, Script};
+use crate::facts::View;
+
+/// The dry run of a change, which runs on each host before the change is made anywhere.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ChangeDryRun {
+    pub script: Script,
+    /// Whether the change restarts members, in which case all of them must be available.
+    pub needs_restart: bool,
+}
+
+/// The state of the members after a change was written to the shared store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VerificationStatus {
+    /// Every member runs with the change.
+    Verified,
+    /// All members that respond are healthy, but some have a pending restart or do not respond.
+    Pending,
+    /// A member is still starting or looking for its leader.
+    Starting,
+    /// A member fails to start.
+    Failed,
+}
+
+/// A change in the shared store with which not every member has yet been seen to be healthy.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnverifiedChange {
+    /// A description of the previous settings, for display.
+    pub previous_settings: String,
+    pub status: VerificationStatus,
+    /// The script that commits the change.
+    pub commit: Script,
+    /// The script that restores the previous settings.
+    pub rollback: Script,
+}
+
+/// A change that members need in order to become healthy again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Repair {
+    pub script: Script,
+    /// Whether the members are still starting and may recover without the repair.
+    pub can_wait: bool,
+}
+
+impl Kind {
+    /// Returns the dry run to perform on each of the resource's hosts before `change` is made
+    /// anywhere.
+    pub fn change_dry_run(&self, change: &Change) -> Option<ChangeDryRun> {
+        if let Self::PatroniConfig(config) = self { config.config_dry_run(change) } else { None }
+    }
+
+    /// Returns the change that is in the shared store but has not been verified yet, if any.
+    pub fn unverified_change(&self, cluster: &View) -> Option<UnverifiedChange> {
+        if let Self::PatroniConfig(config) = self { config.unverified_change(cluster) } else { None }
+    }
+
+    /// Returns `change` as a repair to apply first, if members are down that may need it in order
+    /// to start.
+    pub fn repair(&self, change: &Change, cluster: &View) -> Option<Repair> {
+        if let Self::PatroniConfig(config) = self { config.repair(change, cluster) } else { None }
+    }
+
+    /// Returns the script that brings the member on this host back up with the current settings.
+    pub fn recovery_script(&self) -> Option<Script> {
+        if let Self::PatroniRestart(restart) = self { Some(restart.revive()) } else { None }
+    }
+}

@@ -1,0 +1,74 @@
+//! Tests that the database and Kubernetes share one disruption budget on the same hosts: a K3s
+//! server that fails during a run holds back the PostgreSQL restarts.
+
+use crate::command::{Result, ensure, wait_for};
+use crate::kubernetes;
+use crate::lab::seconds;
+use crate::runner::{Drill, Tier};
+use crate::stage::{Stage, StartState};
+
+use super::rolling::{newest_journal, restart_order};
+
+pub const DRILLS: &[Drill] = &[Drill {
+    name: "one-budget",
+    cases: &[],
+    tier: Tier::Full,
+    start_state: StartState::Applied,
+    modifies_hosts: true,
+    expected: "PostgreSQL restarts nowhere while a server of K3s that fell is down",
+    run: |stage| stage.as_second_operator(k3s_failure_pauses_restarts),
+}];
+
+/// The time in seconds for which K3s stays down. It is longer than one PostgreSQL restart and
+/// shorter than the run's timeout for waiting.
+const K3S_DOWN_SECONDS: u64 = 15;
+
+fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
+    let servers = kubernetes::mock_servers(stage)?;
+    kubernetes::write_playbook(stage, &servers, &[])?;
+    let k3s = format!("[k3s]\nversion = \"{}\"\ndisable = [\"servicelb\", \"traefik\"]", servers[0].version);
+    stage.workdir.edit("[k3s]\nenabled = false", &k3s)?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    stage.expect_converged()?;
+
+    let preset = "preset  = \"fast\"";
+    stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
+    let apply = stage.workdir.hacluster(&stage.lab, seconds(300), &["apply", "--auto-approve"]).start()?;
+    let first = wait_for("a member restarted", seconds(60), seconds(0), || restarted_hosts(stage, 1))?;
+    // Choose a host whose PostgreSQL has already restarted.
+    let stopped_host = first.iter().find(|host| *host != "nas").map_or("node1", String::as_str);
+    stage.lab.sh(stopped_host, "systemctl stop k3s")?;
+    let before = restarted_hosts(stage, 1)?;
+    std::thread::sleep(seconds(K3S_DOWN_SECONDS));
+    let after = restarted_hosts(stage, 1)?;
+    stage.lab.sh(stopped_host, "systemctl start k3s")?;
+    let output = apply.wait()?.ok()?;
+    // One restart may have been in progress when K3s was stopped.
+    ensure!(
+        after.len() <= before.len() + 1,
+        "{after:?} restarted without K3s on {stopped_host}, {before:?} before"
+    );
+    ensure!(after.len() < 4, "all had restarted before K3s was down: {after:?}");
+    ensure!(
+        output.combined().contains("did its part when this run began"),
+        "nobody says why: {}",
+        output.describe()
+    );
+    stage.expect_converged()?;
+    Ok(format!(
+        "{} of 4 restarted, then none for {K3S_DOWN_SECONDS} s without K3s on {stopped_host}",
+        after.len()
+    ))
+}
+
+/// Returns the hosts on which the current run has restarted PostgreSQL. Fails if there are fewer
+/// than `min_count`.
+fn restarted_hosts(stage: &Stage, min_count: usize) -> Result<Vec<String>> {
+    let journal = newest_journal(stage)?;
+    let ended =
+        journal.lines().filter(|line| line.contains("\"step_ended\"") && line.contains("patroni_restart:"));
+    let id = |line: &str| Some(line.split("\"id\":\"").nth(1)?.split('"').next()?.to_owned());
+    let hosts = restart_order(&ended.filter_map(id).collect::<Vec<_>>());
+    ensure!(hosts.len() >= min_count, "{} members restarted", hosts.len());
+    Ok(hosts)
+}

@@ -1,0 +1,52 @@
+//! Checks for scheduled restore tests: `status` must show what was restored, and report a failed or
+//! overdue test.
+
+use super::restored::query_primary;
+use crate::command::{Result, ensure};
+use crate::stage::Stage;
+
+/// The member that runs the restore test.
+const HOST: &str = "node3";
+const RUN_RESTORE_TEST: &str =
+    "systemctl start pgbackrest-test || journalctl -q -o cat -n 20 -u pgbackrest-test";
+/// A script that installs a fake `df`, which reports a nearly full disk.
+const FAKE_FULL_DISK: &str =
+    "printf '#!/bin/sh\\necho Avail\\necho 2048\\n' >/usr/local/bin/df; chmod 755 /usr/local/bin/df";
+
+/// Runs the checks and returns the restore test's line from `status`. Backups and scheduled restore
+/// tests must already be enabled.
+pub fn check_restore_tests(stage: &mut Stage) -> Result<String> {
+    query_primary(stage, "create table tried as select generate_series(1, 5000) as id")?;
+    stage.lab.sh("nas", "systemctl start pgbackrest-backup@diff")?;
+    stage.lab.sh(HOST, RUN_RESTORE_TEST)?;
+    stage.lab.sh("node1", RUN_RESTORE_TEST)?;
+    let status = stage.expect(0, &["status"])?.stdout;
+    let status_line =
+        |stanza: &str| status.lines().find(|line| line.starts_with("trial restore") && line.contains(stanza));
+    let line = status_line(" cold ").unwrap_or_default().to_owned();
+    let rows = line.split(' ').zip(line.split(' ').skip(1)).find(|(_, next)| next.starts_with("rows"));
+    let rows: u32 = rows.and_then(|(rows, _)| rows.parse().ok()).unwrap_or(0);
+    ensure!(rows >= 5000, "{rows} rows came back: {status}");
+    ensure!(status_line(" cold-timescaledb ").is_some(), "TimescaleDB was not tried: {status}");
+
+    let output =
+        stage.lab.sh(HOST, &format!("{FAKE_FULL_DISK}\n{RUN_RESTORE_TEST}\nrm /usr/local/bin/df"))?;
+    ensure!(output.contains("nothing was restored: there are 2 MB"), "{output}");
+    ensure_reported(stage, "pgbackrest-test.timer on node3 runs and fails its check")?;
+    stage.lab.sh(HOST, RUN_RESTORE_TEST)?;
+    stage.expect(0, &["status"])?;
+
+    let backdate_result = "cp -p /var/lib/pgbackrest/trial-cluster /root/trial; sed -i 's/^[0-9]*/1700000000/' /var/lib/pgbackrest/trial-cluster";
+    stage.lab.sh(HOST, backdate_result)?;
+    ensure_reported(stage, "no backup of cold was restored on trial for")?;
+    stage.lab.sh(HOST, "mv /root/trial /var/lib/pgbackrest/trial-cluster")?;
+    Ok(line)
+}
+
+fn ensure_reported(stage: &mut Stage, expected: &str) -> Result {
+    for command in ["status", "drift-check"] {
+        let output = stage.expect(2, &[command])?;
+        ensure!(output.stdout.contains(expected), "{expected:?} is not said: {}", output.describe());
+    }
+    Ok(())
+}

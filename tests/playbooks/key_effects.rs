@@ -1,0 +1,226 @@
+//! Tests that every inventory key has an effect: changing its value changes a resource or a host,
+//! or causes a validation error.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use hacluster::expand::Resource;
+use hacluster::inventory::{self, Catalog, Host};
+use hacluster::resource::Kind;
+use hacluster::secrets::Secrets;
+use toml::{Table, Value};
+
+use super::{Cluster, NOW, example_inventory};
+
+/// The tables that the lab's inventory lacks, added so that every table is present.
+const EXTRA_TABLES: &str = r#"
+limits = { hosts = 4 }
+packages = { versions = { chrony = "4.6" } }
+pgbouncer = { enabled = true }
+haproxy = { enabled = true }
+k3s = { enabled = true }
+metallb = { enabled = true }
+ingress = { enabled = true }
+cloudflare = { enabled = true }
+app = { enabled = true, image = "example.org/app:1" }
+backup = { enabled = true, host = "nas" }
+redis = { hosts = ["node1", "node2", "node3"], loss = "1s" }
+sentinel = { enabled = true }
+dumps = { enabled = true, recipients = ["age1x"] }
+pihole = { enabled = true, url = "https://192.168.15.2" }
+manifests = { enabled = true, files = ["metallb/pool.yaml.j2"] }
+s3 = { enabled = true, endpoint = "s3.example.org", bucket = "cold" }
+node_exporter = { enabled = true, hosts = ["@fast", "@office"] }
+site = [{ name = "office", subnet = "10.77.0.0/24", gateway = "10.77.0.1", interface = "eth5" }]
+postgres_exporter = { enabled = true }
+drift = { known = [{ what = "file:/etc/issue", reason = "ours", until = "2027-01-30" }] }
+[truenas]
+runs_on = "192.168.15.52"
+[postgres]
+user = [{ name = "app" }, { name = "other" }, { name = "group", login = false }]
+database = [{ name = "shop", owner = "app" }]
+grant = [{ user = "other", database = "shop", privileges = ["CONNECT"] }]
+hba = [{ database = "shop", user = "app", address = "10.0.0.0/8" }]
+slot = [{ name = "feed", database = "shop" }]
+[firewall]
+allow = [{ port = 8080, from = "192.0.2.0/24" }]
+"#;
+
+/// A host at another site, without an etcd vote.
+const OFFICE: &str =
+    "name = \"office1\"\naddress = \"10.77.0.11\"\nroles = [\"-etcd\"]\nfailover_priority = 0";
+
+/// An alternative value for each key, which is either valid or rejected by a validation rule.
+const ALTERNATIVE_VALUES: &str = include_str!("../cases/words.toml");
+
+/// The keys that affect no resource, host or validation rule, each with the purpose that it serves
+/// instead.
+const EXEMPT_KEYS: &[(&str, &str)] = &[
+    ("ssh.key", "how commands log in"),
+    ("ssh.known_hosts", "how commands know a host"),
+    ("ssh.host_keys", "how commands know a host"),
+    ("ssh.agent", "how commands log in"),
+    ("ssh.connect_timeout", "how long commands wait for a connection"),
+    ("ssh.step_timeout", "how long `apply` waits for a step"),
+    ("ssh.run_timeout", "how long `apply` lasts at most"),
+    ("secrets.recipients", "to whom `secrets` encrypts"),
+    (".secrets", "its keys stand below"),
+    (".drift", "what `drift-check` does not count"),
+    ("drift.known", "what `drift-check` does not count"),
+    ("drift.known.what", "what `drift-check` does not count"),
+    ("drift.known.reason", "what `drift-check` does not count"),
+    ("drift.known.until", "what `drift-check` does not count"),
+    (".limits", "how many hosts `apply` does at once"),
+    ("backup.user", "the account of a repository that is reached by SFTP"),
+];
+
+/// The rendered form of each resource of an inventory, by resource ID. The empty ID holds the
+/// hosts.
+struct RenderedEffects(BTreeMap<String, String>);
+
+impl RenderedEffects {
+    /// Builds the cluster for an inventory, or returns its validation errors.
+    fn parse_cluster(text: &str, secrets: &Secrets) -> Result<Cluster, String> {
+        let inventory = inventory::parse("words.toml", text.as_bytes()).map_err(|why| why.to_string())?;
+        Ok(Cluster::with_secrets(inventory, secrets))
+    }
+
+    fn describe_hosts(cluster: &Cluster) -> String {
+        let describe = |host: &Host| {
+            format!(
+                "{} {} {} {:?} {:?}\n",
+                host.name, host.ssh_user, host.ssh_port, host.ssh_jump, host.roles
+            )
+        };
+        cluster.inventory.hosts().iter().map(describe).collect()
+    }
+
+    fn describe_resource(cluster: &Cluster, resource: &Resource) -> String {
+        let kind = match &resource.kind {
+            // Resolving a certificate generates a new key each time.
+            Kind::Certificate(_) => resource.kind.clone(),
+            _ => cluster.resolve(resource, &cluster.facts(&resource.hosts[0])),
+        };
+        let text = if let Kind::File(file) = &kind {
+            file.text.as_ref().map(|text| cluster.secrets.mask().redact(text.expose()))
+        } else {
+            None
+        };
+        format!("{kind:?} {}", text.unwrap_or_default())
+    }
+
+    fn from_cluster(cluster: &Cluster) -> Self {
+        let resources = cluster.resources.iter();
+        let all =
+            resources.map(|resource| (resource.id.to_string(), Self::describe_resource(cluster, resource)));
+        Self(all.chain([(String::new(), Self::describe_hosts(cluster))]).collect())
+    }
+
+    /// Returns whether `cluster` has different effects. The resources of the playbook for `table`
+    /// are compared first, because rendering all resources takes a second.
+    fn differs_from(&self, cluster: &Cluster, table: &str) -> bool {
+        let (near, far): (Vec<_>, Vec<_>) =
+            cluster.resources.iter().partition(|resource| table.starts_with(&*resource.playbook));
+        let differs = |resource: &&Resource| {
+            self.0
+                .get(&*resource.id)
+                .is_none_or(|before| *before != Self::describe_resource(cluster, resource))
+        };
+        self.0.len() != cluster.resources.len() + 1
+            || self.0[""] != Self::describe_hosts(cluster)
+            || near.iter().chain(&far).any(differs)
+    }
+}
+
+/// Sets the value at `table.key`. In an array of tables, only the first table is changed.
+fn set_value(tables: &mut Table, path: &str, to: &Value) {
+    let mut segments: Vec<&str> = path.trim_start_matches('.').split('.').collect();
+    let last = segments.pop().unwrap();
+    let mut table = tables;
+    for segment in segments {
+        let next = table.entry(segment).or_insert_with(|| Value::Table(Table::new()));
+        table = match next {
+            Value::Array(rows) => rows[0].as_table_mut().unwrap(),
+            other => other.as_table_mut().unwrap(),
+        };
+    }
+    table.insert(last.to_owned(), to.clone());
+}
+
+fn base_inventory() -> Table {
+    let mut base: Table = example_inventory("lab.toml").source().text.parse().unwrap();
+    let more: Table = EXTRA_TABLES.parse().unwrap();
+    for (name, value) in more {
+        match (base.get_mut(&name), value) {
+            (Some(Value::Table(there)), Value::Table(more)) => there.extend(more),
+            (_, value) => _ = base.insert(name, value),
+        }
+    }
+    let office: Table = OFFICE.parse().unwrap();
+    base["node"].as_array_mut().unwrap().push(office.into());
+    base["node"][2].as_table_mut().unwrap().insert("tags".to_owned(), Value::from(vec!["fast"]));
+    base
+}
+
+fn all_keys() -> Vec<(&'static str, String)> {
+    let all = Catalog::built_in()
+        .schema()
+        .tables()
+        .flat_map(|(table, keys)| keys.iter().map(move |key| (table, key.name)));
+    all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
+}
+
+#[test]
+fn every_key_has_an_effect() {
+    let base = base_inventory();
+    let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
+    // Generate these secrets once, because manifests contain a digest of them.
+    let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(&[
+        "redis",
+        "redis-admin",
+        "timescaledb-password",
+        "cloudflare-tunnel",
+        "cloudflare-dns",
+        "s3-access-key",
+        "s3-secret-key",
+        "other",
+    ]);
+    let cluster =
+        || RenderedEffects::parse_cluster(&base.to_string(), &secrets).unwrap_or_else(|why| panic!("{why}"));
+    let before = RenderedEffects::from_cluster(&cluster());
+    assert!(!before.differs_from(&cluster(), ""), "it is the same each time");
+    let mut failures = String::new();
+    let mut checked = 0;
+    for (table, path) in all_keys() {
+        let is_exempt = EXEMPT_KEYS.iter().any(|(key, _)| *key == path);
+        if is_exempt {
+            continue;
+        }
+        let other = others.get(table).and_then(|keys| keys.get(path.rsplit('.').next().unwrap()));
+        let Some(other) = other else {
+            writeln!(failures, "{path}: tests/cases/words.toml has no other value for it").unwrap();
+            continue;
+        };
+        let mut changed = base.clone();
+        set_value(&mut changed, &path, other);
+        if path == "cluster.ha" {
+            // This key has an effect only on a cluster with a single host.
+            changed.remove("truenas");
+            changed["node"].as_array_mut().unwrap().truncate(1);
+        }
+        let after = RenderedEffects::parse_cluster(&changed.to_string(), &secrets);
+        if after.is_ok_and(|after| !before.differs_from(&after, table)) {
+            writeln!(failures, "{path} = {other} changes nothing").unwrap();
+        }
+        checked += 1;
+    }
+    assert!(failures.is_empty() && checked > 90, "{checked} keys\n{failures}");
+}
+
+/// Every listed exception must be an existing key and have a reason.
+#[test]
+fn exempt_keys_exist() {
+    for (key, why) in EXEMPT_KEYS {
+        assert!(all_keys().iter().any(|(_, path)| path == key) && !why.is_empty(), "{key}");
+    }
+}

@@ -1,0 +1,75 @@
+//! Starts mock servers for tests, and installs test tools from `PyPI` and conda-forge.
+
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Child, ChildStdout, Command, Stdio};
+
+/// A mock server that runs as a child process on its own port, until it is dropped.
+pub(super) struct MockServer {
+    process: Child,
+    lines: BufReader<ChildStdout>,
+    pub(super) port: String,
+}
+
+impl MockServer {
+    /// Starts a Python script from this directory. The script must print its port first.
+    pub(super) fn start(name: &str, args: &[&str]) -> Self {
+        Self::start_with("python3", name, args)
+    }
+
+    pub(super) fn start_with(python: &str, name: &str, args: &[&str]) -> Self {
+        let program = format!("{}/tests/playbooks/{name}", env!("CARGO_MANIFEST_DIR"));
+        let mut command = Command::new(python);
+        let mut process = command.arg(program).args(args).stdout(Stdio::piped()).spawn().unwrap();
+        let lines = BufReader::new(process.stdout.take().unwrap());
+        let mut started = Self { process, lines, port: String::new() };
+        started.port = started.read_line();
+        started
+    }
+
+    /// Reads the next line of the server's output.
+    pub(super) fn read_line(&mut self) -> String {
+        let mut line = String::new();
+        self.lines.read_line(&mut line).unwrap();
+        line.trim_end().to_owned()
+    }
+
+    pub(super) fn stop(&mut self) {
+        self.process.kill().unwrap();
+        self.process.wait().unwrap();
+    }
+}
+
+impl Drop for MockServer {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+/// Returns the path of a Python interpreter that has the given packages, creating its virtual
+/// environment on first use.
+pub(super) fn python_with(packages: &[&str]) -> String {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(packages.join("+"));
+    let (ready, python) = (dir.join("ready"), dir.join("bin/python"));
+    // Another test may be creating the same environment.
+    let lock = File::create(dir.with_added_extension("lock")).unwrap();
+    lock.lock().unwrap();
+    if !ready.exists() {
+        let make = r#"python3 -m venv --clear "$0" && "$0/bin/pip" install -q "$@""#;
+        let status = Command::new("sh").args(["-c", make]).arg(&dir).args(packages).status().unwrap();
+        assert!(status.success(), "{packages:?} cannot be had from the registry of Python");
+        fs::write(&ready, "").unwrap();
+    }
+    python.to_string_lossy().into_owned()
+}
+
+/// Returns the path of a program from conda-forge, installing it on first use. The program must
+/// have the same name as its package.
+pub(super) fn conda_program(name: &str, version: &str, sha256: &str) -> String {
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{version}"));
+    let installer = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/program");
+    let status = Command::new(installer).arg(&dir).args([name, version, sha256]).status().unwrap();
+    assert!(status.success(), "{name} {version} cannot be had from conda-forge");
+    dir.join("bin").join(name).to_string_lossy().into_owned()
+}
