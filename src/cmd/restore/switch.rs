@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::{join, join_all};
 use serde::Deserialize;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::session::Session;
 use crate::cmd::backup_care::repository_host;
+use crate::cmd::recovery_agent::RecoveryAgent;
 use crate::error::{Exit, Failure};
 use crate::exec::{StopSignals, wait_for_signals};
 use crate::shell::quote;
@@ -133,13 +134,12 @@ impl Switch {
             "systemd-run --quiet --wait --pipe --collect --uid=postgres -p Nice=10 /etc/pgbackrest/backup diff {}",
             quote(&session.instance.stanza)
         );
-        let replicas =
-            session.members.others(self.member).map(|agent| agent.call::<()>("follow", fields.clone()));
+        let replicas = rejoin(session.members.others(self.member).collect(), fields);
         let backup = async {
             let output = session.locked.as_ref()?.run(&backup_host, &script, BACKUP_TIMEOUT).await;
             output.map_or_else(Some, |output| (!output.success()).then(|| output.redacted_stderr()))
         };
-        let (replicas, backup_error) = join(join_all(replicas), backup).await;
+        let (replicas, backup_error) = join(replicas, backup).await;
         let rejoined = replicas.iter().filter(|result| result.is_ok()).count();
         let all = replicas.len() + session.members.absent.len();
         if all > 0 {
@@ -199,4 +199,17 @@ fn leave_to_the_nodes(session: &mut Session<'_>, failure: Failure) -> Failure {
     failure.hint(
         "the nodes either finish the switch or start with their previous data; check `hacluster status`",
     )
+}
+
+/// Waits until each replica streams, and clones those that `pg_rewind` cannot repair.
+///
+/// Patroni prefers a running replica as the source of a clone. Cloning therefore starts only after
+/// every replica that still has the replaced data has stopped.
+async fn rejoin(mut replicas: Vec<&mut RecoveryAgent>, fields: Value) -> Vec<Result<(), Failure>> {
+    let rewinds = replicas.iter_mut().map(|agent| agent.call::<bool>("follow", fields.clone()));
+    let (rewinds, fields) = (join_all(rewinds).await, &fields);
+    let clones = replicas.into_iter().zip(rewinds).map(|(agent, is_streaming)| async move {
+        if is_streaming? { Ok(()) } else { agent.call("clone", fields.clone()).await }
+    });
+    join_all(clones).await
 }

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import yaml
 
-from .process import AgentError, Json, Progress, execute, run, sleep
+from .process import AgentError, Json, Progress, execute, sleep
 
 CONFIG = "/etc/patroni/config.yml"
 # Each describes the replaced data, and would keep the restored member from becoming the leader.
@@ -128,6 +128,8 @@ class Patroni:
             state = self.state()
             if state.get("replication_state") == "streaming" and state.get("timeline", 0) >= timeline:
                 return True
+            if self._has_rewind_failed():
+                return False
             is_copying = execute(["pgrep", "-u", "postgres", "-x", "pg_rewind|pg_basebackup"]).returncode == 0
             replaying = execute(["pgrep", "-u", "postgres", "-af", "^postgres: .*startup"]).stdout
             position = f"{state.get('state')} {state.get('xlog', {}).get('replayed_location')} {replaying.split()[1:]}"
@@ -138,5 +140,8 @@ class Patroni:
             sleep(0.5)
         return False
 
-    def reinitialize(self) -> None:
-        run(["patronictl", "-c", CONFIG, "reinit", self.config["scope"], self.config["name"], "--force"])
+    def _has_rewind_failed(self) -> bool:
+        """Returns whether pg_rewind has failed since Patroni was started. Patroni does not try again."""
+        invocation = execute(["systemctl", "show", "--value", "-p", "InvocationID", "patroni"]).stdout.strip()
+        log = execute(["journalctl", "-q", "-o", "cat", "-n", "200", f"_SYSTEMD_INVOCATION_ID={invocation}"])
+        return "Failed to rewind from healthy" in log.stdout

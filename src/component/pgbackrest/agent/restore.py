@@ -147,14 +147,22 @@ class Restore:
             self.must_restart = False
             run(["systemctl", "start", self.instance.unit])
 
-    def follow(self, timeline: int, stall: float) -> None:
-        """Waits until this replica streams. If pg_rewind cannot get it there, it is cloned."""
+    def follow(self, timeline: int, stall: float) -> bool:
+        """Waits until this replica streams. If pg_rewind cannot get it there, stops it and returns False."""
         if self.patroni is None or self.patroni.wait_until_streaming(timeline, stall, self.progress):
-            return
+            return True
+        self.stop_service()
+        return False
+
+    def clone(self, timeline: int, stall: float) -> None:
+        """Empties this stopped replica, and waits until Patroni has cloned a running member."""
         if location := copies.unmovable_location(self.instance.data):
             raise AgentError(f"pg_rewind failed, and {location} is not cleared because it is a mount point")
-        self.patroni.reinitialize()
-        if not self.patroni.wait_until_streaming(timeline, 4 * stall, self.progress):
+        with shielded():
+            copies.clear_live_files(self.instance.data)
+            self.must_restart = False
+            run(["systemctl", "start", self.instance.unit])
+        if self.patroni and not self.patroni.wait_until_streaming(timeline, 4 * stall, self.progress):
             raise AgentError("the replica does not stream, even after it was cloned again")
 
     def discard_kept(self, slot: str) -> None:
