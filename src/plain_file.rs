@@ -48,12 +48,12 @@ pub fn read_text(path: &Path, limit: u64) -> Result<String> {
 
 /// Returns the text without a leading byte order mark, which some Windows editors add.
 pub fn without_bom(text: &str) -> &str {
-    read_text.strip_prefix('\u{feff}').unwrap_or(read_text)
+    text.strip_prefix('\u{feff}').unwrap_or(text)
 }
 
 /// Returns the text as it would be saved on Linux: without a byte order mark, and with LF line ends.
 pub fn normalized(text: &str) -> String {
-    without_bom(read_text).replace("\r\n", "\n")
+    without_bom(text).replace("\r\n", "\n")
 }
 
 #[cfg(test)]

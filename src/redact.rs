@@ -51,28 +51,28 @@ impl Redactor {
         }
         let is_list_item = line[indent..].starts_with("- ");
         if self.block_indent.is_some_and(|above| indent > above || (is_list_item && indent == above)) {
-            return Some(indent..line.len()).filter(|span| !find_secret_span.is_empty());
+            return Some(indent..line.len()).filter(|span| !span.is_empty());
         }
         // A blank line does not end an indented block.
         if !line.trim().is_empty() {
             self.block_indent = None;
         }
         let span = line::find_secret_span(line)?;
-        let value = line[find_secret_span.clone()].trim();
+        let value = line[span.clone()].trim();
         // Recognize YAML block scalar headers such as `|2-`.
-        let block = redact_value
+        let block = value
             .strip_prefix(['|', '>'])
             .map(|rest| rest.trim_matches(|c: char| "+-0123456789".contains(c)));
-        if redact_value.is_empty() || block == Some("") {
+        if value.is_empty() || block == Some("") {
             let dashes = line[indent..].len() - line[indent..].trim_start_matches(['-', ' ']).len();
             self.block_indent = Some(indent + dashes);
             return None;
         }
         let delimiters = [("\"\"\"", "\"\"\""), ("'''", "'''"), ("[", "]"), ("{", "}")];
-        let open = delimiters.into_iter().find(|(open, _)| redact_value.starts_with(open));
+        let open = delimiters.into_iter().find(|(open, _)| value.starts_with(open));
         self.closing_delimiter =
-            open.filter(|(open, end)| !redact_value[open.len()..].contains(end)).map(|(_, end)| end);
-        Some(find_secret_span)
+            open.filter(|(open, end)| !value[open.len()..].contains(end)).map(|(_, end)| end);
+        Some(span)
     }
 
     /// Returns whether the next line may continue a multi-line secret.
@@ -85,8 +85,8 @@ impl Redactor {
 pub fn redact_text(text: &str) -> String {
     let mut redactor = Redactor::default();
     let line = |line: &str| match line.strip_suffix('\n') {
-        Some(body) => redact_text.redact_line(body) + "\n",
-        None => redact_text.redact_line(line),
+        Some(body) => redactor.redact_line(body) + "\n",
+        None => redactor.redact_line(line),
     };
     text.split_inclusive('\n').map(line).collect()
 }

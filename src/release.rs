@@ -129,7 +129,7 @@ pub fn patroni_version(facts: &Facts, packages: Packages) -> Option<Version> {
 /// Returns the features that this Patroni version lacks. An unknown version is assumed to have all
 /// features.
 pub fn missing_features(patroni: Option<Version>) -> impl Iterator<Item = &'static PatroniFeature> {
-    FEATURES.iter().filter(move |feature| patroni_version.is_some_and(|version| version < feature.since))
+    FEATURES.iter().filter(move |feature| patroni.is_some_and(|version| version < feature.since))
 }
 
 /// Returns the feature flags of a host's programs for use in templates, by program and feature
@@ -146,7 +146,7 @@ pub fn program_features(
 /// Returns whether this Patroni version has each feature, by feature name.
 fn patroni_features(patroni: Option<Version>) -> BTreeMap<&'static str, bool> {
     let is_missing =
-        |feature: &PatroniFeature| missing_features(patroni_version).any(|other| other.name == feature.name);
+        |feature: &PatroniFeature| missing_features(patroni).any(|other| other.name == feature.name);
     FEATURES.iter().map(|feature| (feature.name, !is_missing(feature))).collect()
 }
 

@@ -268,7 +268,7 @@ fn outdated_services(plan: &Plan, observed: &ObservedState) -> impl Iterator<Ite
         let settings = || {
             let waiting =
                 pending_settings(&a.host, &observed.view.services.patroni).into_iter().map(format_setting);
-            matches!(a.kind, Kind::PatroniRestart(_)).then(|| pending_settings.collect::<Vec<_>>().join(", "))
+            matches!(a.kind, Kind::PatroniRestart(_)).then(|| waiting.collect::<Vec<_>>().join(", "))
         };
         let action = parse_pending_action(configuration)?;
         let why = parse_pending_reason(configuration).map(str::to_owned).or_else(settings)?;

@@ -57,7 +57,7 @@ pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Fa
         let host = target.name.clone();
         let with_location =
             |failure| place::add_connection_hints(world, failure, &host, UnreachableKind::Untrusted);
-        match block_on(scan_host_keys(target, args))? {
+        match block_on(scan_host(target, args))? {
             Ok(scan) => trust_scanned_host(ui, &scan, args).map_err(with_location)?,
             Err(error @ TransportError::HostKeyRevoked { .. }) => {
                 return Err(with_location(Failure::new(Reason::Unsafe, error.to_string())));
@@ -83,7 +83,7 @@ fn print_unreachable(ui: &Ui, hosts: &BTreeMap<String, Unreachable>) -> Result<(
     Ok(())
 }
 
-async fn scan_host_keys(target: SshTarget, args: &TrustArgs) -> Result<HostKeyScan, TransportError> {
+async fn scan_host(target: SshTarget, args: &TrustArgs) -> Result<HostKeyScan, TransportError> {
     let dialer = Dialer::default();
     let is_requested = |offer: &OfferedKey| args.fingerprint.contains(&offer.fingerprint);
     let is_sufficient =

@@ -40,7 +40,11 @@ impl Worker<'_> {
             sleep(TENTH * u32::try_from(pause).unwrap_or(u32::MAX)).await;
             match try_confirm(&link, id).await {
                 Ok(response) => {
-                    return self.handle_confirm_response(host, &response, "the confirmation arrived too late");
+                    return self.handle_confirm_response(
+                        host,
+                        &response,
+                        "the confirmation arrived too late",
+                    );
                 }
                 Err(error) => why = error,
             }

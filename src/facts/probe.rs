@@ -152,7 +152,7 @@ mod tests {
     use std::fs::read_to_string;
 
     use super::*;
-    use crate::facts::{Fact, parse};
+    use crate::facts::{Fact, parse_facts};
     use crate::secret::Secret;
 
     #[test]

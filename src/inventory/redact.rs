@@ -40,7 +40,7 @@ pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
     let mut found = Vec::new();
     let mut hidden = Vec::new();
     private_keys(text, &mut found);
-    let (mut start, mut table, mut veil) = (0, "?", Redactor::default());
+    let (mut start, mut table, mut redactor) = (0, "?", Redactor::default());
     let mut listed = Listed(0, true);
     for line in text.split_inclusive('\n') {
         let place = start..start + line.len();
@@ -48,8 +48,9 @@ pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
         if line.trim_start().starts_with('[') {
             table = line.trim().trim_matches(['[', ']']);
         }
-        hidden
-            .extend(not_read(&mut redact, line).map(|span| place.start + span.start..place.start + span.end));
+        hidden.extend(
+            not_read(&mut redactor, line).map(|span| place.start + span.start..place.start + span.end),
+        );
         if !line.trim_start().starts_with('#') {
             assignments(text, place.clone(), table, &mut listed, &mut found);
             inside_strings(text, place, &mut found);
@@ -70,7 +71,7 @@ pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
 
 /// What is no value of the file and yet shown with it: in a comment, or written with
 /// `:` in the place of `=`, then also on the lines below.
-fn not_read(veil: &mut Redactor, line: &str) -> impl Iterator<Item = Range<usize>> + use<> {
+fn not_read(redactor: &mut Redactor, line: &str) -> impl Iterator<Item = Range<usize>> + use<> {
     let mut quote = None;
     let mark = line.char_indices().find(|(_, c)| match (quote, c) {
         (None, '#') => true,
@@ -86,8 +87,9 @@ fn not_read(veil: &mut Redactor, line: &str) -> impl Iterator<Item = Range<usize
     });
     let (code, comment) = line.trim_end().split_at(mark.map_or(line.trim_end().len(), |(at, _)| at));
     let behind = redact::find_secret_span(comment).map(|span| code.len() + span.start..code.len() + span.end);
-    let code =
-        (redact.is_inside_secret() || !code.contains('=')).then(|| redact.next_secret_span(code)).flatten();
+    let code = (redactor.is_inside_secret() || !code.contains('='))
+        .then(|| redactor.next_secret_span(code))
+        .flatten();
     code.into_iter().chain(behind)
 }
 

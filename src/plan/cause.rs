@@ -100,11 +100,7 @@ pub fn change_reason(
             } else {
                 format!("because {}", changed.join(", "))
             };
-            if change_cause == ChangeCause::Both {
-                format!("{why}; also changed outside hacluster")
-            } else {
-                why
-            }
+            if cause == ChangeCause::Both { format!("{why}; also changed outside hacluster") } else { why }
         }
     }
 }
@@ -115,7 +111,7 @@ mod tests {
     use crate::facts::View;
     use crate::facts::{Fact, Facts, PathFact, PathType};
     use crate::pki::{CertificateAuthority, LeafSpec, parse_certificate};
-    use crate::plan::{DriftVerdict, verdict};
+    use crate::plan::{DriftVerdict, drift_verdict};
     use crate::resource::{ActualState, Certificate};
     use crate::secrets::Secrets;
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use petgraph::graph::NodeIndex;
 
-use super::{Assessment, Plan, Planner, Selection, effects};
+use super::{Assessment, Plan, Planner, Selection, describe_effects};
 use crate::facts::View;
 use crate::graph::GraphNode;
 

@@ -1,6 +1,6 @@
 //! Classifies assessments for `drift-check`, with or without access to the secrets.
 
-use super::{Assessment, ChangeCause, cause, drifted_fields};
+use super::{Assessment, ChangeCause, change_cause, drifted_fields};
 use crate::ledger::Ledger;
 use crate::resource::{Change, FieldChange, Unit};
 

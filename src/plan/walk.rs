@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use arcstr::ArcStr;
 use petgraph::graph::NodeIndex;
 
-use super::{Assessment, ObservedState, Plan, Planner, effects, foreign, package_updates};
+use super::{Assessment, ObservedState, Plan, Planner, describe_effects, foreign, package_updates};
 use crate::component::foresight;
 use crate::expand::Resource;
 use crate::facts::{Facts, View};

@@ -8,12 +8,12 @@ pub fn sanitize_text(text: &str) -> String {
     while let Some(c) = chars.next() {
         match c {
             '\u{1b}' => skip_escape_sequence(&mut chars),
-            '\n' | '\t' => sanitize_text.push(c),
+            '\n' | '\t' => sanitized.push(c),
             c if c.is_control() || is_bidi_control(c) => {}
-            c => sanitize_text.push(c),
+            c => sanitized.push(c),
         }
     }
-    sanitize_text
+    sanitized
 }
 
 /// Sanitizes `text` like [`sanitize_text`] and joins it into a single line.

@@ -21,7 +21,7 @@ pub(crate) fn format_pending_action(action: &str, why: Option<&str>) -> String {
 /// Returns the action, `restart` or `reload`, from a value that `format_pending_action` produced.
 pub fn parse_pending_action(value: &str) -> Option<&str> {
     let pending = value.strip_prefix("owes a ")?;
-    Some(parse_pending_action.split_once(':').map_or(parse_pending_action, |(action, _)| action))
+    Some(pending.split_once(':').map_or(pending, |(action, _)| action))
 }
 
 /// Returns the reason from a value that `format_pending_action` produced, if it has one.

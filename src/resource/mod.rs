@@ -151,7 +151,7 @@ macro_rules! kinds {
             $($kind(Shared<$kind>),)*
             /// An orphaned resource of any kind.
             #[serde(skip)]
-            Gone(Shared<Gone>),
+            Gone(Shared<Orphan>),
         }
 
         impl Kind {
@@ -167,7 +167,7 @@ macro_rules! kinds {
                 }
             }
 
-            pub fn manage(&self) -> &dyn Manage {
+            pub fn manage(&self) -> &dyn ResourceKind {
                 match self {
                     Self::Package(one) => &**one,
                     Self::Sysctl(one) => &**one,
@@ -176,7 +176,7 @@ macro_rules! kinds {
                 }
             }
 
-            pub fn manage_mut(&mut self) -> &mut dyn Manage {
+            pub fn manage_mut(&mut self) -> &mut dyn ResourceKind {
                 match self {
                     Self::Package(one) => &mut **one,
                     Self::Sysctl(one) => &mut **one,

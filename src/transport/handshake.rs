@@ -86,8 +86,8 @@ pub(super) async fn connect(
 fn host_key_algorithms(pins: &[PinnedKey]) -> Vec<Algorithm> {
     let is_rsa = |algorithm: &Algorithm| matches!(algorithm, Algorithm::Rsa { .. });
     let is_pinned = |offered: &&Algorithm| {
-        let pinned = pins.iter().map(|pin| pin_host_key.key.algorithm());
-        pinned.into_iter().any(|pin| pin_host_key == **offered || (is_rsa(offered) && is_rsa(&pin_host_key)))
+        let pinned = pins.iter().map(|pin| pin.key.algorithm());
+        pinned.into_iter().any(|pin| pin == **offered || (is_rsa(offered) && is_rsa(&pin)))
     };
     let algorithms: Vec<Algorithm> = HOST_KEY_ALGORITHMS.iter().filter(is_pinned).cloned().collect();
     if algorithms.is_empty() { HOST_KEY_ALGORITHMS.to_vec() } else { algorithms }
@@ -168,7 +168,7 @@ impl HostKeyGuard {
         Some(match verdict {
             HostKeyVerdict::Trusted => return None,
             HostKeyVerdict::Changed { pin } => {
-                self.changed_key_error(&pin_host_key, shown, fingerprint::key_file(key))
+                self.changed_key_error(&pin, shown, fingerprint::key_file(key))
             }
             HostKeyVerdict::Revoked { location: place } => {
                 TransportError::HostKeyRevoked { node, peer, place, shown }
@@ -192,8 +192,8 @@ impl HostKeyGuard {
         TransportError::HostKeyChanged(Box::new(ChangedKey {
             node: self.target.name.clone(),
             peer: self.target.peer(),
-            place: pin_host_key.location.clone(),
-            pinned: fingerprint::describe_key(&pin_host_key.key),
+            place: pin.location.clone(),
+            pinned: fingerprint::describe_key(&pin.key),
             shown,
             key_file,
         }))

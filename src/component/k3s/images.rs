@@ -88,7 +88,7 @@ impl ResourceKind for Images {
     fn add_needs(&self, needs: &mut Needs) {
         needs.add_file(&self.path());
         for archive in &self.bundled {
-            needs.add_path(&self.archive_path(image_archive_name));
+            needs.add_path(&self.archive_path(archive));
         }
     }
 

@@ -33,5 +33,5 @@ pub fn pending_settings(host: &str, patroni: &PatroniView) -> Vec<PendingSetting
         from: text(&values["old_value"]),
         to: text(&values["new_value"]),
     };
-    reasons.into_iter().flatten().map(pending_settings).collect()
+    reasons.into_iter().flatten().map(to_pending).collect()
 }

@@ -26,7 +26,7 @@ pub(crate) fn single_loss(inventory: &Inventory) -> Option<LossOutcome> {
 
 pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<LossOutcome> {
     let Some(repository) = repository(inventory) else { return Vec::new() };
-    let then = if lost.contains(&repository.as_str()) {
+    let description = if lost.contains(&repository.as_str()) {
         format!("no backups, WAL archiving or restores until {repository} returns")
     } else if has_primary_without(inventory, lost) {
         format!("backups and WAL archiving continue to {repository}")

@@ -83,7 +83,7 @@ pub fn render_drill_page(drills: &[DrillReport], created_at: &str) -> Result<Str
         style: STYLE,
         style_hash: csp_hash(STYLE),
     };
-    render_markup(TEMPLATE, &render_drill_page)
+    render_markup(TEMPLATE, &page)
 }
 
 impl DrillReport {
