@@ -7,7 +7,7 @@ use std::fs::{self, File, OpenOptions};
 use crate::command::{Result, TimedCommand};
 use crate::lab::{repository_root, seconds};
 use crate::runner::{DrillResult, Verdict};
-use crate::seen::Figures;
+use crate::seen::MeasurementsByDrill;
 use crate::stage::Stage;
 
 /// The number of runs that are kept for each measurement. Older runs measured an older version of
@@ -34,7 +34,7 @@ pub fn record(result: &DrillResult) -> Result {
     let lock = OpenOptions::new().create(true).append(true).open(&path).map_err(describe_error)?;
     File::lock(&lock).map_err(describe_error)?;
     let text = fs::read_to_string(&path).map_err(describe_error)?;
-    let mut recorded: Figures =
+    let mut recorded: MeasurementsByDrill =
         toml::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))?;
     let history = recorded.entry(result.drill.name.to_owned()).or_default();
     let today = TimedCommand::new(seconds(5), ["date", "-u", "+%F"]).run()?.ok()?.stdout;
