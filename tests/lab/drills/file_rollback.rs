@@ -63,7 +63,7 @@ const ETCD_ISOLATED: BadTemplateEdit = BadTemplateEdit {
     from: "ETCD_PEER_TRUSTED_CA_FILE=/etc/hacluster/pki/etcd-ca.crt\n",
     to: "ETCD_PEER_TRUSTED_CA_FILE=/etc/ssl/certs/ca-certificates.crt\n",
     check_error: "",
-    failure_message: "is not well after its restart",
+    failure_message: "is unhealthy after its restart",
     // The apply keeps waiting for the member, because it might only be slow.
     max_outage_secs: 60.0,
     ..ETCD
@@ -163,7 +163,7 @@ fn check_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Result<f64> {
     let before = stage.lab.on_all(&HOSTS, bad.list_processes)?;
 
     let (applied, outage) = apply_and_measure_outage(stage, bad)?;
-    for expected in [bad.failure_message, "was put back", "with the old content"] {
+    for expected in [bad.failure_message, "restored the previous content of", "with its previous files"] {
         ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
     }
     ensure!(!applied.combined().contains("not idempotent"), "{}", applied.describe());

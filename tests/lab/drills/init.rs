@@ -59,7 +59,7 @@ fn check_generated_inventory(stage: &mut Stage) -> Result<String> {
     ensure!(text.contains("\"age1"), "the secrets have no recovery key:\n{text}");
     stage.expect(0, &[&file[..], &["validate"]].concat())?;
     let again = stage.expect(1, &init_args(&file))?;
-    ensure!(again.stderr.contains("is there already"), "{}", again.describe());
+    ensure!(again.stderr.contains("already exists"), "{}", again.describe());
     ensure!(read(&stage.workdir.path("new/cluster.toml"))? == text, "a second init wrote the file again");
     Ok(format!("written in {:.1} s", initialized.took.as_secs_f64()))
 }

@@ -91,7 +91,7 @@ fn interrupt_with_signals(stage: &mut Stage) -> Result<String> {
     ensure!(twice.status == 130, "{}", twice.describe());
     let last = stage.expect(0, &APPLY)?;
     ensure!(
-        last.combined().contains("was cut at"),
+        last.combined().contains("was interrupted at"),
         "the next run does not say what was cut: {}",
         last.describe()
     );
@@ -207,7 +207,7 @@ fn fill_journal_disk(stage: &mut Stage) -> Result<String> {
         mount.fill_leaving(0)?;
         let output = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).run()?;
         ensure!(
-            output.status == 1 && output.combined().contains("journal cannot be written"),
+            output.status == 1 && output.combined().contains("cannot write the journal"),
             "{}",
             output.describe()
         );
@@ -225,7 +225,7 @@ fn fill_journal_disk(stage: &mut Stage) -> Result<String> {
         mount.fill_leaving(1)?;
         let output = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).run()?;
         ensure!(
-            output.status == 1 && output.combined().contains("journal cannot be written"),
+            output.status == 1 && output.combined().contains("cannot write the journal"),
             "{}",
             output.describe()
         );

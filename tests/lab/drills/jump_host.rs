@@ -99,8 +99,8 @@ fn check_sudo_password(stage: &mut Stage, usual_secs: f64) -> Result {
         "it was refused only after {took:.1} s, and {usual_secs:.1} s are usual"
     );
     for expected in [
-        "node3: ops cannot become root: sudo asks for a password",
-        "`ops ALL=(root) NOPASSWD: ALL` into /etc/sudoers.d/zz-hacluster",
+        "node3: ops cannot become root: sudo requires a password",
+        "`ops ALL=(root) NOPASSWD: ALL` to /etc/sudoers.d/zz-hacluster",
     ] {
         ensure!(output.contains(expected), "'{expected}' is not said: {}", applied.describe());
     }

@@ -58,7 +58,7 @@ fn kill_repeatedly(stage: &mut Stage) -> Result<String> {
             ensure!(actual == expected, "{key} is {actual}, the twin has {expected} (seed {seed})");
         }
     }
-    let is_resumed = last.combined().contains("was cut");
+    let is_resumed = last.combined().contains("was interrupted at");
     ensure!(is_resumed, "the last run does not say that one before was cut: {}", last.describe());
     Ok(format!(
         "{kills} times killed in {} goes, the last done in {:.1} s; each ended as the twin in {} things (seed {seed})",

@@ -119,7 +119,8 @@ fn suspend_lock_holder(stage: &mut Stage) -> Result<String> {
     let first = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &args).start()?;
     let pid = wait_for("the slow step", seconds(30), seconds(1), || {
         let status = stage.hacluster(&["lock", "status"])?.stdout;
-        let busy_hosts = status.matches("now at node").count() + status.matches("now at nas").count();
+        let busy_hosts = status.matches("currently applying node").count()
+            + status.matches("currently applying nas").count();
         ensure!(busy_hosts == HOSTS.len(), "{status}");
         stage.workdir.find_pid("apply")
     })?;
@@ -148,17 +149,17 @@ fn take_over_run(stage: &mut Stage, playbook: &str, stopped: Instant) -> Result<
     let busy = stage.expect(1, &["apply", "--auto-approve"])?;
     ensure!(busy.combined().contains("holds the lock"), "{}", busy.describe());
     let drift = stage.expect(0, &["drift-check"])?;
-    ensure!(drift.stdout.contains("A run is under way"), "{}", drift.describe());
+    ensure!(drift.stdout.contains("Check skipped: a run is in progress"), "{}", drift.describe());
     wait_for("a free lock", seconds(45), seconds(1), || {
         let status = stage.expect(0, &["lock", "status"])?.stdout;
-        let free = status.matches("free, but run ").count();
+        let free = status.matches("free, but interrupted run ").count();
         if free == HOSTS.len() { Ok(()) } else { Err(status) }
     })?;
     let free = stopped.elapsed().as_secs_f64();
     ensure!(free <= 35.0, "the lock was free only after {free:.1} s");
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     let output = applied.combined();
-    for expected in ["finishes what a run before left there: ", "has ended, 1 of 1 steps well"] {
+    for expected in ["to finish the steps of an earlier run: ", "have finished, 1 of 1 succeeded"] {
         ensure!(output.matches(expected).count() == HOSTS.len(), "not {expected:?} of every host: {output}");
     }
     Ok((free, stopped.elapsed().as_secs_f64()))

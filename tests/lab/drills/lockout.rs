@@ -78,7 +78,7 @@ fn check_lockout_protection(stage: &mut Stage) -> Result<String> {
 }
 
 const DROP_IN: &str = "/etc/systemd/system/ssh.service.d";
-const CONFIRMED: &str = "a fresh connection works with the change";
+const CONFIRMED: &str = "a new connection succeeded, so the change is confirmed";
 
 /// Checks that a run reconnects, confirms and continues when its own step restarts sshd and closes
 /// all connections. Returns the duration of the apply in seconds.
@@ -157,13 +157,13 @@ fn check_rollback(stage: &mut Stage, path: &str, playbook: &str) -> Result<f64> 
     let before = change_markers(stage, &NODES)?;
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
     let took = applied.took.as_secs_f64();
-    let expected = "nas took the change back by itself and answers again";
+    let expected = "nas rolled back the change and is reachable again";
     ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
     ensure!(took <= MAX_ROLLBACK_SECS, "it took {took:.0} s: {}", applied.describe());
     ensure!(change_markers(stage, &NODES)? == before, "another host was touched: {}", applied.describe());
     ensure_absent(stage, path)?;
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
-    ensure!(planned.stdout.contains(&format!("+ file:{path}, on all 4 hosts")), "{}", planned.describe());
+    ensure!(planned.stdout.contains(&format!("+ file:{path}, on all 4 nodes")), "{}", planned.describe());
     Ok(took)
 }
 
@@ -176,7 +176,7 @@ fn check_firewall_rollback(stage: &mut Stage) -> Result<f64> {
     let before = stage.lab.on_all(&HOSTS, rules)?;
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
     let took = applied.took.as_secs_f64();
-    let expected = "took the change back by itself and answers again";
+    let expected = "rolled back the change and is reachable again";
     ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
     ensure!(took <= MAX_ROLLBACK_SECS, "it took {took:.0} s: {}", applied.describe());
     ensure!(

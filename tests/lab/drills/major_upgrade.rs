@@ -76,7 +76,7 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit("version = 15", "version = 17")?;
 
     let refused = stage.expect(1, &["apply", "--auto-approve"])?;
-    ensure!(refused.combined().contains("the data is of PostgreSQL 15"), "{}", refused.describe());
+    ensure!(refused.combined().contains("the data is from PostgreSQL 15"), "{}", refused.describe());
     query_primary(stage, "create table odd (part regproc)")?;
     let refused = stage.expect(1, &["upgrade", "--check"])?;
     ensure!(refused.combined().contains("public.odd.part"), "the table is not named: {}", refused.describe());

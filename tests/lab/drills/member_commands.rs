@@ -31,7 +31,7 @@ fn member_commands_work(stage: &mut Stage) -> Result<String> {
     let leader = cluster.leader("node1")?;
     ensure!(leader != old, "{old} still leads");
     let refused = stage.expect(1, &["switchover", &leader])?;
-    ensure!(refused.combined().contains(&format!("{leader} leads PostgreSQL")), "{}", refused.describe());
+    ensure!(refused.combined().contains(&format!("{leader} is the primary")), "{}", refused.describe());
 
     let show_start = "runuser -u postgres -- psql -AtXc 'select pg_postmaster_start_time()'";
     let before = stage.lab.sh(&old, show_start)?;
@@ -65,7 +65,7 @@ fn check_hand_over(stage: &mut Stage, cluster: &ClusterClient) -> Result {
     let host = cluster.leader("node1")?;
     cluster.move_etcd_leader(|voter| voter.name == host)?;
     let output = stage.expect(0, &["node", "hand-over", &host])?;
-    ensure!(output.stdout.contains(&format!("{host} leads nothing")), "{}", output.describe());
+    ensure!(output.stdout.contains(&format!("{host} has no leader role")), "{}", output.describe());
     cluster.wait_healthy(&HOSTS, seconds(60))?;
     let (_, etcd) = cluster.etcd_health("node1")?;
     let leader = cluster.leader("node1")?;

@@ -86,10 +86,10 @@ fn remove_running_primary(stage: &mut Stage, cluster: &ClusterClient) -> Result<
     let started_at = unix_time();
     let removed = stage.expect(0, &["node", "remove", "node3", "--auto-approve"])?;
     let expected = [
-        "node3 leads patroni: switchover to node",
-        "node3 leads etcd: move-leader to ",
+        "patroni: switchover from node3 to node",
+        "etcd: move-leader from node3 to ",
         // The pending changes add node4 to etcd and remove node3 from all hosts' configuration.
-        "The apply that follows also does what is pending without it:\n  ",
+        "The following apply also makes these unrelated pending changes:\n  ",
     ];
     ensure!(expected.iter().all(|part| removed.stdout.contains(part)), "{}", removed.describe());
     let remaining = ["node1", "node2", "node4", "nas"];
@@ -118,7 +118,7 @@ fn replace_dead_node(stage: &mut Stage, cluster: &ClusterClient) -> Result<Strin
         "node4",
         "4 of 5 healthy",
         "+ etcd_member  node3",
-        "etcd does without node4; votes: 5 before, 4 after; votes that may be lost: at least 1 before, 1 after",
+        "etcd loses node4; voting members: 5 before, 4 after; failures tolerated: at least 1 before, 1 after",
     ];
     ensure!(expected.iter().all(|part| planned.contains(part)), "the plan:\n{planned}");
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;

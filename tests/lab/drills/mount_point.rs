@@ -34,7 +34,11 @@ fn check_mount_point(stage: &mut Stage) -> Result<String> {
     stage.lab.sh(host, &new_disk)?;
     let suggestion = format!("data = \"{DATA}/data\"");
     let plan = stage.expect(0, &["plan"])?;
-    ensure!(plan.stdout.contains("is refused") && plan.stdout.contains(&suggestion), "{}", plan.describe());
+    ensure!(
+        plan.stdout.contains(" is blocked, on ") && plan.stdout.contains(&suggestion),
+        "{}",
+        plan.describe()
+    );
     stage.lab.sh(host, &format!("touch {DATA}/notes"))?;
     expect_refusal(stage, &["apply", "--auto-approve"], &suggestion)?;
     stage.lab.sh(host, &format!("grep -q precious {DATA}/lost+found/file"))?;

@@ -104,7 +104,7 @@ fn check_adoption(stage: &mut Stage) -> Result {
     );
     write_playbook(stage, &playbook)?;
     let planned = stage.expect(0, &["plan"])?;
-    let expected = format!("! file:{FOREIGN_FILE} is in the way, on node3");
+    let expected = format!("! file:{FOREIGN_FILE} already exists and is unmanaged, on node3");
     ensure!(planned.stdout.contains(&expected), "no '{expected}' in {}", planned.describe());
     let refused = stage.expect(1, &["apply", "--auto-approve"])?;
     ensure!(
@@ -129,15 +129,15 @@ fn check_removal(stage: &mut Stage) -> Result<f64> {
     fs::remove_file(stage.workdir.path(PLAYBOOK)).map_err(|e| e.to_string())?;
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
     for expected in [
-        "- unit:drill.service, on all 4 hosts (there is no playbook own any more)",
-        "- file:/etc/drill/drill.conf, on all 4 hosts",
-        "- file:/etc/systemd/system/drill.service, on all 4 hosts",
-        "- directory:/etc/drill, on all 4 hosts",
+        "- unit:drill.service, on all 4 nodes (playbook own no longer exists)",
+        "- file:/etc/drill/drill.conf, on all 4 nodes",
+        "- file:/etc/systemd/system/drill.service, on all 4 nodes",
+        "- directory:/etc/drill, on all 4 nodes",
         "- package:libjq1, on node2, node3, nas",
-        ". package:sudo is only forgotten, on all 4 hosts (it was there before hacluster)",
-        "node1 keeps package:libjq1, which nothing asks for any more: its removal would also remove jq",
+        ". package:sudo will be left in place and no longer managed, on all 4 nodes (it existed before hacluster managed it)",
+        "node1 keeps package:libjq1 (no longer declared): its removal would also remove jq",
         "it holds data; `apply --allow-destroy` removes it",
-        &format!(". file:{FOREIGN_FILE} is only forgotten, on node3"),
+        &format!(". file:{FOREIGN_FILE} will be left in place and no longer managed, on node3"),
     ] {
         ensure!(planned.stdout.contains(expected), "no '{expected}' in {}", planned.describe());
     }
@@ -199,7 +199,7 @@ fn prune_members(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit("etcd_members = 2", "etcd_members = 2\nroles = [\"-keepalived\", \"-etcd\"]")?;
     let planned = stage.expect(0, &["plan"])?;
     ensure!(planned.stdout.contains("nas keeps "), "the NAS's data is not kept: {}", planned.describe());
-    ensure!(planned.stdout.contains("- unit:keepalived.service, on all 4 hosts"), "{}", planned.describe());
+    ensure!(planned.stdout.contains("- unit:keepalived.service, on all 4 nodes"), "{}", planned.describe());
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     let holders = cluster.vip_holders(&HOSTS)?;
     ensure!(holders.is_empty(), "the address is still on {holders:?}");

@@ -134,7 +134,7 @@ fn serves_public_certificate(stage: &mut Stage) -> Result<String> {
     wait_for_page(stage, &browser)?;
     stage.expect_converged()?;
     let status = stage.expect(0, &["status"])?.stdout;
-    ensure!(status.contains("its certificate"), "{status}");
+    ensure!(status.lines().any(|line| line.starts_with("ingress cert ")), "{status}");
     check_renewal(stage, &browser)?;
     drop(internet);
     stage.lab.control(&[&["kill"][..], &NODES].concat())?;

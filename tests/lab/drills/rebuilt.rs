@@ -111,7 +111,7 @@ fn reject_then_trust_key(stage: &mut Stage) -> Result {
     let fingerprint = fingerprint.split(' ').nth(1).ok_or("no fingerprint")?.to_owned();
     for args in [&["plan"][..], &["drift-check"], &["status"], &["apply", "--auto-approve"]] {
         let output = stage.expect(4, args)?.combined();
-        let expected = ["shows a host key that is not trusted", &fingerprint, "hacluster hosts trust node1"];
+        let expected = ["presents an untrusted host key", &fingerprint, "hacluster hosts trust node1"];
         let location = format!("{KNOWN_HOSTS}:{line} pins ssh-ed25519 SHA256:");
         ensure!(
             expected.iter().all(|part| output.contains(part)) && output.contains(&location),

@@ -22,7 +22,7 @@ pub fn check_restore_tests(stage: &mut Stage) -> Result<String> {
     stage.lab.sh("node1", RUN_RESTORE_TEST)?;
     let status = stage.expect(0, &["status"])?.stdout;
     let status_line =
-        |stanza: &str| status.lines().find(|line| line.starts_with("trial restore") && line.contains(stanza));
+        |stanza: &str| status.lines().find(|line| line.starts_with("restore test") && line.contains(stanza));
     let line = status_line(" cold ").unwrap_or_default().to_owned();
     let rows = line.split(' ').zip(line.split(' ').skip(1)).find(|(_, next)| next.starts_with("rows"));
     let rows: u32 = rows.and_then(|(rows, _)| rows.parse().ok()).unwrap_or(0);

@@ -126,10 +126,10 @@ fn raise_settings(stage: &mut Stage) -> Result<(String, String)> {
     )?;
     let plan = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
     let expected = [
-        "restarts for max_connections 100 -> 150, shared_buffers its default -> 160MB".to_owned(),
+        "restarts for max_connections 100 -> 150, shared_buffers (default) -> 160MB".to_owned(),
         format!("then a switchover from {leader} to "),
         format!("{VIP} moves from {leader} to "),
-        "standbys that stream: 3 before, 2 during".to_owned(),
+        "streaming replicas: 3 before, 2 during".to_owned(),
     ];
     for sentence in &expected {
         ensure!(plan.contains(sentence), "the plan does not say '{sentence}':\n{plan}");
@@ -149,7 +149,7 @@ fn raise_settings(stage: &mut Stage) -> Result<(String, String)> {
 fn lower_settings(stage: &mut Stage, leader: &str) -> Result {
     stage.workdir.edit("\nmax_connections = 150\nparameters = { shared_buffers = \"160MB\" }", "")?;
     let plan = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
-    let expected = format!("then {leader}, which leads, in place");
+    let expected = format!("then the primary {leader}, in place");
     ensure!(plan.contains(&expected), "the plan does not say '{expected}':\n{plan}");
     let steps = apply_and_list_steps(stage)?;
     let order = restart_order(&steps);
@@ -168,8 +168,8 @@ fn revert_manual_change(stage: &mut Stage) -> Result {
         let output = stage.hacluster(&["drift-check"])?;
         ensure!(output.status == 2, "{}", output.describe());
         for expected in [
-            "max_prepared_transactions is 5, was never applied",
-            "on nas, node1, node2, node3: owes a restart",
+            "max_prepared_transactions is 5, which hacluster did not set",
+            "on nas, node1, node2, node3: pending restart",
         ] {
             ensure!(
                 output.stdout.contains(expected),
@@ -231,7 +231,7 @@ fn rolling_etcd(stage: &mut Stage) -> Result<String> {
     let leader = cluster.move_etcd_leader(|voter| voter.host() == "node2")?;
     stage.workdir.edit("client_port = 2479", "client_port = 2479\nelection_timeout = 1500")?;
     let plan = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
-    for sentence in ["votes that may be lost: 2 before, 1 during", "node2 last, after a move-leader to "] {
+    for sentence in ["member failures tolerated: 2 before, 1 during", "node2 last, after a move-leader to "] {
         ensure!(plan.contains(sentence), "the plan does not say '{sentence}':\n{plan}");
     }
     let ((gap, steps), polls) = monitor_members_during(stage, &[ETCD_ENDPOINTS], apply_under_load)?;

@@ -52,7 +52,7 @@ fn member_down_before_roll(stage: &mut Stage) -> Result<String> {
     let preset = "preset  = \"fast\"";
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
     let applied = stage.expect(1, &APPLY)?;
-    let expected = "nas of patroni does not do its part";
+    let expected = "unhealthy patroni member nas";
     ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
     let restarted = restart_order(&started_steps(stage)?);
     ensure!(restarted.is_empty(), "{restarted:?} were restarted: {}", applied.describe());
@@ -110,7 +110,7 @@ fn member_dies_during_roll(stage: &mut Stage) -> Result<String> {
     let output = run.wait()?;
     ensure!(output.status == 1, "{}", output.describe());
     let name = victim.trim_start_matches("etcd-patroni@").trim_end_matches(".service");
-    let expected = format!("{name} of etcd did its part when this run began and does not now");
+    let expected = format!("etcd member {name} became unhealthy during this run");
     ensure!(output.combined().contains(&expected), "'{expected}' is not said: {}", output.describe());
     let after = etcd_start_times(stage, &HOSTS)?;
     let restarted: Vec<&str> = after
@@ -138,7 +138,7 @@ fn roll_while_paused(stage: &mut Stage) -> Result<String> {
     let patronictl = |subcommand: &str| format!("patronictl -c /etc/patroni/config.yml {subcommand} --wait");
     stage.lab.sh("node1", &patronictl("pause"))?;
     stage.workdir.edit("preset  = \"fast\"", "preset  = \"fast\"\nmax_connections = 150")?;
-    let hint = "Patroni is paused: end that first with `hacluster maintenance off`";
+    let hint = "Patroni is paused: run `hacluster maintenance off` first";
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
     ensure!(planned.stdout.contains(hint), "the plan does not say '{hint}': {}", planned.describe());
     let run = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).start()?;

@@ -82,7 +82,7 @@ pub(super) fn ensure_outdated_secrets_rejected(stage: &mut Stage, secrets: &str)
         for args in [&["plan"][..], &["apply", "--auto-approve"], &["drift-check"]] {
             let output = stage.expect(1, args)?;
             ensure!(
-                output.stderr.contains("somebody changed them since"),
+                output.stderr.contains("are older than those applied to"),
                 "not told why: {}",
                 output.describe()
             );

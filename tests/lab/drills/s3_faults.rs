@@ -98,5 +98,5 @@ fn measure_failing_archiving(stage: &Stage) -> Result<f64> {
 fn check_archiving_recovers(stage: &Stage) -> Result {
     query_primary(stage, "select pg_switch_wal()")?;
     wait_for_output(stage, &["status"], 0, "newest backup")?;
-    wait_for_output(stage, &["backup", "verify"], 0, "cold: all backups were read back, and are good")
+    wait_for_output(stage, &["backup", "verify"], 0, "cold: all backups passed verification")
 }

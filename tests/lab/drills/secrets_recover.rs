@@ -78,7 +78,7 @@ fn without_backup_host(stage: &mut Stage) -> Result {
     ensure!(!stage.workdir.path("secrets.toml").exists(), "a refused recovery wrote a file");
     stage.expect(4, &["secrets", "recover", "--allow-missing"])?;
     let planned = stage.expect(1, &["plan"])?;
-    ensure!(planned.stderr.contains("has no backup-cipher"), "{}", planned.describe());
+    ensure!(planned.stderr.contains("does not contain backup-cipher"), "{}", planned.describe());
     stage.lab.enter("nas", "systemctl start ssh.service").map(drop)
 }
 

@@ -75,7 +75,7 @@ const FAILS_WITH_LOWER_LIMIT: FatalSetting = FatalSetting {
 /// A setting with which PostgreSQL starts but rejects all local connections.
 const BLOCKS_LOGINS: FatalSetting = FatalSetting {
     lines: "parameters = { unix_socket_permissions = \"0000\" }",
-    error_message: "Patroni says of PostgreSQL here: starting",
+    error_message: "PostgreSQL state according to Patroni: starting",
     restarted_members: 1,
 };
 

@@ -47,10 +47,10 @@ fn check_split_brain(stage: &mut Stage) -> Result<String> {
         let (foreign_cluster, original_cluster) =
             (format!("{foreign_id:x} on {host}"), format!("{original_id:x} on nas, node1, node"));
         let expected = [
-            "2 disjoint etcd clusters answer, by id: ",
+            "2 separate etcd clusters are running, by cluster ID: ",
             &foreign_cluster,
             &original_cluster,
-            "nothing is done to them",
+            "do not form a single cluster; nothing was changed",
         ];
         ensure!(
             expected.iter().all(|part| output.combined().contains(part)),

@@ -82,7 +82,7 @@ fn strict(stage: &mut Stage) -> Result<String> {
     let relax = "patronictl -c /etc/patroni/config.yml edit-config --force -s synchronous_mode_strict=false";
     stage.lab.sh(&leader, relax)?;
     ensure!(commits_within(stage, &leader, 60)?, "commits stay blocked without strict mode");
-    wait_for_status(stage, 2, "commits exist only on the leader")?;
+    wait_for_status(stage, 2, "commits exist only on the primary")?;
     stage.expect(0, &APPLY)?;
     wait_for_status(stage, 0, "priority, strict")?;
     Ok(format!("{summary}; commits blocked without a standby"))

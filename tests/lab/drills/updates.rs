@@ -99,13 +99,13 @@ fn expected_plan_text(leader: &str, etcd_leader: &str, old: &[(&str, String)]) -
     let effects = [
         "because packages.versions.patroni changed (cluster.toml:".to_owned(),
         format!(
-            "an update of etcd-server, one at a time behind its health, {etcd_leader} last, after a move-leader to "
+            "an update of etcd-server, one at a time with a health check after each, {etcd_leader} last, after a move-leader to "
         ),
         "Patroni restarts for an update of patroni, and PostgreSQL with it, one member at a time".to_owned(),
         format!("then a switchover from {leader} to "),
-        "votes that may be lost: 2 before, 1 during".to_owned(),
-        "standbys that stream: 3 before, 2 during".to_owned(),
-        "keepalived.service restarts for an update of keepalived, one host at a time".to_owned(),
+        "member failures tolerated: 2 before, 1 during".to_owned(),
+        "streaming replicas: 3 before, 2 during".to_owned(),
+        "keepalived.service restarts for an update of keepalived, one node at a time".to_owned(),
     ];
     version_changes.chain(effects).collect()
 }
@@ -153,12 +153,12 @@ fn check_manual_update(stage: &mut Stage, old: &[(&str, String)]) -> Result<f64>
     let restart_reason = format!("postgresql-17 was updated to {version} after it started");
     let output = stage.expect(0, &["status"])?.stdout;
     ensure!(
-        output.contains(&format!("{leader}: PostgreSQL owes a restart: {restart_reason}")),
+        output.contains(&format!("{leader}: PostgreSQL has a pending restart: {restart_reason}")),
         "status:\n{output}"
     );
     let output = stage.expect(3, &["drift-check"])?.stdout;
     ensure!(
-        output.contains(&format!("on {leader}: owes a restart ({restart_reason})")),
+        output.contains(&format!("on {leader}: pending restart ({restart_reason})")),
         "drift-check:\n{output}"
     );
     let output = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
