@@ -55,14 +55,14 @@ fn check_address_conflicts(stage: &mut Stage) -> Result<String> {
     let link_mac = link.split_once("link/ether ").map(|(_, rest)| rest.split(' ').next().unwrap_or_default());
     let mac = link_mac.map(str::to_owned).or_else(|| mac.ok()).ok_or("no MAC")?;
     let first_plan = stage.expect(2, &["plan", "--detailed-exitcode"])?;
-    ensure!(!first_plan.stdout.contains("Apply will refuse"), "{}", first_plan.describe());
+    ensure!(!first_plan.stdout.contains("Apply is blocked"), "{}", first_plan.describe());
     let plan_secs = first_plan.took.as_secs_f64();
 
     run_in_lab_network(&lab, &["ip", "addr", "add", &format!("{VIP}/32"), "dev", &interface])?;
     let claim = ClaimedVip(&lab, interface.clone());
     ensure_refused(
         stage,
-        &[&format!("{VIP} is in use by the machine with the MAC {mac}"), "in [vip] (cluster.toml:"],
+        &[&format!("VIP {VIP} is already in use by MAC {mac}"), "in [vip] to a free address (cluster.toml:"],
     )?;
     drop(claim);
 
@@ -70,8 +70,10 @@ fn check_address_conflicts(stage: &mut Stage) -> Result<String> {
     let adverts: TimedCommand = lab.in_network(seconds(60), &["perl", "-e", ADVERTS, CLIENT, id]);
     let router = adverts.start()?;
     thread::sleep(seconds(1));
-    let result =
-        ensure_refused(stage, &[&format!("the VRRP id {id} is in use by {CLIENT}, MAC {mac}"), "router_id"]);
+    let result = ensure_refused(
+        stage,
+        &[&format!("VRRP router ID {id} is already in use by {CLIENT}, MAC {mac}"), "router_id"],
+    );
     router.terminate()?;
     result?;
     Ok(format!("named {mac} for the address and for the id; 0 changes; a first plan took {plan_secs:.1} s"))

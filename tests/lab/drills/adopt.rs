@@ -48,7 +48,7 @@ fn adopts_without_restart(stage: &mut Stage) -> Result<String> {
     fs::remove_file(stage.workdir.path("cluster.toml")).map_err(|error| error.to_string())?;
     let [node1, node2, node3] = NODES.map(address);
     let found = stage.expect(0, &["init", node1, node2, node3, "--accept-new"])?;
-    ensure!(found.combined().contains("Patroni cluster shop already"), "{}", found.describe());
+    ensure!(found.combined().contains("already run the Patroni cluster shop"), "{}", found.describe());
     let text = read(&stage.workdir.path("cluster.toml"))?;
     ensure!(text.contains("name         = \"app\"\nset_password = false"), "{text}");
     let refused = stage.expect(1, &["apply", "--adopt", "all", "--auto-approve"])?;

@@ -56,7 +56,7 @@ fn apply_waits_for_apt_lock(stage: &mut Stage) -> Result<String> {
     holder.wait()?;
     let took = waited.took.as_secs_f64();
     let messages =
-        [format!("waiting for apt on {HOST} ({held_by} for "), format!("apt on {HOST}: free after ")];
+        [format!("waiting for apt on {HOST} ({held_by} for "), format!("apt on {HOST}: available after ")];
     for message in &messages {
         ensure!(waited.combined().contains(message), "'{message}' is not said: {}", waited.describe());
     }
@@ -67,7 +67,7 @@ fn apply_waits_for_apt_lock(stage: &mut Stage) -> Result<String> {
     require_package(stage, "lsof")?;
     let (holder, held_by) = hold_apt_lock(stage, 60)?;
     let refused = stage.expect(1, &apply)?;
-    let message = format!("apt was not free within 6 s: {held_by}");
+    let message = format!("timed out after 6 s waiting for the apt lock, {held_by}");
     ensure!(refused.combined().contains(&message), "'{message}' is not said: {}", refused.describe());
     let kill_holder = format!("kill $(cat /run/drill-holder) && stat -c %i {LOCK}");
     ensure!(stage.lab.sh(HOST, &kill_holder)? == inode, "the lock file is another one");

@@ -96,7 +96,7 @@ fn check_backup_faults(stage: &mut Stage) -> Result<String> {
             .try_for_each(|(args, exit, expected)| wait_for_output(stage, args, *exit, expected));
         on_host(fault.undo)?;
         result.map_err(|why| format!("{}: {why}", fault.name))?;
-        wait_for_output(stage, VERIFY, 0, "cold: all backups were read back, and are good")?;
+        wait_for_output(stage, VERIFY, 0, "cold: all backups passed verification")?;
     }
     wait_for_output(stage, STATUS, 0, "newest backup")?;
     wait_for_output(stage, &["restore", "latest"], 1, "nothing was changed")?;

@@ -25,7 +25,8 @@ fn database_works_on_debian_12(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit("version = 17", "version = 15")?;
     stage.workdir.edit("[timescaledb]\nhosts = [\"node1\"]\n", "")?;
     let planned = stage.expect(0, &["plan"])?.stdout;
-    let remark = "Patroni 3.0 (node1, node2, node3, nas) has no failover_priority, which came with 3.2";
+    let remark =
+        "Patroni 3.0 (node1, node2, node3, nas) does not support failover_priority, which was added in 3.2";
     ensure!(planned.contains(remark), "the plan does not say '{remark}':\n{planned}");
     let applied = stage.apply()?;
     let versions = check_versions(stage)?;

@@ -139,14 +139,14 @@ fn check_skewed_hosts(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &APPLY)?;
     let output = ensure_change_refused(stage, None)?;
     for expected in [
-        "node2: its clock is ",
-        "s ahead of this machine's",
-        "node3: its clock is ",
-        "s behind this machine's",
+        "node2: the clock is ",
+        "s ahead of the local clock",
+        "node3: the clock is ",
+        "s behind the local clock",
     ] {
         ensure!(output.combined().contains(expected), "'{expected}' is not said: {}", output.describe());
     }
-    ensure!(!output.combined().contains("node1: its clock"), "{}", output.describe());
+    ensure!(!output.combined().contains("node1: the clock"), "{}", output.describe());
     Ok("node2, node3".to_owned())
 }
 
@@ -155,7 +155,7 @@ fn check_skewed_control_machine(stage: &mut Stage) -> Result<String> {
     for offset in ["+600", "-600"] {
         let output = ensure_change_refused(stage, Some(offset))?;
         let reported =
-            HOSTS.iter().filter(|host| output.combined().contains(&format!("{host}: its clock is "))).count();
+            HOSTS.iter().filter(|host| output.combined().contains(&format!("{host}: the clock is "))).count();
         ensure!(reported == HOSTS.len(), "{offset}: {reported} hosts are named: {}", output.describe());
         let clean = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &["plan", "--detailed-exitcode"]);
         let clean = with_clock_offset(clean, offset).run()?;

@@ -170,7 +170,7 @@ fn check_documented_component(stage: &mut Stage) -> Result {
     stage.expect(0, &["apply", "--auto-approve"])?;
     stage.expect_converged()?;
     let status = stage.expect(0, &["status"])?.stdout;
-    let is_healthy = |line: &str| line.starts_with("rsyncd ") && line.ends_with(" 1 of 1 well");
+    let is_healthy = |line: &str| line.starts_with("rsyncd ") && line.ends_with(" 1 of 1 healthy");
     ensure!(status.lines().any(is_healthy), "{status}");
     let list_files = "RSYNC_PASSWORD=$(sed 's/^copy://' /etc/rsyncd.secrets) rsync rsync://copy@192.168.15.101:8730/files/";
     stage.lab.sh("node1", list_files)?;

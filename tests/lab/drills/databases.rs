@@ -117,10 +117,10 @@ fn check_privileges(stage: &Stage) -> Result {
 
 /// The resource id and the message that `drift-check` must report for each manual change.
 const EXPECTED_DRIFT: [(&str, &str); 5] = [
-    ("postgres_user:Shop-App", "its password was changed"),
-    ("postgres_database:shop", "owner is postgres, was applied as Shop-App"),
-    ("postgres_extension:shop/pg_trgm", "is gone"),
-    ("postgres_grant:reporter on shop", "is gone"),
+    ("postgres_user:Shop-App", "password was changed"),
+    ("postgres_database:shop", "owner is postgres, but was applied as Shop-App"),
+    ("postgres_extension:shop/pg_trgm", "is missing"),
+    ("postgres_grant:reporter on shop", "is missing"),
     ("postgres_grant:reporter on shop/public tables", "privileges"),
 ];
 
@@ -211,8 +211,8 @@ fn check_removal(stage: &mut Stage, original_inventory: &str) -> Result {
         "- postgres_grant:reporter on shop, once",
         "- postgres_grant:reporter on shop/public tables, once",
         "- postgres_user:reporter, once",
-        "PostgreSQL keeps postgres_database:shop, which nothing asks for any more: it holds data",
-        "PostgreSQL keeps postgres_user:Shop-App, which nothing asks for any more: it owns database shop, ",
+        "PostgreSQL keeps postgres_database:shop (no longer declared): it holds data",
+        "PostgreSQL keeps postgres_user:Shop-App (no longer declared): it owns database shop, ",
     ] {
         ensure!(planned.stdout.contains(expected), "no '{expected}' in {}", planned.describe());
     }

@@ -77,10 +77,15 @@ fn check_login_errors(stage: &mut Stage) -> Result {
             "user        = \"root\"",
             "user        = \"nobody\"",
             4,
-            ["4 of 4 accept none of our keys", "user        = \"nobody\""],
+            ["4 of 4 reject every SSH key offered", "user        = \"nobody\""],
         ),
-        (&*key, "/nowhere/key", 1, ["there is no key file /nowhere/key", "key         = \"/nowhere/key\""]),
-        (&*known, "/dev/null", 4, ["4 of 4 show a host key that is not trusted", "address"]),
+        (
+            &*key,
+            "/nowhere/key",
+            1,
+            ["SSH key file /nowhere/key does not exist", "key         = \"/nowhere/key\""],
+        ),
+        (&*known, "/dev/null", 4, ["4 of 4 present an untrusted host key", "address"]),
     ];
     for (from, to, exit, expected) in faults {
         stage.workdir.edit(from, to)?;
@@ -91,7 +96,7 @@ fn check_login_errors(stage: &mut Stage) -> Result {
         let has_expected_text =
             expected.iter().all(|message| text.contains(message)) && text.contains("cluster.toml:");
         ensure!(
-            has_expected_text && !text.contains("no host answers"),
+            has_expected_text && !text.contains("no host is reachable"),
             "{expected:?}: {}",
             output.describe()
         );

@@ -50,7 +50,7 @@ fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
     );
     ensure!(after.len() < 4, "all had restarted before K3s was down: {after:?}");
     ensure!(
-        output.combined().contains("did its part when this run began"),
+        output.combined().contains("became unhealthy during this run"),
         "nobody says why: {}",
         output.describe()
     );

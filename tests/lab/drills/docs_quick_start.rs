@@ -81,7 +81,9 @@ fn init_with_own_recipient(stage: &Stage) -> Result {
             format!("hacluster --file other.toml init 192.168.15.101 --recovery-recipient \"{key}\"");
         stage.lab.try_sh(LAPTOP, seconds(60), &script)
     };
-    for (key, error) in [("$(cat .ssh/id_ed25519.pub)", "own key"), ("age1typo", "damaged age key")] {
+    for (key, error) in
+        [("$(cat .ssh/id_ed25519.pub)", "own key"), ("age1typo", "age key with an invalid checksum")]
+    {
         let refused = init(key)?;
         ensure!(refused.status == 1 && refused.stderr.contains(error), "{}", refused.describe());
     }

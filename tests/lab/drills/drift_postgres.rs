@@ -69,7 +69,7 @@ const SETTINGS: &[PostgresDriftCase] = &[
     ),
     on_replica(
         "sed -i '/replicator 127/d' $D/pg_hba.conf",
-        &["pg_hba.conf: hostssl replication replicator 127.0.0.1/32 scram-sha-256 is gone"],
+        &["pg_hba.conf: hostssl replication replicator 127.0.0.1/32 scram-sha-256 is missing"],
     ),
     on_replica(
         "echo \"work_mem = '77MB'\" >>$D/postgresql.conf",
@@ -181,7 +181,9 @@ fn check_patronictl_edit(stage: &mut Stage) -> Result {
         "patronictl -c /etc/patroni/config.yml edit-config --force -p work_mem=33MB -p wal_keep_size=300MB";
     stage.lab.sh("node1", edit)?;
     let checked = stage.expect(2, &["drift-check"])?;
-    for expected in ["work_mem is 33MB, was never applied", "wal_keep_size is 300MB, was applied as 256MB"] {
+    for expected in
+        ["work_mem is 33MB, which hacluster did not set", "wal_keep_size is 300MB, but was applied as 256MB"]
+    {
         ensure!(checked.stdout.contains(expected), "no '{expected}' in {}", checked.describe());
     }
     stage.expect(0, &["apply", "--auto-approve"])?;

@@ -137,7 +137,7 @@ fn check_timer(stage: &mut Stage) -> Result<String> {
     // Another operator adds a user, which makes the control machine's secrets stale.
     stage.workdir.edit("[timescaledb]", "[[postgres.user]]\nname = \"billing\"\n\n[timescaledb]")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    expect_one_mail(stage, "1", "was given generation")?;
+    expect_one_mail(stage, "1", "are older than those applied to")?;
     stage.lab.sh("node1", "systemctl stop redis-server")?;
     expect_one_mail(stage, "1", "redis-server.service on node1 is inactive")?;
 

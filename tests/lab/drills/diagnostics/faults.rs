@@ -39,8 +39,13 @@ pub(super) enum FaultTarget {
 }
 
 /// Messages that are wrong for every fault in the table, because the other hosts stay reachable.
-const ALWAYS_FORBIDDEN: [&str; 4] =
-    ["no host answers", "no host can be used", "this machine has no route", "no private key"];
+const ALWAYS_FORBIDDEN: [&str; 5] = [
+    "no host is reachable",
+    "no usable host",
+    "this machine has no route",
+    "no usable SSH private key",
+    "not a private key",
+];
 
 impl DiagnosedFault {
     /// Returns a description of the forbidden messages in `output`, if there are any.
@@ -86,10 +91,10 @@ const fn host_skipped(
     ExpectedDiagnostics { exit: &[4], required, forbidden }
 }
 
-const UNREACHABLE: &[&str] = &["! HOST does not answer"];
+const UNREACHABLE: &[&str] = &["! HOST is unreachable"];
 /// The other reasons for skipping a host, which must not be printed for an unreachable host.
 const OTHER_SKIP_REASONS: &[&str] =
-    &["host key that is not trusted", "accepts none of our keys", "become root"];
+    &["untrusted host key", "rejects every SSH key", "denies root access", "become root"];
 
 pub(super) const FAULTS: &[DiagnosedFault] = &[
     DiagnosedFault {
@@ -97,50 +102,56 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
         host: FaultTarget::Leader,
         inject: pin_wrong_host_key,
         undo: |stage, _| stage.workdir.write_inventory(&stage.lab),
-        forbidden: &["unhealthy", "DOWN", "4 of 5", "HOST does not answer"],
+        forbidden: &["unhealthy", "DOWN", "4 of 5", "HOST is unreachable", "HOST is not responding"],
         status: ExpectedDiagnostics {
             exit: &[4],
             required: &[
-                "HOST (by ",
+                "\nHOST (reported by ",
                 "5 of 5 alive",
-                "shows a host key that is not trusted",
+                "presents an untrusted host key",
                 "cluster.toml:",
-                ": healthy, as far as hosts answered",
+                ": healthy, but some nodes could not be checked",
             ],
-            forbidden: &["nobody", "not known"],
+            forbidden: &["no node", "not known", "is unknown", "an unknown node"],
         },
-        plan: host_skipped(&["! HOST shows a host key that is not trusted"], &[]),
-        drift: host_skipped(&["! HOST shows a host key that is not trusted"], &[]),
+        plan: host_skipped(&["! HOST presents an untrusted host key"], &[]),
+        drift: host_skipped(&["! HOST presents an untrusted host key"], &[]),
     },
     DiagnosedFault {
         name: "a user is written whom the host does not let in",
         host: FaultTarget::Standby,
         inject: |stage, host| add_host_setting(stage, host, "user = \"nobody\""),
         undo: |stage, _| stage.workdir.write_inventory(&stage.lab),
-        forbidden: &["unhealthy", "DOWN", "4 of 5", "HOST does not answer", "host key that is not trusted"],
+        forbidden: &[
+            "unhealthy",
+            "DOWN",
+            "4 of 5",
+            "HOST is unreachable",
+            "HOST is not responding",
+            "untrusted host key",
+        ],
         status: ExpectedDiagnostics {
             exit: &[4],
-            required: &["HOST (by ", "5 of 5 alive", "HOST accepts none of our keys", "user = \"nobody\""],
+            required: &[
+                "\nHOST (reported by ",
+                "5 of 5 alive",
+                "HOST rejects every SSH key",
+                "user = \"nobody\"",
+            ],
             forbidden: &[],
         },
-        plan: host_skipped(&["! HOST accepts none of our keys", "user = \"nobody\""], &[]),
-        drift: host_skipped(&["! HOST accepts none of our keys", "user = \"nobody\""], &[]),
+        plan: host_skipped(&["! HOST rejects every SSH key", "user = \"nobody\""], &[]),
+        drift: host_skipped(&["! HOST rejects every SSH key", "user = \"nobody\""], &[]),
     },
     DiagnosedFault {
         name: "a port is written where no sshd listens",
         host: FaultTarget::Standby,
         inject: |stage, host| add_host_setting(stage, host, "port = 2222"),
         undo: |stage, _| stage.workdir.write_inventory(&stage.lab),
-        forbidden: &[
-            "unhealthy",
-            "DOWN",
-            "4 of 5",
-            "host key that is not trusted",
-            "accepts none of our keys",
-        ],
+        forbidden: &["unhealthy", "DOWN", "4 of 5", "untrusted host key", "rejects every SSH key"],
         status: ExpectedDiagnostics {
             exit: &[4],
-            required: &["HOST (by ", "5 of 5 alive", "HOST does not answer"],
+            required: &["\nHOST (reported by ", "5 of 5 alive", "! HOST is unreachable"],
             forbidden: &[],
         },
         plan: host_skipped(UNREACHABLE, OTHER_SKIP_REASONS),
@@ -151,15 +162,15 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
         host: FaultTarget::Standby,
         inject: |stage, host| stage.lab.control(&["link", host, "down"]).map(drop),
         undo: |stage, host| stage.lab.control(&["link", host, "up"]).map(drop),
-        forbidden: &["nobody carries", "host key that is not trusted", "accepts none of our keys"],
+        forbidden: &["no node holds the VIP", "untrusted host key", "rejects every SSH key"],
         status: ExpectedDiagnostics {
             exit: &[4],
             required: &[
-                "HOST does not answer",
+                "! HOST is unreachable",
                 "4 of 5 alive",
-                "etcd member HOST does not answer ",
+                "etcd member HOST is unhealthy or unreachable (reported by ",
                 "cluster.toml:",
-                "unhealthy",
+                "cold: unhealthy",
             ],
             forbidden: &["5 of 5"],
         },
@@ -171,10 +182,10 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
         host: FaultTarget::Standby,
         inject: |stage, host| stage.lab.control(&["pause", host]).map(drop),
         undo: |stage, host| stage.lab.control(&["resume", host]).map(drop),
-        forbidden: &["nobody carries", "host key that is not trusted", "accepts none of our keys"],
+        forbidden: &["no node holds the VIP", "untrusted host key", "rejects every SSH key"],
         status: ExpectedDiagnostics {
             exit: &[4],
-            required: &["HOST does not answer", "4 of 5 alive", "no answer", "unhealthy"],
+            required: &["! HOST is unreachable", "4 of 5 alive", "no answer", "cold: unhealthy"],
             forbidden: &["5 of 5"],
         },
         plan: host_skipped(UNREACHABLE, OTHER_SKIP_REASONS),
@@ -185,11 +196,11 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
         host: FaultTarget::Standby,
         inject: |stage, host| stage.lab.sh(host, &format!("systemctl stop etcd-patroni@{host}")).map(drop),
         undo: |stage, host| stage.lab.sh(host, &format!("systemctl start etcd-patroni@{host}")).map(drop),
-        forbidden: &["nobody carries", "! HOST does not answer"],
+        forbidden: &["no node holds the VIP", "! HOST is unreachable"],
         status: ExpectedDiagnostics {
             exit: &[2],
             required: &["4 of 5 alive", "etcd member HOST is not healthy"],
-            forbidden: &["does not answer", "5 of 5"],
+            forbidden: &["unreachable", "not responding", "5 of 5"],
         },
         plan: ExpectedDiagnostics {
             exit: &[0, 4],
@@ -205,11 +216,11 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
             stage.lab.sh(host, "systemctl kill -s KILL patroni; systemctl stop patroni").map(drop)
         },
         undo: |stage, host| stage.lab.sh(host, "systemctl start patroni").map(drop),
-        forbidden: &["nobody carries", "! HOST does not answer", "it was the leader"],
+        forbidden: &["no node holds the VIP", "! HOST is unreachable", "it was the leader"],
         status: ExpectedDiagnostics {
             exit: &[2],
-            required: &["5 of 5 alive", "no answer", "Patroni on HOST does not answer"],
-            forbidden: &["HOST does not answer:"],
+            required: &["5 of 5 alive", "no answer", "Patroni on HOST is not responding"],
+            forbidden: &["HOST is not responding:"],
         },
         plan: ExpectedDiagnostics {
             exit: &[0, 4],
@@ -223,14 +234,14 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
         host: FaultTarget::Leader,
         inject: |stage, host| stage.lab.control(&["kill", host]).map(drop),
         undo: |stage, host| stage.lab.control(&["boot", host]).map(drop),
-        forbidden: &["host key that is not trusted", "accepts none of our keys"],
+        forbidden: &["untrusted host key", "rejects every SSH key"],
         status: ExpectedDiagnostics {
             exit: &[4],
             required: &[
-                "HOST does not answer",
+                "! HOST is unreachable",
                 "4 of 5 alive",
                 " s ago",
-                "its lock has not expired yet",
+                "its leader lock has not expired yet",
                 "it was the leader ",
             ],
             forbidden: &["5 of 5", "Patroni leader  HOST\n", "VIP             192.168.15.200 on HOST"],

@@ -125,7 +125,7 @@ fn switchover_needs_a_candidate(stage: &mut Stage) -> Result<String> {
     let refused = stage.expect(1, &APPLY);
     drop(filter);
     let refused = refused?;
-    ensure_contains(&refused, &["nobody is fit to take over", "lags "])?;
+    ensure_contains(&refused, &["no replica can take over", "lags by "])?;
     ensure!(postmasters(stage)? == before, "somebody was restarted: {}", refused.describe());
     cluster.wait_healthy(&HOSTS, seconds(90))?;
     ensure!(cluster.leader("node1")? == leader, "{leader} leads no more");

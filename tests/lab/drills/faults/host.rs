@@ -98,14 +98,14 @@ fn full_disk_keeps_old_file(stage: &mut Stage) -> Result<String> {
     stage.lab.sh("node1", FILL_ETC)?;
     let refused = stage.expect(1, &APPLY);
     stage.lab.sh("node1", RESTORE_ETC)?;
-    ensure_contains(&refused?, &["node1: /etc has 0 MiB free, and 64 are needed"])?;
+    ensure_contains(&refused?, &["node1: /etc has 0 MiB free, but 64 MiB are required"])?;
     ensure!(drifted_hosts(stage)? == ["node1", "node2"], "something was changed before the refusal");
     stage.expect(0, &APPLY)?;
     // The remaining cases fail during the write, because the preflight check covers only standard
     // file systems such as that of `/etc`.
     write_file_playbook(stage, &format!("{}\\n", "x".repeat(300_000)))?;
     let blocks = check_failed_write(stage, "size=128k", "full (")?;
-    let inodes = check_failed_write(stage, "size=8m,nr_inodes=4", "has no inode left")?;
+    let inodes = check_failed_write(stage, "size=8m,nr_inodes=4", "has no free inodes")?;
     write_file_playbook(stage, "old\\n")?;
     Ok(format!("refused at 100 KiB; {blocks}; {inodes}"))
 }
@@ -121,7 +121,7 @@ fn check_failed_write(stage: &mut Stage, options: &str, expected: &str) -> Resul
     let remaining =
         stage.lab.sh("node2", &format!("cat {DIR}/file; ls -A {DIR} | grep hacluster || :; umount {DIR}"))?;
     let failed = failed?;
-    ensure_contains(&failed, &["node2", &format!("{DIR}/file was not written and is as it was"), expected])?;
+    ensure_contains(&failed, &["node2", &format!("{DIR}/file was not written and is unchanged"), expected])?;
     ensure!(remaining == "old\n", "on node2 is left: {remaining}");
     let error_line =
         failed.combined().lines().find(|line| line.contains(expected)).unwrap_or_default().to_owned();

@@ -58,7 +58,7 @@ fn invalid_config_is_never_installed(stage: &mut Stage) -> Result<String> {
     fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|e| e.to_string())?;
     stage.workdir.write(PLAYBOOK, &builtin.replace("lint = \"keepalived\", ", ""))?;
     let checked = stage.expect(1, &APPLY)?;
-    ensure_contains(&checked, &["the service's own checker refused the new content"])?;
+    ensure_contains(&checked, &["the validation command rejected the new content"])?;
     let after = stage.lab.on_all(&HOSTS, show_state)?;
     ensure!(before == after, "before {before:?}\nafter {after:?}");
     fs::remove_file(stage.workdir.path("templates").join(TEMPLATE)).map_err(|e| e.to_string())?;
@@ -89,8 +89,8 @@ fn crashing_service_is_rolled_back(stage: &mut Stage) -> Result<String> {
         &failed,
         &[
             "no more of this",
-            "the old content of /etc/drill-dies was put back",
-            "drill-dies.service runs again with the old content",
+            "restored the previous content of /etc/drill-dies",
+            "drill-dies.service is running again with its previous files",
         ],
     )?;
     stage.lab.on_all(

@@ -117,7 +117,7 @@ fn untrusted_host_keys_are_rejected(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit(&format!("{}/{KNOWN_HOSTS}", stage.lab.cache.display()), &file.to_string_lossy())?;
     add_drift(stage, &["node1", "node2"])?;
     let none_trusted = stage.expect(4, &APPLY)?;
-    ensure_contains(&none_trusted, &["not trusted", "SHA256:", "hacluster hosts trust"])?;
+    ensure_contains(&none_trusted, &["untrusted host key", "SHA256:", "hacluster hosts trust"])?;
     ensure!(drifted_hosts(stage)? == ["node1", "node2"], "a host nobody trusts was changed");
     let revoke_node1 = |line: &str| {
         let is_node1 = line.starts_with(address("node1"));
