@@ -6,6 +6,7 @@ use super::{Assessment, Plan};
 use crate::expand::Resource;
 use crate::facts::View;
 use crate::group::GroupId;
+use crate::resource::package_update::parse_updated_package;
 use crate::resource::{Change, FieldChange, Kind, Package, parse_pending_reason};
 
 /// Adds a pending restart to a server if one of its packages changes. `before` holds the earlier
@@ -30,10 +31,17 @@ pub(super) fn add_restart_for_update<'a>(
 }
 
 /// Returns the name of the package whose update causes the assessment's pending restart.
-pub(crate) fn updated_package(assessment: &Assessment) -> Option<&str> {
+fn updated_package(assessment: &Assessment) -> Option<&str> {
     let field = assessment.pending_action()?;
     let planned = field.to.split_once("/package:").map(|(_, name)| name);
-    planned.or_else(|| parse_pending_reason(&field.from)?.split(' ').next())
+    planned.or_else(|| parse_updated_package(parse_pending_reason(&field.from)?))
+}
+
+/// Returns whether a restart is required regardless of changed settings, for example because a
+/// package is updated or the server was started manually.
+pub(crate) fn has_unconditional_restart(assessment: &Assessment) -> bool {
+    updated_package(assessment).is_some()
+        || assessment.pending_action().is_some_and(|field| parse_pending_reason(&field.from).is_some())
 }
 
 /// Returns a suffix such as " for an update of etcd-server", or an empty string if no package

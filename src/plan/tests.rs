@@ -86,6 +86,21 @@ fn package_update_is_reported_only_if_a_version_was_installed() {
 }
 
 #[test]
+fn restart_is_attributed_to_a_package_only_if_it_was_updated() {
+    let check = |from: &str, expected_suffix: &str, is_unconditional: bool| {
+        let name = crate::resource::Unit::CONFIGURATION.into();
+        let field = FieldChange { name, from: from.into(), to: "current".into() };
+        let server = assessment(json!({ "unit": { "name": "a" } }), Change::Update(vec![field]));
+        assert_eq!(package_updates::restart_cause_suffix(std::iter::once(&server)), expected_suffix);
+        assert_eq!(package_updates::has_unconditional_restart(&server), is_unconditional, "{from}");
+    };
+    check("owes a restart: b was updated to 2 after it started", " for an update of b", true);
+    check("owes a restart: it was started with work_mem=1024", "", true);
+    check("owes a restart: it was started with application_name=b was updated to 2", "", true);
+    check("owes a restart", "", false);
+}
+
+#[test]
 fn changing_the_owner_of_a_foreign_data_directory_is_a_conflict() {
     let status = |data: bool, change: Change, names: &str| {
         let dir = assessment(json!({ "directory": { "path": "/a", "data": data } }), change);

@@ -2,6 +2,9 @@
 
 use crate::facts::{Fact, Facts, PackageFact};
 
+/// The text between the package name and its version in a restart reason.
+const UPDATED_TO: &str = " was updated to ";
+
 /// Returns a message naming the first of `packages` that was unpacked after the server started.
 ///
 /// Times are compared in whole seconds, because a maintainer script may restart the server within
@@ -17,7 +20,13 @@ pub(crate) fn update_restart_reason(
     };
     let name = packages.iter().find(is_newer)?;
     let version = &host.packages.get(name)?.present()?.version;
-    Some(format!("{name} was updated to {version} after it started"))
+    Some(format!("{name}{UPDATED_TO}{version} after it started"))
+}
+
+/// Returns the package named in a reason from `update_restart_reason`, or `None` for any other
+/// restart reason.
+pub(crate) fn parse_updated_package(reason: &str) -> Option<&str> {
+    reason.split_once(UPDATED_TO).map(|(name, _)| name).filter(|name| !name.contains(' '))
 }
 
 /// Returns whether the package was unpacked after `started`. A timestamp in the future comes from a

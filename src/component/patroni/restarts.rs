@@ -45,7 +45,7 @@ pub(crate) fn predict_config_effects(assessment: &mut Assessment, plan: &Plan, v
 
 /// Returns whether a package update needs no separate PostgreSQL restart, because Patroni itself
 /// restarts or PostgreSQL is not running. In the first case, also clears a restart that was planned
-/// for an update.
+/// for an update or because the server was started manually.
 pub(crate) fn skip_redundant_restart(
     assessment: &mut Assessment,
     plan: &Plan,
@@ -64,7 +64,7 @@ pub(crate) fn skip_redundant_restart(
     let is_same_host = |a: &&Assessment| a.host == assessment.host;
     let restarts_with_patroni =
         plan.changes().filter(is_same_host).any(|a| is_patroni_unit_restart(a, resources));
-    if restarts_with_patroni && package_updates::updated_package(assessment).is_some() {
+    if restarts_with_patroni && package_updates::has_unconditional_restart(assessment) {
         assessment.change = Change::None;
     }
     restarts_with_patroni || !is_running
@@ -81,8 +81,8 @@ fn is_patroni_unit_restart(assessment: &Assessment, resources: &[Resource]) -> b
 /// written.
 fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View) {
     let Some(configuration) = config_assessment(plan) else { return };
-    if package_updates::updated_package(assessment).is_some() {
-        // The server restarts for the update in any case.
+    if package_updates::has_unconditional_restart(assessment) {
+        // The server restarts whether or not the new settings require it.
         return;
     }
     let is_pending = predicted_view(plan, view)
