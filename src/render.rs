@@ -36,7 +36,7 @@ pub enum RenderError {
     #[error(transparent)]
     Problems(#[from] Problems),
     /// It reads a secret and none are at hand.
-    #[error("needs the secrets, which are not at hand")]
+    #[error("requires the secrets, which are not available")]
     NoSecrets,
 }
 
@@ -174,7 +174,7 @@ fn environment() -> Environment<'static> {
 fn at_hand<'a>(secrets: Option<&'a Secrets>, lacked: &AtomicBool) -> Result<&'a Secrets, Error> {
     secrets.ok_or_else(|| {
         lacked.store(true, Ordering::Relaxed);
-        Error::new(ErrorKind::InvalidOperation, "the secrets are not at hand")
+        Error::new(ErrorKind::InvalidOperation, "the secrets are not available")
     })
 }
 

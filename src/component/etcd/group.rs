@@ -232,7 +232,7 @@ impl Group for EtcdGroup {
         (!departing.is_empty()).then(|| {
             format!(
                 "{} loses {names}; voting members: {} before, {} after; \
-                 failures tolerated: {} before, {} after",
+                 member failures tolerated: {} before, {} after",
                 self.title,
                 before.total,
                 after.total,

@@ -142,7 +142,9 @@ impl ResourceKind for EtcdMembers {
         };
         let all: Vec<&EtcdRow> = etcd.members.iter().collect();
         let describe = |votes: (usize, usize)| {
-            format!("{} of {} healthy, {} may be lost", votes.0, votes.1, spare_votes(votes).max(0))
+            let tolerated = spare_votes(votes).max(0);
+            let failures = if tolerated == 1 { "failure" } else { "failures" };
+            format!("{} of {} healthy, {tolerated} member {failures} tolerated", votes.0, votes.1)
         };
         let field = |name: &str, from: String, to: String| FieldChange { name: name.to_owned(), from, to };
         rows.push(field("votes", describe(count_votes(&all, etcd)), describe(count_votes(&remaining, etcd))));

@@ -95,7 +95,7 @@ fn deserialize_fact<T: DeserializeOwned>(row: Option<&Value>, error: Option<Stri
 /// Returns the reason for a missing result, preferring psql's own error message.
 fn failure_reason(body: &str, status: i32, has_section: bool) -> String {
     if !has_section {
-        return "the probe ended before it returned this result".to_owned();
+        return "the probe ended before reporting this value".to_owned();
     }
     if TIMED_OUT.contains(&status) {
         return "the PostgreSQL query timed out".to_owned();
