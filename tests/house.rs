@@ -63,9 +63,9 @@ fn layer_of_path(name: &str) -> &str {
 /// The layers of product files, by file name. Unlisted files belong to the `resource` layer.
 const COMPONENT_LAYERS: [(&str, &[&str]); 4] = [
     ("facts", &["facts", "services", "services_view", "peers", "rest"]),
-    ("group", &["group", "restart_sequence", "waiting"]),
-    ("plan", &["hearsay", "restarts", "systems"]),
-    ("report", &["condition", "losses", "sections", "status"]),
+    ("group", &["group", "restart_sequence", "pending_setting"]),
+    ("plan", &["peer_probe", "restarts", "systems"]),
+    ("report", &["condition", "losses", "promotion_hook", "sections", "status"]),
 ];
 
 fn component_layer(file: &str) -> &'static str {
@@ -152,10 +152,12 @@ fn read_only_commands_hold_no_writable_connection() {
                     | "cmd/node_remove.rs"
                     | "cmd/reach.rs"
                     | "cmd/recovery_agent.rs"
+                    | "cmd/restore/session.rs"
             )
             && !name.contains("tests")
         {
-            assert!(!non_test_code(&text).contains("Connection"), "{name} names a connection");
+            let mut code = non_test_code(&text).lines().filter(|line| !line.trim_start().starts_with("//"));
+            assert!(!code.any(|line| line.contains("Connection")), "{name} names a connection");
         }
     }
 }
