@@ -141,7 +141,7 @@ fn usage_errors_are_errors_not_drift() {
     assert!(output.err.contains("cannot read other.toml"), "{}", output.err);
     let output = project.run(&["apply", "--on", "node9"]);
     assert!(
-        output.err.contains("no host node9") && output.err.contains("node1, node2, node3"),
+        output.err.contains("no node matches node9") && output.err.contains("node1, node2, node3"),
         "{}",
         output.err
     );

@@ -30,7 +30,11 @@ fn local_problems_are_not_blamed_on_hosts() {
     let project = TestProject::new(VALID_INVENTORY);
     for command in ["status", "plan", "drift-check", "apply"] {
         let output = run_offline(&project, &[command]);
-        assert!(output.code == 1 && output.err.starts_with("error: no private key"), "{}", output.err);
+        assert!(
+            output.code == 1 && output.err.starts_with("error: no usable SSH private key"),
+            "{}",
+            output.err
+        );
         assert!(output.err.contains("/.ssh/id_ed25519, ") && !output.err.contains("host"), "{}", output.err);
     }
     generate_ssh_key(&project);
@@ -54,16 +58,16 @@ fn an_unreachable_host_is_reported_with_its_line_and_the_next_step() {
     let added = run_offline(&project, &["node", "add", "node4", "192.168.15.104", "--role=-etcd"]);
     assert_eq!(added.code, 4, "{}", added.err);
     assert!(added.err.ends_with(": address = \"192.168.15.104\"\n"), "{}", added.err);
-    assert!(
-        added.out.ends_with("Next: `hacluster hosts trust node4` once it answers, then `hacluster plan`.\n")
-    );
+    assert!(added.out.ends_with(
+        "Next: `hacluster hosts trust node4` once the node is reachable, then `hacluster plan`.\n"
+    ));
 }
 
 #[test]
 fn a_rejected_edit_cites_lines_of_the_unchanged_file() {
     let project = TestProject::new(&format!("{VALID_INVENTORY}\n[redis]\nhosts = [\"node2\"]\n"));
     let removed = run_offline(&project, &["node", "remove", "node2"]);
-    assert!(removed.code == 1 && removed.err.contains("would not be valid without node2"), "{}", removed.err);
+    assert!(removed.code == 1 && removed.err.contains("would be invalid without node2"), "{}", removed.err);
     let line = VALID_INVENTORY.lines().count() + 3;
     assert!(removed.err.contains(&format!("cluster.toml:{line}:10")), "{}", removed.err);
     assert!(removed.err.contains(&format!(" {line} │ hosts = [\"node2\"]")), "{}", removed.err);

@@ -23,12 +23,16 @@ fn explain_faults_reports_the_tolerated_host_losses() {
     count together: a dead member keeps its vote until somebody removes it.
     ");
     let both = TestProject::new(&format!("{VALID_INVENTORY}\n[k3s]\n")).run(&["explain", "faults"]);
-    let kubernetes = "Kubernetes: votes 1,1,1: 2 of 3 decide, 1 can be lost.\n";
-    assert!(both.out.contains(kubernetes) && both.out.starts_with("cold: what follows"), "{}", both.out);
+    let kubernetes = "Kubernetes: quorum is 2 of 3 (votes per host: 1,1,1); 1 can be lost.\n";
+    assert!(
+        both.out.contains(kubernetes) && both.out.starts_with("cold: impact of host failures"),
+        "{}",
+        both.out
+    );
     let text = VALID_INVENTORY.replace("[vip]\n", "[vip]\nkubernetes = \"192.168.15.99\"\n") + "\n[k3s]\n";
-    let moves = "The API keeps its address 192.168.15.99: another server takes it within 4 s.\n";
+    let moves = "The API VIP 192.168.15.99 moves to another server within 4 s.\n";
     let vip = TestProject::new(&text).run(&["explain", "faults"]);
-    assert!(vip.out.contains(moves) && !both.out.contains("The API keeps"), "{}", vip.out);
+    assert!(vip.out.contains(moves) && !both.out.contains("The API VIP"), "{}", vip.out);
 }
 
 const NAS: &str = "\n[truenas]\nname = \"nas\"\naddress = \"192.168.15.50\"\n";
@@ -118,8 +122,8 @@ fn synchronous_replication_limits_the_survivable_losses() {
     let nas = format!("{NAS}failover_priority = 0\n");
     let synchronous = VALID_INVENTORY.replace("[postgres]\n", "[postgres]\nsynchronous = true\n");
     let project = TestProject::new(&format!("{synchronous}{nas}"));
-    let restricted = "writes go on unless the primary and its synchronous standbys are lost";
-    assert_eq!(outcome_without(&project, "node1", "PostgreSQL"), "survived: writes go on");
+    let restricted = "writes continue unless the primary and its synchronous standbys are lost";
+    assert_eq!(outcome_without(&project, "node1", "PostgreSQL"), "tolerated: writes continue");
     assert_eq!(outcome_without(&project, "node1,node2", "PostgreSQL"), restricted);
     assert!(project.run(&["explain", "faults"]).out.contains(restricted));
 

@@ -172,8 +172,8 @@ fn validate_checks_local_files_named_in_the_inventory() {
     let validate_stderr = |project: &TestProject| run(project, "validate", &[], &[]).err;
     std::fs::create_dir(project.path().join("keys")).unwrap();
     let all = validate_stderr(&project);
-    assert!(all.contains("cluster.toml:31:7") && all.contains("there is no file keys/id"), "{all}");
-    assert!(all.contains("`ssh.known_hosts` is \"keys\": it is a folder, not a file"), "{all}");
+    assert!(all.contains("cluster.toml:31:7") && all.contains("keys/id does not exist"), "{all}");
+    assert!(all.contains("`ssh.known_hosts` is \"keys\": it is a directory, not a file"), "{all}");
     let key = project.path().join("keys/id");
     std::fs::write(&key, "x").unwrap();
     std::fs::set_permissions(&key, std::fs::Permissions::from_mode(0o644)).unwrap();
@@ -183,7 +183,7 @@ fn validate_checks_local_files_named_in_the_inventory() {
     std::fs::create_dir(project.path().join("keys")).unwrap();
     std::fs::create_dir(&key).unwrap();
     assert!(
-        validate_stderr(&project).contains("`ssh.key` is \"keys/id\": it is a folder"),
+        validate_stderr(&project).contains("`ssh.key` is \"keys/id\": it is a directory"),
         "{}",
         validate_stderr(&project)
     );
@@ -201,7 +201,7 @@ fn every_command_rejects_a_missing_identity_file() {
             required_arguments(command),
             &["--identity".to_owned(), "nowhere".to_owned()],
         );
-        let expected = "error: --identity names nowhere, and there is no such file\n";
+        let expected = "error: the --identity file nowhere does not exist\n";
         assert!(
             output.code == 1 && output.err.starts_with(expected),
             "{command}: {} {}",

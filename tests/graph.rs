@@ -20,7 +20,7 @@ fn step_graph_edges_refer_only_to_declared_nodes() {
     let mermaid = project.run(&["graph", "--steps", "--format", "mermaid"]);
     assert!(mermaid.code == 0 && mermaid.out.starts_with("flowchart LR\n"));
     let svg = project.run(&["graph", "--steps", "--format", "svg"]);
-    assert!(svg.code == 1 && svg.err.contains("leave out --steps"), "{}", svg.err);
+    assert!(svg.code == 1 && svg.err.contains("omit --steps"), "{}", svg.err);
 }
 
 #[test]

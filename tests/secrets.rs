@@ -121,7 +121,7 @@ fn init_encrypts_plain_secrets_without_changing_them() {
     assert_eq!(fixture.file_names(), ["cluster.toml", "mine", "secrets.age"]);
     assert_eq!(fixture.stored_secrets(), fixture.secrets);
     let result = fixture.run(&["secrets", "init"], "");
-    assert!(result.code == 1 && result.err.contains("secrets.age is there already"), "{}", result.err);
+    assert!(result.code == 1 && result.err.contains("secrets.age already exists"), "{}", result.err);
 }
 
 #[test]
@@ -153,13 +153,18 @@ fn list_shows_every_name_and_no_value() {
 fn set_reads_the_value_only_from_stdin() {
     let fixture = SecretsFixture::encrypted(&[]);
     let result = fixture.run(&["secrets", "set", "shop"], "hunter2-hunter2\n");
-    assert_eq!((result.code, result.err.contains("Nothing uses it yet")), (0, true), "{}", result.err);
+    assert_eq!(
+        (result.code, result.err.contains("This secret is not used yet")),
+        (0, true),
+        "{}",
+        result.err
+    );
     assert_eq!(fixture.stored_secrets().get("shop").unwrap().expose(), "hunter2-hunter2");
     for (arguments, input, expected) in [
         (&["secrets", "set", "shop", "hunter2-hunter2"][..], "", "unexpected argument"),
         (&["secrets", "set", "shop"], "", "the value is empty"),
         (&["secrets", "set", "Shop !"], "x", "not allowed"),
-        (&["secrets", "set", "authority"], "x", "is made here, not set"),
+        (&["secrets", "set", "authority"], "x", "cannot set the CA"),
         (&["secrets", "rotate", "shpo"], "", "did you mean shop?"),
     ] {
         let before = fs::read(fixture.file("secrets.age")).unwrap();
@@ -227,9 +232,9 @@ fn edit_leaves_no_temporary_files() {
     assert_eq!(fixture.stored_secrets().get("shop").unwrap().expose(), "hunter2-hunter2");
     assert_eq!(fixture.file_names(), before);
     for (editor, expected) in [
-        ("sh -c 'echo \"x = \\\"hunter2-hunter2\\\"\" >>\"$0\"; kill -9 $$'", "the editor ended with"),
-        ("sh -c 'echo \"hunter2-hunter2\" >>\"$0\"'", "is no NAME = \"value\""),
-        ("sh -c ': >\"$0\"'", "cannot do without etcd.root"),
+        ("sh -c 'echo \"x = \\\"hunter2-hunter2\\\"\" >>\"$0\"; kill -9 $$'", "the editor failed ("),
+        ("sh -c 'echo \"hunter2-hunter2\" >>\"$0\"'", "expected NAME = \"value\""),
+        ("sh -c ': >\"$0\"'", "cannot remove the required secret etcd.root"),
     ] {
         let result = fixture.edit_with(editor);
         assert!(result.code == 1 && result.err.contains(expected), "{editor}: {}{}", result.out, result.err);
@@ -238,13 +243,13 @@ fn edit_leaves_no_temporary_files() {
     // Without a terminal, the editor's output could end up in a log, and the editor must not wait
     // for input.
     let result = fixture.edit_with(r#"sh -c 'cat "$0"; cat "$0" >&2; read -r line; exit 3'"#);
+    assert!(result.code == 1 && result.err.contains("the editor failed (exit status: 3)"), "{}", result.err);
+    let result = fixture.run(&["secrets", "edit"], "");
     assert!(
-        result.code == 1 && result.err.contains("the editor ended with exit status: 3"),
+        result.code == 1 && result.err.contains("cannot start an editor without a terminal"),
         "{}",
         result.err
     );
-    let result = fixture.run(&["secrets", "edit"], "");
-    assert!(result.code == 1 && result.err.contains("there is no terminal to edit in"), "{}", result.err);
     assert!(fixture.edit_with("true").out.contains("Nothing was changed"));
 }
 
@@ -265,7 +270,7 @@ fn rekey_adds_recipients_and_changes_need_the_lock() {
     // The operator who writes the file must still be able to decrypt it.
     fixture.set_recipients(&[&other_recipient]);
     let result = fixture.run(&["secrets", "rekey"], "");
-    assert!(result.code == 1 && result.err.contains("none of the keys here"), "{}", result.err);
+    assert!(result.code == 1 && result.err.contains("no key matches a recipient"), "{}", result.err);
     assert_eq!(fixture.stored_secrets(), fixture.secrets);
     let store =
         SecretsStore::for_inventory(&fixture.file("cluster.toml"), Vec::new(), DecryptionPaths::default());

@@ -93,7 +93,7 @@ mod tests {
             let rows = HostLossReport { faults: &faults, hosts: hosts.clone(), outcomes }.json();
             let outcome_of =
                 |what: &str| rows.iter().find(|row| row["what"] == what).unwrap()["then"].clone();
-            assert_eq!(outcome_of("PostgreSQL") == "survived: writes go on", left >= 3, "{hosts:?}");
+            assert_eq!(outcome_of("PostgreSQL") == "tolerated: writes continue", left >= 3, "{hosts:?}");
             assert_eq!(
                 outcome_of("timescaledb") == "nothing changes",
                 !hosts.contains(&"node1"),

@@ -173,9 +173,9 @@ mod tests {
         assert_eq!(summarize(&[Silent, Silent]), ("no host is reachable".to_owned(), Reason::Unreachable));
         let here = "this machine has no route to any host".to_owned();
         assert_eq!(summarize(&[NoRoute, NoRoute]), (here, Reason::Unreachable));
-        let refused = "no usable host: 2 of 2 accept none of our keys".to_owned();
+        let refused = "no usable host: 2 of 2 reject every SSH key offered".to_owned();
         assert_eq!(summarize(&[Refused, Refused]), (refused, Reason::Unreachable));
-        let mixed = "no usable host: 1 of 3 does not answer, 1 of 3 shows a host key that is not trusted, 1 of 3 accepts none of our keys";
+        let mixed = "no usable host: 1 of 3 is unreachable, 1 of 3 presents an untrusted host key, 1 of 3 rejects every SSH key offered";
         assert_eq!(summarize(&[Refused, Silent, Untrusted]), (mixed.to_owned(), Reason::HostKey));
     }
 

@@ -154,7 +154,7 @@ mod tests {
         let id = format!("node1/{}", kind.label());
         let assessments = vec![Assessment::new(0, id.into(), "node1", kind, Change::Update(vec![ids]))];
         let messages = describe_removals(&Plan { assessments, ..Plan::default() }, &[], &view());
-        let votes = "votes: 5 before, 3 after; votes that may be lost: 1 before, 0 after";
-        assert_eq!(messages, [format!("etcd does without nas-a, nas-b; {votes}")]);
+        let votes = "voting members: 5 before, 3 after; member failures tolerated: 1 before, 0 after";
+        assert_eq!(messages, [format!("etcd loses nas-a, nas-b; {votes}")]);
     }
 }

@@ -65,11 +65,12 @@ fn a_rejected_password_and_unreachable_members_are_errors() {
     let wrong = r#"{"code":3, "message":"etcdserver: authentication failed, invalid user ID or password"}"#;
     let refused = run(dir.path(), &[FOLLOWER_STATUS, AUTH_REQUIRED, wrong], "etcd_login ca id pw http://a");
     assert!(!refused.status.success());
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("refused root's password"));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("rejected the root password"));
     let no_response = run(dir.path(), &["refused", "refused"], "etcd_login ca id pw http://a http://b");
     assert!(!no_response.status.success());
     assert!(
-        String::from_utf8_lossy(&no_response.stderr).contains("no etcd member answers: http://a http://b")
+        String::from_utf8_lossy(&no_response.stderr)
+            .contains("no etcd member is reachable at http://a http://b")
     );
 }
 
@@ -168,7 +169,8 @@ fn login_falls_back_to_the_old_password_and_the_new_one_is_set_once() {
     let not_applied =
         run(dir.path(), &[FOLLOWER_STATUS, AUTH_REQUIRED, token, wrong, OK_RESPONSE, wrong], script);
     assert!(
-        String::from_utf8_lossy(&not_applied.stderr).contains("did not take the new password of patroni")
+        String::from_utf8_lossy(&not_applied.stderr)
+            .contains("cannot change the password of etcd user patroni")
     );
 }
 

@@ -46,13 +46,13 @@ fn a_pinned_version_must_be_available_and_not_a_downgrade() {
         let not_offered = stdout_text(&offers("patroni 4.0.7"));
         assert_eq!(
             not_offered,
-            "apt offers no patroni 4.0.7 here: it has 4.0.8-1, 4.0.7-3; correct [packages.versions], or the host's sources\n"
+            "version 4.0.7 of patroni is not available from apt (available: 4.0.8-1, 4.0.7-3); correct [packages.versions] or the host's apt sources\n"
         );
-        assert!(stdout_text(&offers("patron 1")).contains("it has none at all"));
+        assert!(stdout_text(&offers("patron 1")).contains("(available: none)"));
         write_stub(dir.path(), "dpkg-query", "printf 4.0.9-1");
         write_stub(dir.path(), "dpkg", "[ \"$2 $3 $4\" = '4.0.8-1 lt 4.0.9-1' ]");
         let older = stdout_text(&offers("patroni 4.0.8-1"));
-        assert!(older.starts_with("patroni 4.0.9-1 is installed, and 4.0.8-1 is older: "), "{older}");
+        assert!(older.starts_with("refusing to downgrade patroni from 4.0.9-1 to 4.0.8-1: "), "{older}");
         assert!(older.contains("apt-get install --allow-downgrades patroni=4.0.8-1\n"), "{older}");
     }
 }
@@ -161,7 +161,7 @@ fn the_apt_lock_holder_is_waited_for_and_reported() {
         let refused = stdout_text(&run(shell, dir.path(), &script));
         let waits = |seconds: u32| format!("N waits apt {by} for {seconds} s\n");
         let expected = format!(
-            "{}{}apt was not free within 7 s: {by}. It was left alone: wait until it has ended, or end it, then apply again\n",
+            "{}{}timed out after 7 s waiting for the apt lock, {by}; the process was left running: wait for it to finish or stop it, then apply again\n",
             waits(0),
             waits(5)
         );
@@ -192,9 +192,9 @@ fn apt_progress_is_reported() {
         write_stub(dir.path(), "apt-get", apt_script);
         let script = "set -e; hac_nonce=N HAC_APT_LOCKS=/nowhere; hac_apt install a || echo \"it ended with $?\"; hac_apt install a; echo never";
         let once = "1 upgraded, 2 newly installed, 3 to remove and 4 not upgraded.
-Get:1 http://a trixie/main amd64 patroni all 4.0 [5 kB]\nN does downloads patroni, 1 of 2
-Get:2 file:/srv ./ etcd 3.5 [12 MB]\nN does downloads etcd, 2 of 2
-N does unpacks patroni, 1 of 6\nN does removes etcd, 1 of 6\nN does sets up patroni, 1 of 6\nE: no room\nN cause no room\n";
+Get:1 http://a trixie/main amd64 patroni all 4.0 [5 kB]\nN does downloading patroni, 1 of 2
+Get:2 file:/srv ./ etcd 3.5 [12 MB]\nN does downloading etcd, 2 of 2
+N does unpacking patroni, 1 of 6\nN does removing etcd, 1 of 6\nN does setting up patroni, 1 of 6\nE: no room\nN cause no room\n";
         assert_eq!(
             stdout_text(&run(shell, dir.path(), script)),
             format!("{once}it ended with 100\n{once}"),

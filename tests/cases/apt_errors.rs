@@ -81,7 +81,7 @@ fn a_failing_source_is_reported_with_its_line() {
     };
     let location = format!("{dir_path}/apt/sources.list.d/old.list:2: {message}");
     let (here, elsewhere) = (lists("here"), lists("elsewhere"));
-    assert!(here.ends_with(&format!("comes from it alone: {location}\ndone\n")), "{here}");
+    assert!(here.ends_with(&format!("do not depend on it: {location}\ndone\n")), "{here}");
     assert!(elsewhere.ends_with(&format!("N cause {location}\n")), "{elsewhere}");
 }
 

@@ -113,6 +113,6 @@ fn a_unit_that_fails_in_a_bulk_start_is_reported_and_not_retried() {
     let steps = "(hac_start_all '' good bad) || hac_act start bad";
     assert_eq!(
         run_with_systemd_stub("ActiveState=inactive", steps),
-        "bad is not well after its start\n\nstart good bad\n"
+        "bad is unhealthy after its start\n\nstart good bad\n"
     );
 }

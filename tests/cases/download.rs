@@ -26,8 +26,8 @@ fn a_pinned_file_is_installed_completely_or_not_at_all() {
             run(shell, dir.path(), &script)
         };
         for (sha256, size, from, expected) in [
-            (&NEW_SHA256.replace('1', "2")[..], 3, "served", "is not the file that was pinned"),
-            (NEW_SHA256, 3, "nowhere", "could not be fetched from this host"),
+            (&NEW_SHA256.replace('1', "2")[..], 3, "served", "checksum mismatch for "),
+            (NEW_SHA256, 3, "nowhere", "cannot download "),
         ] {
             let stderr = String::from_utf8(download(sha256, size, from).stderr).unwrap();
             assert!(stderr.contains(expected), "{stderr}");

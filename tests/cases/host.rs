@@ -73,7 +73,7 @@ fn a_failing_or_hanging_program_makes_only_its_section_unreadable() {
         else {
             panic!("{:?} {:?}", facts.hashes, facts.units)
         };
-        assert!(hash.contains(why) && unit.contains("did not answer"), "{hash} {unit}");
+        assert!(hash.contains(why) && unit.contains("systemctl returned no status"), "{hash} {unit}");
         assert!(matches!(&facts.users["root"], Fact::Present(user) if user.uid == 0 && user.home == "/root"));
         assert_eq!(facts.users["nobody-is-called-so"], Fact::Absent);
     }

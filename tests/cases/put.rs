@@ -109,7 +109,9 @@ fn content_that_fails_validation_keeps_the_old_file() {
         let check = quote("grep -q good %s && test $(stat -c %%a %s) = 640");
         let refused = run(shell, dir.path(), &put_script(&dir, "bad", &check.replace("%%", "%")));
         assert!(!refused.status.success());
-        assert!(String::from_utf8_lossy(&refused.stderr).contains("checker refused the new content"));
+        assert!(
+            String::from_utf8_lossy(&refused.stderr).contains("validation command rejected the new content")
+        );
         assert_eq!(fs::read_to_string(&target).unwrap(), "good");
         assert_eq!(file_names(&dir), ["a file.conf"]);
         assert_success(&run(shell, dir.path(), &put_script(&dir, "good too", &quote("grep -q good %s"))));
@@ -170,7 +172,7 @@ fn a_package_is_removed_only_if_its_dependents_may_be_removed() {
         let refused = run(shell, dir.path(), &format!("{path}\nhac_remove libapp app"));
         assert!(!refused.status.success());
         let stderr = String::from_utf8_lossy(&refused.stderr);
-        assert!(stderr.contains("libapp stays: its removal would also remove game"), "{stderr}");
+        assert!(stderr.contains("libapp was not removed: its removal would also remove game"), "{stderr}");
         assert!(!done.exists());
         assert_success(&run(shell, dir.path(), &format!("{path}\nhac_remove libapp game app")));
         assert!(fs::read_to_string(&done).unwrap().ends_with("remove libapp\n"));
@@ -202,7 +204,7 @@ fn a_directory_at_the_target_or_a_missing_parent_is_refused() {
         fs::create_dir(dir.path().join("a file.conf")).unwrap();
         let refused = run(shell, dir.path(), &put_script(&dir, "x", ""));
         assert!(!refused.status.success());
-        assert!(String::from_utf8_lossy(&refused.stderr).contains("is a directory: it stays"));
+        assert!(String::from_utf8_lossy(&refused.stderr).contains("is a directory and was not replaced"));
         assert_eq!(file_names(&dir), ["a file.conf"]);
         let nowhere = format!("printf x | hac_put {}/none/x 0644 \"$me\" \"$mine\"", dir.path().display());
         assert!(!run(shell, dir.path(), &nowhere).status.success());

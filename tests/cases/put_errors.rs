@@ -38,9 +38,9 @@ fn a_full_file_system_keeps_the_old_file() {
         let dir = tempfile::tempdir().unwrap();
         let script = format!("head -c 100000 /dev/zero | tr '\\0' x | {{ {PUT} || :; }}");
         let stderr = failure_stderr(&run_on_small_fs(shell, &dir, &script));
-        let end = format!("{} is full (0 KiB are free); make room there\nx.conf\nold\n", "small");
+        let end = format!("{} is full (0 KiB free); free up space on it\nx.conf\nold\n", "small");
         assert!(stderr.ends_with(&end), "{stderr}");
-        assert!(stderr.contains("x.conf was not written and is as it was: the file system on "), "{stderr}");
+        assert!(stderr.contains("x.conf was not written and is unchanged: the file system on "), "{stderr}");
     }
 }
 
@@ -49,7 +49,7 @@ fn a_new_file_that_does_not_fit_leaves_nothing_behind() {
     let dir = tempfile::tempdir().unwrap();
     let script = format!("head -c 100000 /dev/zero | (target=$there/new; {PUT} || :)");
     let stderr = failure_stderr(&run_on_small_fs("dash", &dir, &script));
-    assert!(stderr.ends_with("is full (0 KiB are free); make room there\nx.conf\nold\n"), "{stderr}");
+    assert!(stderr.ends_with("is full (0 KiB free); free up space on it\nx.conf\nold\n"), "{stderr}");
 }
 
 /// A Python script that sets a default ACL in the kernel's format. Its entries are the owner, user
@@ -78,7 +78,7 @@ fn a_file_system_without_inodes_keeps_the_old_file() {
         let script = format!("touch $there/1 $there/2 $there/3; echo new | {{ {PUT} || :; }}");
         let stderr = failure_stderr(&run_on_small_fs(shell, &dir, &script));
         assert!(
-            stderr.contains("small has no inode left; remove files there\n1\n2\n3\nx.conf\nold\n"),
+            stderr.contains("small has no free inodes; remove files from it\n1\n2\n3\nx.conf\nold\n"),
             "{stderr}"
         );
     }
@@ -90,7 +90,10 @@ fn a_read_only_file_system_is_reported() {
         let dir = tempfile::tempdir().unwrap();
         let script = format!("mount -o remount,ro $there; echo new | {{ {PUT} || :; }}");
         let stderr = failure_stderr(&run_on_small_fs(shell, &dir, &script));
-        assert!(stderr.contains("small is read-only; see dmesg for why, then mount it anew\n"), "{stderr}");
+        assert!(
+            stderr.contains("small is read-only; check dmesg for the cause, then remount it\n"),
+            "{stderr}"
+        );
         assert!(stderr.ends_with("x.conf\nold\n"), "{stderr}");
     }
 }
@@ -105,7 +108,7 @@ fn a_write_fails_without_space_for_the_previous_content() {
             dir.path().display()
         );
         let stderr = failure_stderr(&run_on_small_fs(shell, &dir, &script));
-        assert!(stderr.contains("was not written and is as it was: the file system on"), "{stderr}");
+        assert!(stderr.contains("was not written and is unchanged: the file system on"), "{stderr}");
         assert!(stderr.ends_with("small/x.conf\n70000\n"), "{stderr}");
     }
 }
@@ -122,7 +125,10 @@ fn what_cannot_be_changed_is_named() {
             target.display()
         );
         let stderr = failure_stderr(&run(shell, dir.path(), &script));
-        assert!(stderr.ends_with("is immutable; lsattr shows it, chattr -i takes it away\n"), "{stderr}");
+        assert!(
+            stderr.ends_with("is immutable; check with lsattr and clear the flag with chattr -i\n"),
+            "{stderr}"
+        );
         assert_eq!(fs::read_to_string(&target).unwrap(), "old");
         assert!(!dir.path().join(".x.conf.hacluster").exists());
     }
@@ -161,17 +167,19 @@ fn symlinks_in_the_path_are_followed_only_in_trusted_directories() {
         assert_success(&put("open/real/x.conf"));
         assert!(ours.join("real/x.conf").exists());
         let refused = failure_stderr(&put("open/link/y.conf"));
-        let expected = format!("others may change {}: nothing is written through it", open.display());
+        let expected = format!("because other users can modify {}; specify the target path", open.display());
         assert!(refused.contains(&expected), "{refused}");
         assert!(!open.join("real/y.conf").exists());
         let drop = |at: &str| run(shell, dir.path(), &format!("hac_drop {}", dir.path().join(at).display()));
-        assert!(failure_stderr(&drop("open/link/x.conf")).contains("others may change"));
+        assert!(failure_stderr(&drop("open/link/x.conf")).contains("other users can modify"));
         assert!(open.join("real/x.conf").exists());
         assert_success(&drop("open/real/x.conf"));
         assert!(!open.join("real/x.conf").exists());
         if fs::metadata(dir.path()).unwrap().uid() == 0 {
             chown(&ours, Some(65534), None).unwrap();
-            assert!(failure_stderr(&put("ours/link/y.conf")).contains("nothing is written through it"));
+            assert!(
+                failure_stderr(&put("ours/link/y.conf")).contains("refusing to write through symbolic link")
+            );
         }
     }
 }

@@ -63,9 +63,9 @@ fn a_unit_that_fails_is_restarted_with_its_old_files() {
         assert!(!succeeded);
         assert_eq!(
             stdout,
-            "last words of x.service\nx.service is not well after its restart\n\
-             the old content of /a.conf was put back\n/b.conf was new and is removed again\n\
-             x.service runs again with the old content\n"
+            "last words of x.service\nx.service is unhealthy after its restart\n\
+             restored the previous content of /a.conf\nremoved the newly created /b.conf\n\
+             x.service is running again with its previous files\n"
         );
         assert_eq!((read_file(dir, "a.conf"), read_file(dir, "b.conf")), ("good".into(), "(none)".into()));
         assert_eq!(read_file(dir, "active"), "active\n");
@@ -83,8 +83,11 @@ fn a_unit_whose_health_check_fails_reloads_its_old_file() {
         let (stdout, succeeded) =
             run_with_unit(shell, dir, &format!("{change}\nhac_act reload x.service 9 '{check}'"));
         assert!(!succeeded);
-        assert!(stdout.starts_with("the check of x.service does not pass within 9 s: ! grep"), "{stdout}");
-        assert!(stdout.ends_with("x.service runs again with the old content\n"), "{stdout}");
+        assert!(
+            stdout.starts_with("the health check of x.service did not pass within 9 s: ! grep"),
+            "{stdout}"
+        );
+        assert!(stdout.ends_with("x.service is running again with its previous files\n"), "{stdout}");
         assert_eq!(read_file(dir, "a.conf"), "good");
         let calls = read_file(dir, "calls");
         assert!(calls.contains("reload x.service") && !calls.contains("restart"), "{calls}");
@@ -148,7 +151,7 @@ fn a_unit_that_was_not_running_is_not_rolled_back() {
         let (stdout, succeeded) =
             run_with_unit(shell, dir, "hac_owe x.service restart; put a.conf bad; hac_act start x.service");
         assert!(!succeeded);
-        assert_eq!(stdout, "last words of x.service\nx.service is not well after its start\n");
+        assert_eq!(stdout, "last words of x.service\nx.service is unhealthy after its start\n");
         assert_eq!(
             (read_file(dir, "a.conf"), read_file(dir, "state/debt/x.service")),
             ("bad".into(), "restart\n".into())
@@ -176,7 +179,7 @@ fn a_change_with_a_pending_restart_is_rolled_back_without_a_restart() {
         assert!(run_with_unit(shell, dir, "hac_owe x.service restart; put a.conf bad").1);
         let (stdout, succeeded) =
             run_with_unit(shell, dir, "hac_withdraw x.service; hac_withdraw other.service");
-        assert_eq!((stdout.as_str(), succeeded), ("the old content of /a.conf was put back\n", true));
+        assert_eq!((stdout.as_str(), succeeded), ("restored the previous content of /a.conf\n", true));
         assert_eq!((read_file(dir, "a.conf"), read_file(dir, "pid")), ("good".into(), "1\n".into()));
         assert!(!dir.join("state/debt/x.service").exists());
     }

@@ -119,10 +119,18 @@ fn planted_links_are_not_followed() {
             "hac_link $open/link/new /target".to_owned(),
             "hac_drop $open/link/file".to_owned(),
         ] {
-            fixture.assert_refused(shell, &step, "nothing is written through it");
+            fixture.assert_refused(shell, &step, "refusing to write through symbolic link");
         }
-        fixture.assert_refused(shell, &format!("hac_own $open/name 0600 {owner}"), "its owner and mode stay");
-        fixture.assert_refused(shell, "hac_link $open /target", "is no link: move it away first");
+        fixture.assert_refused(
+            shell,
+            &format!("hac_own $open/name 0600 {owner}"),
+            "cannot change the owner and mode",
+        );
+        fixture.assert_refused(
+            shell,
+            "hac_link $open /target",
+            "is not a symbolic link: move or remove it first",
+        );
         fixture
             .assert_succeeds(shell, "hac_erase $open/link; hac_link $open/name /target; hac_drop $open/name");
         fixture.assert_untouched("removal of the links themselves");
@@ -135,7 +143,7 @@ fn a_hard_linked_file_is_not_changed() {
     for shell in SHELLS {
         let fixture = SharedDirFixture::new();
         fs::hard_link(&fixture.file, fixture.open.join("name")).unwrap();
-        fixture.assert_refused(shell, "hac_own $open/name 0600 \"$me\" \"$mine\"", "a second name");
+        fixture.assert_refused(shell, "hac_own $open/name 0600 \"$me\" \"$mine\"", "other hard links");
         fs::write(fixture.open.join("own"), "x").unwrap();
         fixture.assert_succeeds(shell, "hac_own $open/own 0640 \"$me\" \"$mine\"");
         assert_eq!(mode(&fixture.open.join("own")), 0o640);
@@ -242,7 +250,10 @@ exit 1";
             quote(&server)
         );
         let (_, stderr) = fixture.run("dash", &format!("({script}) || rm -rf $open/* $victim/../tmp"));
-        assert!(stderr.contains("cannot start here") && !stderr.contains("theirs"), "{planted}: {stderr}");
+        assert!(
+            stderr.contains("cannot start on this node") && !stderr.contains("theirs"),
+            "{planted}: {stderr}"
+        );
         assert_eq!(fs::read_to_string(&fixture.file).unwrap(), "theirs");
     }
 }

@@ -28,5 +28,5 @@ fn only_one_ca_rotation_can_be_in_progress() {
     ");
     assert_eq!(fixture.stored_secrets(), stored);
     let result = fixture.run(&["secrets", "list"], "");
-    assert!(result.out.contains("every certificate of the cluster; is being replaced"), "{}", result.out);
+    assert!(result.out.contains("every certificate of the cluster; rotation in progress"), "{}", result.out);
 }

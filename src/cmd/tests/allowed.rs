@@ -40,12 +40,12 @@ async fn saved_plan_keeps_its_permissions() {
     fs::write(case.path(), text.replace("\"destroy\": false", "\"destroy\": true")).unwrap();
     assert!(saved::read_plan(&case.path()).unwrap().allowed.destroy);
     let error = case.apply(&hosts).await.unwrap_err();
-    assert!(error.contains("it is not as it was saved"), "{error}");
+    assert!(error.contains("modified or corrupted after it was saved"), "{error}");
 
     let hosts = [("n1", &*other), ("n2", &[][..])];
     case.save("", &hosts).await;
     let error = case.apply(&hosts).await.unwrap_err();
-    assert_eq!(error, "1 of the files to write are there and are not hacluster's");
+    assert_eq!(error, "refusing to overwrite 1 file that hacluster does not manage");
     let adopt = |path: &str| PlanPermissions { adopt: vec![path.to_owned()], ..PlanPermissions::default() };
     case.save_allowed("", adopt("/etc/route"), &hosts).await.unwrap();
     assert_eq!(case.apply(&hosts).await.unwrap(), ["n1/file:/etc/route", "n1/unit:router"]);

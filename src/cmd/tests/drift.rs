@@ -196,7 +196,7 @@ async fn unit_running_with_other_settings_is_drift() {
     let report = check(&project, &fake_probers(&[("n1", quiet.clone()), hosts[1].clone()]), false).await;
     assert!(!quiet.calls().iter().any(|script| script.contains("router show")));
     assert!(
-        lines(&report)[0].contains("runs those of your playbooks with --trust-guards"),
+        lines(&report)[0].contains("from custom playbooks only with --trust-guards"),
         "{:?}",
         lines(&report)
     );

@@ -82,7 +82,7 @@ fn keys_are_used_prompted_for_or_skipped() {
             &["locked"],
             true,
             &["a", "b", "c", "secret words"],
-            "that is not the passphrase of locked | try again, or `ssh-add locked`",
+            "incorrect passphrase for locked | try again, or run `ssh-add locked`",
             3,
         ),
         (
@@ -97,12 +97,18 @@ fn keys_are_used_prompted_for_or_skipped() {
         (&["locked"], false, &[], "0 usable; locked (needs a passphrase: run `ssh-add locked`)", 1),
         // There is no prompt if another key may work.
         (&["locked", "open"], false, &[], "1 usable; locked (needs a passphrase: run `ssh-add locked`)", 0),
-        (&["wide"], true, &[], "the key wide has mode 0644: others can read it | chmod 600 wide", 0),
+        (
+            &["wide"],
+            true,
+            &[],
+            "private key wide is accessible to other users (mode 0644) | chmod 600 wide",
+            0,
+        ),
         (
             &["wide", "open"],
             false,
             &[],
-            "1 usable; wide (the key wide has mode 0644: others can read it: chmod 600 wide)",
+            "1 usable; wide (private key wide is accessible to other users (mode 0644): chmod 600 wide)",
             0,
         ),
     ];
@@ -131,7 +137,7 @@ async fn missing_key_is_reported_as_a_local_error() {
         error_text(None).await,
         "error: no usable SSH private key was found on this machine\n\
          hint: looked for id, wide; no SSH agent is in use\n\
-         hint: skipped wide (the key wide has mode 0644: others can read it: chmod 600 wide)\n\
+         hint: skipped wide (private key wide is accessible to other users (mode 0644): chmod 600 wide)\n\
          hint: create a key with `ssh-keygen -t ed25519`, or set `key` in [ssh] to an existing key\n"
     );
     let with_dead_agent = error_text(Some(dir.path().join("agent"))).await;

@@ -17,11 +17,9 @@ fn other_pending_changes_are_listed() {
     let ids: Vec<String> = (1..=10).map(|number| format!("node1/file:/etc/{number}")).collect();
     assert_eq!(describe_pending_changes(&[]), "");
     let text = describe_pending_changes(&ids);
-    assert!(
-        text.starts_with(
-            "The apply that follows also does what is pending without it:\n  node1/file:/etc/1\n"
-        )
-    );
+    assert!(text.starts_with(
+        "The following apply also makes these unrelated pending changes:\n  node1/file:/etc/1\n"
+    ));
     assert!(text.ends_with("  node1/file:/etc/8\n  and 2 more\n"), "{text}");
 }
 
@@ -84,6 +82,6 @@ fn server_needed_for_k3s_quorum_cannot_be_removed() {
     let refused = leaving(false).check_can_stop().unwrap_err();
     assert_eq!(
         refused.message,
-        "n1 cannot be stopped now: K3s's etcd would lose its majority: 2 of 3 members are healthy, 2 must stay up"
+        "n1 cannot be stopped now: K3s etcd would lose quorum: 2 of 3 members healthy, 2 required"
     );
 }

@@ -26,5 +26,6 @@ async fn html_report_is_private_and_contains_no_secret() {
         assert!(!outside.contains("://") && !outside.contains("url("), "it needs no network");
     }
     let refused = write_html(&report.html("now", true).unwrap(), &project.file()).unwrap_err();
-    assert!(refused.message.ends_with("is there and is no page of hacluster: it was not written over"));
+    assert!(refused.message.starts_with("refusing to overwrite "));
+    assert!(refused.message.ends_with(": it is not a hacluster report"));
 }

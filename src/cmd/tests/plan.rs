@@ -175,7 +175,7 @@ async fn quiet_plan_prints_the_summary_and_ends_with_refusals() {
     let (quiet, full) = outputs(&[("packages", ""), ("identity", "os=debian\nhostname=h\ntime=1000")]).await;
     for (output, lines) in [(&quiet, 2..3), (&full, 5..99)] {
         let last = output.lines().last().unwrap();
-        assert!(last.starts_with("Apply will refuse: n1: its clock is "), "{output}");
+        assert!(last.starts_with("Apply is blocked: n1: the clock is "), "{output}");
         assert!(lines.contains(&output.lines().count()), "{output}");
     }
     assert!(quiet.starts_with("Plan: 1 to add, 0 to change, 0 to remove."), "{quiet}");
@@ -219,7 +219,7 @@ async fn untrusted_host_is_distinguished_from_an_unreachable_one() {
     let none = with_untrusted(fake_probers(&[]), &["n1", "n2"]);
     let failure = take_snapshot(&mut world, &quiet_ui(), &none, &with_diff(), &()).await.unwrap_err();
     assert_eq!((failure.exit(), failure.reason), (Exit::Unreachable, Reason::HostKey));
-    assert_eq!(failure.message, "no host can be used: 2 of 2 show a host key that is not trusted");
+    assert_eq!(failure.message, "no usable host: 2 of 2 present an untrusted host key");
 }
 
 #[test]
@@ -248,5 +248,5 @@ fn split_brain_is_refused() {
     check_single_cluster(&view("171")).unwrap();
     let failure = check_single_cluster(&view("9")).unwrap_err();
     assert_eq!((failure.exit(), failure.reason), (Exit::Error, Reason::SplitBrain));
-    assert_eq!(failure.hints[0], "2 disjoint etcd clusters answer, by id: 9 on n2; ab on n1");
+    assert_eq!(failure.hints[0], "2 separate etcd clusters are running, by cluster ID: 9 on n2; ab on n1");
 }

@@ -142,10 +142,7 @@ async fn new_change_in_a_dependency_makes_the_plan_stale() {
     case.save("", &[("n1", FILE_EDITED), ("n2", &[])]).await;
     let both = [FILE_EDITED, PACKAGE_GONE].concat();
     let error = case.apply(&[("n1", &both), ("n2", &[])]).await.unwrap_err();
-    assert!(
-        error.contains("n1/file:/etc/route (it stands on n1/package:curl, which is left out)"),
-        "{error}"
-    );
+    assert!(error.contains("n1/file:/etc/route (depends on n1/package:curl, which is excluded)"), "{error}");
 }
 
 #[tokio::test]
@@ -171,7 +168,10 @@ async fn different_secrets_make_the_plan_stale() {
     let made = Secrets::generate("tiny", 1_790_000_000).unwrap();
     case.project.store().create(&made).unwrap();
     let error = case.apply(&hosts).await.unwrap_err();
-    assert_eq!(error, "the saved plan is stale, nothing was done: it was made with other secrets");
+    assert_eq!(
+        error,
+        "the saved plan is stale, so nothing was changed: it was created with different secrets"
+    );
 }
 
 /// The integrity check also covers the plan's permissions.
@@ -222,7 +222,8 @@ async fn other_files_are_neither_overwritten_nor_read_as_plans() {
     let snapshot = case.read(&mut world, &hosts, &SnapshotOptions::default()).await.unwrap();
     let failure =
         saved::write_plan(&world, &snapshot, PlanPermissions::default(), &case.project.file()).unwrap_err();
-    assert!(failure.message.ends_with("is there and is no saved plan: it was not written over"));
+    assert!(failure.message.starts_with("refusing to overwrite "));
+    assert!(failure.message.ends_with(": it is not a saved plan"));
     let refused = |text: &str| {
         fs::write(case.path(), text).unwrap();
         case.project.strip_dir(&saved::read_plan(&case.path()).unwrap_err().message)

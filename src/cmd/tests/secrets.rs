@@ -56,7 +56,7 @@ fn secrets_are_not_generated_if_others_may_exist() {
     let project = TestProject::new();
     let cases = [
         (observed(&[("n1", Some("{}")), ("n2", None)], &[]), "n1 was set up with it"),
-        (observed(&[("n1", None)], &["n2"]), "1 of 2 hosts do not answer"),
+        (observed(&[("n1", None)], &["n2"]), "on unreachable hosts (1 of 2)"),
     ];
     for (observed, why) in cases {
         let failure = project.workspace().ensure_secrets(&observed, &quiet_ui()).unwrap_err();
@@ -113,7 +113,8 @@ fn password_in_use_is_not_regenerated() {
     let seen = observed(&[("n1", None), ("n2", Some(&text))], &[]);
     let failure = project.workspace().ensure_secrets(&seen, &quiet_ui()).unwrap_err();
     assert_eq!(failure.reason, Reason::Secrets);
-    let expected = "secrets.toml has no postgres-app, and n2 was set up with it (cluster/postgres_user:app)";
+    let expected =
+        "secrets.toml does not contain postgres-app, but n2 was set up with it (cluster/postgres_user:app)";
     assert!(failure.message.ends_with(expected), "{}", failure.message);
     assert_eq!(project.workspace().secrets.unwrap().get("postgres-app"), None);
 }
@@ -132,7 +133,7 @@ fn secret_is_generated_if_an_existing_component_starts_using_it() {
     let mut ledger_with_secret = ledger.clone();
     ledger_with_secret.inventory.insert("redis.password".to_owned(), "\"secret://redis\"".to_owned());
     let refused = ensured(&ledger_with_secret).unwrap_err().message;
-    assert!(refused.contains("has no redis, and n1 was set up with it"), "{refused}");
+    assert!(refused.contains("does not contain redis, but n1 was set up with it"), "{refused}");
     ensured(&ledger).unwrap();
     assert!(project.workspace().secrets.unwrap().get("redis").is_some());
 }

@@ -168,7 +168,7 @@ fn quiet_status_prints_only_problems() {
         all.remove("n2");
         unreachable.insert("n2".into(), "n2: no answer".to_owned().into());
     });
-    assert!(exit == Exit::Unreachable && text.contains("! n2 does not answer"), "{text}");
+    assert!(exit == Exit::Unreachable && text.contains("! n2 is unreachable"), "{text}");
 }
 
 #[test]
@@ -185,23 +185,24 @@ fn each_problem_is_reported() {
         all.insert("n1".into(), healthy_facts("n1", false));
         all.insert("n3".into(), healthy_facts("n3", true));
     };
-    assert_eq!(problems(vip_on_replica), "the VIP 10.0.0.200 is on n3, and the leader is n1");
+    assert_eq!(problems(vip_on_replica), "the VIP 10.0.0.200 is on n3, but the primary is n1");
     let full = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
         for member in all.values_mut().flat_map(|facts| facts.services.etcd.values_mut()) {
             let Fact::Present(fact) = member else { continue };
             fact.alarms = vec!["NOSPACE".to_owned()];
         }
     };
-    assert!(
-        problems(full).starts_with("etcd takes no writes, its alarm is NOSPACE: make room with `etcdctl")
-    );
+    assert!(problems(full).starts_with("etcd rejects writes (alarm NOSPACE): free space with `etcdctl"));
     let fresh = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
         for facts in all.values_mut() {
             *facts = Facts::default();
         }
     };
     let reported = problems(fresh);
-    assert_eq!(reported, "etcd is not formed; PostgreSQL is not formed; nobody carries the VIP 10.0.0.200");
+    assert_eq!(
+        reported,
+        "etcd is not bootstrapped; PostgreSQL is not bootstrapped; no node holds the VIP 10.0.0.200"
+    );
 }
 
 /// Covers the services of a component that has no group.

@@ -185,13 +185,13 @@ fn unannounced_vip_is_a_problem() {
         certificate_expiring_in(60)(kubernetes, facts);
         kubernetes.announcers = Some(Vec::new());
     });
-    assert_eq!(problems_and_unknowns(&status), ["nobody carries the VIP 10.0.0.100", ""]);
+    assert_eq!(problems_and_unknowns(&status), ["no node holds the VIP 10.0.0.100", ""]);
 }
 
 #[test]
 fn certificate_is_a_warning_before_expiry_and_a_problem_after() {
     let line = |status: &ClusterStatus| {
-        let line = status.lines.iter().find(|(title, ..)| *title == "its certificate");
+        let line = status.lines.iter().find(|(title, ..)| *title == "ingress cert");
         let (text, tone) = line.map_or((String::new(), None), |(_, said, tone)| (said.clone(), Some(*tone)));
         format!("{text} | {tone:?} | {}", problems_and_unknowns(status).concat())
     };

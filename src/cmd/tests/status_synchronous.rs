@@ -32,10 +32,14 @@ fn a_cluster_without_a_synchronous_standby_is_not_healthy() {
     assert!(
         synchronous_problem(&config, &["leader", "replica"])
             .unwrap()
-            .contains("commits exist only on the leader")
+            .contains("commits exist only on the primary")
     );
-    assert!(synchronous_problem(&config, &["leader"]).unwrap().contains("commits exist only on the leader"));
-    assert!(synchronous_problem(&config, &["replica", "replica"]).unwrap().ends_with("bring it back"));
+    assert!(synchronous_problem(&config, &["leader"]).unwrap().contains("commits exist only on the primary"));
+    assert!(
+        synchronous_problem(&config, &["replica", "replica"])
+            .unwrap()
+            .ends_with("bring that node back online")
+    );
     assert_eq!(synchronous_problem(&json!({ "synchronous_mode": false }), &["leader"]), None);
 }
 

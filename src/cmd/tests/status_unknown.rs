@@ -161,7 +161,7 @@ fn timed_out_facts_are_unknown() {
     assert_eq!(status.troubles, Vec::<String>::new());
     assert_eq!(
         status.unknown.join("; "),
-        "how etcd member n2 is, nobody could say; how PostgreSQL on n2 is, nobody could say"
+        "the health of etcd member n2 is unknown; the health of PostgreSQL on n2 is unknown"
     );
     let votes = serde_json::json!({ "alive": 2, "total": 3, "unknown": 1, "formed": true, "margin": 0 });
     assert_eq!(status.json()["votes"], votes);

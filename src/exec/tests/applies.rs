@@ -97,7 +97,7 @@ async fn failure_skips_dependents_and_keeps_other_changes() {
     );
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/file:/hac-test-root/two", "n2/file:/hac-test-root/two"]);
-    assert!(summary.failed[0].1.contains("own checker refused"), "{:?}", summary.failed);
+    assert!(summary.failed[0].1.contains("the validation command rejected"), "{:?}", summary.failed);
     assert_eq!(ids(&summary.skipped), ["n1/command:command", "n2/command:command"]);
     assert!(summary.skipped.iter().any(|(_, because)| because == "n1/file:/hac-test-root/two"));
     assert_eq!(summary.skipped_by_playbook, [("base".to_owned(), 2)].into());
@@ -166,7 +166,7 @@ async fn unreadable_resource_is_not_applied() {
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:command", "n2/command:command"]);
     let why = &summary.failed[0].1;
-    assert!(why.contains("the state is still unknown") && why.contains("ran out of time"), "{summary:?}");
+    assert!(why.contains("the state is still unknown") && why.contains("timed out"), "{summary:?}");
     assert_eq!(lab.read("n1", "root/done"), None);
 }
 

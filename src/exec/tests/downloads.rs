@@ -16,7 +16,7 @@ async fn offline_host_receives_downloads_from_the_bundle() {
     let lab = TestCluster::new(&format!("[[step]]\nname = \"tool\"\n{step}\n"));
     let summary = lab.run().await.unwrap();
     assert_eq!((summary.changed, summary.failed.len()), (0, 2), "{summary:?}");
-    assert!(summary.failed[0].1.contains("`hacluster bundle` brings it"), "{:?}", summary.failed);
+    assert!(summary.failed[0].1.contains("use `hacluster bundle`"), "{:?}", summary.failed);
     let bundle = lab.path("bundle", "2eafc5e2cc78bdce969ff131bde15e93be3724d281e41722c0f9af10c80f1933");
     fs::create_dir(bundle.parent().unwrap()).unwrap();
     fs::write(bundle, "n".repeat(1 << 20)).unwrap();

@@ -209,7 +209,7 @@ async fn lock_is_tried_three_times_before_reporting_the_holder() {
     ])
     .await;
     assert_eq!(calls, 3);
-    assert!(lock.unwrap_err().to_string().contains("eve, for 9 s, now at u"));
+    assert!(lock.unwrap_err().to_string().contains("eve, for 9 s, currently applying u"));
 }
 
 #[test]

@@ -163,8 +163,8 @@ fn the_labs_cluster_is_formed_from_fresh_hosts() {
     assert_eq!(
         first.effects,
         [
-            "etcd is formed: its members start together, then one gate",
-            "patroni is formed: its members start the preferred member first, then the others"
+            "etcd is bootstrapped: its members start together, followed by one health check",
+            "patroni is bootstrapped: its members start with the preferred member, followed by the others"
         ]
     );
 }
@@ -247,8 +247,8 @@ fn effects_count_the_votes_of_a_rolling_restart() {
     assert_eq!(
         effects,
         [
-            "etcd: 10 steps, one at a time behind its health; votes that may be lost: 2 before, 1 during",
-            "patroni: its members are off, and start together"
+            "etcd: 10 steps, one at a time with a health check after each; member failures tolerated: 2 before, 1 during",
+            "patroni: its members are stopped and will be started together"
         ]
     );
 }

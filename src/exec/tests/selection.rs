@@ -105,19 +105,19 @@ fn each_deferred_change_has_a_reason() {
     let world = TestModel::tiny(CHAIN, None);
     let why = |flags| split(&world, &world.select(flags), &plan(&world, &[]), &View::default()).1;
     let left = why(["n1/*", "n1/file:/etc/a/conf", ""]);
-    assert_eq!(left["n1/file:/etc/a/conf"], "left out with --exclude n1/file:/etc/a/conf");
-    assert_eq!(left["n1/unit:a"], "it stands on n1/file:/etc/a/conf, which is left out");
+    assert_eq!(left["n1/file:/etc/a/conf"], "excluded by --exclude n1/file:/etc/a/conf");
+    assert_eq!(left["n1/unit:a"], "depends on n1/file:/etc/a/conf, which is excluded");
     assert_eq!(left["n2/unit:a"], "not selected with --target");
     assert_eq!(why(["", "", "n1"])["n2/unit:a"], "n2 was not selected with --on");
     let saved = Selection::saved(["n1/unit:a".to_owned(), "n1/file:/etc/b".to_owned()]);
     let (chosen, left) = split(&world, &saved, &plan(&world, &[]), &View::default());
     assert_eq!(chosen, ["n1/file:/etc/b"], "a saved plan takes nothing along");
-    assert_eq!(left["n1/unit:a"], "it stands on n1/file:/etc/a/conf, which is left out");
+    assert_eq!(left["n1/unit:a"], "depends on n1/file:/etc/a/conf, which is excluded");
     // The reason names the excluded change, not the converged resource in between.
     let without_directory = world.select(["", "n1/directory:/etc/a", ""]);
     let two = plan(&world, &["n1/directory:/etc/a", "n1/unit:a"]);
     let (_, left) = split(&world, &without_directory, &two, &View::default());
-    assert_eq!(left["n1/unit:a"], "it stands on n1/directory:/etc/a, which is left out");
+    assert_eq!(left["n1/unit:a"], "depends on n1/directory:/etc/a, which is excluded");
 }
 
 #[test]

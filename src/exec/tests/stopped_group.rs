@@ -93,6 +93,8 @@ fn single_stopped_member_is_a_rolling_step() {
     let others = all.changes().filter(|a| a.index != member).map(|a| (a.index, String::new())).collect();
     assert_eq!(
         world.planner().filter_plan(&all, &others, &observed.view).effects,
-        ["etcd: 1 step, one at a time behind its health; votes that may be lost: 2 before, 1 during"]
+        [
+            "etcd: 1 step, one at a time with a health check after each; member failures tolerated: 2 before, 1 during"
+        ]
     );
 }

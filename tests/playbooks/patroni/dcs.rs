@@ -44,10 +44,7 @@ fn a_template_that_renders_invalid_json_is_reported_with_its_line() {
     let of_cluster = |r: &&Resource| matches!(r.kind, Kind::PatroniConfig(_));
     let resource = cluster.resources.iter().find(of_cluster).unwrap();
     let error = resource.resolve(&renderer, None, &Facts::default(), NOW).unwrap_err().to_string();
-    assert!(
-        error.starts_with("patroni/dcs.json.j2, rendered:3:1: error[HAC-E080]: this is no JSON"),
-        "{error}"
-    );
+    assert!(error.starts_with("patroni/dcs.json.j2, rendered:3:1: error[HAC-E080]: invalid JSON"), "{error}");
 }
 
 /// Restarting a crashed primary in place would drop its synchronous standby, so that standby takes
