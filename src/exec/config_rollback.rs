@@ -129,7 +129,7 @@ impl Worker<'_> {
         for task in self.rollback_tasks(group) {
             match task.change.status {
                 VerificationStatus::Verified => {
-                    drop(self.run_task_script(&task, "keep", &task.change.commit).await)
+                    self.run_task_script(&task, "keep", &task.change.commit).await;
                 }
                 VerificationStatus::Pending => {}
                 VerificationStatus::Starting | VerificationStatus::Failed => {

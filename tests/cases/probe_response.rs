@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use hacluster::component::etcd::facts::EtcdEndpoint;
 use hacluster::component::patroni::facts::PatroniEndpoint;
-use hacluster::facts::{Facts, FactsParseError, Needs, parse_facts};
+use hacluster::facts::{Facts, FactsParseError, Needs};
 use toml::{Table, Value};
 
 pub(crate) const NONCE: &str = "b7c1e0";
@@ -101,5 +101,5 @@ pub(super) fn parse_facts(sections: &Table, needs: &Needs) -> Result<Facts, Fact
             needs.services.patroni.get_or_insert(none);
         }
     }
-    parse_facts(&probe_response(sections, &needs), &needs, NONCE)
+    hacluster::facts::parse_facts(&probe_response(sections, &needs), &needs, NONCE)
 }

@@ -21,7 +21,7 @@ use super::{Case, NOW, probe_response, toml_string};
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ResourceCaseInput {
-    #[serde(default = "first")]
+    #[serde(default = "default_host")]
     host: String,
     resource: Table,
     /// For a unit, the related files that hacluster manages.
@@ -36,7 +36,7 @@ struct ResourceCaseInput {
     #[serde(default)]
     templates: BTreeMap<String, String>,
     /// Whether secrets are available. `drift-check` runs without them.
-    #[serde(default = "yes")]
+    #[serde(default = "default_true")]
     secrets: bool,
     /// Secret values that override the planted ones.
     #[serde(default)]

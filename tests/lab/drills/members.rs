@@ -118,7 +118,7 @@ fn replace_dead_node(stage: &mut Stage, cluster: &ClusterClient) -> Result<Strin
         "node4",
         "4 of 5 healthy",
         "+ etcd_member  node3",
-        "etcd loses node4; voting members: 5 before, 4 after; failures tolerated: at least 1 before, 1 after",
+        "etcd loses node4; voting members: 5 before, 4 after; member failures tolerated: at least 1 before, 1 after",
     ];
     ensure!(expected.iter().all(|part| planned.contains(part)), "the plan:\n{planned}");
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
