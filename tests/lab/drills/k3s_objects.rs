@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "three servers form one cluster, an empty one joins it; objects are foretold, made, mended and deleted",
-    run,
+    run: check_cluster_and_objects,
 }];
 
 /// A user playbook with an application's objects. `MORE` is a placeholder for further objects.
