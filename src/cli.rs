@@ -1,6 +1,7 @@
 //! Owns the command line: its words, their help, their environment variables.
 //! Must not know what a command does.
 
+mod aliases;
 mod destroy;
 mod drill;
 mod hosts;
@@ -23,6 +24,7 @@ use clap::builder::BoolishValueParser;
 use clap::{ArgAction, Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
+pub use aliases::upgrade_arguments;
 pub use destroy::DestroyArgs;
 pub use drill::{Chosen, DrillArgs, Fault};
 pub use hosts::{HostsCommand, TrustArgs};
@@ -148,6 +150,9 @@ pub enum Command {
         /// Only say whether it would change; then the exit code is 2.
         #[arg(long)]
         check: bool,
+        /// Also replace deprecated names in the inventory and in your playbooks and templates.
+        #[arg(long)]
+        upgrade: bool,
     },
     Plan(PlanArgs),
     Apply(ApplyArgs),

@@ -1,6 +1,7 @@
 //! Owns rendering: templates and the strings of playbooks, strictly. Must not
 //! know what is rendered or where it goes.
 
+mod former_defaults;
 mod templates;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Value, ValueKind};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior};
 
+use former_defaults::with_former_defaults;
 use templates::Templates;
 
 use crate::problem::{Problem, Problems};
@@ -111,7 +113,10 @@ impl Renderer {
 
     /// Renders the template `name`.
     pub fn template(&self, name: &str, context: &Value) -> Result<String, RenderError> {
-        let rendered = self.env.get_template(name).and_then(|t| t.render(context.clone()));
+        let rendered = self
+            .env
+            .get_template(name)
+            .and_then(|t| with_former_defaults(context, |context| t.render(context)));
         rendered.map_err(|error| {
             if self.lacked_secrets.swap(false, Ordering::Relaxed) {
                 return RenderError::NoSecrets;
@@ -127,7 +132,8 @@ impl Renderer {
         if !text.contains("{{") && !text.contains("{%") {
             return Ok(text.to_owned());
         }
-        self.env.render_named_str(LINE, text, context.clone()).map_err(|error| at_place(&error, at).into())
+        with_former_defaults(context, |context| self.env.render_named_str(LINE, text, context))
+            .map_err(|error| at_place(&error, at).into())
     }
 
     /// Evaluates an expression such as `postgres.enabled`.

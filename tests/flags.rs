@@ -136,6 +136,7 @@ fn the_list_of_codes_is_whole() {
     }
     let mut text = String::new();
     sources(&std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut text);
+    text.extend(hacluster::shipped::playbooks().values().map(|playbook| playbook.text.as_str()));
     let codes = text.match_indices("\"HAC-").filter_map(|(at, _)| text.get(at + 1..at + 9));
     let mut used: Vec<&str> = codes.filter(|code| code[5..].parse::<u16>().is_ok()).collect();
     used.sort_unstable();

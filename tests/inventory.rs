@@ -7,6 +7,7 @@
 mod damage;
 mod fix;
 mod floods;
+mod hints;
 mod layout;
 mod score;
 
@@ -148,7 +149,7 @@ fn shipped_inventories_are_fine_and_cover_every_table() {
     for name in ["lab.toml", "cold-storage.toml"] {
         let text = shipped(name);
         let read = inventory::parse(name, text.as_bytes()).unwrap();
-        let errors: String = read.warnings().iter().filter(|p| p.code != "HAC-W098").map(shown).collect();
+        let errors: String = read.warnings().iter().filter(|p| p.code != "HAC-W101").map(shown).collect();
         assert_eq!(errors, "", "{name}");
         // Both are in one place.
         let tables = Catalog::built_in().schema().tables().map(|(table, _)| table);

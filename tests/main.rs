@@ -2,10 +2,12 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics, in helpers too")]
 
+mod aliases;
 mod alone;
 mod house;
 mod cases;
 mod cli;
+mod compat;
 mod explain;
 mod flags;
 mod graph;

@@ -46,7 +46,7 @@ fn one_run_names_what_is_wrong_in_every_file() {
     let place = with_playbook(&inventory, MINE.replace("name = \"a\"", "nam = \"a\"").as_bytes());
     let said = said(&place);
     let codes: Vec<&str> = said.iter().map(|line| &line[..8]).collect();
-    assert_eq!(codes, ["HAC-E020", "HAC-E065", "HAC-E063", "HAC-E082"], "{said:#?}");
+    assert_eq!(codes, ["HAC-E020", "HAC-W115", "HAC-E063", "HAC-E082"], "{said:#?}");
     let place = Place::new(&inventory);
     assert!(
         self::said(&place).iter().any(|line| line.starts_with("HAC-E043 cluster.toml:32 `limits.pakages`"))

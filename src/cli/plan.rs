@@ -77,7 +77,7 @@ pub struct DriftCheckArgs {
     /// The command gets the report on standard input: `mail -s drift me@example.org`. It also runs
     /// when the check itself fails and when the problems are resolved. If the command fails, the
     /// next check runs it again.
-    #[arg(long, visible_alias = "tell", value_name = "COMMAND")]
+    #[arg(long, value_name = "COMMAND")]
     pub notify: Option<String>,
     /// Write metrics for the textfile collector of Prometheus' `node_exporter`.
     #[arg(long, value_name = "FILE")]
@@ -106,7 +106,7 @@ pub struct TimerArgs {
     /// Run this shell command to send an alert when the problems change.
     ///
     /// The command gets the report on standard input: `mail -s drift me@example.org`.
-    #[arg(long, visible_alias = "tell", value_name = "COMMAND")]
+    #[arg(long, value_name = "COMMAND")]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub notify: Option<String>,
     /// Do not send a test message.

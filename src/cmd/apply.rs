@@ -31,7 +31,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     let saved = args.plan.as_deref().map(saved::read).transpose()?;
     let selection = match &saved {
         Some(saved) => Selection::saved(saved.ids()),
-        None => world.select(&args.select)?,
+        None => world.select_with_aliases(ui, &args.select)?,
     };
     validate::warn(ui, &world)?;
     if let Some(saved) = &saved {

@@ -9,14 +9,16 @@ use serde_json::json;
 use super::beside;
 use super::unlock::Vault;
 use super::world::World;
+use crate::alias::deprecation_message;
 use crate::cli::Globals;
 use crate::error::{Exit, Failure, Reason};
-use crate::inventory::{Key, Schema, nearest};
+use crate::inventory::{Catalog, Key, Schema, nearest};
 use crate::report::ui::Ui;
 use crate::span::Place;
 
 pub(super) fn explain(ui: &Ui, globals: &Globals, word: &str) -> Result<Exit, Failure> {
-    let schema = beside::read(globals)?.1.schema();
+    let catalog = beside::read(globals)?.1;
+    let (schema, word) = (catalog.schema(), &*current_key(ui, catalog, word));
     let table = schema.tables().find(|(table, _)| *table == word && !table.is_empty());
     let one = || {
         let (table, name) = word.rsplit_once('.').unwrap_or(("", word));
@@ -51,6 +53,14 @@ pub(super) fn explain(ui: &Ui, globals: &Globals, word: &str) -> Result<Exit, Fa
         by_hand(ui, &loaded, word)?;
     }
     Ok(Exit::Clean)
+}
+
+fn current_key(ui: &Ui, catalog: &Catalog, word: &str) -> String {
+    let current = catalog.aliases().current_key(word);
+    if current != word {
+        super::deprecations::print_for_argument(ui, &deprecation_message(word, &current));
+    }
+    current
 }
 
 /// What a component leaves to people, with the values of the file.

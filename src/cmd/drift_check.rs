@@ -8,6 +8,7 @@ use super::describe::changed_text;
 use super::drift_notify::Notifier;
 use super::drift_words::{drifted, wanted};
 use super::reading::{Contents, contents, names, prune, reached_all};
+use super::tolerant_load;
 use super::unlock::Vault;
 use super::world::World;
 use super::{block_on, drift_metrics, drift_timer, guards, known_drift, lock, ownership, ownership::kept};
@@ -110,10 +111,21 @@ enum Checked {
     },
 }
 
+/// A component that was never planned has no secrets yet, which must not stop the check.
+fn load(ui: &Ui, globals: &Globals, vault: Vault) -> Result<World, Failure> {
+    let mut world = tolerant_load::world(ui, globals, vault)?;
+    if let Some(name) = world.missing_component_secret() {
+        world.renderer = world.renderer_with(None);
+        world.secrets = None;
+        world.blind = Some(format!("the secret {name} does not exist yet; run `hacluster plan`"));
+    }
+    Ok(world)
+}
+
 fn check(ui: &Ui, globals: &Globals, args: &DriftCheckArgs, vault: Vault) -> Result<Checked, Failure> {
     let start = Instant::now();
-    let mut world = World::load(globals, vault)?;
-    let selection = world.select(&args.select)?;
+    let mut world = load(ui, globals, vault)?;
+    let selection = world.select_with_aliases(ui, &args.select)?;
     let reporter = Reporter::reading(ui);
     let read = block_on(async {
         let reached = reach::survey(&world, &names(&world), &reporter).await?;
@@ -192,7 +204,8 @@ pub(super) fn judge(
     report.pending.extend(debts(world, observed, selection));
     report.pending.extend(restarts(plan, observed));
     let whole = selection.is_whole() && report.unreachable.is_empty();
-    known_drift::set_apart(&mut report, &world.inventory, &Date::at(observed.view.now), whole);
+    let today = Date::at(observed.view.now);
+    known_drift::set_apart(&mut report, &world.inventory, &observed.renames, &today, whole);
     report
 }
 

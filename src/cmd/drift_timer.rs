@@ -11,7 +11,8 @@ use std::process::Command;
 
 use serde_json::json;
 
-use super::{beside, crontab, drift_metrics, drift_notify};
+use super::tolerant_load;
+use super::{crontab, drift_metrics, drift_notify};
 use crate::cli::{Globals, TimerArgs};
 use crate::error::{Exit, Failure, Reason};
 use crate::report::page::count;
@@ -21,7 +22,7 @@ const UNITS: &str = "/etc/systemd/system";
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
 pub(super) fn install(ui: &Ui, globals: &Globals, args: &TimerArgs) -> Result<Exit, Failure> {
-    let cluster = beside::inventory(globals)?.cluster.name.to_string();
+    let cluster = tolerant_load::inventory(ui, globals)?.cluster.name.to_string();
     let job = Job::new(globals, args)?;
     args.metrics.as_deref().map_or(Ok(()), drift_metrics::prepare)?;
     if Path::new("/run/systemd/system").is_dir() && Path::new(UNITS).is_dir() && is_root() {

@@ -5,8 +5,8 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde_json::json;
 
+use super::tolerant_load;
 use super::unlock::Vault;
-use super::world::World;
 use super::{block_on, reach};
 use crate::cli::{ExecArgs, Globals};
 use crate::error::{Exit, Failure};
@@ -17,7 +17,7 @@ use crate::shell::words;
 use crate::transport::Output;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
+    let world = tolerant_load::world(ui, globals, Vault::Shut)?;
     let selection = Selection::new(Wish { on: args.on.clone(), ..Wish::default() }, &world.hosts)?;
     let names = world.hosts.iter().map(|host| host.name.as_str());
     let names: Vec<&str> = names.filter(|name| selection.includes(name)).collect();

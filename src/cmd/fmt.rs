@@ -1,30 +1,54 @@
-//! Owns `fmt`: the inventory in its one layout. Must not know what that is.
+//! The `fmt` command: formats the inventory and, with `--upgrade`, replaces deprecated names.
+
+use std::path::Path;
+use std::sync::Arc;
 
 use serde_json::json;
 
+use super::beside;
+use super::deprecations::{self, playbook_upgrade, variable_uses, variable_warnings};
+use crate::alias::{Aliases, replay};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure, Reason};
-use crate::inventory::{Catalog, examine, laid_out};
+use crate::inventory::{Catalog, Inventory, examine, laid_out};
 use crate::plain_file::{self, LIMIT};
 use crate::problem::Problems;
+use crate::render::Renderer;
 use crate::replace::replace;
 use crate::report::ui::Ui;
+use crate::span::Source;
 
-/// Codes of a file that is no TOML; other mistakes do not keep it from being laid out.
+/// Prefix of the codes of a file that is not TOML. Other errors do not prevent formatting.
 const UNREAD: &str = "HAC-E00";
 
-pub(super) fn run(ui: &Ui, globals: &Globals, check: bool) -> Result<Exit, Failure> {
+pub(super) fn run(ui: &Ui, globals: &Globals, check: bool, upgrade: bool) -> Result<Exit, Failure> {
     let file = &globals.file;
     let (_, mut problems) = examine(file, Catalog::built_in());
     problems.retain(|problem| problem.code.starts_with(UNREAD));
     Problems::check(problems)?;
-    let failed = |what: &str| Failure::new(Reason::Internal, format!("{} {what}", file.display()));
-    let old = plain_file::text(file, LIMIT).map_err(|error| failed(&format!("cannot be read: {error}")))?;
-    let new = laid_out(&old);
+    let old = read(file)?;
+    let inventory = upgrade.then(|| beside::inventory(globals)).transpose()?;
+    let upgraded =
+        inventory.as_ref().map(|inventory| upgraded_inventory(inventory, &old, file)).transpose()?;
+    let text = upgraded.as_ref().unwrap_or(&old);
+    let new = laid_out(text);
     let values = |text: &str| toml::from_str::<toml::Table>(text.trim_start_matches('\u{feff}')).ok();
-    if values(&old) != values(&new) {
-        return Err(failed("would get other values: nothing was written"));
+    if values(text) != values(&new) {
+        return Err(failure(file, "would get other values: nothing was written"));
     }
+    let mut exit = Exit::Clean;
+    if let Some(inventory) = &inventory {
+        for (path, text) in upgraded_overrides(ui, globals, inventory.aliases())? {
+            exit = exit.max(write_upgraded(ui, Path::new(&path), &text, check)?);
+        }
+    }
+    if *text != old {
+        return Ok(exit.max(write_upgraded(ui, file, &new, check)?));
+    }
+    Ok(exit.max(write_formatted(ui, file, &old, &new, check)?))
+}
+
+fn write_formatted(ui: &Ui, file: &Path, old: &str, new: &str, check: bool) -> Result<Exit, Failure> {
     let changes = old != new;
     ui.json(&json!({ "type": "layout", "file": file, "changes": changes }))?;
     if !changes {
@@ -35,7 +59,75 @@ pub(super) fn run(ui: &Ui, globals: &Globals, check: bool) -> Result<Exit, Failu
         ui.say(&format!("{} is laid out otherwise: `hacluster fmt` mends that.", file.display()))?;
         return Ok(Exit::Differs);
     }
-    replace(file, &new).map_err(|error| failed(&format!("cannot be written: {error}")))?;
+    write(file, new)?;
     ui.done(&format!("{} is laid out anew.\n", file.display()))?;
     Ok(Exit::Clean)
+}
+
+fn write_upgraded(ui: &Ui, file: &Path, text: &str, check: bool) -> Result<Exit, Failure> {
+    ui.json(&json!({ "type": "layout", "file": file, "changes": true }))?;
+    if check {
+        ui.say(&format!("{} uses deprecated names; run `hacluster fmt --upgrade`.", file.display()))?;
+        return Ok(Exit::Differs);
+    }
+    write(file, text)?;
+    ui.done(&format!("Replaced the deprecated names in {}.\n", file.display()))?;
+    Ok(Exit::Clean)
+}
+
+/// Returns the text of the inventory with current names, after checking that it means the same.
+fn upgraded_inventory(inventory: &Inventory, text: &str, file: &Path) -> Result<String, Failure> {
+    let changed = || failure(file, "cannot be upgraded without changing its meaning: nothing was written");
+    let text = replay(text, inventory.rewrites()).ok_or_else(changed)?;
+    // A disabled table can hold a value that only the first release accepted.
+    let upgraded = inventory.edited(&text).map_err(|problems| {
+        Failure::from(problems).hint("nothing was written; correct these values, then run the command again")
+    })?;
+    if *upgraded == **inventory { Ok(text) } else { Err(changed()) }
+}
+
+/// Returns the path and new text of each of the user's playbooks and templates that changes.
+fn upgraded_overrides(
+    ui: &Ui,
+    globals: &Globals,
+    aliases: &Aliases,
+) -> Result<Vec<(String, String)>, Failure> {
+    let (playbooks, ..) = beside::read(globals)?;
+    let templates = beside::folder(globals.templates.as_deref(), &globals.file, "templates")?;
+    let renderer = Renderer::new(templates.as_deref(), None);
+    let playbooks = playbooks.values().filter(|source| !source.built_in);
+    let playbooks = playbooks.map(|source| (source.name.clone(), playbook_upgrade(source)));
+    let templates = renderer.sources().filter(|(_, source)| !source.built_in);
+    let templates = templates.map(|(_, source)| (source.name.clone(), crate::alias::Upgrade::default()));
+    let mut changed = Vec::new();
+    for (name, upgrade) in playbooks.chain(templates) {
+        Problems::check(upgrade.errors)?;
+        let old = read(Path::new(&name))?;
+        let mut new =
+            replay(&old, &upgrade.rewrites).ok_or_else(|| failure(Path::new(&name), "is not valid TOML"))?;
+        for found in variable_uses(&new, aliases).into_iter().rev() {
+            new.replace_range(found.span, found.new.as_ref().unwrap_or(&found.old));
+        }
+        // These variables have no direct replacement, so the user must edit them.
+        let source: Arc<Source> = Source::new(name.as_str(), new.as_str());
+        for warning in variable_warnings(&source, aliases) {
+            deprecations::print(ui, &warning.to_string());
+        }
+        if new != old {
+            changed.push((name, new));
+        }
+    }
+    Ok(changed)
+}
+
+fn read(file: &Path) -> Result<String, Failure> {
+    plain_file::text(file, LIMIT).map_err(|error| failure(file, &format!("cannot be read: {error}")))
+}
+
+fn write(file: &Path, text: &str) -> Result<(), Failure> {
+    replace(file, text).map_err(|error| failure(file, &format!("cannot be written: {error}")))
+}
+
+fn failure(file: &Path, reason: &str) -> Failure {
+    Failure::new(Reason::Internal, format!("{} {reason}", file.display()))
 }

@@ -1,7 +1,7 @@
 //! Owns `history`: earlier runs from this machine. Contacts no host.
 
-use super::beside;
 use super::state::state_of;
+use super::tolerant_load;
 use crate::cli::Globals;
 use crate::error::{Exit, Failure};
 use crate::exec::{Operation, OperationOutcome, Past, history, operations};
@@ -13,7 +13,7 @@ use crate::report::ui::Ui;
 const NAMED: usize = 2;
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
-    let inventory = beside::inventory(globals)?;
+    let inventory = tolerant_load::inventory(ui, globals)?;
     let (state, name) = (state_of(&globals.file), &inventory.cluster.name);
     let (past, operations) = (history(&state, name), operations(&state, name));
     for one in &past {

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
+use super::tolerant_load;
 use super::unlock::Vault;
 use super::world::World;
 use super::{block_on, place, reach};
@@ -41,7 +42,7 @@ struct Sight {
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &HostsCommand) -> Result<Exit, Failure> {
     let HostsCommand::Trust(args) = command;
-    trust(ui, &World::load(globals, Vault::Shut)?, args)
+    trust(ui, &tolerant_load::world(ui, globals, Vault::Shut)?, args)
 }
 
 pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Failure> {

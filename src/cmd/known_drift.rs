@@ -4,13 +4,23 @@
 use std::mem::take;
 
 use crate::inventory::{Date, Inventory, KnownDrift};
+use crate::renames::Renames;
 use crate::report::drift::{DriftReport, Finding};
 use crate::report::problems::line_of;
 use crate::wildcard::matches;
 
 /// Sets apart what is known on `today`. `whole`: everything was looked at, so an entry that
 /// means nothing is told.
-pub(super) fn set_apart(report: &mut DriftReport, inventory: &Inventory, today: &Date, whole: bool) {
+pub(super) fn set_apart(
+    report: &mut DriftReport,
+    inventory: &Inventory,
+    renames: &Renames,
+    today: &Date,
+    whole: bool,
+) {
+    let means = |one: &KnownDrift, drift: &Finding| {
+        renames.former_ids(&drift.id).chain([&*drift.id]).any(|id| means(one, id))
+    };
     let known = &inventory.drift.known;
     let idle =
         known.iter().enumerate().filter(|(_, one)| !report.drift.iter().any(|drift| means(one, drift)));
@@ -42,8 +52,8 @@ fn also(why: &str, more: &str) -> String {
 }
 
 /// By its id, by kind and name, or by its name alone: a path.
-fn means(one: &KnownDrift, drift: &Finding) -> bool {
-    let label = drift.label();
+fn means(one: &KnownDrift, id: &str) -> bool {
+    let label = id.split_once('/').map_or(id, |(_, label)| label);
     let name = label.split_once(':').map_or(label, |(_, name)| name);
-    [&*drift.id, label, name].iter().any(|known| matches(&one.what, known))
+    [id, label, name].iter().any(|known| matches(&one.what, known))
 }

@@ -3,6 +3,7 @@
 
 use std::time::{Duration, Instant};
 
+use super::tolerant_load;
 use super::unlock::Vault;
 use super::world::World;
 use super::{apply, block_on, consent, handover, maintenance, reach, status};
@@ -41,7 +42,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, wish: Wish<'_>) -> Result<Exit, Fa
 }
 
 fn execute(ui: &Ui, globals: &Globals, wish: Wish<'_>, is_approved: bool) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::IfReadable)?;
+    let world = tolerant_load::world(ui, globals, Vault::IfReadable)?;
     block_on(ask(ui, &world, wish, is_approved))??;
     Ok(Exit::Clean)
 }

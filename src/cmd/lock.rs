@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::reading::reached_all;
+use super::tolerant_load;
 use super::unlock::Vault;
-use super::world::World;
 use super::{block_on, reach};
 use crate::cli::{Globals, LockCommand};
 use crate::error::{Exit, Failure};
@@ -16,7 +16,7 @@ use crate::report::{Reporter, lock as lock_report};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<Exit, Failure> {
     let LockCommand::Status = command;
-    let world = World::load(globals, Vault::Shut)?;
+    let world = tolerant_load::world(ui, globals, Vault::Shut)?;
     let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
     // What a host says of itself always comes along.
     let needs: BTreeMap<String, Needs> =

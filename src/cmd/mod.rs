@@ -12,6 +12,7 @@ mod cluster_files;
 mod completions;
 mod consent;
 mod crontab;
+mod deprecations;
 mod describe;
 mod destroy;
 mod dictionary;
@@ -87,6 +88,7 @@ mod state;
 mod status;
 mod address_conflicts;
 mod adopt;
+mod tolerant_load;
 mod unlock;
 mod upgrade;
 mod validate;
@@ -102,13 +104,15 @@ use std::mem::ManuallyDrop;
 
 use tokio::runtime::{Builder, Runtime};
 
-use crate::cli::{Cli, Command, Globals, NodeCommand, asks_for_json};
+use crate::alias::Aliases;
+use crate::cli::{Cli, Command, Globals, NodeCommand, asks_for_json, upgrade_arguments};
 use crate::error::{Exit, Failure, Reason};
 use crate::report::ui::{Ui, Wishes};
 
 /// Parses the arguments and runs the command.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
-    let arguments: Vec<OsString> = arguments.into_iter().collect();
+    let mut arguments: Vec<OsString> = arguments.into_iter().collect();
+    let deprecated = upgrade_arguments(&mut arguments, Aliases::built_in());
     let cli = match Cli::read(arguments.iter().cloned()) {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() && asks_for_json(&arguments) => {
@@ -123,6 +127,9 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         }
     };
     let ui = Ui::new(wishes(&cli.globals));
+    for message in &deprecated {
+        deprecations::print_for_argument(&ui, message);
+    }
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     let asked = environment::check(variables).and_then(|()| own_files::identity(&cli.globals));
     let result = match (asked, &cli.command) {
@@ -154,7 +161,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Init(args) => init::run(ui, globals, args),
         Command::Adopt { confirm } => adopt::run(ui, globals, confirm.as_deref()),
         Command::Validate => validate::run(ui, globals),
-        Command::Fmt { check } => fmt::run(ui, globals, *check),
+        Command::Fmt { check, upgrade } => fmt::run(ui, globals, *check, *upgrade),
         Command::Plan(args) => plan::run(ui, globals, args),
         Command::Apply(args) => apply::run(ui, globals, args),
         Command::Destroy(args) => destroy::run(ui, globals, args),

@@ -64,10 +64,5 @@ fn items(path: &str, old: Option<&Json>, new: Option<&Json>) -> Option<Vec<Moved
 
 /// What is written in an inventory, with its defaults, and nothing that follows from it.
 pub(super) fn flat(inventory: &Inventory) -> Flat {
-    let mut context = inventory.context();
-    if let Some(tables) = context.as_object_mut() {
-        tables.remove("hosts");
-        tables.remove("computed");
-    }
-    flatten(&context)
+    flatten(&serde_json::to_value(&**inventory).unwrap_or_default())
 }

@@ -1,6 +1,7 @@
 //! Owns `node hand-over`: a machine leads nothing more, so that it may go for a while. Must not
 //! know how leadership moves.
 
+use super::tolerant_load;
 use super::unlock::Vault;
 use super::world::World;
 use super::{apply, block_on, node_remove};
@@ -11,7 +12,7 @@ use crate::report::Reporter;
 use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, name: &str) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Open)?;
+    let world = tolerant_load::world(ui, globals, Vault::Open)?;
     world.check_hosts([&name.to_owned()])?;
     block_on(hand_over(ui, &world, name))??;
     Ok(Exit::Clean)

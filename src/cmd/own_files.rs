@@ -21,7 +21,11 @@ pub(super) fn problems(world: &World) -> Vec<Problem> {
     let problem = |(key, path, (fault, help)): (&str, &crate::inventory::LocalPath, (String, String))| {
         let place = world.inventory.place_of(key)?;
         let message = format!("`{key}` is \"{path}\": {fault}");
-        Some(Problem::error(&place.source, "HAC-E065", place.span, message).help(help))
+        // A machine that only validates, such as a CI runner, does not need the key.
+        let is_missing = matches!(local(world, path).try_exists(), Ok(false));
+        let code = if is_missing { "HAC-W115" } else { "HAC-E065" };
+        let problem = Problem::error(&place.source, code, place.span, message).help(help);
+        Some(if is_missing { problem.warning() } else { problem })
     };
     key.chain(hosts).filter_map(problem).collect()
 }

@@ -17,7 +17,8 @@ impl World {
             let help = format!("write roles = [{:?}] at a host, or name a role that hosts have", playbook.on);
             problem.warning().help(help)
         };
-        self.inventory.warnings().iter().cloned().chain(idle.map(warning)).collect()
+        let warnings = self.inventory.warnings().iter().cloned().chain(idle.map(warning));
+        warnings.filter(|warning| !self.inventory.acknowledges(warning)).collect()
     }
 
     /// What the user replaces, a sentence each.

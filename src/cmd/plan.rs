@@ -20,7 +20,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let mut world = World::load(globals, Vault::Open)?;
     let allowed = ownership::allowed(&args.allow);
     ownership::adopt(&mut world, &allowed.adopt)?;
-    let selection = world.select(&args.select)?;
+    let selection = world.select_with_aliases(ui, &args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
     let asked = Asked { diff, trusted: trusted(args), allowed, selection };
     validate::warn(ui, &world)?;

@@ -202,6 +202,7 @@ pub(super) async fn observe(
         return Err(no_host::failure(world, &unreachable));
     }
     let mut observed = Observed::new(probed.ok, unreachable, now());
+    observed.renames = world.renames();
     let others = hearsay::questions(&world.hosts, world.vip(), needs, &observed);
     if !others.is_empty() {
         observed.update(probe_all(&reached.ok, &others, sink).await.ok, now());

@@ -5,6 +5,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::Arc;
 
+use super::tolerant_load;
 use super::unlock::Vault;
 use super::world::World;
 use super::{block_on, reach, status};
@@ -18,7 +19,7 @@ use crate::transport::Target;
 const LEADER: &str = "leader";
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
+    let world = tolerant_load::world(ui, globals, Vault::Shut)?;
     let called = world.hosts.iter().any(|host| host.name == LEADER);
     let name = if args.node == LEADER && !called { leader(ui, &world)? } else { args.node.clone() };
     world.check_hosts([&name])?;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::disks::nearly_full;
 use super::reading::reached_all;
+use super::tolerant_load;
 use super::unlock::Vault;
 use super::world::World;
 use super::{block_on, dsn, reach, services};
@@ -22,7 +23,7 @@ use crate::report::ui::Ui;
 use crate::resource::{Have, Kind, Unit, owed, owed_for};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool) -> Result<Exit, Failure> {
-    let world = World::load(globals, Vault::Shut)?;
+    let world = tolerant_load::world(ui, globals, Vault::Shut)?;
     if dsn {
         dsn::show(ui, &world)?;
         return Ok(Exit::Clean);

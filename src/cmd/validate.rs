@@ -4,11 +4,11 @@ use serde_json::json;
 
 use super::unlock::Vault;
 use super::world::World;
-use super::{lowered, own_files};
+use super::{deprecations, lowered, own_files};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure};
 use crate::inventory::Votes;
-use crate::problem::Problems;
+use crate::problem::{Problem, Problems};
 use crate::report::problems;
 use crate::report::ui::Ui;
 
@@ -16,11 +16,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let (world, mut problems) = World::examine(globals, Vault::Shut)?;
     problems.extend(own_files::problems(&world));
     problems.extend(world.unmade_secrets());
-    if !problems.is_empty() {
-        problems.extend(world.warnings());
-    }
-    Problems::check(problems)?;
-    warn(ui, &world)?;
+    problems.extend(world.warnings());
+    problems.retain(|problem| !world.inventory.acknowledges(problem));
+    let warnings = Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &world))?;
+    show_warnings(ui, &world, &warnings)?;
     let votes = world.inventory.votes();
     let (hosts, resources) = (world.hosts.len(), world.resources.len());
     ui.json(&json!({
@@ -45,12 +44,19 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
 
 /// What is worth a word and no error.
 pub(super) fn warn(ui: &Ui, world: &World) -> Result<(), Failure> {
-    let warnings = world.warnings();
-    for warning in &warnings {
+    show_warnings(ui, world, &world.warnings())
+}
+
+fn show_warnings(ui: &Ui, world: &World, warnings: &[Problem]) -> Result<(), Failure> {
+    deprecations::print_for_files(ui, world);
+    for warning in warnings {
         ui.json(&problems::json(warning))?;
     }
-    if !warnings.is_empty() {
-        ui.note(&problems::text(&warnings, ui.error_paint()));
+    if let Some(Problem { code, .. }) = warnings.first() {
+        ui.note(&problems::text(warnings, ui.error_paint()));
+        ui.note(&format!(
+            "hint: to accept a warning, add its code to [cluster]: acknowledged_warnings = [{code:?}]"
+        ));
     }
     lowered::warn(ui, world)
 }

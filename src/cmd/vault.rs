@@ -104,7 +104,7 @@ impl World {
         }
         let path = self.secrets_path();
         for (host, facts) in &observed.facts {
-            let ledger = Ledger::of(facts).unwrap_or_default();
+            let ledger = observed.read_ledger(facts).unwrap_or_default();
             let had = |(name, id): &&(String, String)| {
                 // A component may read one that nobody needed before.
                 let new = read.iter().any(|(_, read)| read == name) && !knew(&ledger, name);
@@ -122,6 +122,14 @@ impl World {
         ui.note(&format!("Made {} in {}.", names.join(", "), path.display()));
         self.hold(more);
         Ok(())
+    }
+
+    /// Returns a secret that a component needs and that the open secrets file does not hold yet.
+    pub(super) fn missing_component_secret(&self) -> Option<String> {
+        let secrets = self.secrets.as_ref()?;
+        let given = self.inventory.secrets_given().into_iter().map(|secret| secret.name);
+        let generated = self.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
+        given.chain(generated).find(|name| secrets.get(name).is_none())
     }
 
     fn not_given(&self, one: &Referred) -> Option<Problem> {

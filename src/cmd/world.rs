@@ -18,6 +18,7 @@ use crate::playbook::{self, Playbook};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::secrets::{Mask, Secrets, Store};
+use crate::shipped::Files;
 
 /// Everything that follows from the files.
 #[derive(Debug)]
@@ -25,6 +26,7 @@ pub(super) struct World {
     pub(super) inventory: Inventory,
     pub(super) hosts: Vec<Host>,
     pub(super) playbooks: Vec<Playbook>,
+    pub(super) playbook_files: Files,
     pub(super) resources: Vec<Resource>,
     pub(super) graph: Graph,
     pub(super) renderer: Renderer,
@@ -52,8 +54,17 @@ impl World {
     /// What the files come to, and every error in them: one that a file has hides none
     /// of another. Where something is wrong, nothing is unlocked and no step is made.
     pub(super) fn examine(globals: &Globals, vault: Vault) -> Result<(Self, Vec<Problem>), Failure> {
+        Self::examine_skipping(globals, vault, &[])
+    }
+
+    /// Like [`World::examine`], but with the inventory tables and keys in `skipped` disabled.
+    pub(super) fn examine_skipping(
+        globals: &Globals,
+        vault: Vault,
+        skipped: &[&str],
+    ) -> Result<(Self, Vec<Problem>), Failure> {
         let (files, catalog, mut problems) = beside::read(globals)?;
-        let (inventory, wrong) = inventory::examine(&globals.file, catalog);
+        let (inventory, wrong) = inventory::examine_skipping(&globals.file, catalog, skipped);
         problems.extend(wrong);
         let templates = beside::folder(globals.templates.as_deref(), &globals.file, "templates")?;
         let playbooks = kept(playbook::read(&files), &mut problems);
@@ -79,6 +90,7 @@ impl World {
             graph: Graph::build(&resources, &playbooks)?,
             inventory,
             playbooks,
+            playbook_files: files,
             resources,
             renderer,
             mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
@@ -100,6 +112,7 @@ impl World {
             file: globals.file.clone(),
             graph: Graph::build(&[], &[])?,
             playbooks: Vec::new(),
+            playbook_files: Files::new(),
             resources: Vec::new(),
             renderer: Renderer::new(None, None),
             secrets: None,

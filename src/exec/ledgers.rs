@@ -100,7 +100,8 @@ impl Worker<'_> {
                 continue;
             }
             let old = Ledger::of(facts);
-            let mut ledger = old.clone().unwrap_or_else(|| Ledger::new(&self.cluster, String::new()));
+            let upgraded = old.clone().map(|old| observed.renames.upgrade_ledger(old));
+            let mut ledger = upgraded.unwrap_or_else(|| Ledger::new(&self.cluster, String::new()));
             ledger.version = VERSION;
             if ledger.salt.is_empty() {
                 ledger.salt = HEXLOWER.encode(&rand::random::<[u8; 16]>());

@@ -59,8 +59,8 @@ impl Expansion<'_> {
     fn sysctls(&self, map: &BTreeMap<String, String>, spot: &Spot<'_>) -> Result<Vec<Kind>, Problems> {
         let map: BTreeMap<String, String> = self.fill(map, &spot.step.place, &spot.context)?;
         let lines: String = map.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
-        let name =
-            format!("{} {}", spot.playbook.name, spot.step.name).replace(|c: char| !c.is_alphanumeric(), "-");
+        let (playbook, step) = spot.playbook.original_names(&spot.step.name);
+        let name = format!("{playbook} {step}").replace(|c: char| !c.is_alphanumeric(), "-");
         let file = File::literal(
             &format!("/etc/sysctl.d/60-hacluster-{name}.conf"),
             &format!("# Managed by hacluster: {}.\n{lines}", spot.playbook.title),

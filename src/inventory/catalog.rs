@@ -5,13 +5,14 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value as Json};
 
-use super::declaration::{Declaration, Names, declaration};
+use super::declaration::{Declaration, Names, declaration, read_aliases};
 use super::key::Key;
 use super::model::{BuiltIn, TABLES};
 use super::port_map::{PORT_MAP, Row};
 use super::role;
 use super::schema::Schema;
 use super::table::Table as _;
+use crate::alias::Aliases;
 use crate::problem::Problem;
 use crate::shipped::{self, Files};
 
@@ -19,6 +20,7 @@ use crate::shipped::{self, Files};
 pub struct Catalog {
     schema: Schema,
     components: Vec<Declaration>,
+    aliases: Aliases,
 }
 
 impl Catalog {
@@ -33,17 +35,27 @@ impl Catalog {
     pub fn of(playbooks: &Files) -> (&'static Self, Vec<Problem>) {
         let names = Names { tables: TABLES, roles: role::names().collect() };
         let (mut components, mut problems) = (Vec::new(), Vec::new());
+        let mut aliases = Aliases::built_in().clone();
         for source in playbooks.values() {
             let (declared, wrong) = declaration(source, &names);
+            match read_aliases(source, declared.as_ref()) {
+                Ok(declared) => aliases.extend(declared),
+                Err(problem) => problems.push(problem),
+            }
             components.extend(declared);
             problems.extend(wrong);
         }
         let schema = schema(&components);
-        (Box::leak(Box::new(Self { schema, components })), problems)
+        (Box::leak(Box::new(Self { schema, components, aliases })), problems)
     }
 
     pub fn schema(&self) -> &Schema {
         &self.schema
+    }
+
+    /// Returns the aliases of the program and of all playbooks.
+    pub fn aliases(&self) -> &Aliases {
+        &self.aliases
     }
 
     /// Components that bring a table of their own.

@@ -1,6 +1,7 @@
 //! Owns which characters a text may have, and how a message shows it.
 //! Must not know what the text is for.
 
+use super::letters::plain;
 use super::wrong::Wrong;
 
 /// Most characters of a text that a message repeats.
@@ -47,7 +48,7 @@ pub(super) fn only(text: &str, allowed: fn(char) -> bool, rule: &str) -> Result<
     not_empty(text)?;
     let Some((at, bad)) = text.char_indices().find(|(_, c)| !allowed(*c)) else { return Ok(()) };
     let position = text[..at].chars().count() + 1;
-    if bad.is_alphanumeric() && !bad.is_ascii() {
+    if bad.is_alphanumeric() && plain(bad).is_some() {
         let message = format!(
             "is {}: character {position} is {bad} (U+{:04X}), which only looks like a plain letter or digit",
             quoted(text),

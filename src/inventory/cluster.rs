@@ -10,7 +10,7 @@ use super::jump::JumpHost;
 use super::table::table;
 use super::text::{
     DnsName, HostPath, Interface, LocalPath, Name, PackageVersion, Proxy, Recipient, RoleChange, TimeZone,
-    User,
+    User, Word,
 };
 use super::value::Switch;
 
@@ -30,6 +30,8 @@ table! {
         ha: bool = true;
         /// time zone of all hosts and of PostgreSQL; each keeps its own without the line
         timezone: Option<TimeZone>;
+        /// codes of warnings that you have reviewed and that are no longer shown, such as "HAC-W101"
+        acknowledged_warnings: Vec<Word>;
     }
 }
 

@@ -11,7 +11,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E006", "The file has no table. The least is [cluster], [network] and one [[node]]."),
     ("HAC-W007", "The file starts with a byte order mark. It is read all the same."),
     ("HAC-E010", "A key or table has a name that means nothing here. Nothing is ignored silently."),
-    ("HAC-W010", "A key changes nothing beside what else the file has."),
+    ("HAC-W010", "`cluster.ha = false` has no effect because several hosts have votes."),
     ("HAC-E012", "A value has the wrong type or is outside of the type's range."),
     ("HAC-E013", "A number is infinite or none at all."),
     ("HAC-E014", "A key or table is missing that has no sensible default."),
@@ -71,10 +71,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E045", "A VRRP router id is 1 to 255 and is unique on the LAN."),
     ("HAC-E046", "A component needs another one that the file does not ask for."),
     ("HAC-E047", "Two components do the same job, or one is disabled that another needs."),
-    (
-        "HAC-W047",
-        "An ingress of one pod is gone for minutes when its node dies; one without names gets no certificate.",
-    ),
+    ("HAC-W047", "The ingress has one replica, so HTTPS is down for minutes if its node fails."),
     (
         "HAC-E048",
         "A way through jump hosts leads nowhere: a host stands on its own way, or a jump host twice on one.",
@@ -100,10 +97,7 @@ const CODES: &[(&str, &str)] = &[
         "HAC-E054",
         "Synchronous replication cannot work as configured: an option is set without `synchronous = true`, or more standbys are required than there are eligible members.",
     ),
-    (
-        "HAC-W054",
-        "Synchronous replication protects less, or blocks more, than expected: no standby is eligible, strict mode has only one, or `synchronous_commit` does not wait for a standby.",
-    ),
+    ("HAC-W054", "Synchronous replication is on, but no member can be a synchronous standby."),
     ("HAC-E055", "A version that is not supported, or a parameter that hacluster or Patroni sets itself."),
     (
         "HAC-E056",
@@ -125,6 +119,53 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E066", "A port below 1024 is root's, and the service has an account of its own."),
     ("HAC-E064", "A firewall that lets everybody in, or that shuts hacluster itself out."),
     ("HAC-W064", "A rule of the firewall opens what is open already."),
+    ("HAC-W101", "The backup repository is on a database host, so losing that host loses both."),
+    ("HAC-W102", "An app has one replica, so it is down for a minute or more if its node fails."),
+    ("HAC-W103", "No dump host runs TimescaleDB, so it is not dumped."),
+    ("HAC-W104", "No dump host runs Redis, so its persistent data is not dumped."),
+    ("HAC-W105", "One PgBouncer can open more connections than `postgres.max_connections` allows."),
+    ("HAC-W106", "Redis runs on several hosts without Sentinel, so each host has a separate cache."),
+    ("HAC-W107", "Redis is persistent, but its eviction policy discards data when memory is full."),
+    ("HAC-W108", "`vip.ingress` has no effect without [ingress], [metallb] or [dns]."),
+    ("HAC-W109", "`vip.kubernetes` has no effect without [k3s]."),
+    ("HAC-W110", "`truenas.dataset` has no effect without `truenas.runs_on`."),
+    ("HAC-W111", "`nosync` has no effect on a host without PostgreSQL, or without synchronous replication."),
+    (
+        "HAC-W112",
+        "Strict synchronous replication has only one eligible standby, so commits block while it is down.",
+    ),
+    ("HAC-W113", "`synchronous_commit` does not wait for a standby, although `postgres.synchronous` is on."),
+    ("HAC-W114", "[ingress] has no host names, so it gets no certificate from a public CA."),
+    (
+        "HAC-W115",
+        "The file that `ssh.key` names does not exist on this machine. Commands that connect will fail.",
+    ),
+    (
+        "HAC-W116",
+        "A data directory is directly below /home. If it is a user's home directory, its owner and mode will change.",
+    ),
+    (
+        "HAC-E120",
+        "[truenas] may describe TrueNAS SCALE itself, which hacluster must not manage as a Debian host.",
+    ),
+    ("HAC-W120", "An inventory key or value has a new name. The old name still works."),
+    ("HAC-W121", "An inventory key was removed. hacluster translates it to the current settings."),
+    ("HAC-W122", "An inventory key of an earlier release has no effect and is ignored."),
+    (
+        "HAC-W123",
+        "`truenas.platform = \"scale\"` is read as `enabled = false`: the NAS is not managed and has no votes.",
+    ),
+    (
+        "HAC-W124",
+        "The file has `truenas.platform`, so the tables that the release with this key ignored are not installed unless they set `enabled = true`.",
+    ),
+    ("HAC-W125", "A playbook uses a deprecated key, kind, value or step name. The old name still works."),
+    ("HAC-W126", "A template or playbook uses a deprecated variable. The old name still works."),
+    ("HAC-W127", "The command line uses a deprecated flag, command or selector. The old name still works."),
+    (
+        "HAC-W128",
+        "A setting that an earlier release ignored has an error. Commands that operate the cluster skip it; `plan` and `apply` refuse it.",
+    ),
     ("HAC-E080", "A template cannot be rendered, or makes no JSON where JSON is needed."),
     (
         "HAC-E081",
@@ -147,7 +188,7 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E099", "A download is not pinned: hosts take only a file whose SHA-256 a playbook names."),
     ("HAC-E100", "Objects of Kubernetes come from one source, under a name that it takes."),
     ("HAC-E098", "A component cannot do what the file asks of it; its playbook says why."),
-    ("HAC-W098", "A component does what the file asks of it, and its playbook warns of that."),
+    ("HAC-W098", "A playbook of your own warns about a setting, and gives the warning no `code`."),
     ("HAC-E096", "A file's new content would be refused or ignored by the service that reads it."),
 ];
 

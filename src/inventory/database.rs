@@ -85,6 +85,8 @@ table! {
         max_connections: u32 = 100;
         /// further parameters of PostgreSQL
         parameters: BTreeMap<String, Scalar>;
+        /// install and preload the TimescaleDB extension on every member; implied if a database declares it
+        timescaledb: bool = false;
         /// networks that may connect; the LAN and pods by default
         allow: Vec<Cidr>;
         /// whether a watchdog resets a host whose Patroni hangs

@@ -13,6 +13,8 @@ use crate::span::Source;
 
 use super::catalog::Catalog;
 use super::file::Inventory;
+use super::host_hint::suggest_host_name;
+use super::legacy::Legacy;
 use super::reader::Reader;
 use super::tables::Tables;
 use super::{check, foreign, line_end, redact, syntax};
@@ -28,7 +30,12 @@ const ITEMS: usize = 2000;
 const LINE: usize = 16 * 1024;
 
 /// The model, unless nothing could be read at all, and every problem.
-pub(super) fn read(name: &str, bytes: &[u8], catalog: &'static Catalog) -> (Option<Inventory>, Vec<Problem>) {
+pub(super) fn read(
+    name: &str,
+    bytes: &[u8],
+    catalog: &'static Catalog,
+    skipped: &[&str],
+) -> (Option<Inventory>, Vec<Problem>) {
     let text = match decode(name, bytes) {
         Ok(text) => text,
         Err(problem) => return (None, vec![problem]),
@@ -52,14 +59,16 @@ pub(super) fn read(name: &str, bytes: &[u8], catalog: &'static Catalog) -> (Opti
     if let Some(problem) = foreign::language(&source, INVENTORY).or_else(|| long_line(&source)) {
         return (None, vec![problem]);
     }
-    let (document, errors) = DeTable::parse_recoverable(&source.text);
+    let (mut document, errors) = DeTable::parse_recoverable(&source.text);
     let lists: Vec<&str> = catalog.schema().lists().collect();
     let syntax = syntax::judge(&source, document.get_ref(), &errors, &lists);
     if let Some(problem) = refuse(&source, &document, syntax.problems.is_empty()) {
         early.push(problem);
         return (None, early);
     }
-    model(&source, &document, catalog, early, syntax)
+    let mut legacy = Legacy::translate(document.get_mut(), &source, catalog, skipped);
+    early.append(&mut legacy.upgrade.errors);
+    model(&source, &document, catalog, legacy, early, syntax)
 }
 
 fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
@@ -135,12 +144,14 @@ fn model(
     source: &Arc<Source>,
     document: &Spanned<DeTable<'_>>,
     catalog: &'static Catalog,
+    legacy: Legacy,
     mut problems: Vec<Problem>,
     syntax: syntax::Verdict,
 ) -> (Option<Inventory>, Vec<Problem>) {
     let mut reader = Reader::new(source, catalog.schema());
     let tables = Tables::read(document, catalog, &mut reader);
-    let read = Inventory { tables, places: reader.places, source: Arc::clone(source), warnings: Vec::new() };
+    let read =
+        Inventory { tables, places: reader.places, source: Arc::clone(source), warnings: Vec::new(), legacy };
 
     let secrets: Vec<usize> = problems
         .iter()
@@ -165,7 +176,8 @@ fn model(
         visible(problem)
             && !problem.labels.iter().any(|(span, _)| broken.contains(span) || syntax.hides(span.start))
     });
-    problems.extend(typed.chain(ruled));
+    let found = typed.chain(ruled).filter(|problem| !read.legacy.suppresses(problem));
+    problems.extend(found.map(|problem| suggest_host_name(problem, &read)));
     problems.extend(syntax.problems);
     (Some(read), problems)
 }

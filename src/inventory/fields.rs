@@ -104,6 +104,31 @@ impl<'a, 't> Fields<'a, 't> {
         unfit.map_or_else(String::new, |key| format!(" It needs {}", key.expects))
     }
 
+    /// Returns the hint for an unknown key.
+    fn hint(&self, word: &str, value: &Spanned<DeValue<'_>>) -> String {
+        let (schema, table) = (self.reader.schema, table_of(&self.path));
+        let raw = self.reader.source.text.get(value.span()).unwrap_or_default();
+        let near = suggest::meant(word, self.keys);
+        let has_header = raw.starts_with('[') && !is_list_literal(value, raw);
+        if let Some(near) = near.filter(|near| self.table.contains_key(*near)) {
+            let header = suggest::styled(schema, table, near);
+            return match (has_header, header.starts_with("[[")) {
+                (true, true) => format!("did you mean `{header}`?"),
+                (true, false) => format!("move its keys to {header} and remove this header"),
+                (false, _) => format!("remove the line: there is `{near}` already"),
+            };
+        }
+        // Adding a table that has an `enabled` key would install a component.
+        let is_active = |other: &str| {
+            let parent = other.split('.').next().unwrap_or(other);
+            self.reader.tables.iter().any(|written| written == parent)
+                || schema.keys(parent).iter().all(|key| key.name != "enabled")
+        };
+        let fits = |other: &str, key: &Key| is_active(other) && (has_header || (key.accepts)(raw));
+        let needs = if has_header { String::new() } else { self.needs(near, value) };
+        suggest::unknown(schema, table, word, self.keys, fits) + &needs
+    }
+
     fn strangers(&mut self) {
         for (key, value) in self.table {
             if self.reader.is_full() {
@@ -112,17 +137,9 @@ impl<'a, 't> Fields<'a, 't> {
             if self.keys.iter().any(|known| known.name == key.get_ref()) {
                 continue;
             }
-            let table = table_of(&self.path);
             // Rules would miss the table that is meant.
             self.reader.misnamed |= !self.path.is_empty() && self.reader.schema.is_table(key.get_ref());
-            let near = suggest::meant(key.get_ref(), self.keys);
-            let hint = match near.filter(|near| self.table.contains_key(*near)) {
-                Some(near) => format!("remove the line: there is `{near}` already"),
-                None => {
-                    suggest::unknown(self.reader.schema, table, key.get_ref(), self.keys)
-                        + &self.needs(near, value)
-                }
-            };
+            let hint = self.hint(key.get_ref(), value);
             let word = key.get_ref().escape_debug();
             let what = match (self.path.is_empty(), value.get_ref()) {
                 (true, DeValue::Table(_) | DeValue::Array(_)) => {
@@ -135,6 +152,11 @@ impl<'a, 't> Fields<'a, 't> {
             self.reader.problems.push(problem);
         }
     }
+}
+
+/// Returns true for `[1, 2]`, and false for the header of a table or list of tables.
+fn is_list_literal(value: &Spanned<DeValue<'_>>, raw: &str) -> bool {
+    value.get_ref().is_array() && DeValue::parse(raw).is_ok()
 }
 
 /// `node[2]` is an item of `node`.

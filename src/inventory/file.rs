@@ -4,11 +4,13 @@
 use std::ops::{Deref, Range};
 use std::sync::Arc;
 
-use crate::problem::Problem;
+use crate::alias::{Aliases, Rewrite};
+use crate::problem::{Problem, Severity};
 use crate::span::{Place, Source};
 
 use super::context;
 use super::host::{Host, hosts};
+use super::legacy::Legacy;
 use super::preset::TAKEN_FROM;
 use super::quorum::Votes;
 use super::reader::Places;
@@ -23,6 +25,7 @@ pub struct Inventory {
     pub(super) places: Places,
     pub(super) source: Arc<Source>,
     pub(super) warnings: Vec<Problem>,
+    pub(super) legacy: Legacy,
 }
 
 impl Deref for Inventory {
@@ -43,6 +46,27 @@ impl Inventory {
         &self.warnings
     }
 
+    /// Returns true if `cluster.acknowledged_warnings` lists the code of `warning`.
+    pub fn acknowledges(&self, warning: &Problem) -> bool {
+        warning.severity == Severity::Warning
+            && self.cluster.acknowledged_warnings.iter().any(|code| **code == *warning.code)
+    }
+
+    /// Returns a warning for each deprecated name in the file.
+    pub fn deprecations(&self) -> &[Problem] {
+        &self.legacy.upgrade.deprecations
+    }
+
+    /// Returns the edits that replace the deprecated names in the file.
+    pub fn rewrites(&self) -> &[Rewrite] {
+        &self.legacy.upgrade.rewrites
+    }
+
+    /// Returns the aliases of the program and of all playbooks.
+    pub fn aliases(&self) -> &'static Aliases {
+        self.tables.catalog.aliases()
+    }
+
     /// All hosts with their roles: nodes as they stand in the file, then the NAS, and what it
     /// runs on.
     pub fn hosts(&self) -> Vec<Host> {
@@ -56,7 +80,10 @@ impl Inventory {
 
     /// What templates see: every table with defaults, `hosts`, `computed`.
     pub fn context(&self) -> serde_json::Value {
-        context::context(&self.tables)
+        let mut context = context::context(&self.tables);
+        self.aliases().add_deprecated_variables(&mut context);
+        self.legacy.add_removed_variables(&mut context);
+        context
     }
 
     /// Where a value comes from, by its path: `vip.database`, `node[0].address`.

@@ -88,6 +88,9 @@ pub fn language(source: &Arc<Source>, wanted: Wanted) -> Option<Problem> {
     });
     let said = |(_, line): &(std::ops::Range<usize>, &str)| !line.is_empty() && !line.starts_with('#');
     let (place, first) = lines.find(said)?;
+    if is_code_fence(first) {
+        return Some(code_fence(source, place));
+    }
     let next = lines.find(said).map_or("", |(_, line)| line);
     let list = first.starts_with("[{") || (first == "[" && next.starts_with(['{', '"', ']']));
     let found = if first.starts_with('{') || list {
@@ -103,6 +106,15 @@ pub fn language(source: &Arc<Source>, wanted: Wanted) -> Option<Problem> {
     let message = format!("this is {found}, and {} is TOML", wanted.what);
     let help = format!("write it as TOML: {}", wanted.start);
     Some(Problem::error(source, "HAC-E001", place, message).help(help))
+}
+
+pub(super) fn is_code_fence(line: &str) -> bool {
+    ["```", "~~~"].iter().any(|fence| line.trim_start().starts_with(fence))
+}
+
+pub(super) fn code_fence(source: &Arc<Source>, line: std::ops::Range<usize>) -> Problem {
+    Problem::error(source, "HAC-E001", line, "this line is a Markdown code fence, which is not TOML")
+        .help("remove every fence line, and any text outside the fences")
 }
 
 /// `key:`, `key: value`, `- item`, and no equals sign before the colon.

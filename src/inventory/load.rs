@@ -12,13 +12,22 @@ use crate::span::Source;
 
 /// The model as far as it can be read, with its warnings; and every error.
 pub fn examine(path: &Path, catalog: &'static Catalog) -> (Option<Inventory>, Vec<Problem>) {
+    examine_skipping(path, catalog, &[])
+}
+
+/// Like [`examine`], but with the tables and keys in `skipped` disabled.
+pub fn examine_skipping(
+    path: &Path,
+    catalog: &'static Catalog,
+    skipped: &[&str],
+) -> (Option<Inventory>, Vec<Problem>) {
     let name = path.display().to_string();
     match plain_file::start(path, LIMIT) {
-        Ok(bytes) => checked(&name, &bytes, catalog),
+        Ok(bytes) => split_warnings(document::read(&name, &bytes, catalog, skipped)),
         Err(error) => {
             let source = Source::new(name.as_str(), "");
             let problem = Problem::error(&source, "HAC-E004", 0..0, format!("cannot read {name}: {error}"))
-                .help("name the inventory with --file FILE; README shows a first one");
+                .help("create an inventory with `hacluster init`, or name one with --file FILE");
             (None, vec![problem])
         }
     }
@@ -47,9 +56,20 @@ pub(super) fn checked(
     bytes: &[u8],
     catalog: &'static Catalog,
 ) -> (Option<Inventory>, Vec<Problem>) {
-    let (inventory, problems) = document::read(name, bytes, catalog);
-    let (errors, warnings) = problems.into_iter().partition(|problem| problem.severity == Severity::Error);
-    (inventory.map(|inventory| Inventory { warnings: sorted(warnings), ..inventory }), errors)
+    split_warnings(document::read(name, bytes, catalog, &[]))
+}
+
+/// Moves the warnings that are not acknowledged into the inventory, and returns the errors.
+fn split_warnings(
+    (mut inventory, problems): (Option<Inventory>, Vec<Problem>),
+) -> (Option<Inventory>, Vec<Problem>) {
+    let (errors, mut warnings): (Vec<_>, Vec<_>) =
+        problems.into_iter().partition(|problem| problem.severity == Severity::Error);
+    if let Some(inventory) = &mut inventory {
+        warnings.retain(|warning| !inventory.acknowledges(warning));
+        inventory.warnings = sorted(warnings);
+    }
+    (inventory, errors)
 }
 
 fn sorted(warnings: Vec<Problem>) -> Vec<Problem> {

@@ -15,17 +15,17 @@ pub(super) fn local_path(text: &str) -> Result<(), Wrong> {
 }
 
 /// Where services keep data, each in a folder of its own.
-const DATA: [&str; 8] = ["/var/lib", "/var/opt", "/var/local", "/srv", "/mnt", "/media", "/opt", "/data"];
+const DATA: [&str; 10] =
+    ["/var/lib", "/var/opt", "/var/local", "/var/db", "/srv", "/mnt", "/media", "/opt", "/data", "/home"];
 
 /// All that a Debian host has at its root, but the above.
-const SYSTEM: [&str; 22] = [
+const SYSTEM: [&str; 21] = [
     "/",
     "/bin",
     "/boot",
     "/cdrom",
     "/dev",
     "/etc",
-    "/home",
     "/lib",
     "/lib32",
     "/lib64",
@@ -42,6 +42,9 @@ const SYSTEM: [&str; 22] = [
     "/usr",
     "/var",
 ];
+
+/// Directories in /var that the system uses. Any other name there, such as /var/pgdata, is free.
+const VAR: [&str; 10] = ["backups", "cache", "crash", "lock", "log", "mail", "run", "spool", "tmp", "www"];
 
 /// Folders below those of [`DATA`] that belong to the system or to a package.
 const OWNED: &[&str] = &[
@@ -106,7 +109,9 @@ fn folder_fault(path: &str) -> Option<String> {
     }
     let inside = |folder: &&&str| path == **folder || (**folder != "/" && within(path, folder));
     // A folder at the root that no system has, such as /pgdata, is somebody's own.
-    let usual = DATA.iter().any(|folder| within(path, folder));
+    let in_var = path.strip_prefix("/var/").and_then(|rest| rest.split('/').next());
+    let usual =
+        DATA.iter().any(|folder| within(path, folder)) || in_var.is_some_and(|name| !VAR.contains(&name));
     let system = SYSTEM.iter().find(inside).filter(|_| !usual).map(|folder| (folder, "of the system itself"));
     let owned = || OWNED.iter().find(inside).map(|folder| (folder, "of the system or of another package"));
     let (folder, whose) = system.or_else(owned)?;
@@ -158,14 +163,14 @@ mod tests {
     fn data_lies_in_a_folder_of_its_own() {
         let refused = "//etc/ /etc/. /usr/bin /root/.ssh /var/lib/dpkg /var/lib/dpkg/info / // /./  \
              /mnt /mnt/ /var/lib /srv// /var /var/log/pg /var/run/pg /run/pg /dev/shm/pg  \
-             /home/me/pg /data /opt/./ /var/lib/systemd/x /srv//pg /srv/./pg /etcd/../etc  \
+             /home /data /opt/./ /var/lib/systemd/x /srv//pg /srv/./pg /etcd/../etc  \
              etc ~/pg /proc/1 /boot/efi /lost+found/x /var/lib/private/x /var/lib/hacluster";
         for path in refused.split_whitespace() {
             assert!(host_path(path).is_err(), "{path}");
         }
         let fine = "/var/lib/etcd-patroni /var/lib/postgresql/17/cold /srv/pg /srv/pg/  \
              /mnt/tank/backups/postgres /data/pg /pgdata /pgdata/main /opt/pg /var/lib/dpkg2  \
-             /etcd /media/disk/pg /var/opt/pg";
+             /etcd /media/disk/pg /var/opt/pg /home/pg/data /var/pgdata /var/db/pg";
         for path in fine.split_whitespace() {
             assert!(host_path(path).is_ok(), "{path}: {:?}", host_path(path));
         }

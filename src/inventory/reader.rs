@@ -26,6 +26,8 @@ pub(super) struct Reader {
     pub(super) schema: &'static Schema,
     pub(super) places: Places,
     pub(super) problems: Vec<Problem>,
+    /// Names of the top-level tables of the file.
+    pub(super) tables: Vec<String>,
     /// Headers of tables that lack a key: what a rule says of them is an echo.
     pub(super) incomplete: Vec<Range<usize>>,
     /// A table stands under a wrong name: a rule would judge a file that nobody meant.
@@ -41,6 +43,7 @@ impl Reader {
             schema,
             places: Places::new(),
             problems: Vec::new(),
+            tables: Vec::new(),
             incomplete: Vec::new(),
             misnamed: false,
             is_trial: false,

@@ -35,10 +35,12 @@ const SYNONYMS: &[(&str, &str)] = &[
 
 /// Keys and tables that are no more, here or anywhere, and what to do now.
 const GONE: &[(&str, &str, &str)] = &[
+    ("backup", "schedule", "set `full` and `differential` instead, for example full = \"Sun 02:00 UTC\""),
+    ("timescaledb", "mode", "remove the line: [timescaledb] is always a separate server"),
     (
-        "network",
-        "search",
-        "remove the line: hacluster does not change how hosts resolve names; set search domains where hosts get their resolver from (DHCP, /etc/resolv.conf)",
+        "truenas",
+        "platform",
+        "remove the line if the NAS runs Debian; for TrueNAS SCALE, see `hacluster explain truenas.runs_on`",
     ),
     ("timescaledb", "readers", TIMESCALEDB),
     ("timescaledb", "databases", TIMESCALEDB),
@@ -70,12 +72,20 @@ pub(super) fn meant<'k>(word: &str, keys: &'k [Key]) -> Option<&'k str> {
     let own = || keys.iter().map(|key| key.name);
     nearest(word, own()).or_else(|| {
         let (_, ours) = SYNONYMS.iter().find(|(theirs, _)| *theirs == word)?;
-        own().find(|key| key == ours)
+        own().find(|key| Some(*key) == ours.rsplit('.').next())
     })
 }
 
 /// Help for an unknown key: in its own table, then by other tools' names, then in all tables.
-pub(super) fn unknown(schema: &Schema, table: &str, word: &str, keys: &[Key]) -> String {
+///
+/// `fits` returns true if the line could move to a key of another table.
+pub(super) fn unknown(
+    schema: &Schema,
+    table: &str,
+    word: &str,
+    keys: &[Key],
+    fits: impl Fn(&str, &Key) -> bool,
+) -> String {
     if let Some((_, _, now)) = GONE.iter().find(|(of, key, _)| (*of, *key) == (table, word)) {
         return (*now).to_owned();
     }
@@ -92,7 +102,9 @@ pub(super) fn unknown(schema: &Schema, table: &str, word: &str, keys: &[Key]) ->
     }
     let homes: Vec<String> = schema
         .tables()
-        .filter(|(name, keys)| ![table, ""].contains(name) && keys.iter().any(|key| key.name == word))
+        .filter(|(name, keys)| {
+            ![table, ""].contains(name) && keys.iter().any(|key| key.name == word && fits(name, key))
+        })
         .map(|(name, _)| schema.bracketed(name))
         .collect();
     if !homes.is_empty() {
@@ -102,8 +114,10 @@ pub(super) fn unknown(schema: &Schema, table: &str, word: &str, keys: &[Key]) ->
     format!("known here: {}", all.join(", "))
 }
 
-fn styled(schema: &Schema, table: &str, key: &str) -> String {
-    if table.is_empty() { schema.bracketed(key) } else { key.to_owned() }
+/// Returns a key as it is written: as a header if it is a table.
+pub(super) fn styled(schema: &Schema, table: &str, key: &str) -> String {
+    let path = if table.is_empty() { key.to_owned() } else { format!("{table}.{key}") };
+    if table.is_empty() || schema.is_table(&path) { schema.bracketed(&path) } else { key.to_owned() }
 }
 
 pub(super) fn example_table(schema: &Schema, table: &str) -> String {

@@ -8,6 +8,7 @@ use crate::problem::Problem;
 use crate::span::Source;
 
 use super::complaint::Complaint;
+use super::foreign::{code_fence, is_code_fence};
 use super::letters::{named, plain, plainly, script};
 use super::line::{Line, as_value, bare_chars, is_key, without_comment};
 use super::suggest::nearest;
@@ -25,6 +26,7 @@ type Guess = fn(&Complaint<'_>) -> Option<Problem>;
 
 /// From the surest to the least sure.
 const GUESSES: &[Guess] = &[
+    fence,
     typographic,
     look_alike,
     header,
@@ -33,6 +35,7 @@ const GUESSES: &[Guess] = &[
     commented,
     no_value,
     unclosed,
+    comma_in_number,
     second_thing,
     leading_zero,
     truth,
@@ -48,6 +51,30 @@ pub(super) fn explain(source: &Arc<Source>, at: &Range<usize>, span: Range<usize
         let problem = complaint.error(complaint.span.clone(), format!("this is not TOML: {message}"));
         problem.help("a line is key = value, [table] or # comment")
     })
+}
+
+fn fence(complaint: &Complaint<'_>) -> Option<Problem> {
+    is_code_fence(complaint.text).then(|| code_fence(complaint.source, complaint.whole()))
+}
+
+/// `1,5` has a decimal comma, `1,000,000` has thousands separators, and `1,200` could be either.
+fn comma_in_number(complaint: &Complaint<'_>) -> Option<Problem> {
+    let Line { key, value, place } = &complaint.line;
+    let groups: Vec<&str> = value.trim_start_matches(['-', '+']).split(',').collect();
+    let is_digits = |group: &&str| !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_digit());
+    if groups.len() < 2 || !groups.iter().all(is_digits) {
+        return None;
+    }
+    let has_thousands = !groups[0].starts_with('0') && groups[1..].iter().all(|group| group.len() == 3);
+    let whole = has_thousands.then(|| value.replace(',', ""));
+    let decimal = (groups.len() == 2).then(|| value.replace(',', "."));
+    let mut readings: Vec<String> = whole.into_iter().chain(decimal).collect();
+    readings.retain(|number| complaint.known().is_none_or(|(_, known)| (known.accepts)(number)));
+    let help = match &readings[..] {
+        [whole, decimal] => format!("write {key} = {whole}, or {decimal} if the comma is a decimal point"),
+        readings => complaint.write(key, readings),
+    };
+    Some(complaint.error(place.clone(), format!("`{key}` is {value}; a TOML number has no comma")).help(help))
 }
 
 fn typographic(complaint: &Complaint<'_>) -> Option<Problem> {

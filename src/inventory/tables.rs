@@ -50,6 +50,7 @@ impl Tables {
         reader: &mut Reader,
     ) -> Self {
         let table = document.get_ref();
+        reader.tables = table.keys().map(|key| key.get_ref().to_string()).collect();
         let keys = catalog.schema().keys("");
         let mut built_in = BuiltIn::fields(&mut Fields::new(table, document.span(), "", keys, reader));
         resolve(&mut built_in, &reader.places);

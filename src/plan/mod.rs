@@ -26,7 +26,7 @@ pub use effects::effects;
 pub use observed::Observed;
 pub use outdated::Outdated;
 pub use saved::{Allowed, Basis, Parts, Saved, SavedChange, Stale};
-pub use selection::{Selection, Unknown, Wish};
+pub use selection::{Selection, Unknown, Wish, selects};
 pub use split::LeftOut;
 pub use unreachable::{Unreachable, UnreachableKind};
 pub use verdict::{Verdict, verdict};

@@ -7,6 +7,7 @@ use std::sync::OnceLock;
 use super::Unreachable;
 use crate::facts::{Facts, View};
 use crate::ledger::{Head, Ledger};
+use crate::renames::Renames;
 
 /// What the probes brought.
 #[derive(Debug, Default)]
@@ -15,6 +16,8 @@ pub struct Observed {
     /// Hosts that take no part, and why.
     pub unreachable: BTreeMap<String, Unreachable>,
     pub view: View,
+    /// Translates ledgers that were written before a rename.
+    pub renames: Renames,
     /// Hosts that did not answer when they were asked last.
     quiet: BTreeSet<String>,
     /// Those ledgers that somebody asked for: where nothing is to be done, nobody does.
@@ -32,13 +35,18 @@ impl Observed {
     /// What a host says was applied there.
     pub fn ledger(&self, host: &str) -> Option<&Ledger> {
         let facts = self.facts.get(host)?;
-        self.read.get(host)?.get_or_init(|| Ledger::of(facts)).as_ref()
+        self.read.get(host)?.get_or_init(|| self.read_ledger(facts)).as_ref()
+    }
+
+    /// Parses a host's ledger and translates it to current names.
+    pub fn read_ledger(&self, facts: &Facts) -> Option<Ledger> {
+        Ledger::of(facts).map(|ledger| self.renames.upgrade_ledger(ledger))
     }
 
     /// The same of each host that answers. They are large: one is read when it is its turn,
     /// and none is kept.
     pub fn ledgers(&self) -> impl Iterator<Item = (&str, Ledger)> {
-        self.facts.iter().filter_map(|(host, facts)| Some((&**host, Ledger::of(facts)?)))
+        self.facts.iter().filter_map(|(host, facts)| Some((&**host, self.read_ledger(facts)?)))
     }
 
     /// What is asked of every ledger.

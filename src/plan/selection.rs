@@ -48,7 +48,7 @@ impl Selection {
     /// hold beyond them.
     pub fn check(&self, resources: &[Resource]) -> Result<(), Unknown> {
         for (flag, patterns) in [("--target", &self.wish.target), ("--exclude", &self.wish.exclude)] {
-            let means = |pattern: &&String| resources.iter().any(|resource| means(pattern, resource));
+            let means = |pattern: &&String| resources.iter().any(|resource| selects(pattern, resource));
             if let Some(pattern) = patterns.iter().find(|pattern| !means(pattern)) {
                 return Err(unknown(flag, pattern, resources));
             }
@@ -94,7 +94,7 @@ impl Selection {
     }
 
     pub(super) fn wants(&self, resource: &Resource) -> bool {
-        self.wish.target.is_empty() || self.wish.target.iter().any(|pattern| means(pattern, resource))
+        self.wish.target.is_empty() || self.wish.target.iter().any(|pattern| selects(pattern, resource))
     }
 
     /// Why a resource stays as it is, whatever stands on it.
@@ -105,7 +105,7 @@ impl Selection {
         if self.saved.as_ref().is_some_and(|saved| !saved.contains(&*resource.id)) {
             return Some("it is not in the saved plan".to_owned());
         }
-        let pattern = self.wish.exclude.iter().find(|pattern| means(pattern, resource))?;
+        let pattern = self.wish.exclude.iter().find(|pattern| selects(pattern, resource))?;
         Some(format!("left out with --exclude {pattern}"))
     }
 }
@@ -118,7 +118,8 @@ fn names(resource: &Resource) -> [String; 4] {
     [resource.id.to_string(), label.to_owned(), resource.playbook.to_string(), step]
 }
 
-fn means(pattern: &str, resource: &Resource) -> bool {
+/// Returns true if a `--target` or `--exclude` pattern matches `resource`.
+pub fn selects(pattern: &str, resource: &Resource) -> bool {
     names(resource).iter().any(|name| wildcard::matches(pattern, name))
 }
 

@@ -4,11 +4,13 @@
 mod check;
 mod model;
 mod read;
+mod step_aliases;
 
 pub use model::{Cause, Once, PackageList, Phase, Playbook, Step, StepKind};
 
 use std::path::Path;
 
+use crate::alias::{Aliases, Scope};
 use crate::inventory::decode;
 use crate::plain_file::{self, LIMIT};
 use crate::problem::{Problem, Problems};
@@ -28,13 +30,19 @@ pub fn files(overrides: Option<&Path>) -> (Files, Vec<Problem>) {
         }
         let text = plain_file::whole(&path, LIMIT).map_err(|why| Problem::unread(shown.clone(), &why));
         match text.and_then(|bytes| decode(&shown, &bytes).map(str::to_owned)) {
-            Ok(text) => drop(files.insert(name, Source::new(shown, text))),
+            Ok(text) => drop(files.insert(current_file_name(name), Source::new(shown, text))),
             // Editors keep locks and half-written files there.
             Err(_) if name.starts_with('.') => {}
             Err(problem) => problems.push(problem),
         }
     }
     (files, problems)
+}
+
+/// A copy of a built-in playbook still replaces it after the built-in one is renamed.
+fn current_file_name(name: String) -> String {
+    let new = Aliases::built_in().replacement(Scope::Playbook, name.trim_end_matches(".toml"));
+    new.map_or(name, |new| format!("{new}.toml"))
 }
 
 /// The steps of all playbooks.

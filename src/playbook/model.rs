@@ -7,6 +7,7 @@ use std::sync::{Arc, LazyLock};
 use arcstr::ArcStr;
 use serde::Deserialize;
 
+use crate::alias::{Aliases, Scope};
 use crate::group::GroupId;
 use crate::release::{RELEASES, Systems};
 use crate::resource::Kind;
@@ -41,6 +42,7 @@ pub struct Playbook {
 pub(super) struct Body {
     pub(super) steps: Vec<Step>,
     pub(super) causes: Vec<Cause>,
+    pub(super) aliases: Aliases,
 }
 
 pub(super) type ReadBody = Box<dyn FnOnce() -> Body + Send>;
@@ -48,6 +50,14 @@ pub(super) type ReadBody = Box<dyn FnOnce() -> Body + Send>;
 impl Playbook {
     pub fn steps(&self) -> &[Step] {
         &self.body.steps
+    }
+
+    /// Returns the first names that this playbook and one of its steps ever had. A path that is
+    /// derived from these names does not change in a rename.
+    pub fn original_names<'a>(&'a self, step: &'a str) -> (&'a str, &'a str) {
+        let playbooks = Aliases::built_in().former_names(Scope::Playbook, "", &self.name);
+        let steps = self.body.aliases.former_names(Scope::Step, &format!("{}/", self.name), step);
+        (playbooks.first().copied().unwrap_or(&self.name), steps.first().copied().unwrap_or(step))
     }
 
     pub fn causes(&self) -> &[Cause] {

@@ -12,6 +12,7 @@ use toml::Spanned;
 
 use super::check::check_steps;
 use super::model::{Body, Cause, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
+use super::step_aliases;
 use crate::group::GroupId;
 use crate::inventory::{PLAYBOOK_START, Wanted, document, language, misfit};
 use crate::problem::{Problem, Problems};
@@ -41,6 +42,8 @@ struct Document {
     _ports: IgnoredAny,
     #[serde(default, rename = "refuse")]
     _refusals: IgnoredAny,
+    #[serde(default, rename = "aliases")]
+    _aliases: IgnoredAny,
 }
 
 #[derive(Deserialize)]
@@ -135,8 +138,10 @@ fn whole(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
     if let Some(problem) = language(source, WANTED) {
         return Err(problem.into());
     }
-    let document = document(source, &["step", "cause", "port", "refuse"])?.into_deserializer();
-    let document = Document::deserialize(document).map_err(|error| misfit(source, &error))?;
+    let mut document = document(source, &["step", "cause", "port", "refuse"])?;
+    let aliases = step_aliases::translate(document.get_mut(), source)?;
+    let document =
+        Document::deserialize(document.into_deserializer()).map_err(|error| misfit(source, &error))?;
     let (mut steps, mut problems) = (Vec::new(), Vec::new());
     let listed = document.playbook.get_ref().each.is_some();
     for raw in document.step {
@@ -153,7 +158,7 @@ fn whole(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
     }));
     Problems::check(problems)?;
     let causes = document.cause.into_iter().map(Spanned::into_inner).collect();
-    Ok((document.playbook, Body { steps, causes }))
+    Ok((document.playbook, Body { steps, causes, aliases }))
 }
 
 fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Playbook {

@@ -24,6 +24,9 @@ pub(super) fn edits(problem: &Problem) -> Vec<Edit> {
     if help.starts_with("remove the line") {
         return vec![(line(text, span.start), String::new())];
     }
+    if let Some((_, table)) = help.split_once("` belongs in [") {
+        return moved(text, span.start, table.split(']').next().unwrap_or_default());
+    }
     if let Some(rest) = help.strip_prefix("did you mean ") {
         return meant(text, span, rest).into_iter().collect();
     }
@@ -35,6 +38,15 @@ pub(super) fn edits(problem: &Problem) -> Vec<Edit> {
     written(problem, text, span, rest)
 }
 
+/// Moves the line at `at` to a table. The reader must choose the item of a list of tables.
+fn moved(text: &str, at: usize, table: &str) -> Vec<Edit> {
+    let old = line(text, at);
+    let Some((key, value)) = text[old.clone()].split_once('=').filter(|_| !table.starts_with('[')) else {
+        return Vec::new();
+    };
+    [(old.clone(), String::new())].into_iter().chain(set_in(text, table, key.trim(), value.trim())).collect()
+}
+
 fn meant(text: &str, span: Range<usize>, rest: &str) -> Option<Edit> {
     let (word, more) = rest.split_once('?')?;
     if !more.is_empty() || word.contains(" in [") {
@@ -42,7 +54,8 @@ fn meant(text: &str, span: Range<usize>, rest: &str) -> Option<Edit> {
     }
     let bare = word.trim_matches('`');
     let quoted = text[span.clone()].starts_with('"') && !bare.starts_with('"');
-    let bare = bare.trim_matches(['[', ']']);
+    // Of a header such as [[postgres.user]], the span covers only the last part.
+    let bare = if bare.starts_with('[') { bare.trim_matches(['[', ']']).rsplit('.').next()? } else { bare };
     Some((span, if quoted { format!("\"{bare}\"") } else { bare.to_owned() }))
 }
 

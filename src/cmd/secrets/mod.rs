@@ -19,7 +19,7 @@ use crate::inventory::{Inventory, nearest};
 use crate::report::ui::Ui;
 use crate::secrets::{GENERATED, RECOVER_HINT, Secrets, Store};
 
-use super::{beside, unlock};
+use super::unlock;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Exit, Failure> {
     match command {
@@ -27,7 +27,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
         SecretsCommand::Recover { allow_missing } => return recover::run(ui, globals, *allow_missing),
         _ => {}
     }
-    let safe = Safe::open(globals, !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. }))?;
+    let safe =
+        Safe::open(ui, globals, !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. }))?;
     match command {
         SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => list::run(ui, &safe)?,
         SecretsCommand::Get { name } => get::run(ui, &safe, name)?,
@@ -48,8 +49,8 @@ struct Safe {
 }
 
 impl Safe {
-    fn open(globals: &Globals, changes: bool) -> Result<Self, Failure> {
-        let inventory = beside::inventory(globals)?;
+    fn open(ui: &Ui, globals: &Globals, changes: bool) -> Result<Self, Failure> {
+        let inventory = crate::cmd::tolerant_load::inventory(ui, globals)?;
         let store = unlock::store(globals, &inventory);
         let held = if changes { Some(store.lock()?) } else { None };
         let Some(secrets) = store.load()? else {

@@ -92,12 +92,12 @@ pub(super) fn refusals(inventory: &Inventory) -> Vec<Problem> {
 }
 
 fn refused(inventory: &Inventory, path: &str, refusal: &Refusal) -> Problem {
-    let code = if refusal.warning { "HAC-W098" } else { "HAC-E098" };
+    let code = refusal.warning.unwrap_or("HAC-E098");
     let value = inventory.source.text.get(inventory.span(path)).unwrap_or_default();
     let is_short = inventory.is_written(path) && value.len() <= SHOWN && !value.contains('\n');
     let value = if is_short { format!("`{path}` is {value}: ") } else { String::new() };
     let problem = inventory.problem(code, path, value + &refusal.says).help(&refusal.help);
-    if refusal.warning { problem.warning() } else { problem }
+    if refusal.warning.is_some() { problem.warning() } else { problem }
 }
 
 fn unanswered(component: &Declaration, refusal: &Refusal, why: String) -> Problem {

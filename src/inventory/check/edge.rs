@@ -51,5 +51,5 @@ pub(super) fn certificate_of_nothing(inventory: &Inventory) -> Vec<Problem> {
     }
     let message = "[ingress] has no `hostnames`, so no authority signs a certificate for it";
     let help = "write hostnames = [\"app.example.org\"], or certificate = \"self-signed\"";
-    vec![inventory.problem("HAC-W047", "ingress", message).warning().help(help)]
+    vec![inventory.problem("HAC-W114", "ingress", message).warning().help(help)]
 }

@@ -52,3 +52,16 @@ pub(super) fn homes(inventory: &Inventory) -> Vec<Problem> {
     }
     problems
 }
+
+/// A data directory directly below /home may be a user's home directory.
+pub(super) fn user_homes(inventory: &Inventory) -> Vec<Problem> {
+    let is_home =
+        |(_, path): &(&str, String)| path.strip_prefix("/home/").is_some_and(|name| !name.contains('/'));
+    let warning = |(key, path): (&str, String)| {
+        let message =
+            format!("`{key}` is {path}; if that is a user's home directory, its owner and mode will change");
+        let help = "for a new cluster, use a subdirectory; do not change the path of an existing cluster";
+        inventory.problem("HAC-W116", key, message).warning().help(help)
+    };
+    folders(inventory).into_iter().filter(is_home).map(warning).collect()
+}

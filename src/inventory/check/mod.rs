@@ -1,6 +1,7 @@
 //! Owns the list of rules an inventory must keep.
 //! Must not know how a file is read or a problem drawn.
 
+mod acknowledged;
 mod addresses;
 mod components;
 mod declared;
@@ -133,6 +134,8 @@ const RULES: &[Rule] = &[
     failover::parameters,
     folders::apart,
     folders::homes,
+    folders::user_homes,
+    acknowledged::known_codes,
 ];
 
 /// Every problem of every rule.

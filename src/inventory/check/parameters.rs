@@ -126,7 +126,11 @@ pub(super) fn known(inventory: &Inventory) -> Vec<Problem> {
         None => Some(("HAC-E051", unknown(name, major), meant(name, major))),
     };
     let problem = |(name, ..): (&str, &Scalar, String)| {
-        let (code, message, help) = wrong(name)?;
+        let (code, message, mut help) = wrong(name)?;
+        let mut set = inventory.postgres.parameters.keys();
+        if let Some(other) = set.find(|other| help == format!("did you mean {other}?")) {
+            help = format!("remove the line: {other} is already set");
+        }
         Some(misnamed(inventory, code, name, message).help(help))
     };
     parameters(inventory).filter_map(problem).collect()

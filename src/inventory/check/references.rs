@@ -14,7 +14,7 @@ pub(super) fn hosts(inventory: &Inventory) -> Vec<Problem> {
         return Vec::new();
     }
     let mut named: Vec<(String, &str)> = Vec::new();
-    for component in inventory.catalog.components() {
+    for component in inventory.wanted() {
         let hosts = components::hosts(inventory, component).filter(|(_, word)| !word.starts_with('@'));
         named.extend(hosts.chain(components::single(inventory, component)));
     }

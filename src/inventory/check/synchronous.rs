@@ -42,7 +42,7 @@ pub(super) fn standby_count(inventory: &Inventory) -> Vec<Problem> {
         (inventory.postgres.synchronous_node_count, inventory.postgres.synchronous_mode_strict);
     let eligible = eligible_standbys(&inventory.hosts());
     let error = |key, message: &str| inventory.problem("HAC-E054", key, message);
-    let warning = |key, message: &str| inventory.problem("HAC-W054", key, message).warning();
+    let warning = |code, key, message: &str| inventory.problem(code, key, message).warning();
     let problem = match (count as usize, eligible) {
         (0, _) => error(COUNT, "`postgres.synchronous_node_count` must be at least 1")
             .help("remove this line; to replicate asynchronously, set synchronous = false"),
@@ -50,14 +50,14 @@ pub(super) fn standby_count(inventory: &Inventory) -> Vec<Problem> {
             error(STRICT, "no member can be a synchronous standby, so strict mode would block every commit")
                 .help(format!("{ADD_STANDBY}, or remove this line"))
         }
-        (1, 0) => warning("postgres.synchronous", "no member can be a synchronous standby, so commits exist only on the primary")
+        (1, 0) => warning("HAC-W054", "postgres.synchronous", "no member can be a synchronous standby, so commits exist only on the primary")
             .help(ADD_STANDBY),
         (required, _) if required > eligible => {
             error(COUNT, &format!("`{COUNT}` is {count}, but the number of eligible standbys is {eligible}"))
                 .help(format!("lower the count, {ADD_STANDBY}; the primary does not count"))
         }
         (_, 1) if is_strict => {
-            warning(STRICT, "only one member can be a synchronous standby, so commits block while it or the primary is down or restarting")
+            warning("HAC-W112", STRICT, "only one member can be a synchronous standby, so commits block while it or the primary is down or restarting")
                 .help(ADD_STANDBY)
         }
         _ => return Vec::new(),
@@ -75,7 +75,7 @@ pub(super) fn unused_nosync(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("`nosync` has no effect on {} because {reason}", host.name);
         Some(
             inventory
-                .problem("HAC-W010", &format!("{}.nosync", host.path), message)
+                .problem("HAC-W111", &format!("{}.nosync", host.path), message)
                 .warning()
                 .help("remove this line"),
         )
@@ -93,7 +93,7 @@ pub(super) fn local_commits(inventory: &Inventory) -> Vec<Problem> {
             "`synchronous_commit` is {value}, so commits do not wait for a standby despite `postgres.synchronous`"
         );
         let problem =
-            inventory.problem("HAC-W054", "postgres.parameters.synchronous_commit", message).warning();
+            inventory.problem("HAC-W113", "postgres.parameters.synchronous_commit", message).warning();
         problem.help("remove this line, and set the parameter only in sessions that may lose commits")
     };
     value.filter(|value| is_enabled(inventory) && is_local(value)).map(problem).into_iter().collect()

@@ -1,6 +1,7 @@
 //! Owns what a component says of itself beside its steps: its table in the inventory,
 //! where it runs, its ports, what it refuses. Must not know steps.
 
+mod aliases;
 mod form;
 mod port;
 mod raw;
@@ -25,6 +26,7 @@ use super::reader::{Node, Reader};
 use super::value::Value as _;
 use crate::span::Source;
 
+pub(super) use self::aliases::read_aliases;
 pub(super) use self::read::{Names, declaration};
 pub(super) use self::refusal::Refusal;
 

@@ -88,4 +88,6 @@ pub(super) struct RawRefusal {
     pub(super) at: Option<Text>,
     #[serde(default)]
     pub(super) warning: bool,
+    /// The code by which an inventory acknowledges the warning.
+    pub(super) code: Option<Text>,
 }

@@ -13,6 +13,7 @@ use super::raw::{Body, Head, Header, RawRefusal};
 use super::refusal::Refusal;
 use super::setting::{HOSTS, Setting};
 use super::{Declaration, Placement};
+use crate::alias::{Aliases, upgrade_playbook};
 use crate::inventory::key::Key;
 use crate::inventory::misfit::misfit;
 use crate::inventory::question::Question;
@@ -41,9 +42,9 @@ pub(super) fn forever(text: &str) -> &'static str {
 }
 
 /// Steps are most of a playbook, and are read elsewhere.
-fn before_steps(text: &str) -> &str {
+pub(super) fn before_steps(text: &str) -> &str {
     let Some((before, steps)) = text.split_once("\n[[step]]") else { return text };
-    let more = ["playbook", "settings", "port", "refuse"];
+    let more = ["playbook", "settings", "port", "refuse", "aliases"];
     let other = |line: &str| more.iter().any(|name| line.trim_start_matches(['[', ' ']).starts_with(name));
     if steps.lines().any(|line| line.starts_with('[') && other(line)) { text } else { before }
 }
@@ -54,8 +55,13 @@ pub(in crate::inventory) fn declaration(
     source: &Arc<Source>,
     names: &Names,
 ) -> (Option<Declaration>, Vec<Problem>) {
-    let document = DeTable::parse(before_steps(&source.text)).or_else(|_| DeTable::parse(&source.text));
-    let Ok(document) = document else { return (None, Vec::new()) };
+    // A user's playbook may have a deprecated table header after its steps, so it is read whole.
+    let head = if source.built_in { before_steps(&source.text) } else { &source.text };
+    let document = DeTable::parse(head).or_else(|_| DeTable::parse(before_steps(&source.text)));
+    let Ok(mut document) = document else { return (None, Vec::new()) };
+    if !source.built_in {
+        upgrade_playbook(document.get_mut(), source, Aliases::built_in());
+    }
     let Ok(Head { playbook: header }) = Head::deserialize(document.clone().into_deserializer()) else {
         return (None, Vec::new());
     };
@@ -191,6 +197,23 @@ impl Reading<'_> {
         ALL
     }
 
+    fn check_code(&mut self, code: Option<&Spanned<String>>, is_warning: bool) {
+        let Some(code) = code else { return };
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);
+        if !is_warning {
+            self.wrong(
+                code.span(),
+                "only a warning can have a `code`",
+                "add warning = true, or remove the line",
+            );
+        } else if !code.get_ref().starts_with(|c: char| c.is_ascii_alphabetic())
+            || !code.get_ref().chars().all(is_plain)
+        {
+            let help = format!("write letters, digits and -, for example \"{}-1\"", self.name);
+            self.wrong(code.span(), format!("{:?} cannot be a warning code", code.get_ref()), help);
+        }
+    }
+
     fn refusal(&mut self, raw: Spanned<RawRefusal>, settings: &[Setting]) -> Option<Refusal> {
         let raw = raw.into_inner();
         let names = || settings.iter().map(|setting| setting.key.name);
@@ -208,6 +231,7 @@ impl Reading<'_> {
                 return None;
             }
         };
+        self.check_code(raw.code.as_ref(), raw.warning);
         let at = raw.at.map_or_else(|| HOSTS.to_owned(), Spanned::into_inner);
         Some(Refusal {
             when,
@@ -215,7 +239,7 @@ impl Reading<'_> {
             says: raw.says,
             help: raw.help,
             at,
-            warning: raw.warning,
+            warning: raw.warning.then(|| raw.code.map_or("HAC-W098", |code| forever(code.get_ref()))),
         })
     }
 }

@@ -16,7 +16,8 @@ pub(in crate::inventory) struct Refusal {
     pub(in crate::inventory) help: String,
     /// The key it is about.
     pub(in crate::inventory) at: String,
-    pub(in crate::inventory) warning: bool,
+    /// The code of the warning, or `None` for an error.
+    pub(in crate::inventory) warning: Option<&'static str>,
 }
 
 impl Refusal {

@@ -1,0 +1,46 @@
+//! Translation of the deprecated names in a playbook.
+
+use std::sync::Arc;
+
+use toml::de::DeTable;
+
+use super::{Aliases, Rewriter, Scope, Upgrade, declared_aliases};
+use crate::span::Source;
+
+const CODE: &str = "HAC-W125";
+
+/// Keys whose values name playbooks.
+const PLAYBOOK_REFERENCES: [&str; 3] = ["playbook.name", "playbook.needs", "playbook.after"];
+/// Keys whose values name steps of the same playbook.
+const STEP_REFERENCES: [&str; 3] = ["step.after", "step.needs", "step.notify"];
+
+/// Translates the deprecated keys, kinds, values and references in a parsed playbook.
+pub fn upgrade_playbook(document: &mut DeTable<'_>, source: &Arc<Source>, aliases: &Aliases) -> Upgrade {
+    // The catalog reports a malformed `[aliases]` table.
+    let declared = declared_aliases(document).unwrap_or_default();
+    Rewriter::run(document, source, |rewriter| {
+        for alias in aliases.in_scope(Scope::Kind) {
+            rewriter.rename_keys(CODE, &format!("step.{}", alias.old), &alias.new);
+        }
+        for alias in aliases.outermost_first(Scope::PlaybookKey) {
+            rewriter.rename_keys(CODE, &alias.old, &alias.new);
+        }
+        for alias in aliases.in_scope(Scope::PlaybookValue) {
+            let (pattern, old) = alias.old.split_once('=').unwrap_or_default();
+            rewriter.replace_values(CODE, pattern, old, &alias.new);
+            // A setting's type can also be written as `{ each = TYPE }`.
+            rewriter.replace_values(CODE, &format!("{pattern}.each"), old, &alias.new);
+        }
+        for alias in aliases.in_scope(Scope::Playbook) {
+            for pattern in PLAYBOOK_REFERENCES {
+                rewriter.replace_values(CODE, pattern, &alias.old, &alias.new);
+            }
+        }
+        for (alias, _) in declared.iter().filter(|(alias, _)| alias.scope == Scope::Step) {
+            let (_, old) = alias.old.split_once('/').unwrap_or_default();
+            for pattern in STEP_REFERENCES {
+                rewriter.replace_values(CODE, pattern, old, &alias.new);
+            }
+        }
+    })
+}

@@ -1,0 +1,248 @@
+//! The former names of resources, for ledgers and selectors that were written before a rename.
+//!
+//! A resource id contains its kind and, for some kinds, the name of its step. Renaming either
+//! changes the id, although nothing changes on the host.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value as Json;
+
+use crate::alias::{Aliases, Scope};
+use crate::expand::Resource;
+use crate::ledger::Ledger;
+use crate::wildcard;
+
+/// Maps former names of the declared resources to their current names.
+#[derive(Debug, Clone, Default)]
+pub struct Renames {
+    aliases: Aliases,
+    /// Full resource ids, as ledgers store them.
+    ids: BTreeMap<String, String>,
+    /// The shorter names that `--target` accepts: `KIND:NAME`, `PLAYBOOK` and `PLAYBOOK/STEP`.
+    selectors: BTreeSet<(String, String)>,
+}
+
+impl Renames {
+    pub fn new(aliases: &Aliases, resources: &[Resource]) -> Self {
+        let mut renames = Self { aliases: aliases.clone(), ..Self::default() };
+        for resource in resources {
+            renames.add_resource(aliases, resource);
+        }
+        renames
+    }
+
+    fn add_resource(&mut self, aliases: &Aliases, resource: &Resource) {
+        let (playbook, step) = (resource.playbook.as_str(), resource.step.as_str());
+        let steps = aliases.former_names(Scope::Step, &format!("{playbook}/"), step);
+        for old_playbook in aliases.former_names(Scope::Playbook, "", playbook).into_iter().chain([playbook])
+        {
+            let paths = steps.iter().chain([&step]).map(|old| format!("{old_playbook}/{old}"));
+            let paths = paths.map(|old| (old, format!("{playbook}/{step}")));
+            let names = paths.chain([(old_playbook.to_owned(), playbook.to_owned())]);
+            self.selectors.extend(names.filter(|(old, new)| old != new));
+        }
+        let Some((owner, label)) = resource.id.split_once('/') else { return };
+        let (kind, name) = (label.split(':').next().unwrap_or_default(), resource.kind.manage().name());
+        let mut names = aliases.former_names(Scope::Resource, &format!("{kind}:"), &name);
+        names.extend(steps.iter().filter(|_| name == step));
+        names.push(&name);
+        for old_kind in aliases.former_names(Scope::Kind, "", kind).into_iter().chain([kind]) {
+            for old_name in names.iter().filter(|old_name| old_kind != kind || **old_name != name) {
+                let mut old = format!("{old_kind}:{old_name}");
+                if let Some(item) = resource.item.as_ref().filter(|item| !old.contains(*item)) {
+                    old = format!("{old}@{item}");
+                }
+                self.ids.insert(format!("{owner}/{old}"), resource.id.to_string());
+                self.selectors.insert((old, label.to_owned()));
+            }
+        }
+    }
+
+    /// Returns the current names of the resources that `pattern` matches only by a former name.
+    pub fn current_names(&self, pattern: &str) -> Vec<&str> {
+        let only_old = |(old, new): &(&String, &String)| {
+            wildcard::matches(pattern, old) && !wildcard::matches(pattern, new)
+        };
+        let selectors = self.selectors.iter().map(|(old, new)| (old, new));
+        let mut names: BTreeSet<&str> = selectors.filter(only_old).map(|(_, new)| new.as_str()).collect();
+        if names.is_empty() {
+            names.extend(self.ids.iter().filter(only_old).map(|(_, new)| new.as_str()));
+        }
+        names.into_iter().collect()
+    }
+
+    /// Returns the former ids of the resource with this id.
+    pub fn former_ids<'a>(&'a self, id: &'a str) -> impl Iterator<Item = &'a str> {
+        self.ids.iter().filter(move |(_, new)| *new == id).map(|(old, _)| old.as_str())
+    }
+
+    /// Translates every name in a ledger to its current name.
+    pub fn upgrade_ledger(&self, mut ledger: Ledger) -> Ledger {
+        ledger.resources =
+            ledger.resources.into_iter().map(|(id, fields)| (self.current_id(id), fields)).collect();
+        ledger.owned = ledger.owned.into_iter().map(|(id, owned)| (self.current_id(id), owned)).collect();
+        for owned in ledger.owned.values_mut() {
+            self.upgrade_kind(&mut owned.kind);
+            if let Some(new) = self.aliases.replacement(Scope::Playbook, &owned.playbook) {
+                new.clone_into(&mut owned.playbook);
+            }
+        }
+        let settings = ledger.inventory.into_iter();
+        ledger.inventory = settings.map(|(key, value)| (self.aliases.current_key(&key), value)).collect();
+        ledger
+    }
+
+    fn current_id(&self, id: String) -> String {
+        // An orphaned resource has no step, but its kind must still be understood to remove it.
+        let with_current_kind = || {
+            let (owner, label) = id.split_once('/')?;
+            let (kind, name) = label.split_once(':')?;
+            Some(format!("{owner}/{}:{name}", self.aliases.replacement(Scope::Kind, kind)?))
+        };
+        self.ids.get(&id).cloned().or_else(with_current_kind).unwrap_or(id)
+    }
+
+    /// A ledger stores a kind with the same keys as a step in a playbook.
+    fn upgrade_kind(&self, kind: &mut Json) {
+        for alias in self.aliases.in_scope(Scope::Kind) {
+            rename_key(kind, &alias.old, &alias.new);
+        }
+        for alias in self.aliases.outermost_first(Scope::PlaybookKey) {
+            if let Some(path) = alias.old.strip_prefix("step.") {
+                rename_key(kind, path, &alias.new);
+            }
+        }
+    }
+}
+
+fn rename_key(value: &mut Json, path: &str, new: &str) {
+    match (value, path.split_once('.')) {
+        (Json::Array(items), _) => items.iter_mut().for_each(|item| rename_key(item, path, new)),
+        (Json::Object(table), Some((name, rest))) => {
+            for (_, value) in table.iter_mut().filter(|(key, _)| name == "*" || *key == name) {
+                rename_key(value, rest, new);
+            }
+        }
+        (Json::Object(table), None) => {
+            if let Some(value) = table.remove(path) {
+                table.insert(new.to_owned(), value);
+            }
+        }
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::alias::Scope::{InventoryKey, Kind, Playbook, PlaybookKey, Step};
+    use crate::expand::expand;
+    use crate::ledger::Owned;
+    use crate::playbook;
+    use crate::prune::{Wanted, removals};
+    use crate::render::Renderer;
+    use crate::span::Source;
+    use serde_json::json;
+
+    const PLAYBOOK: &str = r#"
+[playbook]
+name = "shop"
+title = "a shop"
+on = "base"
+
+[aliases]
+steps."how it tunes" = "kernel"
+
+[[step]]
+name = "migrate"
+command = { run = "migrate", creates = "/srv/migrated" }
+
+[[step]]
+name = "account"
+user = { name = "shop" }
+
+[[step]]
+name = "kernel"
+sysctl = { "vm.swappiness" = "1" }
+"#;
+
+    fn resources() -> Vec<Resource> {
+        let playbook = playbook::parse(&Source::new("shop.toml", PLAYBOOK)).unwrap();
+        let context = json!({ "hosts": [{ "name": "n1", "roles": ["base"] }] });
+        expand(&[playbook], &context, &Renderer::new(None, None)).unwrap()
+    }
+
+    fn renames() -> Renames {
+        let aliases = Aliases::new(&[
+            (Step, "shop/first start", "migrate"),
+            (Kind, "account", "user"),
+            (PlaybookKey, "step.user.login", "name"),
+            (Playbook, "store", "shop"),
+            (InventoryKey, "shop.loss", "persistence"),
+        ]);
+        Renames::new(&aliases, &resources())
+    }
+
+    fn old_ledger() -> Ledger {
+        let mut ledger = Ledger::new("cold", "salt".into());
+        for name in ["shop", "intern"] {
+            let kind = json!({ "account": { "login": name } });
+            ledger.owned.insert(
+                format!("n1/account:{name}"),
+                Owned { kind, playbook: "store".into(), ..Owned::default() },
+            );
+        }
+        ledger.resources.insert("n1/command:first start".into(), [("done".into(), "yes".into())].into());
+        ledger.inventory.insert("shop.loss".into(), "\"1s\"".into());
+        ledger
+    }
+
+    #[test]
+    fn an_old_ledger_is_read_with_current_names() {
+        let ledger = renames().upgrade_ledger(old_ledger());
+        assert_eq!(ledger.resources["n1/command:migrate"]["done"], "yes");
+        let owned = &ledger.owned["n1/user:shop"];
+        assert_eq!((&owned.kind, owned.playbook.as_str()), (&json!({ "user": { "name": "shop" } }), "shop"));
+        assert_eq!(ledger.inventory.keys().collect::<Vec<_>>(), ["shop.persistence"]);
+        assert_eq!(renames().upgrade_ledger(ledger.clone()), ledger);
+    }
+
+    #[test]
+    fn only_real_orphans_are_removed_after_a_rename() {
+        let (resources, inventory) = (resources(), BTreeMap::new());
+        let wanted = Wanted {
+            cluster: "cold",
+            resources: &resources,
+            playbooks: &[],
+            inventory: &inventory,
+            whole: false,
+        };
+        let removed = removals(&wanted, [("n1", renames().upgrade_ledger(old_ledger()))].into_iter(), false);
+        assert_eq!(
+            removed.iter().map(|resource| resource.id.as_str()).collect::<Vec<_>>(),
+            ["n1/user:intern"]
+        );
+    }
+
+    #[test]
+    fn a_renamed_sysctl_step_keeps_its_file() {
+        let file = "n1/file:/etc/sysctl.d/60-hacluster-shop-how-it-tunes.conf";
+        assert!(resources().iter().any(|resource| resource.id == file));
+    }
+
+    #[test]
+    fn former_selectors_map_to_current_names() {
+        let renames = renames();
+        for (old, new) in [
+            ("shop/first start", "shop/migrate"),
+            ("store/first*", "shop/migrate"),
+            ("store", "shop"),
+            ("command:first start", "command:migrate"),
+            ("n1/account:shop", "n1/user:shop"),
+        ] {
+            assert_eq!(renames.current_names(old), [new], "{old}");
+        }
+        assert!(renames.current_names("shop/*").is_empty());
+        assert_eq!(renames.former_ids("n1/user:shop").collect::<Vec<_>>(), ["n1/account:shop"]);
+    }
+}

@@ -1,0 +1,3 @@
+//! Files written for earlier releases, which the current program must still accept.
+
+mod inventories;

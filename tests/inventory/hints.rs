@@ -1,0 +1,124 @@
+//! Following the hints of an invalid inventory leads to a valid one.
+
+use std::fs;
+
+use hacluster::inventory;
+use hacluster::problem::{Problem, Severity};
+
+use super::cases;
+use super::fix::{apply, edits};
+use crate::cli::GOOD;
+
+/// More rounds than any case needs. Hints that undo each other never finish.
+const ROUNDS: usize = 6;
+
+fn errors(bytes: &[u8]) -> Vec<Problem> {
+    let problems = inventory::parse("cluster.toml", bytes).err().map(|problems| problems.0);
+    problems.into_iter().flatten().filter(|problem| problem.severity == Severity::Error).collect()
+}
+
+/// A case whose first mistakes hide another one says so in a comment.
+fn is_announced(error: &Problem) -> bool {
+    error.source.text.contains(&format!("# After the hints: {}", error.code))
+}
+
+/// Applies every hint that spells out an edit, until none is left. Returns the text and its errors.
+fn follow_hints(mut errors: Vec<Problem>) -> Result<(String, Vec<Problem>), String> {
+    let original: Vec<&str> = errors.iter().map(|error| error.code).collect();
+    let mut text = errors[0].source.text.clone();
+    for _ in 0..ROUNDS {
+        let edits: Vec<_> = errors.iter().flat_map(edits).collect();
+        if edits.is_empty() {
+            return match errors.iter().find(|error| !original.contains(&error.code) && !is_announced(error)) {
+                Some(new) => Err(format!("the hints lead to {new}")),
+                None => Ok((text, errors)),
+            };
+        }
+        text = apply(&errors[0].source.text, &edits);
+        errors = self::errors(text.as_bytes());
+    }
+    Err(format!("the hints do not resolve {:?}", errors.first().map(ToString::to_string)))
+}
+
+#[test]
+fn hints_lead_to_a_valid_file() {
+    let (mut misleading, mut repaired) = (Vec::new(), 0);
+    for case in cases() {
+        let errors = errors(&fs::read(&case).unwrap());
+        if errors.is_empty() {
+            continue;
+        }
+        let is_spelled_out = errors.iter().all(|error| !edits(error).is_empty());
+        let name = case.file_name().unwrap().display();
+        match follow_hints(errors) {
+            Ok((_, left)) if left.is_empty() => repaired += 1,
+            Ok((_, left)) if is_spelled_out && !left.iter().all(is_announced) => {
+                misleading.push(format!("{name}: still {}", left[0]))
+            }
+            Ok(_) => {}
+            Err(reason) => misleading.push(format!("{name}: {reason}")),
+        }
+    }
+    assert!(misleading.is_empty(), "{}", misleading.join("\n"));
+    assert!(repaired > 80, "only {repaired} cases were repaired");
+}
+
+#[test]
+fn hints_keep_what_the_user_meant() {
+    for (wrong, right) in [
+        (
+            "[[postgres.user]]\nname = \"a\"\n[[postgres.users]]\nname = \"b\"\n",
+            "[[postgres.user]]\nname = \"b\"",
+        ),
+        ("[backup]\nhost = \"192.168.15.102\"\n", "host = \"node2\""),
+        ("[redis]\nhosts = [\"192.168.15.103\"]\n", "hosts = [\"node3\"]"),
+        ("[postgres.parameters]\nrandom_page_cost = 1,5\n", "random_page_cost = 1.5"),
+        ("[redis]\nport = 6,380\n", "port = 6380"),
+        ("[Redis]\nPolicy = \"NoEviction\"\n", "[redis]\npolicy = \"noeviction\""),
+    ] {
+        let (text, left) = follow_hints(errors(format!("{GOOD}{wrong}").as_bytes())).unwrap();
+        assert!(left.is_empty() && text.contains(right), "{text}");
+    }
+}
+
+#[test]
+fn messages_name_the_cause() {
+    let texts = [
+        format!("```toml\n{GOOD}```\n"),
+        format!("{GOOD}```\n"),
+        format!("{GOOD}[postgres.parameters]\nrandom_page_cost = 1,200\n"),
+        GOOD.replace("\"cold\"", "\"冷藏\""),
+        format!("{GOOD}[backup]\nhost = \"node1\"\nschedule = \"Sun 02:00\"\n"),
+        format!("{GOOD}mode = \"session\"\n"),
+        format!("{GOOD}maxmemory = \"1gb\"\n"),
+        format!("{GOOD}[postgresql]\nport = 5440\n"),
+        GOOD.replace("[cluster]", "[cluster]\nacknowledged_warnings = [\"w101\"]"),
+        GOOD.replace("[cluster]", "[cluster]\nacknowledged_warnings = [\"HAC-E010\"]"),
+    ];
+    let shown = |text: &String| {
+        let [error] = &errors(text.as_bytes())[..] else { panic!("not exactly one error:\n{text}") };
+        format!("{error}\n  {}\n", error.help.as_deref().unwrap())
+    };
+    insta::assert_snapshot!(texts.iter().map(shown).collect::<String>(), @r#"
+    cluster.toml:1:1: error[HAC-E001]: this line is a Markdown code fence, which is not TOML
+      remove every fence line, and any text outside the fences
+    cluster.toml:29:1: error[HAC-E001]: this line is a Markdown code fence, which is not TOML
+      remove every fence line, and any text outside the fences
+    cluster.toml:30:20: error[HAC-E001]: `random_page_cost` is 1,200; a TOML number has no comma
+      write random_page_cost = 1200, or 1.200 if the comma is a decimal point
+    cluster.toml:2:8: error[HAC-E030]: `cluster.name` is "冷藏": character 1, `冷`, is not allowed
+      allowed are a-z, 0-9 and -
+    cluster.toml:31:1: error[HAC-E010]: `schedule` is no key of [backup]
+      set `full` and `differential` instead, for example full = "Sun 02:00 UTC"
+    cluster.toml:29:1: error[HAC-E010]: `mode` is no key of [timescaledb]
+      remove the line: [timescaledb] is always a separate server
+    cluster.toml:29:1: error[HAC-E010]: `maxmemory` is no key of [timescaledb]
+      known here: enabled, hosts, version, port, database, owner, password, figures, parameters
+    cluster.toml:29:2: error[HAC-E010]: `postgresql` is no table of an inventory
+      move its keys to [postgres] and remove this header
+    cluster.toml:2:26: error[HAC-E017]: "w101" is not the code of a warning
+      write "HAC-W101"
+    cluster.toml:2:26: error[HAC-E017]: "HAC-E010" is not the code of a warning
+      remove it from the list; an error must be corrected
+    "#);
+}
