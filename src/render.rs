@@ -1,26 +1,27 @@
 //! Owns rendering: templates and the strings of playbooks, strictly. Must not
 //! know what is rendered or where it goes.
 
+mod filters;
+mod output;
 mod former_defaults;
 mod templates;
 
 use std::collections::BTreeMap;
+use std::error::Error as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use data_encoding::BASE64;
 use minijinja::syntax::SyntaxConfig;
 use minijinja::value::{Value, ValueKind};
-use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, UndefinedBehavior};
+use minijinja::{AutoEscape, Environment, Error, ErrorKind, State, Template, UndefinedBehavior};
 
+use filters::Unwritable;
 use former_defaults::with_former_defaults;
 use templates::Templates;
 
 use crate::problem::{Problem, Problems};
-use crate::resource::sha256;
 use crate::secrets::{AUTHORITY, Secrets};
-use crate::shell::quote;
 use crate::span::{Place, Source};
 
 /// Most steps of one template or expression: the longest that come with the program take
@@ -59,6 +60,7 @@ impl Renderer {
         let Templates { sources, unread } = Templates::all(overrides);
         let lacked_secrets = Arc::new(AtomicBool::new(false));
         let mut env = environment();
+        filters::register(&mut env, secrets.as_ref());
         let flag = Arc::clone(&lacked_secrets);
         let by_name = secrets.clone();
         env.add_function("secret", move |state: &State<'_, '_>, name: String| {
@@ -93,6 +95,12 @@ impl Renderer {
         self.sources.iter().map(|(name, source)| (name.as_str(), &**source))
     }
 
+    /// Returns the user's templates with their names.
+    pub fn overrides(&self) -> impl Iterator<Item = (&str, &Arc<Source>)> {
+        let own = self.sources.iter().filter(|(_, source)| !source.built_in);
+        own.map(|(name, source)| (name.as_str(), source))
+    }
+
     pub fn has(&self, name: &str) -> bool {
         self.sources.contains_key(name)
     }
@@ -113,18 +121,33 @@ impl Renderer {
 
     /// Renders the template `name`.
     pub fn template(&self, name: &str, context: &Value) -> Result<String, RenderError> {
-        let rendered = self
-            .env
-            .get_template(name)
-            .and_then(|t| with_former_defaults(context, |context| t.render(context)));
+        let rendered = self.env.get_template(name).and_then(|template| render(&template, context));
         rendered.map_err(|error| {
             if self.lacked_secrets.swap(false, Ordering::Relaxed) {
                 return RenderError::NoSecrets;
             }
-            let fallback = Source::new(name, "");
-            let source = error.name().and_then(|n| self.sources.get(n)).or(self.sources.get(name));
-            RenderError::Problems(problem(&error, source.unwrap_or(&fallback), 0).into())
+            RenderError::Problems(self.locate(name, &error).into())
         })
+    }
+
+    /// Checks the syntax of the template `name`.
+    pub fn compile(&self, name: &str) -> Result<(), Problem> {
+        self.env.get_template(name).map(drop).map_err(|error| self.locate(name, &error))
+    }
+
+    /// Reports an error at its line, which may be in a template that `name` includes.
+    fn locate(&self, name: &str, error: &Error) -> Problem {
+        let chain = std::iter::successors(Some(error), |&error| error.source()?.downcast_ref::<Error>());
+        let error = chain.filter(|error| error.name().is_some()).last().unwrap_or(error);
+        let fallback = Source::new(name, "");
+        let source = error.name().and_then(|n| self.sources.get(n)).or(self.sources.get(name));
+        let problem = problem(error, source.unwrap_or(&fallback), 0);
+        match error.source().and_then(|source| source.downcast_ref::<Unwritable>()) {
+            Some(Unwritable { message, hint }) => {
+                Problem { code: "HAC-E155", message: message.clone(), ..problem }.help(hint)
+            }
+            None => problem,
+        }
     }
 
     /// Renders one string of a playbook.
@@ -132,8 +155,8 @@ impl Renderer {
         if !text.contains("{{") && !text.contains("{%") {
             return Ok(text.to_owned());
         }
-        with_former_defaults(context, |context| self.env.render_named_str(LINE, text, context))
-            .map_err(|error| at_place(&error, at).into())
+        let template = self.env.template_from_named_str(LINE, text);
+        template.and_then(|template| render(&template, context)).map_err(|error| at_place(&error, at).into())
     }
 
     /// Evaluates an expression such as `postgres.enabled`.
@@ -151,6 +174,10 @@ impl Renderer {
     }
 }
 
+fn render(template: &Template<'_, '_>, context: &Value) -> Result<String, Error> {
+    with_former_defaults(context, |context| output::render(template, &context))
+}
+
 fn environment() -> Environment<'static> {
     let mut env = Environment::new();
     env.set_undefined_behavior(UndefinedBehavior::Strict);
@@ -158,7 +185,11 @@ fn environment() -> Environment<'static> {
     env.set_debug(true);
     env.set_fuel(Some(FUEL));
     env.set_formatter(|out, _state, value| match value.kind() {
-        ValueKind::String | ValueKind::Number => Ok(std::fmt::Write::write_str(out, &value.to_string())?),
+        ValueKind::String | ValueKind::Number => {
+            let text = value.to_string();
+            output::count_printed(&text)?;
+            Ok(std::fmt::Write::write_str(out, &text)?)
+        }
         ValueKind::Undefined => Err(Error::from(ErrorKind::UndefinedError)),
         kind => Err(Error::new(
             ErrorKind::InvalidOperation,
@@ -170,9 +201,6 @@ fn environment() -> Environment<'static> {
     if let Ok(syntax) = syntax {
         env.set_syntax(syntax);
     }
-    env.add_filter("sh", |value: String| quote(&value));
-    env.add_filter("sha256", |value: String| sha256(&value));
-    env.add_filter("base64", |value: String| BASE64.encode(value.as_bytes()));
     env
 }
 

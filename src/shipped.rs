@@ -21,6 +21,15 @@ pub fn templates() -> Files {
     files("templates", &TEMPLATES)
 }
 
+/// Returns the text of a built-in file by its path, such as `playbooks/base.toml`.
+pub fn text(path: &str) -> Option<&'static str> {
+    let file = match path.split_once('/')? {
+        ("playbooks", name) => PLAYBOOKS.get_file(name),
+        (_, name) => TEMPLATES.get_file(name),
+    };
+    file?.contents_utf8()
+}
+
 fn files(folder: &str, dir: &Dir<'static>) -> Files {
     let own = dir.files().map(|file| {
         let name = file.path().display().to_string();

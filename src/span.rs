@@ -19,6 +19,11 @@ impl Source {
         Arc::new(Self { name: name.into(), text: text.into(), built_in: false })
     }
 
+    /// Creates the source of a playbook or template, without a byte order mark and with LF line ends.
+    pub fn normalized(name: impl Into<String>, text: &str) -> Arc<Self> {
+        Self::new(name, text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+    }
+
     /// One of those in `folder` that came with the program.
     pub fn built_in(folder: &str, name: &str, text: &str) -> Arc<Self> {
         Arc::new(Self { name: format!("built-in {folder}/{name}"), text: text.to_owned(), built_in: true })

@@ -13,6 +13,7 @@ mod flags;
 mod graph;
 mod inventory;
 mod notify;
+mod overrides;
 mod playbooks;
 mod prepare;
 mod promises;

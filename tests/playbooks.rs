@@ -5,6 +5,7 @@ mod databases;
 mod declarations;
 mod dns;
 mod dumps;
+mod escaping;
 mod etcd;
 mod exposure;
 mod firewall;
@@ -16,6 +17,7 @@ mod problems;
 mod patroni;
 mod pihole;
 mod pgdg;
+mod readers;
 mod rotation;
 mod schemas;
 mod shell;
@@ -124,6 +126,13 @@ impl Cluster {
         let Kind::File(file) = self.kind(id, change) else { panic!("{id} is no file") };
         self.secrets.mask().hide(file.text.as_ref().unwrap().expose())
     }
+}
+
+/// Returns an inventory that uses every component and names no local file.
+pub(crate) fn inventory_with_every_component() -> String {
+    let mut inventory = words::base();
+    inventory["ssh"].as_table_mut().unwrap().retain(|key, _| !["key", "known_hosts"].contains(&key));
+    inventory.to_string()
 }
 
 fn shipped(name: &str) -> Inventory {

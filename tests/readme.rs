@@ -54,7 +54,7 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
     let of_page =
         |(name, text): (String, String)| blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b));
     let blocks: Vec<(String, String)> = texts().into_iter().flat_map(of_page).collect();
-    assert_eq!(blocks.len(), 37, "a block was added: this test reads all of them");
+    assert_eq!(blocks.len(), 38, "a block was added: this test reads all of them");
     for (name, block) in blocks {
         toml_block(&name, &block, &first);
     }
@@ -63,6 +63,12 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
 /// One without a cluster goes on from README's first one, one without a playbook's
 /// head from a head.
 fn toml_block(name: &str, block: &str, first: &str) {
+    if block.starts_with("[patch]") {
+        let mut files = hacluster::shipped::playbooks();
+        files.insert("patch.toml".to_owned(), Source::new(name, block));
+        assert_eq!(playbook::read(&files).err().map(|error| error.to_string()), None, "{name}: {block}");
+        return;
+    }
     let head = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"base\"\n";
     let text = match block {
         _ if block.contains("[playbook]") || block.contains("[cluster]") => block.to_owned(),

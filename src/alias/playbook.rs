@@ -10,9 +10,16 @@ use crate::span::Source;
 const CODE: &str = "HAC-W125";
 
 /// Keys whose values name playbooks.
-const PLAYBOOK_REFERENCES: [&str; 3] = ["playbook.name", "playbook.needs", "playbook.after"];
+const PLAYBOOK_REFERENCES: [&str; 4] =
+    ["playbook.name", "playbook.needs", "playbook.after", "patch.playbook"];
 /// Keys whose values name steps of the same playbook.
 const STEP_REFERENCES: [&str; 3] = ["step.after", "step.needs", "step.notify"];
+
+/// Returns a pattern and, for a key of a step, the same key in the `[[replace]]` of a patch.
+fn with_replace_table(pattern: &str) -> impl Iterator<Item = String> + use<> {
+    let in_replace = pattern.strip_prefix("step.").map(|rest| format!("replace.{rest}"));
+    std::iter::once(pattern.to_owned()).chain(in_replace)
+}
 
 /// Translates the deprecated keys, kinds, values and references in a parsed playbook.
 pub fn upgrade_playbook(document: &mut DeTable<'_>, source: &Arc<Source>, aliases: &Aliases) -> Upgrade {
@@ -20,14 +27,20 @@ pub fn upgrade_playbook(document: &mut DeTable<'_>, source: &Arc<Source>, aliase
     let declared = declared_aliases(document).unwrap_or_default();
     Rewriter::run(document, source, |rewriter| {
         for alias in aliases.in_scope(Scope::Kind) {
-            rewriter.rename_keys(CODE, &format!("step.{}", alias.old), &alias.new);
+            for pattern in with_replace_table(&format!("step.{}", alias.old)) {
+                rewriter.rename_keys(CODE, &pattern, &alias.new);
+            }
         }
         for alias in aliases.outermost_first(Scope::PlaybookKey) {
-            rewriter.rename_keys(CODE, &alias.old, &alias.new);
+            for pattern in with_replace_table(&alias.old) {
+                rewriter.rename_keys(CODE, &pattern, &alias.new);
+            }
         }
         for alias in aliases.in_scope(Scope::PlaybookValue) {
             let (pattern, old) = alias.old.split_once('=').unwrap_or_default();
-            rewriter.replace_values(CODE, pattern, old, &alias.new);
+            for pattern in with_replace_table(pattern) {
+                rewriter.replace_values(CODE, &pattern, old, &alias.new);
+            }
             // A setting's type can also be written as `{ each = TYPE }`.
             rewriter.replace_values(CODE, &format!("{pattern}.each"), old, &alias.new);
         }

@@ -32,6 +32,7 @@ const SHORT: Duration = Duration::from_mins(2);
 
 pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
     let mut world = World::load(globals, Vault::Open)?;
+    super::overrides::check(&world)?;
     let former = block_on(Former::look(ui, &world))??;
     ui.say(&former.says())?;
     consent::name(ui, world.name(), confirm)?;

@@ -33,6 +33,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         Some(saved) => Selection::saved(saved.ids()),
         None => world.select_with_aliases(ui, &args.select)?,
     };
+    super::overrides::check(&world)?;
     validate::warn(ui, &world)?;
     if let Some(saved) = &saved {
         saved::check(&world, saved)?;

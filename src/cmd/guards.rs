@@ -26,7 +26,7 @@ pub(super) async fn observe(
     for (host, needs) in &mut first {
         needs.checks.clear();
         needs.asks.retain(|ask| trusted || !strangers.contains(&ask.as_str()));
-        services::ask(world, host, needs, &|playbook| trusted || world.is_built_in(playbook));
+        services::ask(world, host, needs, &|resource| trusted || resource.place.source.built_in);
     }
     let mut observed = reach::observe(world, reached, &first, sink).await?;
     let mut guards = guards(world, trusted);
@@ -41,7 +41,7 @@ pub(super) async fn observe(
 /// confined they could ask nobody.
 fn strangers(world: &World) -> BTreeSet<&str> {
     let mut asks = BTreeSet::new();
-    for resource in world.resources.iter().filter(|resource| !world.is_built_in(&resource.playbook)) {
+    for resource in world.resources.iter().filter(|resource| !resource.place.source.built_in) {
         if let Kind::Unit(unit) = &resource.kind {
             asks.extend(unit.live.iter().map(|live| &*live.ask));
         }
@@ -55,7 +55,7 @@ fn guards(world: &World, trusted: bool) -> BTreeMap<String, Needs> {
     let mut guards: BTreeMap<String, Needs> = BTreeMap::new();
     for resource in &world.resources {
         let Some((text, confined)) = resource.kind.manage().guard() else { continue };
-        let free = trusted || (confined == Some(false) && world.is_built_in(&resource.playbook));
+        let free = trusted || (confined == Some(false) && resource.place.source.built_in);
         for host in &resource.hosts {
             let needs = guards.entry(host.clone()).or_default();
             if free {

@@ -1,6 +1,7 @@
 //! Owns what is said of the user's own playbooks: which are read in the place of others,
 //! and which run nowhere. Must not know their steps.
 
+use super::overrides;
 use super::world::World;
 use crate::playbook::Playbook;
 use crate::problem::Problem;
@@ -18,14 +19,22 @@ impl World {
             problem.warning().help(help)
         };
         let warnings = self.inventory.warnings().iter().cloned().chain(idle.map(warning));
+        let warnings = warnings.chain(overrides::outdated_copies(self));
         warnings.filter(|warning| !self.inventory.acknowledges(warning)).collect()
     }
 
     /// What the user replaces, a sentence each.
     pub(super) fn own_playbooks(&self) -> Vec<String> {
         let own = self.playbooks.iter().filter(|playbook| !self.is_built_in(&playbook.name));
-        own.map(|playbook| format!("playbook {} comes from {}", playbook.name, playbook.source.name))
-            .collect()
+        let own =
+            own.map(|playbook| format!("playbook {} comes from {}", playbook.name, playbook.source.name));
+        let patches = self.playbooks.iter().flat_map(|playbook| {
+            playbook
+                .patches
+                .iter()
+                .map(|patch| format!("playbook {} is patched by {}", playbook.name, patch.name))
+        });
+        own.chain(patches).collect()
     }
 
     /// Whether a playbook came with the program.

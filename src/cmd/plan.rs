@@ -23,6 +23,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let selection = world.select_with_aliases(ui, &args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
     let asked = Asked { diff, trusted: trusted(args), allowed, selection };
+    super::overrides::check(&world)?;
     validate::warn(ui, &world)?;
     let reporter = Reporter::reading(ui);
     let reading = block_on_this_thread(async {

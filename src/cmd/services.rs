@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::world::World;
 use crate::component::sections;
+use crate::expand::Resource;
 use crate::facts::{Fact, Facts, Health, Needs};
 use crate::plan::Observed;
 use crate::report::faults::Place;
@@ -13,11 +14,13 @@ use crate::resource::{Kind, Manage as _, Manifest, State, Unit};
 
 /// Component, host, and a unit that must run there.
 fn units(world: &World) -> impl Iterator<Item = (&str, &str, &Unit)> {
+    unit_resources(world).map(|(resource, host, unit)| (resource.playbook.as_str(), host, unit))
+}
+
+fn unit_resources(world: &World) -> impl Iterator<Item = (&Resource, &str, &Unit)> {
     let declared = world.resources.iter().filter(|resource| world.inventory.declares(&resource.playbook));
     declared.filter_map(|resource| match &resource.kind {
-        Kind::Unit(unit) if unit.state == Some(State::Started) => {
-            Some((resource.playbook.as_str(), resource.host()?, &**unit))
-        }
+        Kind::Unit(unit) if unit.state == Some(State::Started) => Some((resource, resource.host()?, &**unit)),
         _ => None,
     })
 }
@@ -62,10 +65,10 @@ pub(super) fn places(world: &World) -> Vec<Place> {
 }
 
 /// What is asked of a host: whether its units run, and pass those checks that are `trusted`.
-pub(super) fn ask(world: &World, host: &str, needs: &mut Needs, trusted: &dyn Fn(&str) -> bool) {
-    for (component, _, unit) in units(world).filter(|(_, on, _)| *on == host) {
+pub(super) fn ask(world: &World, host: &str, needs: &mut Needs, trusted: &dyn Fn(&Resource) -> bool) {
+    for (resource, _, unit) in unit_resources(world).filter(|(_, on, _)| *on == host) {
         needs.units.insert(unit.full_name());
-        needs.checks.extend(unit.healthy.clone().filter(|_| trusted(component)));
+        needs.checks.extend(unit.healthy.clone().filter(|_| trusted(resource)));
     }
     for (.., manifest) in manifests(world).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host)) {
         manifest.needs(needs);

@@ -30,6 +30,7 @@ const AFTERWARDS: &str = "systemctl reset-failed hacluster-analyze 2>/dev/null\n
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit, Failure> {
     let world = World::load(globals, Vault::Open)?;
+    super::overrides::check(&world)?;
     if !block_on(take_over(ui, &world, args))?? {
         return Ok(Exit::Clean);
     }

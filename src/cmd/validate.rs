@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::unlock::Vault;
 use super::world::World;
-use super::{deprecations, lowered, own_files};
+use super::{deprecations, lowered, overrides, own_files, preview};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure};
 use crate::inventory::Votes;
@@ -16,6 +16,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let (world, mut problems) = World::examine(globals, Vault::Shut)?;
     problems.extend(own_files::problems(&world));
     problems.extend(world.unmade_secrets());
+    problems.extend(preview::template_problems(&world));
+    problems.extend(overrides::missing_files(&world));
     problems.extend(world.warnings());
     problems.retain(|problem| !world.inventory.acknowledges(problem));
     let warnings = Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &world))?;

@@ -2,6 +2,7 @@
 //! steps may not both say. Must not know what a step's strings become.
 
 use std::collections::HashMap;
+use std::sync::Arc;
 
 use arcstr::ArcStr;
 use minijinja::context;
@@ -15,7 +16,7 @@ use crate::render::Renderer;
 use crate::resource::paths::fault;
 use crate::resource::{Kind, OnChange};
 use crate::shared::Shared;
-use crate::span::Place;
+use crate::span::{Place, Source};
 
 /// Most items that a step is done for on one host.
 const ITEMS: usize = 10_000;
@@ -60,15 +61,15 @@ impl<'a> Expansion<'a> {
         let has_role = host["roles"].as_array().is_some_and(|roles| roles.iter().any(|r| r == &playbook.on));
         let Some(name) = host["name"].as_str().filter(|_| has_role) else { return Ok(()) };
         let context = Shared::from(context! { host => Value::from(Serde(host)), ..self.context.clone() });
-        if !self.holds(playbook.when.as_ref(), playbook, &context)? {
+        if !self.holds(playbook.when.as_ref(), &playbook.source, &context)? {
             return Ok(());
         }
-        let all = self.list(playbook.each.as_ref(), playbook, &context)?;
+        let all = self.list(playbook.each.as_ref(), &playbook.source, &context)?;
         let hosts = &Shared::from(vec![name.to_owned()]);
         for step in playbook.steps() {
             let spot = |item, context| Spot { playbook, step, host: name, hosts, item, context };
             if step.uses_item {
-                let own = step.each.as_ref().map(|each| self.list(Some(each), playbook, &context));
+                let own = step.each.as_ref().map(|each| self.list(Some(each), &step.place.source, &context));
                 for item in own.transpose()?.as_ref().unwrap_or(&all) {
                     self.step(&spot(Some(item), with_item(item, &context).into()))?;
                 }
@@ -82,21 +83,21 @@ impl<'a> Expansion<'a> {
     fn holds(
         &self,
         when: Option<&(String, std::ops::Range<usize>)>,
-        playbook: &Playbook,
+        source: &Arc<Source>,
         context: &Value,
     ) -> Result<bool, Problems> {
         let Some((text, span)) = when else { return Ok(true) };
-        let value = self.renderer.expression(text, &place(playbook, span), context)?;
+        let value = self.renderer.expression(text, &place(source, span), context)?;
         Ok(value.is_true())
     }
 
     fn list(
         &self,
         each: Option<&(String, std::ops::Range<usize>)>,
-        playbook: &Playbook,
+        source: &Arc<Source>,
         context: &Value,
     ) -> Result<Vec<Json>, Problems> {
-        each.map_or(Ok(Vec::new()), |(text, span)| self.items(text, &place(playbook, span), context))
+        each.map_or(Ok(Vec::new()), |(text, span)| self.items(text, &place(source, span), context))
     }
 
     fn items(&self, text: &str, at: &Place, context: &Value) -> Result<Vec<Json>, Problems> {
@@ -110,7 +111,7 @@ impl<'a> Expansion<'a> {
     }
 
     fn step(&mut self, spot: &Spot<'_>) -> Result<(), Problems> {
-        if !self.holds(spot.step.when.as_ref(), spot.playbook, &spot.context)? {
+        if !self.holds(spot.step.when.as_ref(), &spot.step.place.source, &spot.context)? {
             return Ok(());
         }
         let kinds = self.kinds(spot)?;
@@ -190,12 +191,12 @@ impl<'a> Expansion<'a> {
             let Some(target) = spot.playbook.steps().iter().find(|s| &s.name == name) else { continue };
             let StepKind::One(Kind::Unit(unit)) = &target.kind else { continue };
             // A unit that this host does not have owes nothing.
-            if !target.uses_item && !self.holds(target.when.as_ref(), spot.playbook, &spot.context)? {
+            if !target.uses_item && !self.holds(target.when.as_ref(), &target.place.source, &spot.context)? {
                 continue;
             }
             if target.uses_item && spot.item.is_none() {
                 // A step of the whole host notifies the unit of every item.
-                for item in self.list(spot.playbook.each.as_ref(), spot.playbook, &spot.context)? {
+                for item in self.list(spot.playbook.each.as_ref(), &spot.playbook.source, &spot.context)? {
                     let context = with_item(&item, &spot.context);
                     found.push((self.fill(unit, &target.place, &context)?.full_name(), unit.on_change));
                 }
@@ -225,6 +226,6 @@ fn with_item(item: &Json, context: &Value) -> Value {
     context! { it => Value::from(Serde(item)), ..context.clone() }
 }
 
-fn place(playbook: &Playbook, span: &std::ops::Range<usize>) -> Place {
-    Place { source: std::sync::Arc::clone(&playbook.source), span: span.clone() }
+fn place(source: &Arc<Source>, span: &std::ops::Range<usize>) -> Place {
+    Place { source: Arc::clone(source), span: span.clone() }
 }

@@ -118,11 +118,21 @@ impl Resource {
 
     /// Renders any template as this resource's host would see it.
     pub fn render(&self, renderer: &Renderer, name: &str, facts: &Facts) -> Result<String, RenderError> {
+        renderer.template(name, &self.template_context(facts))
+    }
+
+    /// Returns the variables that the templates of this resource can read.
+    pub fn template_context(&self, facts: &Facts) -> Value {
         let host = self.context.get_attr("host").unwrap_or_default();
         let programs = programs(facts, |table, key| self.setting(table, key));
         let known = context! { ..Value::from(Serde(&programs)), ..Value::from(Serde(&facts.identity)) };
         let host = context! { facts => known, ..host };
-        renderer.template(name, &context! { host => host, ..Value::clone(&self.context) })
+        let context = context! { host => host, ..Value::clone(&self.context) };
+        // A user's component may be named `step`.
+        if context.get_attr("step").is_ok_and(|table| !table.is_undefined()) {
+            return context;
+        }
+        context! { step => context! { kind => self.kind.word() }, ..context }
     }
 }
 

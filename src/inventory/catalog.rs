@@ -42,7 +42,7 @@ impl Catalog {
                 Ok(declared) => aliases.extend(declared),
                 Err(problem) => problems.push(problem),
             }
-            components.extend(declared);
+            components.extend(declared.map(with_built_in_settings));
             problems.extend(wrong);
         }
         let schema = schema(&components);
@@ -85,6 +85,23 @@ impl Catalog {
     pub fn ports(&self) -> impl Iterator<Item = &'static Row> {
         PORT_MAP.iter().chain(self.components.iter().flat_map(|component| component.ports))
     }
+}
+
+/// Adds to a copy of a built-in component the settings that were introduced after the copy was
+/// made, because the built-in templates read them.
+fn with_built_in_settings(mut component: Declaration) -> Declaration {
+    if component.source.built_in {
+        return component;
+    }
+    let original = Catalog::built_in().components().find(|original| original.name == component.name);
+    for setting in original.iter().flat_map(|original| &original.settings) {
+        let is_declared = component.settings.iter().any(|own| own.key.name == setting.key.name);
+        if !is_declared && !setting.key.required && setting.is_plain_value() {
+            component.settings.push(setting.clone());
+        }
+    }
+    component.keys = component.settings.iter().map(|setting| setting.key).collect::<Vec<_>>().leak();
+    component
 }
 
 fn schema(components: &[Declaration]) -> Schema {

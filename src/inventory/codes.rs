@@ -190,6 +190,21 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-E098", "A component cannot do what the file asks of it; its playbook says why."),
     ("HAC-W098", "A playbook of your own warns about a setting, and gives the warning no `code`."),
     ("HAC-E096", "A file's new content would be refused or ignored by the service that reads it."),
+    ("HAC-E150", "A patch names a playbook or step that does not exist, or changes the same step twice."),
+    ("HAC-W151", "A built-in playbook or template has changed since your copy of it was made."),
+    (
+        "HAC-E152",
+        "A rendered file refers to a file that the built-in playbook installs, and your copy or patch does not.",
+    ),
+    (
+        "HAC-W153",
+        "A template fails with the placeholder facts of `validate`. It may work with a host's real facts.",
+    ),
+    ("HAC-W154", "A template that no step uses has a syntax error."),
+    (
+        "HAC-E155",
+        "A value or secret contains characters that the format of its destination file cannot represent.",
+    ),
 ];
 
 /// What a code stands for.

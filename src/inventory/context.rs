@@ -11,6 +11,7 @@ use super::ports::{ports, reach};
 use super::quorum::Votes;
 use super::reserved_memory::reserved_memory;
 use super::role::names;
+use super::service_names::endpoint_authority;
 use super::tables::Tables;
 use super::virtual_router::VirtualRouter;
 
@@ -48,6 +49,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "with": names().map(|role| (role.to_owned(), with_role(hosts, role))).chain(own).collect::<Map<_, _>>(),
         "virtual_routers": virtual_routers(tables, hosts),
         "reach": reach(tables, hosts),
+        "s3_host": endpoint_authority(&tables.s3.endpoint),
         "ttl": postgres.ttl,
         "loop_wait": postgres.loop_wait,
         "retry_timeout": postgres.retry_timeout,

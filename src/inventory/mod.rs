@@ -59,6 +59,7 @@ mod roles;
 mod s3;
 mod schedule;
 mod schema;
+mod service_names;
 mod single;
 mod sketch;
 mod suggest;
@@ -114,6 +115,7 @@ pub use sketch::{Machine, Sketch};
 pub use suggest::nearest;
 pub use syntax::document;
 pub use tables::Tables;
+pub use text::{Bucket, Endpoint, Image, Quantity, Region, Url};
 pub use text::{
     Calendar, Cron, DnsName, Email, HostOrTag, HostPath, Interface, K3sRelease, LocalPath, Name,
     PostgresName, Recipient, Release, RoleChange, SecretName, Size, Text, TimeZone, User, Word,

@@ -1,7 +1,7 @@
 //! Owns the table about a bucket of S3. Must not know who keeps what in it.
 
 use super::table::table;
-use super::text::{SecretName, Text};
+use super::text::{Bucket, Endpoint, Region, SecretName, Text};
 use super::value::Switch;
 
 table! {
@@ -10,13 +10,13 @@ table! {
         /// off without the table
         enabled: Switch;
         /// where it is: "s3.eu-central-003.backblazeb2.com", with a port where that is not 443
-        endpoint: Text;
+        endpoint: Endpoint;
         /// name of the bucket, which is there already
-        bucket: Text;
+        bucket: Bucket;
         /// folder in it; the cluster's name by default
         folder: Option<Text>;
         /// region, which some services ask for
-        region: Text = "us-east-1".into();
+        region: Region = "us-east-1".into();
         /// id of the key that may write there
         access_key: SecretName = "secret://s3-access-key".into();
         /// the key itself

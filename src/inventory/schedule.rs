@@ -34,7 +34,7 @@ fn calendar_fault(text: &str) -> Result<(), Fault> {
     if cron_fault(text).is_ok() {
         return Err("this is cron's form".to_owned());
     }
-    let mut words: Vec<&str> = text.split_whitespace().collect();
+    let mut words: Vec<&str> = text.split_ascii_whitespace().collect();
     let last = words.last().copied().filter(|_| words.len() > 1).unwrap_or_default();
     if zone(last) {
         words.pop();
@@ -155,7 +155,7 @@ fn cron_fault(text: &str) -> Result<(), Fault> {
         let fine = split > 0 && matches!(&every[split..], "s" | "m" | "h") && every[..split] != *"0";
         return if fine { Ok(()) } else { Err(format!("{every:?} is no length of time")) };
     }
-    let fields: Vec<&str> = text.split_whitespace().collect();
+    let fields: Vec<&str> = text.split_ascii_whitespace().collect();
     let [minute, hour, day, month, weekday] = fields[..] else {
         return Err(format!("it has {} fields, not five", fields.len()));
     };

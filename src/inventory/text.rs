@@ -14,6 +14,7 @@ use super::path::{host_path, local_path, normal};
 use super::reader::Node;
 use super::reader::Reader;
 use super::schedule::{calendar, cron};
+use super::service_names::{endpoint, image, quantity, s3_name, url};
 use super::system_names::{interface, package_version, postgres_name, proxy, user};
 use super::time_zone::time_zone;
 use super::value::{Value, read_text};
@@ -104,6 +105,18 @@ text! {
     Cron, "a schedule in quotes, such as \"0 * * * *\"", cron;
     /// A zone of the tz database, such as `Europe/Berlin`.
     TimeZone, "a time zone in quotes, such as \"Europe/Berlin\"", time_zone;
+    /// The name of an S3 bucket.
+    Bucket, "a bucket name in quotes, such as \"backups\"", s3_name;
+    /// The name of an S3 region.
+    Region, "a region in quotes, such as \"us-east-1\"", s3_name;
+    /// The host and optional port of an HTTPS service.
+    Endpoint, "a host name in quotes, such as \"s3.example.org\"", endpoint;
+    /// A URL.
+    Url, "a URL in quotes, such as \"https://192.168.15.2\"", url;
+    /// A reference to a container image.
+    Image, "an image in quotes, such as \"ghcr.io/you/shop:1.4\"", image;
+    /// An amount of CPU or memory, as Kubernetes writes it.
+    Quantity, "a Kubernetes quantity in quotes, such as \"1\"", quantity;
     /// A plain word: the name of something, an account, a method.
     Word, "a word in quotes", word;
     /// Any other text.

@@ -42,7 +42,9 @@ pub(super) fn k3s(text: &str) -> Result<(), Wrong> {
 pub(super) fn release(text: &str) -> Result<(), Wrong> {
     let bare = text.strip_prefix('v').unwrap_or(text);
     let core = bare.split_once('-').map_or(bare, |(core, _)| core);
-    if numbers(core) == Some(3) {
+    let is_tag =
+        text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.@:".contains(c)) && !text.ends_with(':');
+    if numbers(core) == Some(3) && is_tag {
         return Ok(());
     }
     let message = format!("is {}, no release: three numbers with points between", quoted(text));

@@ -72,6 +72,38 @@ fn is_size(value: &str) -> bool {
     digits.parse::<u64>().is_ok() && ["", "b", "k", "kb", "m", "mb", "g", "gb"].contains(&unit.as_str())
 }
 
+/// Counts the arguments as Redis splits them. Returns `None` if a quote is not closed.
+fn count_arguments(value: &str) -> Option<usize> {
+    let (mut count, mut quote, mut is_in_word) = (0, None, false);
+    let mut characters = value.chars().peekable();
+    while let Some(c) = characters.next() {
+        match (quote, c) {
+            (Some('"'), '\\') => drop(characters.next()),
+            (Some('\''), '\\') => drop(characters.next_if_eq(&'\'')),
+            (Some(open), _) => quote = (open != c).then_some(open),
+            (None, ' ' | '\t') => is_in_word = false,
+            (None, _) => {
+                count += usize::from(!is_in_word);
+                is_in_word = true;
+                quote = ['"', '\''].contains(&c).then_some(c);
+            }
+        }
+    }
+    quote.is_none().then_some(count)
+}
+
+fn quoting(Setting { line, key, value, .. }: &Setting) -> Option<Finding> {
+    match count_arguments(value) {
+        None => Some(Finding::new(*line, format!("a quote of {key} is never closed"), "close it")),
+        Some(2..) if ["requirepass", "masterauth"].contains(&key.as_str()) => Some(Finding::new(
+            *line,
+            format!("{key} has more than one argument"),
+            "write the password with the `redis` filter, which adds quotes",
+        )),
+        Some(_) => None,
+    }
+}
+
 fn one(setting: &Setting) -> Option<Finding> {
     let Setting { line, key, value, .. } = setting;
     let wrong = |fix: String| Some(Finding::new(*line, format!("{key} is {value:?}"), fix));
@@ -82,8 +114,8 @@ fn one(setting: &Setting) -> Option<Finding> {
             "Redis dies of it at its next start: write one, or take the line out",
         ));
     }
-    if value.matches('"').count() % 2 == 1 {
-        return Some(Finding::new(*line, format!("a quote of {key} is never closed"), "close it"));
+    if let Some(finding) = quoting(setting) {
+        return Some(finding);
     }
     if SWITCHES.contains(&key.as_str()) && !["yes", "no"].contains(&value.as_str()) {
         return wrong("write yes or no".to_owned());

@@ -2,24 +2,23 @@
 //! Must not know how they are read.
 
 use std::ops::Range;
-use std::sync::Arc;
 
 use super::model::{Playbook, Step, StepKind};
 use crate::inventory::{Catalog, nearest};
 use crate::problem::Problem;
 use crate::resource::Kind;
-use crate::span::Source;
 
 /// Most steps of one playbook.
 const STEPS: usize = 500;
 
 /// Names are unique; `after`, `needs` and `notify` name steps of the same playbook.
-pub(super) fn check_steps(steps: &[Step], source: &Arc<Source>) -> Vec<Problem> {
+pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
     let mut problems = Vec::new();
     if let Some(step) = steps.get(STEPS) {
         return vec![too_many(step)];
     }
     for (index, step) in steps.iter().enumerate() {
+        let source = &step.place.source;
         if let Some(first) = steps[..index].iter().find(|s| s.name == step.name) {
             problems.push(
                 Problem::error(
@@ -33,9 +32,8 @@ pub(super) fn check_steps(steps: &[Step], source: &Arc<Source>) -> Vec<Problem> 
             );
         }
         for (name, span) in step.after.iter().chain(&step.needs).chain(&step.notify) {
-            let known = steps.iter().find(|s| &s.name == name);
             let names = || steps.iter().map(|s| s.name.as_str()).collect::<Vec<_>>().join(", ");
-            if known.is_none() {
+            if !steps.iter().any(|s| &s.name == name) {
                 let help = match nearest(name, steps.iter().map(|s| s.name.as_str())) {
                     Some(near) => format!("did you mean \"{near}\"?"),
                     None => format!("the steps here are: {}", names()),

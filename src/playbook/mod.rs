@@ -3,6 +3,7 @@
 
 mod check;
 mod model;
+mod patch;
 mod read;
 mod step_aliases;
 
@@ -17,8 +18,9 @@ use crate::problem::{Problem, Problems};
 use crate::shipped::{self, Files};
 use crate::span::Source;
 
-/// The text of every playbook, and what cannot be read. A file below `overrides` replaces
-/// the built-in one of its name, and adds one where there is none.
+/// Returns the text of every playbook and patch, and the errors of unreadable files.
+///
+/// A playbook in `overrides` replaces the built-in file of the same name. A patch never does.
 pub fn files(overrides: Option<&Path>) -> (Files, Vec<Problem>) {
     let (mut files, mut problems) = (shipped::playbooks(), Vec::new());
     let own = overrides.and_then(|dir| dir.read_dir().ok()).into_iter().flatten().flatten();
@@ -30,7 +32,14 @@ pub fn files(overrides: Option<&Path>) -> (Files, Vec<Problem>) {
         }
         let text = plain_file::whole(&path, LIMIT).map_err(|why| Problem::unread(shown.clone(), &why));
         match text.and_then(|bytes| decode(&shown, &bytes).map(str::to_owned)) {
-            Ok(text) => drop(files.insert(current_file_name(name), Source::new(shown, text))),
+            Ok(text) => {
+                let source = Source::normalized(shown, &text);
+                let is_patch = patch::is_patch(&source);
+                let name = if is_patch { name } else { current_file_name(name) };
+                if let Some(built_in) = files.insert(name.clone(), source).filter(|_| is_patch) {
+                    files.insert(format!("{name} (built-in)"), built_in);
+                }
+            }
             // Editors keep locks and half-written files there.
             Err(_) if name.starts_with('.') => {}
             Err(problem) => problems.push(problem),
@@ -49,12 +58,18 @@ fn current_file_name(name: String) -> String {
 pub fn read(files: &Files) -> Result<Vec<Playbook>, Problems> {
     let mut playbooks = Vec::new();
     let mut problems = Vec::new();
-    for source in files.values() {
+    let (patches, sources): (Vec<_>, Vec<_>) = files.values().partition(|source| patch::is_patch(source));
+    for source in sources {
         let lazy = source.built_in.then(|| read::lazily(source)).flatten();
         match lazy.map_or_else(|| read::playbook(source), Ok) {
             Ok(playbook) => playbooks.push(playbook),
             Err(Problems(mut more)) => problems.append(&mut more),
         }
+    }
+    // A patch of a playbook that could not be read would only add a misleading error.
+    if problems.is_empty() {
+        let failed = patches.into_iter().filter_map(|source| patch::apply(source, &mut playbooks).err());
+        problems.extend(failed.flat_map(|Problems(more)| more));
     }
     problems.extend(check::roles(&playbooks));
     problems.extend(check::references(&playbooks));

@@ -34,6 +34,8 @@ pub struct Playbook {
     pub by_hand: Option<(String, Range<usize>)>,
     pub source: Arc<Source>,
     pub span: Range<usize>,
+    /// The patch files that were applied to its steps.
+    pub patches: Vec<Arc<Source>>,
     pub(super) body: Arc<LazyLock<Body, ReadBody>>,
 }
 

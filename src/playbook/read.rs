@@ -68,6 +68,9 @@ struct Header {
     group: Option<GroupId>,
     each: Option<Text>,
     by_hand: Option<Text>,
+    /// The digest of the built-in playbook that a copy follows. `origin` reads it.
+    #[serde(default, rename = "based_on")]
+    _based_on: Option<String>,
 }
 
 /// One optional table a kind, exactly one set: serde's `flatten` and `tag`
@@ -76,7 +79,7 @@ macro_rules! raw_step {
     ($($word:ident $kind:ident,)*) => {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
-        struct RawStep {
+        pub(super) struct RawStep {
             name: ArcStr,
             #[serde(default)]
             phase: Phase,
@@ -150,7 +153,7 @@ fn whole(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
             Err(problem) => problems.push(problem),
         }
     }
-    problems.extend(check_steps(&steps, source));
+    problems.extend(check_steps(&steps));
     let silent = document.cause.iter().filter(|cause| cause.get_ref().said.trim().is_empty());
     problems.extend(silent.map(|cause| {
         let message = "a cause is known by words of a program, and this one has none";
@@ -178,12 +181,13 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
         by_hand: header.by_hand.map(spanned),
         source: Arc::clone(source),
         span,
+        patches: Vec::new(),
         body: Arc::new(LazyLock::new(body)),
     }
 }
 
 /// `listed`: its playbook has `each`.
-fn step(raw: Spanned<RawStep>, listed: bool, source: &Arc<Source>) -> Result<Step, Problem> {
+pub(super) fn step(raw: Spanned<RawStep>, listed: bool, source: &Arc<Source>) -> Result<Step, Problem> {
     let span = raw.span();
     let mut raw = raw.into_inner();
     let kind = kind(&mut raw, &|code, message| Problem::error(source, code, span.clone(), message))?;

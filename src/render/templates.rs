@@ -64,7 +64,7 @@ impl Templates {
                 match read {
                     Ok(text) => {
                         bytes += text.len();
-                        self.sources.insert(name.display().to_string(), Source::new(shown, text));
+                        self.sources.insert(name.display().to_string(), Source::normalized(shown, &text));
                     }
                     // Editors keep locks and half-written files there.
                     Err(_) if hidden(&path) => {}

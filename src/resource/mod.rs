@@ -143,7 +143,7 @@ macro_rules! kinds {
             /// As playbooks write them.
             pub const WORDS: &[&str] = &[$(stringify!($word),)* "package", "sysctl"];
 
-            fn word(&self) -> &'static str {
+            pub fn word(&self) -> &'static str {
                 match self {
                     Self::Package(_) => "package",
                     Self::Sysctl(_) => "sysctl",

@@ -3,6 +3,8 @@
 
 use data_encoding::{BASE64, BASE64URL, HEXLOWER, HEXUPPER};
 
+use crate::escape::FILTERS;
+
 /// A form of fewer characters is found everywhere.
 const SHORTEST: usize = 6;
 
@@ -24,11 +26,15 @@ pub(super) fn forms(value: &str) -> Vec<String> {
         HEXLOWER.encode(value.as_bytes()),
         HEXUPPER.encode(value.as_bytes()),
     ];
-    // What one may leave as it is: nothing, what RFC 3986 does, a path's, JavaScript's,
+    // What one may leave as it is: nothing, what the `url` filter does, what RFC 3986 does, a path's, JavaScript's,
     // all that a URL may hold.
-    for safe in ["", "-._~", "-._~/", "-._~!'()*", "-._~!$&'()*+,;=:@/?"] {
+    for safe in ["", "-._", "-._~", "-._~/", "-._~!'()*", "-._~!$&'()*+,;=:@/?"] {
         let upper = percent(value, safe);
         forms.extend([lower(&upper), upper]);
+    }
+    for escaped in FILTERS.iter().filter_map(|(_, filter)| filter(value).ok()) {
+        let unquoted = escaped.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
+        forms.extend(unquoted.map(str::to_owned));
     }
     for before in 0..3 {
         forms.extend([inside(&BASE64, before, value), inside(&BASE64URL, before, value)]);

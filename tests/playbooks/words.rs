@@ -127,7 +127,7 @@ impl Effects {
 }
 
 /// `table.key`, with the first of tables that repeat.
-fn set(tables: &mut Table, path: &str, to: &Value) {
+pub(super) fn set(tables: &mut Table, path: &str, to: &Value) {
     let mut words: Vec<&str> = path.trim_start_matches('.').split('.').collect();
     let last = words.pop().unwrap();
     let mut table = tables;
@@ -141,7 +141,7 @@ fn set(tables: &mut Table, path: &str, to: &Value) {
     table.insert(last.to_owned(), to.clone());
 }
 
-fn base() -> Table {
+pub(super) fn base() -> Table {
     let mut base: Table = shipped("lab.toml").source().text.parse().unwrap();
     let more: Table = MORE.parse().unwrap();
     for (name, value) in more {

@@ -24,6 +24,7 @@ mod ports;
 mod postgres;
 mod references;
 mod relations;
+mod server_parameters;
 mod sites;
 mod slots;
 mod synchronous;
@@ -113,6 +114,7 @@ const RULES: &[Rule] = &[
     parameters::values,
     parameters::zones,
     parameters::taken_by_patroni,
+    server_parameters::names_and_values,
     parameter_words::lists,
     parameter_words::date_style,
     relations::reserved_connections,

@@ -71,9 +71,19 @@ pub(super) fn parameters(inventory: &Inventory) -> impl Iterator<Item = (&str, &
 
 /// At the name of a parameter, where that is what is wrong.
 fn misnamed(inventory: &Inventory, code: &'static str, name: &str, message: String) -> Problem {
-    let path = format!("postgres.parameters.{name}");
-    let mut problem = inventory.problem(code, &path, message);
-    if let (Some(place), Some(label)) = (inventory.name_of(&path, name), problem.labels.first_mut()) {
+    misnamed_at(inventory, code, &format!("postgres.parameters.{name}"), name, message)
+}
+
+/// Returns a problem that points at the key `name` of the value at `path`.
+pub(super) fn misnamed_at(
+    inventory: &Inventory,
+    code: &'static str,
+    path: &str,
+    name: &str,
+    message: String,
+) -> Problem {
+    let mut problem = inventory.problem(code, path, message);
+    if let (Some(place), Some(label)) = (inventory.name_of(path, name), problem.labels.first_mut()) {
         label.0 = place.span;
     }
     problem
@@ -137,20 +147,20 @@ pub(super) fn known(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// One word, or `EXTENSION.WORD`.
-fn spelled(name: &str) -> bool {
+pub(super) fn spelled(name: &str) -> bool {
     let inside = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
     let word = |part: &str| part.chars().all(inside) && part.starts_with(|c: char| !c.is_ascii_digit());
     name.split('.').all(word)
 }
 
-fn unknown(name: &str, major: u32) -> String {
+pub(super) fn unknown(name: &str, major: u32) -> String {
     let others: Vec<String> = majors(name).iter().map(u32::to_string).collect();
     let elsewhere =
         if others.is_empty() { String::new() } else { format!("; there is one in {}", others.join(", ")) };
     format!("PostgreSQL {major} has no parameter {name}{elsewhere}")
 }
 
-fn meant(name: &str, major: u32) -> String {
+pub(super) fn meant(name: &str, major: u32) -> String {
     if let Some((_, successor)) = SUCCESSORS.iter().find(|(gone, _)| *gone == name) {
         return format!("write {successor}");
     }
@@ -178,7 +188,7 @@ pub(super) fn values(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// A value as the file would have it: a number needs no quotes.
-fn literal(value: &str) -> String {
+pub(super) fn literal(value: &str) -> String {
     let number = value.parse::<i64>().is_ok_and(|number| number.to_string() == value);
     if number { value.to_owned() } else { format!("{value:?}") }
 }

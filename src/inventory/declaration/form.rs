@@ -10,10 +10,13 @@ use serde_json::Value as Json;
 use crate::inventory::address::{AddressRange, Cidr};
 use crate::inventory::choice::{Period, Scalar};
 use crate::inventory::reader::{Node, Reader};
+use crate::inventory::service_names::{data_key, record_name, variable};
 use crate::inventory::text::{
-    Calendar, DnsName, Email, HostPath, Name, Release, SecretName, Size, Text, User, Word,
+    Bucket, Calendar, DnsName, Email, Endpoint, HostPath, Image, Name, Quantity, Release, SecretName, Size,
+    Text, Url, User, Word,
 };
 use crate::inventory::value::{Value, accepts, tried};
+use crate::inventory::wrong::Wrong;
 
 /// How one value of TOML is read.
 #[derive(Debug, Clone, Copy)]
@@ -72,9 +75,25 @@ pub(super) const TYPES: &[Type] = &[
     of::<Calendar>("calendar"),
     of::<Release>("release"),
     of::<Email>("email"),
+    of::<Bucket>("bucket"),
+    of::<Endpoint>("endpoint"),
+    of::<Url>("url"),
+    of::<Image>("image"),
+    of::<Quantity>("quantity"),
+    of::<Scalar>(PARAMETER),
     of::<SecretName>(SECRET),
     of::<SecretName>(GIVEN_SECRET),
 ];
+
+/// Checks one key of a setting that is a table.
+pub(super) type KeyCheck = fn(&str) -> Result<(), Wrong>;
+
+/// The types that the keys of a table can have.
+pub(super) const KEY_TYPES: &[(&str, KeyCheck)] =
+    &[("dns_name", record_name), ("variable", variable), ("data_key", data_key)];
+
+/// The value of a PostgreSQL parameter, in a table whose keys are the parameter names.
+pub(super) const PARAMETER: &str = "parameter";
 
 /// A value that is made where nobody made it.
 pub(super) const SECRET: &str = "secret";

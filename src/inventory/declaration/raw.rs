@@ -43,6 +43,8 @@ pub(super) struct RawSetting {
     pub(super) r#type: Option<Spanned<TypeName>>,
     /// In place of a type: words, of which the first is the default.
     pub(super) choices: Option<Spanned<Vec<String>>>,
+    /// The type of the keys, if the setting is a table.
+    pub(super) keys: Option<Text>,
     pub(super) doc: String,
     pub(super) default: Option<Spanned<toml::Value>>,
     pub(super) from: Option<Text>,

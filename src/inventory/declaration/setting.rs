@@ -2,14 +2,15 @@
 //! Must not know how a playbook writes that down.
 
 use serde_json::{Value as Json, json};
+use toml::de::DeValue;
 
-use super::form::{Form, GIVEN_SECRET, SECRET, form};
+use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, form};
 use crate::inventory::choice::none_of;
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
 use crate::inventory::text::HostOrTag;
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Setting {
     pub(in crate::inventory) key: Key,
     /// Its type, as playbooks call it.
@@ -20,6 +21,7 @@ pub struct Setting {
     pub(in crate::inventory) default: Json,
     /// The key of another table whose value it has where the file gives none.
     pub(in crate::inventory) from: Option<&'static str>,
+    pub(super) key_check: Option<KeyCheck>,
 }
 
 /// The two keys that every component's table has.
@@ -37,11 +39,20 @@ impl Setting {
 
     fn of_all(name: &'static str, doc: &'static str, form: Form, default: Json) -> Self {
         let key = Key { name, expects: form.expects, doc, required: false, accepts: form.accepts };
-        Self { key, kind: "", form, choices: &[], default, from: None }
+        Self { key, kind: "", form, choices: &[], default, from: None, key_check: None }
     }
 
     pub(super) fn read(&self, value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Json> {
         let read = (self.form.read)(value, path, reader)?;
+        if let (Some(check), DeValue::Table(table)) = (self.key_check, value.get_ref()) {
+            // Keys that are missing from `read` have an error already.
+            for key in table.keys().filter(|key| read.get(key.get_ref().as_ref()).is_some()) {
+                if let Err(mut wrong) = check(key.get_ref()) {
+                    wrong.message.insert_str(0, "has a key that ");
+                    reader.wrong(wrong, key.span(), path);
+                }
+            }
+        }
         match read.as_str().filter(|word| !self.choices.is_empty() && !self.choices.contains(word)) {
             Some(word) => {
                 reader.wrong(none_of(word, self.choices), value.span(), path);
@@ -72,6 +83,15 @@ impl Setting {
     /// Somebody else makes its secret.
     pub(super) fn is_given(&self) -> bool {
         self.kind == GIVEN_SECRET
+    }
+
+    /// Returns whether declaring the setting has no effect of its own, unlike a secret or `hosts`.
+    pub(in crate::inventory) fn is_plain_value(&self) -> bool {
+        !["", SECRET, GIVEN_SECRET].contains(&self.kind)
+    }
+
+    pub(in crate::inventory) fn is_parameter(&self) -> bool {
+        self.kind == PARAMETER
     }
 
     /// It names a host of the file.

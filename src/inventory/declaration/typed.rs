@@ -4,7 +4,7 @@
 use serde_json::{Value as Json, json};
 use toml::Spanned;
 
-use super::form::{Form, GIVEN_SECRET, SECRET, TYPES, Type, form};
+use super::form::{Form, GIVEN_SECRET, KEY_TYPES, KeyCheck, SECRET, TYPES, Type, form};
 use super::raw::{RawSetting, TypeName};
 use super::read::{Reading, forever, is_name};
 use super::setting::{ENABLED, HOSTS, Setting};
@@ -42,7 +42,31 @@ impl Reading<'_> {
             required,
             accepts: form.accepts,
         };
-        Some(Setting { key, kind, form, choices, default, from: from.flatten() })
+        Some(Setting {
+            key,
+            kind,
+            form,
+            choices,
+            default,
+            from: from.flatten(),
+            key_check: self.key_check(&raw),
+        })
+    }
+
+    fn key_check(&mut self, raw: &RawSetting) -> Option<KeyCheck> {
+        let name = raw.keys.as_ref()?;
+        if !matches!(raw.r#type.as_ref().map(Spanned::get_ref), Some(TypeName::Table { .. })) {
+            self.wrong(
+                name.span(),
+                "`keys` applies only to a table",
+                "write type = { each = \"text\" }, or remove `keys`",
+            );
+        }
+        let found = KEY_TYPES.iter().find(|(known, _)| known == name.get_ref());
+        if found.is_none() {
+            self.unknown(name, "key type", KEY_TYPES.iter().map(|(known, _)| *known));
+        }
+        found.map(|(_, check)| *check)
     }
 
     fn choices(&mut self, raw: &RawSetting) -> Option<&'static [&'static str]> {

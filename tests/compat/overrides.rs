@@ -1,0 +1,138 @@
+//! Users' copies of the playbooks and templates of earlier releases.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use hacluster::origin::released_line;
+
+use crate::cli::{GOOD, Place};
+use crate::overrides::{codes, problems, write};
+
+const PATRONI: &str = "playbooks/patroni.toml";
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
+}
+
+fn releases() -> Vec<String> {
+    let entries = fs::read_dir(root().join("tests/compat")).unwrap().map(Result::unwrap);
+    let entries = entries.filter(|entry| entry.path().join("overrides").is_dir());
+    let mut releases: Vec<String> = entries.map(|entry| entry.file_name().into_string().unwrap()).collect();
+    releases.sort();
+    releases
+}
+
+/// Returns the text of each playbook and template of a release by its path.
+fn files(release: &str) -> BTreeMap<String, String> {
+    let top = root().join("tests/compat").join(release).join("overrides");
+    let (mut directories, mut files) = (vec![top.clone()], BTreeMap::new());
+    while let Some(directory) = directories.pop() {
+        for path in fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()) {
+            if path.is_dir() {
+                directories.push(path);
+            } else {
+                let name = path.strip_prefix(&top).unwrap().display().to_string();
+                files.insert(name, fs::read_to_string(path).unwrap());
+            }
+        }
+    }
+    files
+}
+
+fn with_copies(inventory: &str, release: &str, is_copied: impl Fn(&str) -> bool) -> Place {
+    let place = Place::new(inventory);
+    for (path, text) in files(release).iter().filter(|(path, _)| is_copied(path)) {
+        write(&place, path, text);
+    }
+    place
+}
+
+#[test]
+fn copies_keep_working() {
+    let inventory = crate::playbooks::inventory_with_every_component();
+    assert!(releases().len() >= 2);
+    for release in releases() {
+        for prefix in ["playbooks/", "templates/", ""] {
+            // With the current config.yml.j2, this playbook is refused: see below.
+            let is_refused = |path: &str| (&*release, prefix, path) == ("d008000", "playbooks/", PATRONI);
+            let place =
+                with_copies(&inventory, &release, |path| path.starts_with(prefix) && !is_refused(path));
+            let ended = place.run(&["validate"]);
+            assert_eq!(ended.code, 0, "{release} {prefix}: {}", ended.err);
+        }
+    }
+}
+
+/// The missing key stops each command after it has loaded the playbooks, and before it connects.
+fn with_old_patroni_playbook() -> Place {
+    let inventory = format!("{GOOD}[ssh]\nkey = \"missing-key\"\nagent = false\n");
+    with_copies(&inventory, "d008000", |path| path == PATRONI)
+}
+
+#[test]
+fn a_copy_that_omits_the_promotion_hook_is_refused() {
+    let place = with_old_patroni_playbook();
+    for command in [&["validate"][..], &["plan"], &["apply", "--auto-approve"]] {
+        let found = problems(&place, command);
+        let is_hook = |line: &String| line.starts_with("HAC-E152") && line.contains("/etc/patroni/may-lead");
+        assert!(found.iter().any(is_hook), "{command:?}: {found:#?}");
+    }
+    let found = problems(&place, &["validate"]);
+    insta::assert_snapshot!(
+        "missing_promotion_hook",
+        found.iter().find(|line| line.contains("may-lead")).unwrap()
+    );
+}
+
+#[test]
+fn emergency_commands_ignore_the_refusal() {
+    let place = with_old_patroni_playbook();
+    for command in [&["status"][..], &["switchover", "--auto-approve"], &["lock", "status"]] {
+        let ended = place.run(command);
+        assert!(
+            ended.err.contains("missing-key") && !ended.err.contains("HAC-E152"),
+            "{command:?}: {}",
+            ended.err
+        );
+    }
+}
+
+#[test]
+fn an_edited_copy_without_a_marker_is_attributed_to_its_release() {
+    for release in ["d008000", "112e3be"] {
+        let place = with_copies(GOOD, release, |path| path == "templates/patroni/config.yml.j2");
+        write(
+            &place,
+            PATRONI,
+            &files(release)[PATRONI].replace("\"python3-etcd\"]", "\"python3-etcd\", \"jq\"]"),
+        );
+        let found = problems(&place, &["validate"]);
+        assert_eq!(codes(&found), ["HAC-W151", "HAC-W151"], "{found:#?}");
+        assert!(found.iter().all(|line| line.contains(release)), "{found:#?}");
+    }
+}
+
+#[test]
+fn the_hosts_file_keeps_localhost_where_a_copy_replaces_the_whole_file() {
+    let render = |place: &Place| place.run(&["render", "base/hosts.j2", "--host", "node1"]).out;
+    let whole = render(&with_copies(GOOD, "d008000", |path| path == "playbooks/base.toml"));
+    assert!(whole.contains("\n127.0.0.1 localhost\n"), "{whole}");
+    assert_eq!(whole, render(&with_copies(GOOD, "d008000", |path| path.contains("/base"))));
+    let block = render(&with_copies(GOOD, "112e3be", |path| path == "playbooks/base.toml"));
+    assert_eq!(block, render(&with_copies(GOOD, "112e3be", |path| path.contains("/base"))));
+}
+
+/// `HACLUSTER_CASES=update` rewrites the file.
+#[test]
+fn the_program_has_the_fingerprints_of_every_release() {
+    let lines = |release: String| {
+        files(&release).into_iter().map(move |(path, text)| released_line(&release, &path, &text))
+    };
+    let expected: String = releases().into_iter().flat_map(lines).collect();
+    let path = root().join("src/origin/released.txt");
+    if std::env::var("HACLUSTER_CASES").is_ok_and(|value| value == "update") {
+        fs::write(&path, &expected).unwrap();
+    }
+    assert!(fs::read_to_string(path).unwrap() == expected, "run the test with HACLUSTER_CASES=update");
+}
