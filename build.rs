@@ -8,7 +8,10 @@ use std::process::Command;
 fn main() {
     println!("cargo:rerun-if-changed=playbooks");
     println!("cargo:rerun-if-changed=templates");
-    let commit = commit().unwrap_or_else(|| "unknown commit".to_owned());
+    // Setting the variable names the commit of a source archive, and saves a rebuild after each commit.
+    println!("cargo:rerun-if-env-changed=BUILD_COMMIT");
+    let commit = std::env::var("BUILD_COMMIT").ok().or_else(commit);
+    let commit = commit.unwrap_or_else(|| "unknown commit".to_owned());
     println!("cargo:rustc-env=BUILD_COMMIT={commit}");
 }
 

@@ -2,6 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics, in helpers too")]
 
+mod aliases;
 mod alone;
 mod house;
 mod cases;
@@ -12,6 +13,7 @@ mod flags;
 mod graph;
 mod inventory;
 mod notify;
+mod overrides;
 mod playbooks;
 mod prepare;
 mod promises;

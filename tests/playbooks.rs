@@ -10,6 +10,7 @@ mod databases;
 mod declarations;
 mod dns;
 mod dumps;
+mod escaping;
 mod etcd;
 mod exposure;
 mod firewall;
@@ -21,6 +22,7 @@ mod problems;
 mod patroni;
 mod pihole;
 mod pgdg;
+mod readers;
 mod rotation;
 mod schemas;
 mod shell;
@@ -138,6 +140,13 @@ impl Cluster {
         let Kind::File(file) = self.resolved_kind(id, change) else { panic!("{id} is no file") };
         self.secrets.mask().redact(file.text.as_ref().unwrap().expose())
     }
+}
+
+/// Returns an inventory that uses every component and names no local file.
+pub(crate) fn inventory_with_every_component() -> String {
+    let mut inventory = key_effects::base_inventory();
+    inventory["ssh"].as_table_mut().unwrap().retain(|key, _| !["key", "known_hosts"].contains(&key));
+    inventory.to_string()
 }
 
 /// Loads an example inventory from `inventories/`.

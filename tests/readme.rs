@@ -55,7 +55,7 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
         fenced_blocks(&text, "toml").into_iter().map(move |b| (name.clone(), b))
     };
     let blocks: Vec<(String, String)> = all_documents().into_iter().flat_map(of_page).collect();
-    assert_eq!(blocks.len(), 37, "a block was added: this test reads all of them");
+    assert_eq!(blocks.len(), 38, "a block was added: this test reads all of them");
     for (name, block) in blocks {
         assert_toml_block_parses(&name, &block, &first);
     }
@@ -66,6 +66,12 @@ fn every_toml_block_is_an_inventory_or_a_playbook() {
 /// An inventory fragment is appended to the start of `first`, the README's first inventory. Bare
 /// steps get a playbook header.
 fn assert_toml_block_parses(name: &str, block: &str, first: &str) {
+    if block.starts_with("[patch]") {
+        let mut files = hacluster::builtin::playbooks();
+        files.insert("patch.toml".to_owned(), Source::new(name, block));
+        assert_eq!(playbook::read(&files).err().map(|error| error.to_string()), None, "{name}: {block}");
+        return;
+    }
     let head = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"base\"\n";
     let text = match block {
         _ if block.contains("[playbook]") || block.contains("[cluster]") => block.to_owned(),

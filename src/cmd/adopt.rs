@@ -32,6 +32,7 @@ const SHORT: Duration = Duration::from_mins(2);
 
 pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
     let mut world = World::load(globals, SecretsAccess::Required)?;
+    super::overrides::check(&world)?;
     let former = block_on(ExistingCluster::inspect(ui, &world))??;
     ui.print(&former.describe_adoption())?;
     consent::confirm_cluster_name(ui, world.name(), confirm)?;

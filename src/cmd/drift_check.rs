@@ -12,6 +12,7 @@ use super::drift_words::{describe_drift, describe_pending};
 use super::reading::{
     FetchedContents, add_and_probe_orphans, fetch_contents, managed_host_names, reachability_exit,
 };
+use super::tolerant_load;
 use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{
@@ -117,6 +118,17 @@ enum DriftCheckOutcome {
     },
 }
 
+/// A component that was never planned has no secrets yet, which must not stop the check.
+fn load(ui: &Ui, globals: &Globals, vault: SecretsAccess) -> Result<World, Failure> {
+    let mut world = tolerant_load::world(ui, globals, vault)?;
+    if let Some(name) = world.missing_component_secret() {
+        world.renderer = world.renderer_with(None);
+        world.secrets = None;
+        world.blind = Some(format!("the secret {name} does not exist yet; run `hacluster plan`"));
+    }
+    Ok(world)
+}
+
 fn check(
     ui: &Ui,
     globals: &Globals,
@@ -124,8 +136,8 @@ fn check(
     vault: SecretsAccess,
 ) -> Result<DriftCheckOutcome, Failure> {
     let start = Instant::now();
-    let mut world = World::load(globals, vault)?;
-    let selection = world.select(&args.select)?;
+    let mut world = load(ui, globals, vault)?;
+    let selection = world.select_with_aliases(ui, &args.select)?;
     let reporter = Reporter::for_read_only(ui);
     let read = block_on(async {
         let reached = reach::connect_probers_lazily(&world, &managed_host_names(&world), &reporter).await?;
@@ -208,12 +220,8 @@ pub(super) fn assess_drift(
     report.pending.extend(interrupted_restarts(world, observed, selection));
     report.pending.extend(outdated_services(plan, observed));
     let is_complete = selection.is_everything() && report.unreachable.is_empty();
-    known_drift::separate_known_drift(
-        &mut report,
-        &world.inventory,
-        &Date::at(observed.view.now),
-        is_complete,
-    );
+    let today = Date::at(observed.view.now);
+    known_drift::separate_known_drift(&mut report, &world.inventory, &observed.renames, &today, is_complete);
     report
 }
 

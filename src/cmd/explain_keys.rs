@@ -8,15 +8,17 @@ use serde_json::json;
 use super::beside;
 use super::unlock::SecretsAccess;
 use super::world::World;
+use crate::alias::deprecation_message;
 use crate::cli::Globals;
 use crate::error::{Exit, Failure, Reason};
-use crate::inventory::{Key, Schema, nearest};
+use crate::inventory::{Catalog, Key, Schema, nearest};
 use crate::report::ui::Ui;
 use crate::span::SourceLocation;
 
 /// Prints the documentation of one inventory key, or of all keys in a table.
 pub(super) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> Result<Exit, Failure> {
-    let schema = beside::read(globals)?.1.schema();
+    let catalog = beside::read(globals)?.1;
+    let (schema, topic) = (catalog.schema(), &*current_key(ui, catalog, topic));
     let table = schema.tables().find(|(table, _)| *table == topic && !table.is_empty());
     let single_key = || {
         let (table, name) = topic.rsplit_once('.').unwrap_or(("", topic));
@@ -51,6 +53,14 @@ pub(super) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> R
         print_manual_steps(ui, &loaded, topic)?;
     }
     Ok(Exit::Clean)
+}
+
+fn current_key(ui: &Ui, catalog: &Catalog, word: &str) -> String {
+    let current = catalog.aliases().current_key(word);
+    if current != word {
+        super::deprecations::print_for_argument(ui, &deprecation_message(word, &current));
+    }
+    current
 }
 
 /// Prints the manual steps of a component, rendered with the inventory's values.

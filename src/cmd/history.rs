@@ -1,8 +1,8 @@
 //! The `history` command, which lists earlier runs from this machine. It does not connect to any
 //! host.
 
-use super::beside;
 use super::state::{inventory_state_dir, recorded_runs};
+use super::tolerant_load;
 use crate::cli::Globals;
 use crate::error::{Exit, Failure};
 use crate::exec::{Operation, OperationOutcome, PastRun, operations};
@@ -14,7 +14,7 @@ use crate::report::ui::Ui;
 const MAX_LISTED_FAILURES: usize = 2;
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
-    let inventory = beside::inventory(globals)?;
+    let inventory = tolerant_load::inventory(ui, globals)?;
     let (state, name) = (inventory_state_dir(&globals.file), &inventory.cluster.name);
     let (past, operations) = (recorded_runs(&globals.file, name)?, operations(&state, name));
     for run in &past {

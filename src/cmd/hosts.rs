@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
+use super::tolerant_load;
 use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, place, reach};
@@ -43,7 +44,7 @@ struct HostKeyScan {
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &HostsCommand) -> Result<Exit, Failure> {
     let HostsCommand::Trust(args) = command;
-    trust(ui, &World::load(globals, SecretsAccess::Skip)?, args)
+    trust(ui, &tolerant_load::world(ui, globals, SecretsAccess::Skip)?, args)
 }
 
 /// Scans and trusts the keys of the hosts in `args`. Returns `Exit::Unreachable` if a host could

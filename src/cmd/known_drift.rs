@@ -3,6 +3,7 @@
 use std::mem::take;
 
 use crate::inventory::{Date, Inventory, KnownDrift};
+use crate::renames::Renames;
 use crate::report::drift::{DriftFinding, DriftReport};
 use crate::report::problems::format_location;
 use crate::wildcard::matches;
@@ -13,9 +14,13 @@ use crate::wildcard::matches;
 pub(super) fn separate_known_drift(
     report: &mut DriftReport,
     inventory: &Inventory,
+    renames: &Renames,
     today: &Date,
     is_complete: bool,
 ) {
+    let entry_matches = |entry: &KnownDrift, drift: &DriftFinding| {
+        renames.former_ids(&drift.id).chain([&*drift.id]).any(|id| matches_id(entry, id))
+    };
     let known = &inventory.drift.known;
     let unused = known
         .iter()
@@ -57,10 +62,10 @@ fn append_reason(why: &str, more: &str) -> String {
     if why.is_empty() { more.to_owned() } else { format!("{why}; {more}") }
 }
 
-/// Returns whether the entry matches the finding's full id, its `kind:name`, or its name alone
+/// Returns whether the entry matches a resource's full id, its `kind:name`, or its name alone
 /// (such as a path).
-fn entry_matches(entry: &KnownDrift, drift: &DriftFinding) -> bool {
-    let label = drift.label();
+fn matches_id(entry: &KnownDrift, id: &str) -> bool {
+    let label = id.split_once('/').map_or(id, |(_, label)| label);
     let name = label.split_once(':').map_or(label, |(_, name)| name);
-    [&*drift.id, label, name].iter().any(|known| matches(&entry.what, known))
+    [id, label, name].iter().any(|known| matches(&entry.what, known))
 }

@@ -3,6 +3,7 @@
 
 use std::time::{Duration, Instant};
 
+use super::tolerant_load;
 use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{apply, block_on, consent, handover, maintenance, reach, status};
@@ -42,7 +43,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, action: LeaderAction<'_>) -> Resul
 }
 
 fn execute(ui: &Ui, globals: &Globals, action: LeaderAction<'_>, is_approved: bool) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::IfReadable)?;
+    let world = tolerant_load::world(ui, globals, SecretsAccess::IfReadable)?;
     block_on(send_request(ui, &world, action, is_approved))??;
     Ok(Exit::Clean)
 }

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::reading::reachability_exit;
+use super::tolerant_load;
 use super::unlock::SecretsAccess;
-use super::world::World;
 use super::{block_on, reach};
 use crate::cli::{Globals, LockCommand};
 use crate::error::{Exit, Failure};
@@ -16,7 +16,7 @@ use crate::report::{Reporter, lock as lock_report};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<Exit, Failure> {
     let LockCommand::Status = command;
-    let world = World::load(globals, SecretsAccess::Skip)?;
+    let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
     let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
     // Every probe returns the host's identity, which includes the lock.
     let needs: BTreeMap<String, Needs> =

@@ -69,10 +69,5 @@ fn changed_list_items(path: &str, old: Option<&Json>, new: Option<&Json>) -> Opt
 
 /// Flattens the inventory's values and defaults, leaving out the computed tables.
 pub(super) fn flatten_inventory(inventory: &Inventory) -> FlatInventory {
-    let mut context = inventory.context();
-    if let Some(tables) = context.as_object_mut() {
-        tables.remove("hosts");
-        tables.remove("computed");
-    }
-    flatten(&context)
+    flatten(&serde_json::to_value(&**inventory).unwrap_or_default())
 }

@@ -1,5 +1,6 @@
 //! `node hand-over`: moves all leader roles off a node, so that it can be restarted or shut down.
 
+use super::tolerant_load;
 use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{apply, block_on, node_remove};
@@ -10,7 +11,7 @@ use crate::report::Reporter;
 use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, name: &str) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Required)?;
+    let world = tolerant_load::world(ui, globals, SecretsAccess::Required)?;
     world.check_hosts([&name.to_owned()])?;
     block_on(hand_over(ui, &world, name))??;
     Ok(Exit::Clean)

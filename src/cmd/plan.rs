@@ -20,9 +20,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let mut world = World::load(globals, SecretsAccess::Required)?;
     let allowed = ownership::plan_permissions(&args.allow);
     ownership::mark_adopted(&mut world, &allowed.adopt)?;
-    let selection = world.select(&args.select)?;
+    let selection = world.select_with_aliases(ui, &args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
     let asked = SnapshotOptions { diff, trusted: trusted(args), allowed, selection };
+    super::overrides::check(&world)?;
     validate::warn(ui, &world)?;
     let reporter = Reporter::for_read_only(ui);
     let reading = block_on_this_thread(async {

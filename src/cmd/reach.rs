@@ -215,6 +215,7 @@ pub(super) async fn observe(
         return Err(no_host::no_usable_host_error(world, &unreachable));
     }
     let mut observed = ObservedState::new(probed.ok, unreachable, now());
+    observed.renames = world.renames();
     let peer_queries = peer_probe::peer_probes(&world.hosts, world.vip(), needs, &observed);
     if !peer_queries.is_empty() {
         observed.update(probe_all(&reached.ok, &peer_queries, sink).await.ok, now());

@@ -4,6 +4,7 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::Arc;
 
+use super::tolerant_load;
 use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, reach, status};
@@ -17,7 +18,7 @@ use crate::transport::SshTarget;
 const LEADER: &str = "leader";
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Skip)?;
+    let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
     let has_host_named_leader = world.hosts.iter().any(|host| host.name == LEADER);
     let name = if args.node == LEADER && !has_host_named_leader {
         find_primary(ui, &world)?

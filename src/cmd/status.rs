@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use super::disks::nearly_full_warnings;
 use super::reading::reachability_exit;
+use super::tolerant_load;
 use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, dsn, reach, services};
@@ -24,7 +25,7 @@ use crate::report::ui::Ui;
 use crate::resource::{ActualState, Kind, Unit, parse_pending_action, parse_pending_reason};
 
 pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Skip)?;
+    let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
     if dsn {
         dsn::print_urls(ui, &world)?;
         return Ok(Exit::Clean);

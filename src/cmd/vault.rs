@@ -111,7 +111,7 @@ impl World {
         }
         let path = self.secrets_path();
         for (host, facts) in &observed.facts {
-            let ledger = Ledger::from_facts(facts).unwrap_or_default();
+            let ledger = observed.read_ledger(facts).unwrap_or_default();
             let was_applied = |(name, id): &&(String, String)| {
                 // A component may have started to use a secret that was not needed before.
                 let is_new =
@@ -130,6 +130,14 @@ impl World {
         ui.note(&format!("Generated {} in {}.", names.join(", "), path.display()));
         self.use_secrets(updated);
         Ok(())
+    }
+
+    /// Returns a secret that a component needs and that the open secrets file does not hold yet.
+    pub(super) fn missing_component_secret(&self) -> Option<String> {
+        let secrets = self.secrets.as_ref()?;
+        let given = self.inventory.secrets_given().into_iter().map(|secret| secret.name);
+        let generated = self.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
+        given.chain(generated).find(|name| secrets.get(name).is_none())
     }
 
     fn missing_external_secret(&self, reference: &Referred) -> Option<Problem> {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::moved::flatten_inventory;
 use super::unlock::{self, SecretsAccess};
 use super::{beside, limits, pins};
+use crate::builtin::SourceFiles;
 use crate::cli::{Globals, SelectArgs};
 use crate::error::{Failure, Reason};
 use crate::expand::{Resource, expand};
@@ -25,6 +26,7 @@ pub(super) struct World {
     pub(super) inventory: Inventory,
     pub(super) hosts: Vec<Host>,
     pub(super) playbooks: Vec<Playbook>,
+    pub(super) playbook_files: SourceFiles,
     pub(super) resources: Vec<Resource>,
     pub(super) graph: Graph,
     pub(super) renderer: Renderer,
@@ -52,8 +54,17 @@ impl World {
     /// What the files come to, and every error in them: one that a file has hides none
     /// of another. Where something is wrong, nothing is unlocked and no step is made.
     pub(super) fn examine(globals: &Globals, vault: SecretsAccess) -> Result<(Self, Vec<Problem>), Failure> {
+        Self::examine_skipping(globals, vault, &[])
+    }
+
+    /// Like [`World::examine`], but with the inventory tables and keys in `skipped` disabled.
+    pub(super) fn examine_skipping(
+        globals: &Globals,
+        vault: SecretsAccess,
+        skipped: &[&str],
+    ) -> Result<(Self, Vec<Problem>), Failure> {
         let (files, catalog, mut problems) = beside::read(globals)?;
-        let (inventory, wrong) = inventory::examine(&globals.file, catalog);
+        let (inventory, wrong) = inventory::examine_skipping(&globals.file, catalog, skipped);
         problems.extend(wrong);
         let templates = beside::folder(globals.templates.as_deref(), &globals.file, "templates")?;
         let playbooks = kept(playbook::read(&files), &mut problems);
@@ -81,6 +92,7 @@ impl World {
             graph: Graph::build(&resources, &playbooks)?,
             inventory,
             playbooks,
+            playbook_files: files,
             resources,
             renderer,
             mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
@@ -102,6 +114,7 @@ impl World {
             file: globals.file.clone(),
             graph: Graph::build(&[], &[])?,
             playbooks: Vec::new(),
+            playbook_files: SourceFiles::new(),
             resources: Vec::new(),
             renderer: Renderer::new(None, None),
             secrets: None,

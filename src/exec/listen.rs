@@ -111,7 +111,7 @@ mod tests {
             () = listener.listen(&links, "echo one; echo two") => {}
             () = twice => {}
         }
-        let lines: Vec<String> = listener.lines().into_iter().map(|said| said.line).collect();
-        assert_eq!(lines[..4], ["one", "two", "one", "two"]);
+        let received: Vec<String> = listener.lines().into_iter().map(|said| said.line).collect();
+        assert_eq!(received[..4], ["one", "two", "one", "two"]);
     }
 }

@@ -5,13 +5,14 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value as Json};
 
-use super::declaration::{Declaration, Names, declaration};
+use super::declaration::{Declaration, Names, declaration, read_aliases};
 use super::key::Key;
 use super::model::{BuiltIn, TABLES};
 use super::port_map::{PORT_MAP, Row};
 use super::role;
 use super::schema::Schema;
 use super::table::Table as _;
+use crate::alias::Aliases;
 use crate::builtin::{self, SourceFiles};
 use crate::problem::Problem;
 
@@ -19,6 +20,7 @@ use crate::problem::Problem;
 pub struct Catalog {
     schema: Schema,
     components: Vec<Declaration>,
+    aliases: Aliases,
 }
 
 impl Catalog {
@@ -33,17 +35,27 @@ impl Catalog {
     pub fn of(playbooks: &SourceFiles) -> (&'static Self, Vec<Problem>) {
         let names = Names { tables: TABLES, roles: role::names().collect() };
         let (mut components, mut problems) = (Vec::new(), Vec::new());
+        let mut aliases = Aliases::built_in().clone();
         for source in playbooks.values() {
             let (declared, wrong) = declaration(source, &names);
-            components.extend(declared);
+            match read_aliases(source, declared.as_ref()) {
+                Ok(declared) => aliases.extend(declared),
+                Err(problem) => problems.push(problem),
+            }
+            components.extend(declared.map(with_built_in_settings));
             problems.extend(wrong);
         }
         let schema = schema(&components);
-        (Box::leak(Box::new(Self { schema, components })), problems)
+        (Box::leak(Box::new(Self { schema, components, aliases })), problems)
     }
 
     pub fn schema(&self) -> &Schema {
         &self.schema
+    }
+
+    /// Returns the aliases of the program and of all playbooks.
+    pub fn aliases(&self) -> &Aliases {
+        &self.aliases
     }
 
     /// Components that bring a table of their own.
@@ -73,6 +85,23 @@ impl Catalog {
     pub fn ports(&self) -> impl Iterator<Item = &'static Row> {
         PORT_MAP.iter().chain(self.components.iter().flat_map(|component| component.ports))
     }
+}
+
+/// Adds to a copy of a built-in component the settings that were introduced after the copy was
+/// made, because the built-in templates read them.
+fn with_built_in_settings(mut component: Declaration) -> Declaration {
+    if component.source.is_built_in {
+        return component;
+    }
+    let original = Catalog::built_in().components().find(|original| original.name == component.name);
+    for setting in original.iter().flat_map(|original| &original.settings) {
+        let is_declared = component.settings.iter().any(|own| own.key.name == setting.key.name);
+        if !is_declared && !setting.key.required && setting.is_plain_value() {
+            component.settings.push(setting.clone());
+        }
+    }
+    component.keys = component.settings.iter().map(|setting| setting.key).collect::<Vec<_>>().leak();
+    component
 }
 
 fn schema(components: &[Declaration]) -> Schema {

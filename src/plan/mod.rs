@@ -42,7 +42,7 @@ pub use exclusion::ExcludedChanges;
 pub use observed::ObservedState;
 pub use outdated_secrets::OutdatedSecrets;
 pub use saved::{ConfigParts, PlanInputs, PlanPermissions, SavedChange, SavedPlan, SavedPlanError};
-pub use selection::{Selection, Selector, UnmatchedPattern};
+pub use selection::{Selection, Selector, UnmatchedPattern, matches_resource};
 pub use unreachable::{Unreachable, UnreachableKind};
 pub use verdict::{DriftVerdict, drift_verdict};
 

@@ -7,6 +7,7 @@ use super::Unreachable;
 use crate::facts::{Facts, View};
 use crate::format_version::NewerFormat;
 use crate::ledger::{Ledger, LedgerHeader, VERSION};
+use crate::renames::Renames;
 
 /// The facts of all reachable hosts and the cluster view derived from them.
 #[derive(Debug, Default)]
@@ -15,6 +16,8 @@ pub struct ObservedState {
     /// The hosts that are excluded from the run, each with the reason.
     pub unreachable: BTreeMap<String, Unreachable>,
     pub view: View,
+    /// Translates ledgers that were written before a rename.
+    pub renames: Renames,
     /// The hosts that did not respond to the most recent probe.
     unresponsive: BTreeSet<String>,
     /// The parsed ledgers, by host. They are parsed on demand because a run without changes needs
@@ -33,13 +36,18 @@ impl ObservedState {
     /// Returns the ledger of `host`, which records what was applied there.
     pub fn ledger(&self, host: &str) -> Option<&Ledger> {
         let facts = self.facts.get(host)?;
-        self.ledger_cache.get(host)?.get_or_init(|| Ledger::from_facts(facts)).as_ref()
+        self.ledger_cache.get(host)?.get_or_init(|| self.read_ledger(facts)).as_ref()
+    }
+
+    /// Parses a host's ledger and translates it to current names.
+    pub fn read_ledger(&self, facts: &Facts) -> Option<Ledger> {
+        Ledger::from_facts(facts).map(|ledger| self.renames.upgrade_ledger(ledger))
     }
 
     /// Returns the ledger of each reachable host. Ledgers are large, so the iterator parses them
     /// one at a time and does not cache them.
     pub fn ledgers(&self) -> impl Iterator<Item = (&str, Ledger)> {
-        self.facts.iter().filter_map(|(host, facts)| Some((&**host, Ledger::from_facts(facts)?)))
+        self.facts.iter().filter_map(|(host, facts)| Some((&**host, self.read_ledger(facts)?)))
     }
 
     /// Returns the header of each host's ledger, which is much cheaper to parse than the whole

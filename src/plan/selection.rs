@@ -123,7 +123,8 @@ fn resource_names(resource: &Resource) -> [String; 4] {
     [resource.id.to_string(), label.to_owned(), resource.playbook.to_string(), step]
 }
 
-fn matches_resource(pattern: &str, resource: &Resource) -> bool {
+/// Returns true if a `--target` or `--exclude` pattern matches `resource`.
+pub fn matches_resource(pattern: &str, resource: &Resource) -> bool {
     resource_names(resource).iter().any(|name| wildcard::matches(pattern, name))
 }
 

@@ -12,6 +12,7 @@ use toml::Spanned;
 
 use super::check::check_steps;
 use super::model::{Body, Cause, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
+use super::step_aliases;
 use crate::group::GroupId;
 use crate::inventory::{PLAYBOOK_START, Wanted, document, language, misfit};
 use crate::problem::{Problem, Problems};
@@ -41,6 +42,8 @@ struct Document {
     _ports: IgnoredAny,
     #[serde(default, rename = "refuse")]
     _refusals: IgnoredAny,
+    #[serde(default, rename = "aliases")]
+    _aliases: IgnoredAny,
 }
 
 #[derive(Deserialize)]
@@ -65,6 +68,9 @@ struct Header {
     group: Option<GroupId>,
     each: Option<Text>,
     by_hand: Option<Text>,
+    /// The digest of the built-in playbook that a copy follows. `origin` reads it.
+    #[serde(default, rename = "based_on")]
+    _based_on: Option<String>,
 }
 
 /// One optional table a kind, exactly one set: serde's `flatten` and `tag`
@@ -73,7 +79,7 @@ macro_rules! raw_step {
     ($($word:ident $kind:ident,)*) => {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
-        struct RawStep {
+        pub(super) struct RawStep {
             name: ArcStr,
             #[serde(default)]
             phase: Phase,
@@ -135,8 +141,10 @@ fn whole(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
     if let Some(problem) = language(source, WANTED) {
         return Err(problem.into());
     }
-    let document = document(source, &["step", "cause", "port", "refuse"])?.into_deserializer();
-    let document = Document::deserialize(document).map_err(|error| misfit(source, &error))?;
+    let mut document = document(source, &["step", "cause", "port", "refuse"])?;
+    let aliases = step_aliases::translate(document.get_mut(), source)?;
+    let document =
+        Document::deserialize(document.into_deserializer()).map_err(|error| misfit(source, &error))?;
     let (mut steps, mut problems) = (Vec::new(), Vec::new());
     let listed = document.playbook.get_ref().each.is_some();
     for raw in document.step {
@@ -145,7 +153,7 @@ fn whole(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
             Err(problem) => problems.push(problem),
         }
     }
-    problems.extend(check_steps(&steps, source));
+    problems.extend(check_steps(&steps));
     let silent = document.cause.iter().filter(|cause| cause.get_ref().said.trim().is_empty());
     problems.extend(silent.map(|cause| {
         let message = "a cause is known by words of a program, and this one has none";
@@ -153,7 +161,7 @@ fn whole(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
     }));
     Problems::check(problems)?;
     let causes = document.cause.into_iter().map(Spanned::into_inner).collect();
-    Ok((document.playbook, Body { steps, causes }))
+    Ok((document.playbook, Body { steps, causes, aliases }))
 }
 
 fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Playbook {
@@ -173,12 +181,13 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
         by_hand: header.by_hand.map(spanned),
         source: Arc::clone(source),
         span,
+        patches: Vec::new(),
         body: Arc::new(LazyLock::new(body)),
     }
 }
 
 /// `listed`: its playbook has `each`.
-fn step(raw: Spanned<RawStep>, listed: bool, source: &Arc<Source>) -> Result<Step, Problem> {
+pub(super) fn step(raw: Spanned<RawStep>, listed: bool, source: &Arc<Source>) -> Result<Step, Problem> {
     let span = raw.span();
     let mut raw = raw.into_inner();
     let kind = kind(&mut raw, &|code, message| Problem::error(source, code, span.clone(), message))?;

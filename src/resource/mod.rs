@@ -158,7 +158,7 @@ macro_rules! kinds {
             /// The names of all kinds, as written in playbooks.
             pub const WORDS: &[&str] = &[$(stringify!($word),)* "package", "sysctl"];
 
-            fn word(&self) -> &'static str {
+            pub fn word(&self) -> &'static str {
                 match self {
                     Self::Package(_) => "package",
                     Self::Sysctl(_) => "sysctl",

@@ -2,3 +2,5 @@
 
 mod json_fields;
 mod stored;
+mod inventories;
+mod overrides;

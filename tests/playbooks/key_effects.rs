@@ -133,7 +133,7 @@ impl RenderedEffects {
 }
 
 /// Sets the value at `table.key`. In an array of tables, only the first table is changed.
-fn set_value(tables: &mut Table, path: &str, to: &Value) {
+pub(super) fn set_value(tables: &mut Table, path: &str, to: &Value) {
     let mut segments: Vec<&str> = path.trim_start_matches('.').split('.').collect();
     let last = segments.pop().unwrap();
     let mut table = tables;
@@ -147,7 +147,7 @@ fn set_value(tables: &mut Table, path: &str, to: &Value) {
     table.insert(last.to_owned(), to.clone());
 }
 
-fn base_inventory() -> Table {
+pub(super) fn base_inventory() -> Table {
     let mut base: Table = example_inventory("lab.toml").source().text.parse().unwrap();
     let more: Table = EXTRA_TABLES.parse().unwrap();
     for (name, value) in more {

@@ -24,7 +24,7 @@ use crate::inventory::{Inventory, nearest};
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsStore};
 
-use super::{beside, unlock};
+use super::unlock;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Exit, Failure> {
     match command {
@@ -32,8 +32,11 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
         SecretsCommand::Recover { allow_missing } => return recover::run(ui, globals, *allow_missing),
         _ => {}
     }
-    let loaded =
-        LoadedSecrets::open(globals, !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. }))?;
+    let loaded = LoadedSecrets::open(
+        ui,
+        globals,
+        !matches!(command, SecretsCommand::List | SecretsCommand::Get { .. }),
+    )?;
     match command {
         SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => {
             list::run(ui, &loaded)?
@@ -56,8 +59,8 @@ struct LoadedSecrets {
 }
 
 impl LoadedSecrets {
-    fn open(globals: &Globals, is_for_writing: bool) -> Result<Self, Failure> {
-        let inventory = beside::inventory(globals)?;
+    fn open(ui: &Ui, globals: &Globals, is_for_writing: bool) -> Result<Self, Failure> {
+        let inventory = crate::cmd::tolerant_load::inventory(ui, globals)?;
         let store = unlock::secrets_store(globals, &inventory);
         let guard = if is_for_writing { Some(store.lock()?) } else { None };
         let Some(secrets) = store.load()? else {

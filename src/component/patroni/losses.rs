@@ -61,8 +61,8 @@ pub(crate) fn synchronous_restriction_without(inventory: &Inventory, lost: &[&st
 /// Returns how many of the hosts that match `filter` are lost and left in the worst case.
 fn worst_case(hosts: &[Host], loss: Loss, filter: impl Fn(&Host) -> bool) -> (usize, usize) {
     let count = |nas: bool| hosts.iter().filter(|host| host.is_nas == nas && filter(host)).count();
-    let lost = count(false).min(loss.nodes) + if loss.nas { count(true) } else { 0 };
-    (lost, count(false) + count(true) - lost)
+    let removed = count(false).min(loss.nodes) + if loss.nas { count(true) } else { 0 };
+    (removed, count(false) + count(true) - removed)
 }
 
 /// The VIP follows the primary, so without a primary clients cannot even read through it.

@@ -1,6 +1,7 @@
 //! Owns the list of rules an inventory must keep.
 //! Must not know how a file is read or a problem drawn.
 
+mod acknowledged;
 mod addresses;
 mod components;
 mod declared;
@@ -23,6 +24,7 @@ mod ports;
 mod postgres;
 mod references;
 mod relations;
+mod server_parameters;
 mod sites;
 mod slots;
 mod synchronous;
@@ -112,6 +114,7 @@ const RULES: &[Rule] = &[
     parameters::values,
     parameters::zones,
     parameters::taken_by_patroni,
+    server_parameters::names_and_values,
     parameter_words::lists,
     parameter_words::date_style,
     relations::reserved_connections,
@@ -133,6 +136,8 @@ const RULES: &[Rule] = &[
     failover::parameters,
     folders::apart,
     folders::homes,
+    folders::user_homes,
+    acknowledged::known_codes,
 ];
 
 /// Every problem of every rule.
