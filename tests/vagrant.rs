@@ -40,7 +40,7 @@ fn vagrant_starts_the_machines_of_an_inventory() {
         let hosts: BTreeSet<String> = inventory
             .hosts()
             .iter()
-            .filter(|host| !host.carries())
+            .filter(|host| !host.is_truenas())
             .map(|host| format!("{} vm network private_network ip {}", host.name, host.address))
             .collect();
         let output = vagrant_settings(&path, "ssh-ed25519 AAAA operator");

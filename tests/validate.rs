@@ -60,10 +60,16 @@ fn a_playbook_is_told_of_as_an_inventory_is() {
     let utf16: Vec<u8> = MINE.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let utf32: Vec<u8> = MINE.chars().flat_map(|c| u32::from(c).to_be_bytes()).collect();
     let cases = [
-        (of(&utf32), "is text in UTF-32 (big endian), and TOML is UTF-8"),
-        (of(b"{\"playbook\": {}}"), "HAC-E001 mine.toml:1 this is JSON, and a playbook is TOML"),
-        (of(b"playbook:\n  name: mine\n"), "HAC-E001 mine.toml:1 this is YAML, and a playbook is TOML"),
-        (of(&utf16), "is text in UTF-16 (little endian), and TOML is UTF-8"),
+        (of(&utf32), "is encoded as UTF-32 (big endian), but TOML requires UTF-8"),
+        (
+            of(b"{\"playbook\": {}}"),
+            "HAC-E001 mine.toml:1 this file looks like JSON, but a playbook must be TOML",
+        ),
+        (
+            of(b"playbook:\n  name: mine\n"),
+            "HAC-E001 mine.toml:1 this file looks like YAML, but a playbook must be TOML",
+        ),
+        (of(&utf16), "is encoded as UTF-16 (little endian), but TOML requires UTF-8"),
         (
             changed("title =", "titel ="),
             "HAC-E082 mine.toml:3 `titel` is no key here | did you mean `title`?",

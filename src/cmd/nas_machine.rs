@@ -25,7 +25,8 @@ impl MissingNasMachine {
     pub(super) async fn detect(world: &World) -> Result<Option<Self>, Failure> {
         let find_host =
             |is: fn(&Host) -> bool| world.hosts.iter().find(|host| is(host)).map(|host| host.name.clone());
-        let (Some(truenas), Some(machine)) = (find_host(Host::carries), find_host(|host| host.is_nas)) else {
+        let (Some(truenas), Some(machine)) = (find_host(Host::is_truenas), find_host(|host| host.is_nas))
+        else {
             return Ok(None);
         };
         let reached = reach::connect_hosts(world, &[&truenas, &machine], &()).await?;

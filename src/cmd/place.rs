@@ -27,7 +27,7 @@ pub(super) fn annotate_unreachable(world: &World, hosts: &mut BTreeMap<String, U
 
 /// Returns whether `host` is the machine that hacluster creates on TrueNAS.
 fn is_managed_nas_guest(world: &World, host: &str) -> bool {
-    world.hosts.iter().any(Host::carries)
+    world.hosts.iter().any(Host::is_truenas)
         && world.hosts.iter().any(|known| known.is_nas && known.name == host)
 }
 
@@ -39,7 +39,7 @@ pub(super) fn connection_lines(world: &World, host: &str, kind: UnreachableKind)
     let own = world.hosts.iter().position(|known| known.name == host).map(|index| (index, kind));
     let Some((index, kind)) = own.or_else(behind) else { return Vec::new() };
     let known = &world.hosts[index];
-    let (table, address) = (&known.path, if known.carries() { "runs_on" } else { "address" });
+    let (table, address) = (&known.path, if known.is_truenas() { "runs_on" } else { "address" });
     let written = |key: &str| {
         let own = world.inventory.written(&format!("{table}.{key}"));
         own.or_else(|| world.inventory.written(&format!("ssh.{key}")))

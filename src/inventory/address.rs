@@ -1,5 +1,4 @@
-//! Owns IPv4 addresses, networks and ranges as people write them, with the
-//! arithmetic on them. Must not know which table an address stands in.
+//! IPv4 networks and address ranges: parsing, arithmetic and error messages.
 
 use std::fmt;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -18,7 +17,7 @@ pub struct Cidr {
 }
 
 impl Cidr {
-    /// The network of `prefix` bits that holds `address`; a longer prefix than 32 counts as 32.
+    /// Returns the network of `prefix` bits that contains `address`. A prefix above 32 is treated as 32.
     pub fn new(address: Ipv4Addr, prefix: u8) -> Self {
         let prefix = prefix.min(32);
         Self { network: Ipv4Addr::from(u32::from(address) & mask(prefix)), prefix }
@@ -48,16 +47,13 @@ impl Cidr {
         let Some((address, prefix)) = text.split_once('/') else {
             let address = parse_ipv4(text)?;
             let guess = Self::new(address, 24);
-            return Err(Wrong::new(
-                CODE,
-                format!("is {text:?}, an address; a network needs a prefix length"),
-            )
-            .help(format!("write for example \"{guess}\"")));
+            return Err(Wrong::new(CODE, format!("is {text:?}, but a network needs a prefix length"))
+                .help(format!("write for example \"{guess}\"")));
         };
         let address = parse_ipv4(address)?;
         let Some(prefix) = prefix.parse::<u8>().ok().filter(|bits| *bits <= 32 && !prefix.starts_with('+'))
         else {
-            return Err(Wrong::new(CODE, format!("is {text:?}; the prefix length is a number from 0 to 32"))
+            return Err(Wrong::new(CODE, format!("is {text:?}; the prefix length must be from 0 to 32"))
                 .help(format!("write for example \"{}\"", Self::new(address, 24))));
         };
         let cidr = Self::new(address, prefix);
@@ -66,7 +62,7 @@ impl Cidr {
         }
         Err(Wrong::new(
             CODE,
-            format!("is {text:?}, which names a host; a network ends where its prefix ends"),
+            format!("is {text:?}, which is not a network address because it has host bits set"),
         )
         .help(format!("write \"{cidr}\"")))
     }
@@ -88,7 +84,7 @@ impl Serialize for Cidr {
     }
 }
 
-/// Addresses from `first` to `last`, both included.
+/// An inclusive range of IPv4 addresses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AddressRange {
     pub first: Ipv4Addr,
@@ -104,13 +100,13 @@ impl AddressRange {
         (self.first..=self.last).contains(&address)
     }
 
-    /// What two ranges have in common.
+    /// Returns the intersection of two ranges, or `None` if they are disjoint.
     pub fn overlap(self, other: Self) -> Option<Self> {
-        let both = Self { first: self.first.max(other.first), last: self.last.min(other.last) };
-        (both.first <= both.last).then_some(both)
+        let intersection = Self { first: self.first.max(other.first), last: self.last.min(other.last) };
+        (intersection.first <= intersection.last).then_some(intersection)
     }
 
-    /// How many addresses; the whole of IPv4 fits.
+    /// Returns the number of addresses, as a `u64` because `0.0.0.0/0` overflows a `u32`.
     pub fn count(self) -> u64 {
         u64::from(u32::from(self.last)) - u64::from(u32::from(self.first)) + 1
     }
@@ -151,45 +147,46 @@ impl Serialize for AddressRange {
 }
 
 pub(super) fn parse_ipv4(text: &str) -> Result<Ipv4Addr, Wrong> {
-    text.parse().map_err(|_| why_no_address(text))
+    text.parse().map_err(|_| address_error(text))
 }
 
-fn why_no_address(text: &str) -> Wrong {
+fn address_error(text: &str) -> Wrong {
     let wrong = |why: &str| Wrong::new(CODE, format!("is {text:?}, {why}"));
     if text.trim() != text && text.trim().parse::<Ipv4Addr>().is_ok() {
-        return wrong("an address with spaces around it").help(format!("write \"{}\"", text.trim()));
+        return wrong("which has leading or trailing whitespace").help(format!("write \"{}\"", text.trim()));
     }
     if text.parse::<Ipv6Addr>().is_ok() {
-        return wrong("an IPv6 address; hosts and VIPs are IPv4 here").help("write the host's IPv4 address");
+        return wrong("an IPv6 address; nodes and VIPs must use IPv4").help("write the node's IPv4 address");
     }
     if let Some((address, rest)) = text.split_once(['/', ':'])
         && address.parse::<Ipv4Addr>().is_ok()
     {
-        let what = if text.contains('/') { "prefix length" } else { "port" };
-        return wrong(&format!("an address and more; the {what} {rest} does not belong here"))
+        let suffix_kind = if text.contains('/') { "prefix length" } else { "port" };
+        return wrong(&format!("but the address must not include the {suffix_kind} {rest}"))
             .help(format!("write \"{address}\""));
     }
     if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
-        return why_no_octets(text);
+        return octet_error(text);
     }
-    wrong("which is no IP address; a name would not resolve in a DNS outage")
+    wrong("which is not an IP address; host names are not accepted because DNS can fail")
         .help("write the IPv4 address, such as \"192.168.15.101\"")
 }
 
-fn why_no_octets(text: &str) -> Wrong {
+fn octet_error(text: &str) -> Wrong {
     let octets: Vec<&str> = text.split('.').collect();
     let wrong = |why: String| Wrong::new(CODE, format!("is {text:?}: {why}"));
     if octets.len() != 4 || octets.iter().any(|octet| octet.is_empty()) {
-        return wrong("an IPv4 address has four numbers".into()).help("write it like \"192.168.15.101\"");
+        return wrong("an IPv4 address must have four octets".into())
+            .help("write it like \"192.168.15.101\"");
     }
     if let Some(octet) = octets.iter().find(|octet| octet.parse::<u8>().is_err()) {
-        return wrong(format!("{octet} is over 255")).help("each of the four numbers is 0 to 255");
+        return wrong(format!("{octet} is greater than 255")).help("each octet must be from 0 to 255");
     }
     let zero = octets.iter().find(|octet| octet.len() > 1 && octet.starts_with('0')).unwrap_or(&"");
-    let plain: Vec<String> =
+    let unpadded: Vec<String> =
         octets.iter().map(|octet| octet.parse::<u8>().unwrap_or_default().to_string()).collect();
     wrong(format!("{zero} has a leading zero, which some programs read as octal"))
-        .help(format!("write \"{}\"", plain.join(".")))
+        .help(format!("write \"{}\"", unpadded.join(".")))
 }
 
 #[cfg(test)]
@@ -197,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn networks() {
+    fn parses_networks() {
         let cidr = Cidr::parse("192.168.15.0/24").unwrap();
         assert_eq!(cidr.broadcast().to_string(), "192.168.15.255");
         assert!(cidr.contains("192.168.15.7".parse().unwrap()));
@@ -208,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges() {
+    fn parses_and_intersects_ranges() {
         let pool = AddressRange::parse("10.0.0.5-10.0.0.9").unwrap();
         assert_eq!(pool.count(), 5);
         let other = AddressRange::parse("10.0.0.8/30").unwrap();

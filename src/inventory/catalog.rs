@@ -1,5 +1,5 @@
-//! Owns everything that an inventory may have: the tables of the program, and those that
-//! components bring. Must not know how a file is read.
+//! The catalog of tables, roles and ports that an inventory may use: the built-in ones and those that
+//! playbooks declare.
 
 use std::sync::LazyLock;
 
@@ -24,26 +24,26 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// With the playbooks that come with the program.
+    /// Returns the catalog of the built-in playbooks.
     pub fn built_in() -> &'static Self {
         static BUILT_IN: LazyLock<&'static Catalog> = LazyLock::new(|| Catalog::of(&builtin::playbooks()).0);
         *BUILT_IN
     }
 
-    /// With the components of these playbooks, and what is wrong with them. A run reads
-    /// its playbooks once, and needs the catalog to its end.
+    /// Builds the catalog of `playbooks` and returns it with the errors in their declarations. The catalog is
+    /// leaked, because a run builds it once and uses it until exit.
     pub fn of(playbooks: &SourceFiles) -> (&'static Self, Vec<Problem>) {
         let names = Names { tables: TABLES, roles: role::names().collect() };
         let (mut components, mut problems) = (Vec::new(), Vec::new());
         let mut aliases = Aliases::built_in().clone();
         for source in playbooks.values() {
-            let (declared, wrong) = declaration(source, &names);
+            let (declared, errors) = declaration(source, &names);
             match read_aliases(source, declared.as_ref()) {
                 Ok(declared) => aliases.extend(declared),
                 Err(problem) => problems.push(problem),
             }
             components.extend(declared.map(with_built_in_settings));
-            problems.extend(wrong);
+            problems.extend(errors);
         }
         let schema = schema(&components);
         (Box::leak(Box::new(Self { schema, components, aliases })), problems)
@@ -58,12 +58,12 @@ impl Catalog {
         &self.aliases
     }
 
-    /// Components that bring a table of their own.
+    /// Returns the components that declare their own inventory table.
     pub fn components(&self) -> impl Iterator<Item = &Declaration> {
         self.components.iter()
     }
 
-    /// The key whose value another one has where the file gives it none.
+    /// Returns the key from which the setting at `path` inherits its default.
     pub(super) fn taken_from(&self, path: &str) -> Option<&'static str> {
         let (table, key) = path.split_once('.')?;
         let table = table.split('[').next().unwrap_or(table);
@@ -71,17 +71,17 @@ impl Catalog {
         component.settings.iter().find(|setting| setting.key.name == key)?.from
     }
 
-    /// Whether every catalog has this role.
+    /// Returns true if `name` is a built-in role, as opposed to one that a playbook declares.
     pub fn is_fixed_role(name: &str) -> bool {
         role::names().any(|role| role == name)
     }
 
-    /// Every role there is.
+    /// Returns all role names, built-in and declared.
     pub fn roles(&self) -> impl Iterator<Item = &'static str> + Clone {
         role::names().chain(self.components.iter().map(|component| component.name))
     }
 
-    /// Everything that may listen.
+    /// Returns all listening ports, built-in and declared.
     pub fn ports(&self) -> impl Iterator<Item = &'static Row> {
         PORT_MAP.iter().chain(self.components.iter().flat_map(|component| component.ports))
     }
@@ -115,11 +115,12 @@ fn schema(components: &[Declaration]) -> Schema {
     let root: Vec<Key> = BuiltIn::KEYS.iter().copied().chain(components.iter().map(table)).collect();
     let root: (&str, &'static [Key]) = ("", root.leak());
     let own = components.iter().map(|component| (component.name, component.keys));
-    // Our types always serialise.
+    // Serialising the built-in tables cannot fail.
     let mut defaults = serde_json::to_value(BuiltIn::defaults()).unwrap_or_default();
     for component in components {
-        let usual = component.settings.iter().map(|one| (one.key.name.to_owned(), one.default.clone()));
-        defaults[component.name] = usual.collect::<Map<String, Json>>().into();
+        let values =
+            component.settings.iter().map(|setting| (setting.key.name.to_owned(), setting.default.clone()));
+        defaults[component.name] = values.collect::<Map<String, Json>>().into();
     }
     Schema { tables: [root].into_iter().chain(TABLES.iter().copied()).chain(own).collect(), defaults }
 }

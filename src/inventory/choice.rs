@@ -1,5 +1,4 @@
-//! Owns values out of a closed list, durations, and free parameter values.
-//! Must not know which key they belong to.
+//! Value types for enumerations, durations and `PostgreSQL` parameters.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,7 +12,8 @@ use super::reader::Reader;
 use super::value::{Value, read_text};
 use super::wrong::Wrong;
 
-/// `Name: "needs" { Variant = "text", ... }`
+/// Defines an enum that is read from one of a fixed set of strings. The syntax is `Name: "expected values" {
+/// Variant = "text", ... }`.
 macro_rules! choice {
     ($($(#[doc = $doc:literal])+ $name:ident: $expects:literal { $($variant:ident = $text:literal),+ $(,)? })+) => {$(
         $(#[doc = $doc])+
@@ -61,14 +61,14 @@ macro_rules! choice {
 pub(super) use choice;
 
 pub(super) fn none_of(text: &str, all: &[&str]) -> Wrong {
-    let wrong = Wrong::new("HAC-E017", format!("is {text:?}; it can be {}", all.join(", ")));
+    let wrong = Wrong::new("HAC-E017", format!("is {text:?}; allowed values: {}", all.join(", ")));
     match super::suggest::nearest(text, all.iter().copied()) {
         Some(near) => wrong.help(format!("did you mean \"{near}\"?")),
         None => wrong.help(format!("write \"{}\"", all.join("\" or \""))),
     }
 }
 
-/// A length of time as people write it: `500ms`, `10s`, `5m`, `2h`, `7d`.
+/// A duration with a unit: `500ms`, `10s`, `5m`, `2h`, `7d`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Period {
     text: String,
@@ -105,8 +105,8 @@ impl Period {
             Some(length) if millis > 0 => {
                 Ok(Self { text: text.to_owned(), length: Duration::from_millis(length) })
             }
-            _ => Err(Wrong::new("HAC-E012", format!("is {text:?}, no length of time"))
-                .help("write a whole number and one of ms, s, m, h, d, such as \"10s\"")),
+            _ => Err(Wrong::new("HAC-E012", format!("is {text:?}, which is not a duration"))
+                .help("write an integer and a unit (ms, s, m, h or d), such as \"10s\"")),
         }
     }
 }
@@ -124,7 +124,7 @@ impl Serialize for Period {
 }
 
 impl Value for Period {
-    const EXPECTS: &'static str = "a length of time in quotes, such as \"10s\"";
+    const EXPECTS: &'static str = "a duration in quotes, such as \"10s\"";
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         read_text(value, path, reader, Self::parse)
     }
@@ -144,7 +144,7 @@ pub enum Scalar {
 }
 
 impl fmt::Display for Scalar {
-    /// As it stands in PostgreSQL's file.
+    /// Formats the value as in `postgresql.conf`, without quotes.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Flag(flag) => f.write_str(if *flag { "on" } else { "off" }),
@@ -156,12 +156,12 @@ impl fmt::Display for Scalar {
 }
 
 impl Value for Scalar {
-    const EXPECTS: &'static str = "a text, a finite number, or true or false";
+    const EXPECTS: &'static str = "a string, a finite number, or true or false";
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         if let DeValue::Table(inner) = value.get_ref()
-            && let Some((key, one)) = inner.iter().next()
+            && let Some((key, nested)) = inner.iter().next()
         {
-            reader.dotted(path, key.get_ref(), one);
+            reader.dotted(path, key.get_ref(), nested);
             return None;
         }
         let scalar = match value.get_ref() {

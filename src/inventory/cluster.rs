@@ -1,5 +1,4 @@
-//! Owns the tables about the cluster as such: its hosts, its network, the way in.
-//! Must not know what is derived from them (roles, quorum, checks).
+//! The inventory tables that describe the cluster, its network, its nodes and SSH access.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -15,22 +14,22 @@ use super::text::{
 use super::value::Switch;
 
 choice! {
-    /// Which host keys are taken that no known-hosts file holds.
+    /// The policy for SSH host keys that are not in a known-hosts file.
     HostKeys: "\"strict\" or \"accept-new\"" { Strict = "strict", AcceptNew = "accept-new" }
 }
 
 table! {
     /// `[cluster]`
     Cluster {
-        /// the cluster's name; also the scope of Patroni
+        /// cluster name; also used as the Patroni scope
         name: Name;
-        /// version of this file's format
+        /// version of the inventory format
         schema: u32 = 1;
-        /// false for a single machine that shall not fail over
+        /// require high availability; set to false for a single node without failover
         ha: bool = true;
-        /// time zone of all hosts and of PostgreSQL; each keeps its own without the line
+        /// time zone of all nodes and of PostgreSQL; left unchanged by default
         timezone: Option<TimeZone>;
-        /// codes of warnings that you have reviewed and that are no longer shown, such as "HAC-W101"
+        /// codes of reviewed warnings to suppress, such as "HAC-W101"
         acknowledged_warnings: Vec<Word>;
     }
 }
@@ -38,17 +37,17 @@ table! {
 table! {
     /// `[network]`
     Network {
-        /// the LAN that nodes and VIPs are in
+        /// subnet of the nodes and VIPs
         subnet: Cidr;
-        /// the router
+        /// address of the default gateway
         gateway: Option<Ipv4Addr>;
-        /// the interface on the LAN; found on each host when not given
+        /// LAN interface; detected on each node by default
         interface: Option<Interface>;
-        /// through which hosts get packages, files and the images of pods; nothing else asks it
+        /// HTTP proxy for downloading packages, files and container images; not used for other traffic
         proxy: Option<Proxy>;
-        /// what the DHCP server hands out; nothing static may be in it
+        /// address range of the DHCP server; static addresses must be outside it
         dhcp_range: Option<AddressRange>;
-        /// time sources; an empty list leaves those of the distribution
+        /// NTP servers; an empty list keeps the distribution's defaults
         ntp_servers: Vec<DnsName> = (0..4).map(|n| format!("{n}.debian.pool.ntp.org").as_str().into()).collect();
     }
 }
@@ -56,13 +55,13 @@ table! {
 table! {
     /// `[[site]]`
     Site {
-        /// what the place is called; @NAME names its hosts
+        /// site name; @NAME selects the site's nodes
         name: Name;
-        /// its LAN; hosts and VIPs with an address in it belong to the site
+        /// subnet of the site; nodes and VIPs with an address in it belong to the site
         subnet: Cidr;
-        /// its router
+        /// address of the site's default gateway
         gateway: Option<Ipv4Addr>;
-        /// the interface of its hosts on that LAN; found on each host when not given
+        /// LAN interface of the site's nodes; detected on each node by default
         interface: Option<Interface>;
     }
 }
@@ -70,27 +69,27 @@ table! {
 table! {
     /// `[ssh]`
     Ssh {
-        /// account to log in as; root, or one with sudo
+        /// SSH user; must be root or have sudo privileges
         user: User = "root".into();
-        /// port of sshd
+        /// SSH port
         port: u16 = 22;
-        /// private key on the control side
+        /// path of the private key on the machine that runs hacluster
         key: Option<LocalPath>;
-        /// file of known host keys on the control side
+        /// path of the known-hosts file on the machine that runs hacluster
         known_hosts: Option<LocalPath>;
-        /// hosts to pass on the way, the nearest first
+        /// jump hosts, in connection order
         jump: Vec<JumpHost>;
-        /// "accept-new" pins the key of a host that was never seen; one that changed is always refused
+        /// "accept-new" pins an unknown host key on first use; a changed key is always rejected
         host_keys: HostKeys = HostKeys::Strict;
-        /// true: sshd of the hosts offers what ssh-audit's policy for their system asks for, and nothing else
+        /// restrict sshd on the nodes to the algorithms in ssh-audit's policy for their operating system
         hardened: bool = false;
-        /// ask the SSH agent for keys
+        /// use keys from the SSH agent
         agent: bool = true;
-        /// limit for one connection
+        /// timeout for establishing a connection
         connect_timeout: Period = Period::seconds(10);
-        /// limit for one step
+        /// timeout for one step
         step_timeout: Period = Period::seconds(600);
-        /// limit for a whole run
+        /// timeout for a whole run
         run_timeout: Period = Period::seconds(7200);
     }
 }
@@ -98,7 +97,7 @@ table! {
 table! {
     /// `[secrets]`
     Secrets {
-        /// public keys that may read the secrets; with any, they are kept encrypted
+        /// public keys that can decrypt the secrets; if any are listed, the secrets are stored encrypted
         recipients: Vec<Recipient>;
     }
 }
@@ -110,19 +109,19 @@ table! {
         name: Name;
         /// IPv4 address on the LAN
         address: Ipv4Addr;
-        /// port of sshd, where it is not that of [ssh]
+        /// SSH port; overrides `ssh.port`
         port: Option<u16>;
-        /// account to log in as, where it is not that of [ssh]
+        /// SSH user; overrides `ssh.user`
         user: Option<User>;
-        /// hosts to pass on the way, where they are not those of [ssh]; [] is none
+        /// jump hosts; overrides `ssh.jump`, and [] connects directly
         jump: Option<Vec<JumpHost>>;
-        /// interface on the LAN, where it is not that of [network]
+        /// LAN interface; overrides `network.interface`
         interface: Option<Interface>;
-        /// words by which tables name several hosts, with a leading @
+        /// tags for selecting groups of nodes with @TAG
         tags: Vec<Name>;
-        /// roles to add, or with a leading - to leave out
+        /// roles to add; prefix a role with - to remove it
         roles: Vec<RoleChange>;
-        /// the higher, the sooner it leads at equal data; 0 never leads
+        /// failover priority among equally up-to-date replicas; the highest wins, and 0 is never promoted
         failover_priority: u8 = 100;
         /// never a synchronous standby, and therefore never promoted automatically in synchronous mode
         nosync: bool = false;
@@ -132,33 +131,33 @@ table! {
 table! {
     /// `[truenas]`
     Truenas {
-        /// off without the table
+        /// enable the component; true if the table is present
         enabled: Switch;
         /// host name
         name: Name = "nas".into();
-        /// IPv4 address on the LAN of a Debian machine
+        /// IPv4 address on the LAN of the Debian system that acts as the NAS node
         address: Ipv4Addr;
-        /// address of TrueNAS SCALE: hacluster makes that machine there, as an app
+        /// address of TrueNAS SCALE; if set, hacluster creates the NAS node there as an app
         runs_on: Option<Ipv4Addr>;
-        /// where TrueNAS keeps that machine
+        /// path of the TrueNAS dataset that stores the NAS node
         dataset: HostPath = "/mnt/tank/hacluster".into();
-        /// votes of the NAS; 2 beside three nodes
+        /// number of etcd members (votes) on the NAS; use 2 with three other nodes
         etcd_members: u32 = 2;
-        /// the higher, the sooner it leads at equal data; 0 never leads
+        /// failover priority among equally up-to-date replicas; the highest wins, and 0 is never promoted
         failover_priority: u8 = 1;
         /// never a synchronous standby, and therefore never promoted automatically in synchronous mode
         nosync: bool = false;
-        /// port of sshd, where it is not that of [ssh]
+        /// SSH port; overrides `ssh.port`
         port: Option<u16>;
-        /// account to log in as, where it is not that of [ssh]
+        /// SSH user; overrides `ssh.user`
         user: Option<User>;
-        /// hosts to pass on the way, where they are not those of [ssh]; [] is none
+        /// jump hosts; overrides `ssh.jump`, and [] connects directly
         jump: Option<Vec<JumpHost>>;
-        /// interface on the LAN, where it is not that of [network]
+        /// LAN interface; overrides `network.interface`
         interface: Option<Interface>;
-        /// words by which tables name several hosts, with a leading @
+        /// tags for selecting groups of nodes with @TAG
         tags: Vec<Name>;
-        /// roles to add, or with a leading - to leave out
+        /// roles to add; prefix a role with - to remove it
         roles: Vec<RoleChange>;
     }
 }
@@ -166,13 +165,13 @@ table! {
 table! {
     /// `[vip]`
     Vip {
-        /// follows the PostgreSQL leader
+        /// VIP that follows the PostgreSQL primary
         database: Option<Ipv4Addr>;
-        /// where HTTPS is served, announced by MetalLB
+        /// VIP of the HTTPS ingress, announced by MetalLB
         ingress: Option<Ipv4Addr>;
-        /// where the Kubernetes API answers, whichever server is down
+        /// VIP of the Kubernetes API; fails over between the K3s servers
         kubernetes: Option<Ipv4Addr>;
-        /// VRRP router of the database VIP; its last octet by default
+        /// VRRP router ID of the database VIP; defaults to the VIP's last octet
         router_id: Option<u32>;
     }
 }
@@ -180,7 +179,7 @@ table! {
 table! {
     /// `[packages]`
     Pinned {
-        /// the one version of a package that is right; of others any is that is installed
+        /// exact versions by package name; for other packages, any installed version is accepted
         versions: BTreeMap<String, PackageVersion>;
     }
 }

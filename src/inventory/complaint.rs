@@ -1,5 +1,4 @@
-//! Owns one complaint of the parser with the line it is about, and which value its key
-//! would take. Must not know what was meant.
+//! A TOML parser error with its source line, and helpers for suggesting a correction.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,7 +18,7 @@ fn schema() -> &'static Schema {
     Catalog::built_in().schema()
 }
 
-/// One complaint of the parser and the line it is about.
+/// A TOML parser error and the line on which it occurred.
 pub(super) struct Complaint<'s> {
     pub(super) source: &'s Arc<Source>,
     pub(super) text: &'s str,
@@ -34,25 +33,25 @@ impl Complaint<'_> {
         Problem::error(self.source, CODE, span, message)
     }
 
-    /// The line without its end; behind the last one nothing is left.
+    /// Returns the span of the line without trailing whitespace, clamped to the end of the file.
     pub(super) fn whole(&self) -> Range<usize> {
         let end = self.start + self.text.trim_end().len().max(1);
         self.start..end.min(self.source.text.len())
     }
 
-    /// Whether the complaint is about a value without quotes.
+    /// Returns true if the error is in an unquoted value.
     pub(super) fn is_bare(&self) -> bool {
         let value = self.line.value;
-        let plain = !value.is_empty() && !value.starts_with(['"', '\'', '[', '{']);
-        plain && self.line.place.contains(&self.span.start)
+        let is_unquoted = !value.is_empty() && !value.starts_with(['"', '\'', '[', '{']);
+        is_unquoted && self.line.place.contains(&self.span.start)
     }
 
-    /// What the model knows of the key before the `=`.
+    /// Returns the table name and schema entry of the key before the `=`.
     pub(super) fn known(&self) -> Option<(&'static str, &'static Key)> {
         example::key_at(schema(), &self.source.text, self.start, self.line.key)
     }
 
-    /// The first of these values that the key takes, else one that it takes.
+    /// Returns a hint that suggests the first of `values` that `key` accepts, or else an example value.
     pub(super) fn write(&self, key: &str, values: &[String]) -> String {
         let Some((table, known)) = example::key_at(schema(), &self.source.text, self.start, key) else {
             return values
@@ -65,6 +64,7 @@ impl Complaint<'_> {
         }
     }
 
+    /// Returns true if the line continues with a second key or value.
     pub(super) fn has_second(&self) -> bool {
         self.line.value.contains(" = ") || self.message.starts_with("unexpected key or value")
     }

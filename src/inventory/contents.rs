@@ -1,5 +1,5 @@
-//! Owns what one `PostgreSQL` has inside: what the file declares, and what its component
-//! brings. Playbooks walk over its lists. Must not know their steps.
+//! The users, databases, extensions, grants and `pg_hba` rules of one `PostgreSQL` instance, as lists for
+//! playbooks to iterate over. They include the objects that the instance's component adds.
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,7 @@ use super::declared::{Of, PostgresDatabase, PostgresGrant, PostgresHba, Postgres
 use super::table::Table as _;
 use super::tables::Tables;
 
-/// The superuser, which every server has.
+/// The superuser that exists in every instance.
 const SUPERUSER: &str = "postgres";
 
 pub(super) struct Contents {
@@ -21,34 +21,35 @@ pub(super) struct Contents {
 impl Contents {
     pub(super) fn of(tables: &Tables, of: Of) -> Self {
         let postgres = &tables.postgres;
-        let (owner, database) = brought(tables, of).unzip();
-        let users = postgres.user.iter().filter(|one| one.of == of).cloned();
-        let databases = postgres.database.iter().filter(|one| one.of == of).cloned();
+        let (owner, database) = timescaledb_defaults(tables, of).unzip();
+        let users = postgres.user.iter().filter(|item| item.of == of).cloned();
+        let databases = postgres.database.iter().filter(|item| item.of == of).cloned();
         Self {
             of,
             users: owner.into_iter().chain(users).collect(),
             databases: database.into_iter().chain(databases).collect(),
-            grants: postgres.grant.iter().filter(|one| one.of == of).cloned().collect(),
-            hba: postgres.hba.iter().filter(|one| one.of == of).cloned().collect(),
+            grants: postgres.grant.iter().filter(|item| item.of == of).cloned().collect(),
+            hba: postgres.hba.iter().filter(|item| item.of == of).cloned().collect(),
         }
     }
 
-    /// Each list by its name, with its items as their steps need them.
+    /// Returns each list with its name, in the form that playbook steps use.
     pub(super) fn lists(&self) -> [(&'static str, Value); 5] {
         [
             ("users", self.users.iter().map(user).collect()),
             ("databases", self.databases.iter().map(database).collect()),
-            ("extensions", self.databases.iter().flat_map(|one| self.extensions(one)).collect()),
+            ("extensions", self.databases.iter().flat_map(|database| self.extensions(database)).collect()),
             ("grants", self.grants.iter().map(|grant| self.grant(grant)).collect()),
             ("hba", self.hba.iter().map(|rule| Value::from(rule.line())).collect()),
         ]
     }
 
-    /// In `TimescaleDB` each database has the extension that it is there for.
+    /// Returns the extensions of `database`. In the `TimescaleDB` instance they always include `timescaledb`.
     fn extensions(&self, database: &PostgresDatabase) -> Vec<Value> {
-        let own = (self.of == Of::Timescaledb).then_some(Of::Timescaledb.as_str());
-        let declared = database.extensions.iter().map(|name| &**name).filter(|name| Some(*name) != own);
-        own.into_iter()
+        let implied = (self.of == Of::Timescaledb).then_some(Of::Timescaledb.as_str());
+        let declared = database.extensions.iter().map(|name| &**name).filter(|name| Some(*name) != implied);
+        implied
+            .into_iter()
             .chain(declared)
             .map(|name| json!({ "database": database.name, "name": name }))
             .collect()
@@ -61,14 +62,14 @@ impl Contents {
             "database": grant.database,
             "schema": grant.schema.as_deref().unwrap_or_default(),
             "on": grant.target(),
-            "privileges": grant.spelled().join(" "),
+            "privileges": grant.expanded_privileges().join(" "),
             "owner": database.map_or(SUPERUSER, |database| &*database.owner),
         })
     }
 }
 
-/// The database that `[timescaledb]` names, with its owner.
-fn brought(tables: &Tables, of: Of) -> Option<(PostgresUser, PostgresDatabase)> {
+/// Returns the owner and database that `[timescaledb]` configures, if `of` is that instance.
+fn timescaledb_defaults(tables: &Tables, of: Of) -> Option<(PostgresUser, PostgresDatabase)> {
     let setting = |key: &str| tables.setting(&format!("timescaledb.{key}"))?.as_str();
     let (owner, database) = (setting("owner")?, setting("database")?);
     let password = Some(setting("password")?.into());
@@ -97,8 +98,8 @@ fn user(user: &PostgresUser) -> Value {
     })
 }
 
-fn database(one: &PostgresDatabase) -> Value {
-    json!({ "name": one.name, "owner": one.owner, "connection_limit": limit(one.connection_limit) })
+fn database(database: &PostgresDatabase) -> Value {
+    json!({ "name": database.name, "owner": database.owner, "connection_limit": limit(database.connection_limit) })
 }
 
 fn limit(limit: Option<u32>) -> i64 {

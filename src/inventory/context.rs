@@ -1,5 +1,4 @@
-//! Owns the values that templates and expressions see.
-//! Must not know any template.
+//! The variables that templates and playbook expressions can read.
 
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -10,15 +9,14 @@ use super::host::{Host, hosts};
 use super::ports::{ports, reach};
 use super::quorum::Votes;
 use super::reserved_memory::reserved_memory;
-use super::role::names;
 use super::service_names::endpoint_authority;
 use super::tables::Tables;
 use super::virtual_router::VirtualRouter;
 
-/// Every table with its defaults, `hosts`, and `computed`.
+/// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
 pub(super) fn context(tables: &Tables) -> Value {
     let hosts = hosts(tables);
-    let mut context = match plain(tables) {
+    let mut context = match to_json(tables) {
         Value::Object(map) => map,
         _ => Map::new(),
     };
@@ -36,7 +34,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
     let servers = hosts.iter().filter(|host| host.has("k3s"));
     let servers: Vec<String> = servers.map(|host| format!("{}={}", host.name, host.address)).collect();
     let addresses: Vec<_> = hosts.iter().filter(|host| host.has("k3s")).map(|host| host.address).collect();
-    let own = tables.catalog.components().map(|one| (one.name.to_owned(), with_role(hosts, one.name)));
+    let roles = tables.catalog.roles().map(|role| (role.to_owned(), hosts_with_role(hosts, role)));
     let votes = Votes::of(hosts);
     let (postgres, etcd) = (&tables.postgres, &tables.etcd);
     let mut computed = json!({
@@ -46,7 +44,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "k3s_cluster": servers.join(","),
         "k3s_addresses": addresses,
         "ingress_nodes": ingress_nodes(tables, hosts),
-        "with": names().map(|role| (role.to_owned(), with_role(hosts, role))).chain(own).collect::<Map<_, _>>(),
+        "with": roles.collect::<Map<_, _>>(),
         "virtual_routers": virtual_routers(tables, hosts),
         "reach": reach(tables, hosts),
         "s3_host": endpoint_authority(&tables.s3.endpoint),
@@ -56,7 +54,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "etcd_heartbeat": etcd.heartbeat_interval,
         "etcd_election": etcd.election_timeout,
         "vrrp_advert": seconds(postgres.preset.timing().vrrp_advert),
-        // Whether hosts may know older passwords: the secrets say, not the file.
+        // True during a password rotation. The real value comes from the secrets, not the inventory.
         "rotating": false,
         "votes": votes.total(),
         "quorum": votes.quorum(),
@@ -70,33 +68,34 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
     computed
 }
 
-/// What keepalived is told, each with the hosts that may have it.
+/// Returns keepalived's virtual routers, each with the nodes that can hold its VIP.
 fn virtual_routers(tables: &Tables, hosts: &[Host]) -> Value {
-    let known = |router: &VirtualRouter| {
-        let mut value = plain(router);
-        let near = |host: &&Host| tables.share_a_lan(router.address, host.address);
-        let carry = hosts.iter().filter(|host| host.has("keepalived") && host.has(router.on)).filter(near);
-        value["hosts"] = carry.map(name_and_address).collect();
+    let with_candidates = |router: &VirtualRouter| {
+        let mut value = to_json(router);
+        let is_on_lan = |host: &&Host| tables.share_a_lan(router.address, host.address);
+        let candidates =
+            hosts.iter().filter(|host| host.has("keepalived") && host.has(router.on)).filter(is_on_lan);
+        value["hosts"] = candidates.map(name_and_address).collect();
         value
     };
-    tables.virtual_routers().iter().map(known).collect()
+    tables.virtual_routers().iter().map(with_candidates).collect()
 }
 
-/// Nodes of Kubernetes that the ingress VIP can move to.
+/// Returns the Kubernetes nodes that can hold the ingress VIP.
 fn ingress_nodes<'h>(tables: &Tables, hosts: &'h [Host]) -> Vec<&'h str> {
-    let near = |host: &&Host| tables.vip.ingress.is_none_or(|vip| tables.share_a_lan(vip, host.address));
-    hosts.iter().filter(|host| host.has("k3s")).filter(near).map(|host| host.name.as_str()).collect()
+    let is_on_lan = |host: &&Host| tables.vip.ingress.is_none_or(|vip| tables.share_a_lan(vip, host.address));
+    hosts.iter().filter(|host| host.has("k3s")).filter(is_on_lan).map(|host| host.name.as_str()).collect()
 }
 
 fn with_ports(tables: &Tables, host: &Host) -> Value {
-    let mut value = plain(host);
-    value["ports"] = plain(&ports(tables, host));
+    let mut value = to_json(host);
+    value["ports"] = to_json(&ports(tables, host));
     value["reserved_memory"] = json!(reserved_memory(tables, host));
     value
 }
 
-/// Name and address of each host that does a role's work.
-fn with_role(hosts: &[Host], role: &str) -> Value {
+/// Returns the name and address of each node that has `role`.
+fn hosts_with_role(hosts: &[Host], role: &str) -> Value {
     hosts.iter().filter(|host| host.has(role)).map(name_and_address).collect()
 }
 
@@ -104,7 +103,7 @@ fn name_and_address(host: &Host) -> Value {
     json!({ "name": host.name, "address": host.address })
 }
 
-/// Hundredths of a second as seconds: `0.3`, and `1` rather than `1.0`.
+/// Converts hundredths of a second to seconds. Whole numbers render as `1`, not `1.0`.
 fn seconds(hundredths: u32) -> Value {
     if hundredths.is_multiple_of(100) {
         json!(hundredths / 100)
@@ -113,7 +112,8 @@ fn seconds(hundredths: u32) -> Value {
     }
 }
 
-/// Our types always serialise; a bug would show as a missing value in a strict template.
-fn plain<T: Serialize>(value: &T) -> Value {
+/// Serialises `value`. This cannot fail for inventory types; a failure would surface as a missing template
+/// variable.
+fn to_json<T: Serialize>(value: &T) -> Value {
     serde_json::to_value(value).unwrap_or_default()
 }

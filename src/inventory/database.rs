@@ -1,5 +1,4 @@
-//! Owns the tables about data: etcd, PostgreSQL.
-//! Must not know how any of them is installed or checked.
+//! The inventory tables for etcd and `PostgreSQL`.
 
 use std::collections::BTreeMap;
 
@@ -12,11 +11,11 @@ use super::text::HostPath;
 use super::value::Switch;
 
 choice! {
-    /// How fast a failure is noticed, against how much jitter is forgiven.
+    /// A timing preset, which trades failure detection speed against tolerance of network jitter.
     Preset: "\"norm\" or \"fast\"" { Norm = "norm", Fast = "fast" }
-    /// Whose packages of `PostgreSQL` and Patroni a host gets.
+    /// The source of the `PostgreSQL` and Patroni packages.
     Packages: "\"debian\" or \"pgdg\"" { Debian = "debian", Pgdg = "pgdg" }
-    /// Where Patroni keeps its lock.
+    /// The distributed configuration store (DCS) that holds Patroni's leader lock.
     Dcs: "\"etcd\"" { Etcd = "etcd" }
     /// How the standbys that must confirm a commit are chosen.
     SynchronousMode: "\"priority\" or \"quorum\"" { Priority = "priority", Quorum = "quorum" }
@@ -27,23 +26,23 @@ choice! {
 }
 
 table! {
-    /// `[etcd]`: Patroni's own; K3s keeps another one on 2379-2382.
+    /// `[etcd]`: the etcd cluster for Patroni. K3s runs a separate one on ports 2379-2382.
     Etcd {
-        /// on when PostgreSQL is
+        /// enable the component; true if PostgreSQL is enabled
         enabled: Switch;
-        /// port for clients; the second member on the NAS takes 10 more
+        /// client port; the second member on the NAS uses this port plus 10
         client_port: u16 = 2479;
-        /// port between members
+        /// port for traffic between members
         peer_port: u16 = 2480;
-        /// port for metrics and health, plain HTTP
+        /// port for metrics and health checks, over plain HTTP
         metrics_port: u16 = 2481;
-        /// milliseconds; by preset
+        /// heartbeat interval in milliseconds; the default depends on `postgres.preset`
         heartbeat_interval: Option<u32>;
-        /// milliseconds; by preset
+        /// election timeout in milliseconds; the default depends on `postgres.preset`
         election_timeout: Option<u32>;
-        /// data directory; one below it per member
+        /// data directory; each member uses a subdirectory
         data: HostPath = "/var/lib/etcd-patroni".into();
-        /// votes of machines that are gone for a minute are taken out, so that more may go one after another
+        /// evict members that are unreachable for a minute, so that quorum survives sequential failures
         last_man_standing: bool = false;
     }
 }
@@ -51,27 +50,28 @@ table! {
 table! {
     /// `[postgres]`
     Postgres {
-        /// off without the table
+        /// enable the component; true if the table is present
         enabled: Switch;
         /// major version, 14 to 18
         version: Major = Major::default();
-        /// "debian" for those of the host's own system, "pgdg" for the PostgreSQL project's repository
+        /// package source: "debian" for the node's distribution, "pgdg" for the PostgreSQL project's
+        /// repository
         packages: Packages = Packages::Debian;
-        /// port of PostgreSQL
+        /// PostgreSQL port
         port: u16 = 5432;
         /// port of Patroni's REST API
         rest_port: u16 = 8008;
-        /// where the leader lock is kept
+        /// distributed configuration store that holds Patroni's leader lock
         dcs: Dcs = Dcs::Etcd;
-        /// timing: "norm" forgives jitter, "fast" fails over sooner
+        /// timing preset: "norm" tolerates network jitter, "fast" fails over sooner
         preset: Preset = Preset::Norm;
-        /// seconds a leader lock lives; by preset
+        /// TTL of the leader lock in seconds; the default depends on `preset`
         ttl: Option<u32>;
-        /// seconds between two looks of Patroni; by preset
+        /// seconds between runs of Patroni's HA loop; the default depends on `preset`
         loop_wait: Option<u32>;
-        /// seconds Patroni retries etcd and PostgreSQL; by preset
+        /// seconds for which Patroni retries etcd and PostgreSQL operations; the default depends on `preset`
         retry_timeout: Option<u32>;
-        /// a commit waits for a standby while one is available
+        /// use synchronous replication: commits wait for a standby while one is available
         synchronous: bool = false;
         /// with `synchronous`: "priority" waits for the standbys that Patroni chose, "quorum" for the fastest ones
         synchronous_mode: SynchronousMode = SynchronousMode::Priority;
@@ -79,39 +79,39 @@ table! {
         synchronous_mode_strict: bool = false;
         /// with `synchronous`: number of standbys that must confirm a commit
         synchronous_node_count: u32 = 1;
-        /// bytes a member may lag and still become leader
+        /// maximum replication lag in bytes at which a replica can be promoted
         maximum_lag_on_failover: u64 = 33_554_432;
-        /// connections, the same on every member
+        /// maximum number of connections; the same on every member
         max_connections: u32 = 100;
-        /// further parameters of PostgreSQL
+        /// additional PostgreSQL parameters
         parameters: BTreeMap<String, Scalar>;
         /// install and preload the TimescaleDB extension on every member; implied if a database declares it
         timescaledb: bool = false;
-        /// networks that may connect; the LAN and pods by default
+        /// networks that may connect; defaults to the LAN and the pod network
         allow: Vec<Cidr>;
-        /// whether a watchdog resets a host whose Patroni hangs
+        /// whether a watchdog resets the node if Patroni hangs
         watchdog: Watchdog = Watchdog::Automatic;
         /// data directory; /var/lib/postgresql/VERSION/CLUSTER by default
         data: Option<HostPath>;
-        /// roles that are made, and kept as they are declared
+        /// roles to create and keep as declared
         user: Vec<PostgresUser>;
-        /// databases that are made, and never dropped
+        /// databases to create; they are never dropped
         database: Vec<PostgresDatabase>;
-        /// what users may do with databases that are not theirs
+        /// privileges of users on databases that they do not own
         grant: Vec<PostgresGrant>;
-        /// who may connect from where, before the general rules
+        /// pg_hba.conf rules, placed before the default rules
         hba: Vec<PostgresHba>;
-        /// logical replication slots that a switchover keeps
+        /// logical replication slots that survive a switchover
         slot: Vec<PostgresSlot>;
     }
 }
 
 impl Postgres {
-    /// Something inside of the cluster's own is declared.
-    pub fn declares(&self) -> bool {
-        let own = |of: Of| of == Of::Cluster;
-        self.user.iter().any(|user| own(user.of))
-            || self.database.iter().any(|database| own(database.of))
-            || self.grant.iter().any(|grant| own(grant.of))
+    /// Returns true if a user, database or grant is declared for the Patroni cluster.
+    pub fn declares_objects(&self) -> bool {
+        let is_cluster = |of: Of| of == Of::Cluster;
+        self.user.iter().any(|user| is_cluster(user.of))
+            || self.database.iter().any(|database| is_cluster(database.of))
+            || self.grant.iter().any(|grant| is_cluster(grant.of))
     }
 }

@@ -1,4 +1,4 @@
-//! Owns days, as TOML and people write them. Must not know what ends or begins on one.
+//! The calendar date value type, read from a TOML date or a string.
 
 use serde::Serialize;
 use toml::de::DeValue;
@@ -6,13 +6,13 @@ use toml::de::DeValue;
 use super::reader::{Node, Reader};
 use super::value::Value;
 
-/// `2026-12-31`.
+/// A date in ISO 8601 format, such as `2026-12-31`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(transparent)]
 pub struct Date(String);
 
 impl Date {
-    /// That of a time in seconds since 1970, by UTC.
+    /// Returns the UTC date of a Unix timestamp.
     pub fn at(seconds: u64) -> Self {
         let time = i64::try_from(seconds).ok().and_then(|time| jiff::Timestamp::from_second(time).ok());
         Self(time.unwrap_or_default().strftime("%Y-%m-%d").to_string())
@@ -50,13 +50,13 @@ mod tests {
     use crate::inventory::value::tried;
 
     #[test]
-    fn a_day_is_written_with_and_without_quotes() {
+    fn parses_quoted_and_unquoted_dates() {
         let read = |text: &str| tried(text, Date::read).map(|date| date.to_string());
         assert_eq!(read("2026-12-31").as_deref(), Some("2026-12-31"));
         assert_eq!(read("\"2026-12-31\"").as_deref(), Some("2026-12-31"));
-        let wrong =
+        let invalid =
             ["\"2026-02-30\"", "2026-12-31T10:00:00", "\"31.12.2026\"", "10:00:00", "20261231", "\"\""];
-        assert_eq!(wrong.map(read), [const { None }; 6]);
+        assert_eq!(invalid.map(read), [const { None }; 6]);
         assert_eq!(Date::at(1_790_000_000).to_string(), "2026-09-21");
     }
 }

@@ -1,5 +1,4 @@
-//! Owns the tables of what is declared inside `PostgreSQL`: users, databases,
-//! grants, who may connect. Must not know what follows from them.
+//! The inventory tables for `PostgreSQL` users, databases, grants, `pg_hba` rules and replication slots.
 
 use super::address::Cidr;
 use super::choice::choice;
@@ -7,48 +6,48 @@ use super::table::table;
 use super::text::{PostgresName, SecretName, Word};
 
 choice! {
-    /// One of the `PostgreSQL`s that a file may ask for.
+    /// The `PostgreSQL` instance that an object belongs to.
     Of: "\"cluster\" or \"timescaledb\"" { Cluster = "cluster", Timescaledb = "timescaledb" }
-    /// What a privilege is granted on.
+    /// The kind of object that a privilege is granted on.
     GrantOn: "\"database\", \"schema\", \"tables\" or \"sequences\"" {
         Database = "database", Schema = "schema", Tables = "tables", Sequences = "sequences",
     }
-    /// A privilege, in SQL's word.
+    /// An SQL privilege.
     Privilege: "a privilege in quotes, such as \"SELECT\"" {
         All = "ALL", Connect = "CONNECT", Create = "CREATE", Temporary = "TEMPORARY", Usage = "USAGE",
         Select = "SELECT", Insert = "INSERT", Update = "UPDATE", Delete = "DELETE",
         Truncate = "TRUNCATE", References = "REFERENCES", Trigger = "TRIGGER",
     }
-    /// How a client comes: with TLS, over the local socket, or as it likes.
+    /// The connection type of a `pg_hba.conf` rule.
     HbaType: "\"hostssl\", \"local\", \"host\" or \"hostnossl\"" {
         Hostssl = "hostssl", Local = "local", Host = "host", Hostnossl = "hostnossl",
     }
 }
 
 table! {
-    /// `[[postgres.user]]`: a role of `PostgreSQL`.
+    /// `[[postgres.user]]`: a `PostgreSQL` role.
     PostgresUser {
         /// name of the role
         name: PostgresName;
-        /// where its password is kept; by default a secret of its name, made where it is missing
+        /// secret that holds the password; defaults to a secret named after the role, generated if missing
         password: Option<SecretName>;
-        /// its password is set; false leaves the one that it has
+        /// manage the role's password; false leaves the current password unchanged
         set_password: bool = true;
-        /// may log in; false for a role that only has members
+        /// allow the role to log in; false for a group role
         login: bool = true;
-        /// may do everything
+        /// make the role a superuser
         superuser: bool = false;
-        /// may make databases
+        /// allow the role to create databases
         createdb: bool = false;
-        /// may make roles
+        /// allow the role to create roles
         createrole: bool = false;
-        /// may stream the write-ahead log
+        /// allow the role to stream WAL over replication connections
         replication: bool = false;
-        /// most connections at a time; no limit by default
+        /// maximum number of concurrent connections; unlimited by default
         connection_limit: Option<u32>;
-        /// roles whose privileges it has
+        /// roles that this role is a member of
         member_of: Vec<PostgresName>;
-        /// PostgreSQL that it is about: that of the cluster, or of `[timescaledb]`
+        /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
         of: Of = Of::Cluster;
     }
 }
@@ -58,62 +57,62 @@ table! {
     PostgresDatabase {
         /// name of the database
         name: PostgresName;
-        /// a declared user; postgres by default
+        /// owner of the database: a declared user, or postgres by default
         owner: PostgresName = "postgres".into();
-        /// extensions it has
+        /// extensions to create in the database
         extensions: Vec<PostgresName>;
-        /// most connections at a time; no limit by default
+        /// maximum number of concurrent connections; unlimited by default
         connection_limit: Option<u32>;
-        /// PostgreSQL that it is about: that of the cluster, or of `[timescaledb]`
+        /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
         of: Of = Of::Cluster;
     }
 }
 
 table! {
-    /// `[[postgres.grant]]`: all that a user is granted on one thing.
+    /// `[[postgres.grant]]`: the complete set of a user's privileges on one object.
     PostgresGrant {
-        /// who gets the privileges
+        /// role that receives the privileges
         user: PostgresName;
-        /// in which database, and on it where no schema is named
+        /// database of the grant; also its target if `schema` is not set
         database: PostgresName;
-        /// on which schema, or on what is in it
+        /// schema that is the target, or that contains the target objects
         schema: Option<PostgresName>;
-        /// on the schema itself, or on all its tables or sequences, those made later too
+        /// target of the grant: the schema itself, or all its tables or sequences, including future ones
         on: Option<GrantOn>;
-        /// what it may
+        /// privileges to grant
         privileges: Vec<Privilege>;
-        /// PostgreSQL that it is about: that of the cluster, or of `[timescaledb]`
+        /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
         of: Of = Of::Cluster;
     }
 }
 
 table! {
-    /// `[[postgres.hba]]`: who may connect from where, before the general rules.
+    /// `[[postgres.hba]]`: a `pg_hba.conf` rule, placed before the default rules.
     PostgresHba {
-        /// with TLS, over the local socket, or as the client likes
+        /// connection type: "hostssl" (TLS), "local" (Unix socket), "host" (TLS optional) or "hostnossl"
         r#type: HbaType = HbaType::Hostssl;
         /// a declared database, "all", "postgres" or "replication"
         database: Word;
         /// a declared user, "all", or "+role" for its members
         user: Word;
-        /// network that the rule is about
+        /// client network that the rule matches
         address: Option<Cidr>;
-        /// how the client proves who it is
+        /// authentication method
         method: Word = "scram-sha-256".into();
-        /// PostgreSQL that it is about: that of the cluster, or of `[timescaledb]`
+        /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
         of: Of = Of::Cluster;
     }
 }
 
 table! {
-    /// `[[postgres.slot]]`: changes of a database that are kept until a program took them,
-    /// whoever leads by then.
+    /// `[[postgres.slot]]`: a logical replication slot. It retains a database's changes until a consumer has
+    /// read them, even if the primary changes.
     PostgresSlot {
         /// name of the replication slot
         name: PostgresName;
-        /// whose changes they are
+        /// database whose changes the slot decodes
         database: PostgresName;
-        /// what writes them: "pgoutput" for publications
+        /// output plugin; use "pgoutput" for publications
         plugin: Word = "pgoutput".into();
     }
 }
@@ -123,17 +122,17 @@ impl PostgresGrant {
         self.on.unwrap_or(if self.schema.is_some() { GrantOn::Schema } else { GrantOn::Database })
     }
 
-    /// Each privilege once, ALL spelled out.
-    pub fn spelled(&self) -> Vec<&'static str> {
+    /// Returns the granted privileges without duplicates, with `ALL` expanded.
+    pub fn expanded_privileges(&self) -> Vec<&'static str> {
         let all = self.privileges.contains(&Privilege::All);
-        let own = || self.privileges.iter().map(|privilege| privilege.as_str());
-        let known = self.target().privileges().iter().copied();
-        known.filter(|name| all || own().any(|privilege| privilege == *name)).collect()
+        let granted = || self.privileges.iter().map(|privilege| privilege.as_str());
+        let applicable = self.target().privileges().iter().copied();
+        applicable.filter(|name| all || granted().any(|privilege| privilege == *name)).collect()
     }
 }
 
 impl GrantOn {
-    /// The privileges there are on it, but those of single versions.
+    /// Returns the privileges that apply to this kind of object, except version-specific ones.
     pub fn privileges(self) -> &'static [&'static str] {
         match self {
             Self::Database => &["CONNECT", "CREATE", "TEMPORARY"],
@@ -145,7 +144,7 @@ impl GrantOn {
 }
 
 impl PostgresHba {
-    /// The rule as a line of `pg_hba.conf`.
+    /// Formats the rule as a line of `pg_hba.conf`.
     pub fn line(&self) -> String {
         let Self { r#type, database, user, address, method, of: _ } = self;
         let address = address.map(|address| format!("{address} ")).unwrap_or_default();

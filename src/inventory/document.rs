@@ -1,5 +1,7 @@
-//! Owns the stages from bytes to a checked model, and which problems are shown
-//! when an earlier stage already found one. Must not know single rules.
+//! The pipeline from the bytes of an inventory file to a validated model.
+//!
+//! The stages are decoding, secret redaction, TOML parsing, translation of deprecated keys, typed reading and
+//! validation. Errors that only follow from an earlier error are suppressed.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,17 +21,19 @@ use super::reader::Reader;
 use super::tables::Tables;
 use super::{check, foreign, line_end, redact, syntax};
 
-const INVENTORY: foreign::Wanted =
-    foreign::Wanted { what: "an inventory", start: "[cluster] on a line, then name = \"home\"" };
+const INVENTORY: foreign::Wanted = foreign::Wanted {
+    what: "an inventory",
+    start: "start with a [cluster] line, followed by name = \"home\"",
+};
 
-/// Most nodes in one file.
-const NODES: usize = 1000;
-/// Most keys of one table, and items of one list.
-const ITEMS: usize = 2000;
-/// Most bytes of one line: ten RSA keys have half as many.
-const LINE: usize = 16 * 1024;
+/// Maximum number of nodes in an inventory.
+const MAX_NODES: usize = 1000;
+/// Maximum number of keys in a table or items in a list.
+const MAX_ENTRIES: usize = 2000;
+/// Maximum line length in bytes, about twice the length of ten RSA public keys.
+const MAX_LINE_BYTES: usize = 16 * 1024;
 
-/// The model, unless nothing could be read at all, and every problem.
+/// Returns the inventory and all problems found. The inventory is `None` if the file cannot be parsed at all.
 pub(super) fn read(
     name: &str,
     bytes: &[u8],
@@ -45,7 +49,7 @@ pub(super) fn read(
     let source = Source::new(name, text);
     let mut early: Vec<Problem> = mended.map(|(_, at)| line_end::problem(&source, at)).into_iter().collect();
     for secret in found.into_iter().take(MOST) {
-        let message = format!("`{}` holds a literal secret", secret.key);
+        let message = format!("`{}` contains a literal secret", secret.key);
         early.push(
             Problem::error(&source, "HAC-E060", secret.span.clone(), message)
                 .help(secret.help(catalog.schema())),
@@ -56,13 +60,13 @@ pub(super) fn read(
         let problem = Problem::error(&source, "HAC-W007", 0..3, message).warning();
         early.push(problem.help("save it as UTF-8 without BOM"));
     }
-    if let Some(problem) = foreign::language(&source, INVENTORY).or_else(|| long_line(&source)) {
+    if let Some(problem) = foreign::language(&source, INVENTORY).or_else(|| check_line_lengths(&source)) {
         return (None, vec![problem]);
     }
     let (mut document, errors) = DeTable::parse_recoverable(&source.text);
     let lists: Vec<&str> = catalog.schema().lists().collect();
     let syntax = syntax::judge(&source, document.get_ref(), &errors, &lists);
-    if let Some(problem) = refuse(&source, &document, syntax.problems.is_empty()) {
+    if let Some(problem) = fatal_problem(&source, &document, syntax.problems.is_empty()) {
         early.push(problem);
         return (None, early);
     }
@@ -74,48 +78,50 @@ pub(super) fn read(
 fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
     if bytes.len() as u64 > MAX_FILE_BYTES {
         let source = Source::new(name, "");
-        return Err(Problem::error(&source, "HAC-E005", 0..0, "the file has more than 1 MiB, the limit")
-            .help("is it an inventory? The one of 1000 nodes has 100 KiB"));
+        return Err(Problem::error(&source, "HAC-E005", 0..0, "the file exceeds the size limit of 1 MiB")
+            .help("check that this is the right file; an inventory of 1000 nodes is about 100 KiB"));
     }
     foreign::decode(name, bytes)
 }
 
-/// What makes reading on pointless.
-fn refuse(source: &Arc<Source>, document: &Spanned<DeTable<'_>>, valid: bool) -> Option<Problem> {
+/// Returns an error if the document is empty or exceeds a size limit, in which case reading stops.
+fn fatal_problem(source: &Arc<Source>, document: &Spanned<DeTable<'_>>, valid: bool) -> Option<Problem> {
     if document.get_ref().is_empty() && valid {
         let message = format!(
-            "{} is empty; an inventory needs [cluster], [network] and one [[node]] a machine",
+            "{} is empty; an inventory needs [cluster], [network] and one [[node]] per machine",
             source.name
         );
         return Some(
             Problem::error(source, "HAC-E006", 0..0, message)
-                .help("README shows a first one; inventories/lab.toml has every table"),
+                .help("see the README for a minimal inventory, and inventories/lab.toml for every table"),
         );
     }
     let too_many = |place: Range<usize>, message: String| Problem::error(source, "HAC-E005", place, message);
     if let Some(DeValue::Array(nodes)) = document.get_ref().get("node").map(Spanned::get_ref)
-        && let Some(node) = nodes.get(NODES)
+        && let Some(node) = nodes.get(MAX_NODES)
     {
-        let problem = too_many(node.span(), format!("the file has more than {NODES} nodes, the limit"));
+        let problem = too_many(node.span(), format!("the file exceeds the limit of {MAX_NODES} nodes"));
         return Some(problem.help("split it into several clusters"));
     }
-    let (name, place) = flood(document.get_ref(), "the file", 0)?;
-    let problem = too_many(place, format!("{name} has more than {ITEMS} entries, the limit"));
-    Some(problem.help("is it an inventory? Remove what does not belong there"))
+    let (name, place) = find_oversized(document.get_ref(), "the file", 0)?;
+    let problem = too_many(place, format!("{name} exceeds the limit of {MAX_ENTRIES} entries"));
+    Some(problem.help("check that this is the right file, and remove the excess entries"))
 }
 
-/// A table or list with too many entries, and where the first of them too many stands.
-fn flood(table: &DeTable<'_>, name: &str, depth: usize) -> Option<(String, Range<usize>)> {
-    if let Some((key, _)) = table.iter().map(|(key, value)| (key.span(), value)).nth(ITEMS) {
+/// Finds a table or list with too many entries, and returns its name and the span of the first excess entry.
+fn find_oversized(table: &DeTable<'_>, name: &str, depth: usize) -> Option<(String, Range<usize>)> {
+    if let Some((key, _)) = table.iter().map(|(key, value)| (key.span(), value)).nth(MAX_ENTRIES) {
         return Some((name.to_owned(), key));
     }
-    // No table of an inventory has tables of tables of tables.
+    // The depth is limited because no valid inventory nests tables that deeply.
     let below = |name: &str, value: &Spanned<DeValue<'_>>| match value.get_ref() {
-        DeValue::Table(table) if depth < 4 => flood(table, &format!("[{name}]"), depth + 1),
-        DeValue::Array(items) => match items.get(ITEMS) {
+        DeValue::Table(table) if depth < 4 => find_oversized(table, &format!("[{name}]"), depth + 1),
+        DeValue::Array(items) => match items.get(MAX_ENTRIES) {
             Some(item) => Some((format!("the list `{name}`"), item.span())),
             None => items.iter().find_map(|item| match item.get_ref() {
-                DeValue::Table(table) if depth < 4 => flood(table, &format!("[[{name}]]"), depth + 1),
+                DeValue::Table(table) if depth < 4 => {
+                    find_oversized(table, &format!("[[{name}]]"), depth + 1)
+                }
                 _ => None,
             }),
         },
@@ -124,15 +130,17 @@ fn flood(table: &DeTable<'_>, name: &str, depth: usize) -> Option<(String, Range
     table.iter().find_map(|(key, value)| below(key.get_ref(), value))
 }
 
-/// Everything that looks at a line would look at all of it.
-fn long_line(source: &Arc<Source>) -> Option<Problem> {
+/// Rejects overlong lines, because later stages scan the whole line for each problem.
+fn check_line_lengths(source: &Arc<Source>) -> Option<Problem> {
     let mut at = 0;
     for line in source.text.split_inclusive('\n') {
-        if line.len() > LINE {
-            let message = format!("a line has {} bytes; {LINE} are the limit", line.len());
+        if line.len() > MAX_LINE_BYTES {
+            let message = format!("a line is {} bytes long; the limit is {MAX_LINE_BYTES}", line.len());
             let problem = Problem::error(source, "HAC-E005", at..at, message);
             return Some(
-                problem.help("is it an inventory? Give each key and each item of a list its own line"),
+                problem.help(
+                    "check that this is the right file, and put each key and list item on its own line",
+                ),
             );
         }
         at += line.len();
@@ -158,7 +166,7 @@ fn model(
         .filter(|problem| problem.code == "HAC-E060")
         .map(|problem| line(source, start(problem)))
         .collect();
-    let broken: Vec<Range<usize>> = reader
+    let invalid_spans: Vec<Range<usize>> = reader
         .problems
         .iter()
         .chain(&problems)
@@ -167,16 +175,18 @@ fn model(
         .collect();
     let visible =
         |problem: &Problem| !syntax.hides(start(problem)) && !secrets.contains(&line(source, start(problem)));
-    let missing_counts = syntax.problems.is_empty();
-    let typed =
-        reader.problems.into_iter().filter(|p| visible(p) && (missing_counts || p.code != "HAC-E014"));
-    let ruled = if syntax.structure || reader.misnamed { Vec::new() } else { check::all(&read) };
-    // A rule that looks at a value which is already reported would only echo it.
-    let ruled = ruled.into_iter().filter(|problem| {
+    let syntax_ok = syntax.problems.is_empty();
+    let typed = reader.problems.into_iter().filter(|p| visible(p) && (syntax_ok || p.code != "HAC-E014"));
+    let checked = if syntax.structure || reader.misnamed { Vec::new() } else { check::all(&read) };
+    // Drop validation errors about values that already have an error.
+    let checked = checked.into_iter().filter(|problem| {
         visible(problem)
-            && !problem.labels.iter().any(|(span, _)| broken.contains(span) || syntax.hides(span.start))
+            && !problem
+                .labels
+                .iter()
+                .any(|(span, _)| invalid_spans.contains(span) || syntax.hides(span.start))
     });
-    let found = typed.chain(ruled).filter(|problem| !read.legacy.suppresses(problem));
+    let found = typed.chain(checked).filter(|problem| !read.legacy.suppresses(problem));
     problems.extend(found.map(|problem| suggest_host_name(problem, &read)));
     problems.extend(syntax.problems);
     (Some(read), problems)

@@ -1,5 +1,4 @@
-//! Owns the table of what `drift-check` does not count for a while. Must not know how drift
-//! is found.
+//! The `[drift]` table: known drift that `drift-check` ignores until an expiry date.
 
 use super::date::Date;
 use super::table::table;
@@ -8,7 +7,7 @@ use super::text::Text;
 table! {
     /// `[drift]`
     Drift {
-        /// what may differ until a day
+        /// known drift to ignore until a given date
         known: Vec<KnownDrift>;
     }
 }
@@ -16,11 +15,11 @@ table! {
 table! {
     /// `[[drift.known]]`
     KnownDrift {
-        /// the resource as `drift-check` names it, or its path; * and ? stand for any text
+        /// resource name as `drift-check` prints it, or its path; * and ? are wildcards
         what: Text;
-        /// why it may differ
+        /// reason for accepting the drift
         reason: Text;
-        /// the last day on which it may, by UTC; then it counts again
+        /// last day (UTC) on which the drift is ignored
         until: Date;
     }
 }

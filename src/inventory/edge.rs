@@ -1,5 +1,4 @@
-//! Owns the tables about Kubernetes and the way to it: K3s, MetalLB, ingress,
-//! tunnel, firewall. Must not know how any of them is installed or checked.
+//! The inventory tables for K3s, `MetalLB`, the ingress, the Cloudflare tunnel and the firewall.
 
 use std::net::Ipv4Addr;
 
@@ -10,54 +9,54 @@ use super::text::{Cron, DnsName, Email, K3sRelease, Name, Release, SecretName, S
 use super::value::Switch;
 
 choice! {
-    /// Where the certificate of the ingress comes from.
+    /// The source of the ingress certificate.
     Certificate: "\"dns01\", \"self-signed\" or \"provided\"" {
         Dns01 = "dns01", SelfSigned = "self-signed", Provided = "provided",
     }
-    /// How the tunnel talks to the Internet.
+    /// The protocol that the tunnel uses to connect to Cloudflare.
     Protocol: "\"auto\", \"quic\" or \"http2\"" { Auto = "auto", Quic = "quic", Http2 = "http2" }
-    /// What has ports.
+    /// The transport protocol of a port.
     Transport: "\"tcp\" or \"udp\"" { Tcp = "tcp", Udp = "udp" }
 }
 
-fn net(a: u8, b: u8) -> Cidr {
+fn network_16(a: u8, b: u8) -> Cidr {
     Cidr::new(Ipv4Addr::new(a, b, 0, 0), 16)
 }
 
 table! {
     /// `[k3s]`: a server on every node.
     K3s {
-        /// off without the table
+        /// enable the component; true if the table is present
         enabled: Switch;
-        /// release
+        /// K3s version
         version: K3sRelease = "v1.36.6+k3s1".into();
         /// port of the Kubernetes API
         port: u16 = 6443;
-        /// addresses of pods; the default is that of K3s
-        pod_cidr: Cidr = net(10, 42);
-        /// addresses of services; the default is that of K3s
-        service_cidr: Cidr = net(10, 43);
-        /// domain of services
+        /// pod network; the default is the same as in K3s
+        pod_cidr: Cidr = network_16(10, 42);
+        /// service network; the default is the same as in K3s
+        service_cidr: Cidr = network_16(10, 43);
+        /// cluster DNS domain
         domain: DnsName = "cluster.local".into();
-        /// packaged components that stay off
+        /// packaged K3s components to disable
         disable: Vec<Word> = vec!["servicelb".into()];
-        /// further names and addresses in the API's certificate
+        /// additional names and addresses (SANs) for the API server certificate
         tls_san: Vec<DnsName>;
-        /// encrypt secrets in etcd
+        /// encrypt Kubernetes secrets at rest in etcd
         secrets_encryption: bool = true;
-        /// snapshots of its etcd, as cron writes it
+        /// cron schedule for snapshots of the K3s etcd
         snapshot_schedule: Cron = "0 * * * *".into();
-        /// snapshots that are kept
+        /// number of etcd snapshots to keep
         snapshot_retention: u32 = 48;
-        /// bring K3s's own images as a file, for nodes without Internet
+        /// install the K3s images from an air-gap archive, for nodes without Internet access
         airgap: bool = false;
-        /// what the CIS benchmark asks for beyond K3s's own defaults
+        /// apply the CIS benchmark settings that K3s does not enable by default
         hardened: bool = false;
-        /// memory that pods leave to the system on each node; the buffers of PostgreSQL come on top
+        /// memory reserved for the system on each node; PostgreSQL's buffers are reserved in addition
         reserved_memory: Size = "1gb".into();
-        /// whom pods ask for names; whom their node asks by default
+        /// upstream DNS servers for pods; defaults to those of the node
         nameservers: Vec<Ipv4Addr>;
-        /// what servers and agents join with; generated
+        /// secret that holds the join token for servers and agents; generated automatically
         token: SecretName = "secret://k3s-token".into();
     }
 }
@@ -65,11 +64,11 @@ table! {
 table! {
     /// `[metallb]`
     Metallb {
-        /// off without the table
+        /// enable the component; true if the table is present
         enabled: Switch;
-        /// release
+        /// MetalLB version
         version: Release = "v0.16.1".into();
-        /// addresses it may hand out; the ingress VIP by default
+        /// addresses that MetalLB may assign; defaults to the ingress VIP
         pool: Vec<AddressRange>;
     }
 }
@@ -77,21 +76,21 @@ table! {
 table! {
     /// `[ingress]`: Traefik.
     Ingress {
-        /// off without the table
+        /// enable the component; true if the table is present
         enabled: Switch;
-        /// names it serves; that of the tunnel by default
+        /// host names to serve; defaults to `cloudflare.hostname`
         hostnames: Vec<DnsName>;
-        /// where its certificate comes from
+        /// source of the TLS certificate
         certificate: Certificate = Certificate::Dns01;
-        /// address for the certificate authority
+        /// contact email address for the CA
         email: Option<Email>;
-        /// Cloudflare's token for DNS records: "dns01" shows with them that the names are yours
+        /// secret that holds the Cloudflare API token for "dns01" challenges
         dns_token: SecretName = "secret://cloudflare-dns".into();
-        /// release of Traefik
+        /// Traefik version
         version: Release = "v3.7.15".into();
-        /// pods of Traefik, on different nodes
+        /// number of Traefik pods, each on a different node
         replicas: u32 = 2;
-        /// also serve what was written for ingress-nginx, which ended in March 2026
+        /// also serve resources written for ingress-nginx, which was retired in March 2026
         nginx: bool = false;
     }
 }
@@ -99,45 +98,45 @@ table! {
 table! {
     /// `[cloudflare]`: a tunnel from every node.
     Cloudflare {
-        /// off without the table
+        /// enable the component; true if the table is present
         enabled: Switch;
-        /// public name of the application
+        /// public host name of the application
         hostname: DnsName;
-        /// release
+        /// cloudflared version
         version: Release = "2026.8.2".into();
-        /// how the tunnel talks to the Internet
+        /// protocol that the tunnel uses to connect to Cloudflare
         protocol: Protocol = Protocol::Auto;
-        /// token for Cloudflare's API: with it hacluster makes the tunnel and its DNS record
+        /// secret that holds the Cloudflare API token for creating the tunnel and its DNS record
         api_token: SecretName = "secret://cloudflare-api".into();
-        /// for a tunnel that you made yourself: its token, as `cloudflared tunnel token` prints it
+        /// secret that holds the token of an existing tunnel, as printed by `cloudflared tunnel token`
         credentials: Option<SecretName>;
     }
 }
 
 table! {
-    /// `[firewall]`: everything else is dropped.
+    /// `[firewall]`: traffic that is not explicitly allowed is dropped.
     Firewall {
-        /// off without the table
+        /// enable the component; true if the table is present
         enabled: Switch;
-        /// networks that may log in; everybody by default, as you may come from anywhere
+        /// networks that may connect over SSH; any by default, to avoid locking you out
         ssh_from: Vec<Cidr>;
-        /// networks that may reach everything, such as a management VPN
+        /// networks that may reach every port, such as a management VPN
         trust: Vec<Cidr>;
-        /// ports of your own
+        /// additional ports to open
         allow: Vec<FirewallAllow>;
     }
 }
 
 table! {
-    /// `[[firewall.allow]]`: a port that hacluster knows nothing of.
+    /// `[[firewall.allow]]`: a port of a service that hacluster does not manage.
     FirewallAllow {
-        /// port that is open
+        /// port to open
         port: u16;
         /// "tcp" or "udp"
         protocol: Transport = Transport::Tcp;
-        /// network it is open to; everybody by default
+        /// source network to allow; any by default
         from: Option<Cidr>;
-        /// hosts it is open on; all by default
+        /// nodes on which to open the port; all by default
         hosts: Vec<Name>;
     }
 }

@@ -1,12 +1,13 @@
-//! Owns edits of an inventory's text: a node comes or goes, every other byte
-//! stays. Must not write files, nor judge what comes out.
+//! Adds and removes nodes in the text of an inventory, preserving comments and formatting.
+//!
+//! The result is not validated.
 
 use std::net::Ipv4Addr;
 use std::ops::Range;
 
 use super::file::Inventory;
 
-/// A `[[node]]` table as people write it.
+/// Formats a `[[node]]` table.
 pub fn node_block(name: &str, address: Ipv4Addr, roles: &[String]) -> String {
     let quoted = |text: &str| toml::Value::from(text).to_string();
     let mut block = format!("[[node]]\nname    = {}\naddress = \"{address}\"\n", quoted(name));
@@ -18,29 +19,29 @@ pub fn node_block(name: &str, address: Ipv4Addr, roles: &[String]) -> String {
 }
 
 impl Inventory {
-    /// The text with a further node after the last one; `None` where nodes are
-    /// not written as `[[node]]`.
+    /// Returns the text with `block` inserted after the last node, or `None` if the nodes are not written as
+    /// `[[node]]` tables.
     pub fn with_node(&self, block: &str) -> Option<String> {
-        let last = self.lines_of(self.node.len().checked_sub(1)?)?;
+        let last = self.node_span(self.node.len().checked_sub(1)?)?;
         let (before, after) = self.source.text.split_at(last.end);
         let newline = if before.ends_with('\n') { "" } else { "\n" };
         Some(format!("{before}{newline}\n{block}{after}"))
     }
 
-    /// The text without a node's table. Comments above it stay: they may be about
-    /// more than this node.
+    /// Returns the text without the table of node `name`. Comments above the table are kept, because they may
+    /// apply to other nodes too.
     pub fn without_node(&self, name: &str) -> Option<String> {
-        let lines = self.lines_of(self.node.iter().position(|node| *node.name == *name)?)?;
+        let lines = self.node_span(self.node.iter().position(|node| *node.name == *name)?)?;
         let (before, rest) = (&self.source.text[..lines.start], &self.source.text[lines.end..]);
         let after = rest.trim_start_matches(['\r', '\n']);
-        // The last table of a file leaves no empty lines behind.
+        // Do not leave blank lines at the end of the file.
         let before = if after.is_empty() { before.trim_end_matches(['\r', '\n']) } else { before };
         let newline = if after.is_empty() { "\n" } else { "" };
         Some(format!("{before}{newline}{after}"))
     }
 
-    /// The whole lines of a node's table, its header first.
-    fn lines_of(&self, index: usize) -> Option<Range<usize>> {
+    /// Returns the span of a node's table in whole lines, including the header.
+    fn node_span(&self, index: usize) -> Option<Range<usize>> {
         let text = &self.source.text;
         let header = self.places.get(&format!("node[{index}]"))?;
         let start = text[..header.start].rfind('\n').map_or(0, |at| at + 1);
@@ -101,7 +102,7 @@ database = \"192.168.15.200\"
     }
 
     #[test]
-    fn a_node_goes_and_nothing_else() {
+    fn removing_a_node_preserves_other_text() {
         let without = |name: &str| {
             let text = read(FILE).without_node(name).unwrap();
             text.replace("[truenas]\netcd_members = 1", "[truenas]")
@@ -117,19 +118,19 @@ database = \"192.168.15.200\"
     }
 
     #[test]
-    fn a_node_comes_after_the_last() {
+    fn new_node_is_added_after_the_last() {
         let block = node_block("node4", "192.168.15.104".parse().unwrap(), &["-etcd".to_owned()]);
         let text = read(FILE).with_node(&block).unwrap();
         let added = "\n[[node]]\nname    = \"node4\"\naddress = \"192.168.15.104\"\nroles   = [\"-etcd\"]\n";
         assert_eq!(text.replace(added, ""), read(FILE).source().text);
         let hosts = parse("cluster.toml", text.as_bytes()).unwrap().hosts();
         assert_eq!((hosts[3].name.as_str(), hosts[3].has("etcd")), ("node4", false));
-        // and goes again
+        // Removing the node restores the original text.
         assert_eq!(
             parse("c", text.as_bytes()).unwrap().without_node("node4").unwrap(),
             read(FILE).source().text
         );
-        // the last table of a file, without a newline at its end
+        // The node is the last table, and the file has no final newline.
         let plain = "[network]\nsubnet = \"10.0.0.0/24\"\n[cluster]\nname = \"a\"\nha = false\n[[node]]\nname = \"n1\"\naddress = \"10.0.0.1\"";
         let one = parse("c", plain.as_bytes()).unwrap();
         let two = one.with_node(&node_block("n2", "10.0.0.2".parse().unwrap(), &[])).unwrap();
@@ -137,7 +138,7 @@ database = \"192.168.15.200\"
     }
 
     #[test]
-    fn nodes_in_one_line_are_left_to_people() {
+    fn inline_node_arrays_are_not_edited() {
         let text = "cluster = { name = \"a\", ha = false }\nnetwork = { subnet = \"10.0.0.0/24\" }\nnode = [{ name = \"n1\", address = \"10.0.0.1\" }]\n";
         let inventory = parse("c", text.as_bytes()).unwrap();
         assert!(inventory.without_node("n1").is_none() && inventory.with_node("x").is_none());

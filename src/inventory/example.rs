@@ -1,17 +1,16 @@
-//! Owns values that a key takes, to be shown where its own is missing or wrong.
-//! Must not know what is wrong.
+//! Example values for keys, used in hints about missing or invalid values.
 
 use super::key::Key;
 use super::schema::Schema;
 
-/// The first value that the words for a type name: `such as "10s"`.
+/// Returns the first quoted value in a type description, such as `"10s"`.
 pub(super) fn named_in(expects: &str) -> Option<String> {
     expects.split('"').nth(1).map(|text| format!("\"{text}\""))
 }
 
-/// A value that the key takes, as TOML writes it.
+/// Returns a valid value for `key` in TOML syntax.
 pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
-    let usual = match key.name {
+    let typical = match key.name {
         "subnet" => "\"192.168.15.0/24\"",
         "gateway" => "\"192.168.15.1\"",
         "address" | "runs_on" if table != "postgres.hba" => "\"192.168.15.101\"",
@@ -36,18 +35,22 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         _ if table == "node" => "\"node1\"",
         _ => "\"home\"",
     };
-    let fits = |value: &String| (key.accepts)(value);
-    let known =
-        named_in(key.expects).filter(fits).or_else(|| schema.default_of(&format!("{table}.{}", key.name)));
-    known.filter(fits).or_else(|| [usual, "true", "10"].map(str::to_owned).into_iter().find(fits))
+    let is_accepted = |value: &String| (key.accepts)(value);
+    let known = named_in(key.expects)
+        .filter(is_accepted)
+        .or_else(|| schema.default_of(&format!("{table}.{}", key.name)));
+    known
+        .filter(is_accepted)
+        .or_else(|| [typical, "true", "10"].map(str::to_owned).into_iter().find(is_accepted))
 }
 
-/// A line that sets `key`, for "add a line ...".
+/// Returns an example line that sets `key`.
 pub(super) fn line(schema: &Schema, table: &str, key: &Key) -> String {
     format!("{} = {}", key.name, value(schema, table, key).unwrap_or_else(|| "...".to_owned()))
 }
 
-/// The table and key that a line of a broken file sets, by the header before it.
+/// Looks up key `name` in the table whose header precedes byte offset `line`. Works on files that do not
+/// parse.
 pub(super) fn key_at(
     schema: &Schema,
     text: &str,
@@ -70,22 +73,22 @@ mod tests {
         Catalog::built_in().schema()
     }
 
-    /// Tables and lists of them are written otherwise.
+    /// Tables and lists are skipped because they have no single-line example.
     #[test]
-    fn a_value_is_known_for_every_key() {
+    fn every_key_has_an_example() {
         let single = |key: &&Key| !["a table", "a list"].contains(&key.expects);
         let keys = schema()
             .tables()
             .flat_map(|(table, keys)| keys.iter().filter(single).map(move |key| (table, key)));
-        let without: Vec<String> = keys
+        let missing: Vec<String> = keys
             .filter(|(table, key)| value(schema(), table, key).is_none())
             .map(|(table, key)| format!("{table}.{}", key.name))
             .collect();
-        assert_eq!(without, Vec::<String>::new());
+        assert_eq!(missing, Vec::<String>::new());
     }
 
     #[test]
-    fn a_line_belongs_to_the_header_before_it() {
+    fn key_is_looked_up_under_the_preceding_header() {
         let text = "[cluster]\nname = 1\n[[node]] # first\nname = 2\n";
         let at =
             |line: &str, name| key_at(schema(), text, text.find(line).unwrap(), name).map(|(table, _)| table);

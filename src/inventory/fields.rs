@@ -1,5 +1,4 @@
-//! Owns the keys of one table while it is read: what is there, what is missing, what
-//! nobody asked for. Must not know any particular table.
+//! Reads the keys of one table, and reports missing and unknown keys.
 
 use std::ops::Range;
 
@@ -43,7 +42,7 @@ impl<'a, 't> Fields<'a, 't> {
         T::unset(default)
     }
 
-    /// What `read` makes of a key's value, where there is one.
+    /// Records the span of the value of `key` and parses it with `read`. Returns `None` if the key is absent.
     pub(super) fn read<V>(
         &mut self,
         key: &str,
@@ -55,14 +54,14 @@ impl<'a, 't> Fields<'a, 't> {
         read(value, &path, self.reader)
     }
 
-    fn missing(&mut self, known: &Key) {
+    fn report_missing(&mut self, known: &Key) {
         let (table, key, doc) = (bracketed(&self.path), known.name, known.doc);
         let problem = if self.path.is_empty() {
             let example = suggest::example_table(self.reader.schema, key);
             Problem::error(&self.reader.source, "HAC-E014", 0..0, format!("the table [{key}] is missing"))
                 .help(format!("add {example}"))
         } else {
-            let message = format!("{table} has no `{key}`: {doc}");
+            let message = format!("{table} is missing `{key}`: {doc}");
             Problem::error(&self.reader.source, "HAC-E014", self.header.clone(), message).help(format!(
                 "add a line {}",
                 example::line(self.reader.schema, table_of(&self.path), known)
@@ -71,7 +70,7 @@ impl<'a, 't> Fields<'a, 't> {
         self.reader.problems.push(problem);
     }
 
-    /// Reports keys that nobody asked for, and those that are missing and not just misspelt.
+    /// Reports unknown keys and missing required keys. A misspelt key is not also reported as missing.
     pub(super) fn finish(&mut self) {
         if self.reader.is_full() {
             return;
@@ -83,12 +82,12 @@ impl<'a, 't> Fields<'a, 't> {
                 self.reader.incomplete.push(self.header.clone());
             }
             if absent && !misspelt.contains(&known.name) {
-                self.missing(known);
+                self.report_missing(known);
             }
         }
         let misnamed = self.path.is_empty() && !misspelt.is_empty();
         self.reader.misnamed |= misnamed;
-        self.strangers();
+        self.report_unknown();
     }
 
     fn unknown(&self) -> impl Iterator<Item = &str> {
@@ -96,12 +95,13 @@ impl<'a, 't> Fields<'a, 't> {
         self.table.iter().map(|(key, _)| key.get_ref().as_ref()).filter(move |key| !known(key))
     }
 
-    /// What the key that is meant needs, where it does not take the value.
-    fn needs(&self, meant: Option<&str>, value: &Spanned<DeValue<'_>>) -> String {
+    /// Returns a sentence about the type of the suggested key if that key rejects `value`, or an empty
+    /// string.
+    fn type_note(&self, meant: Option<&str>, value: &Spanned<DeValue<'_>>) -> String {
         let raw = self.reader.source.text.get(value.span()).unwrap_or_default();
         let meant = self.keys.iter().find(|key| Some(key.name) == meant);
-        let unfit = meant.filter(|key| !self.path.is_empty() && !(key.accepts)(raw));
-        unfit.map_or_else(String::new, |key| format!(" It needs {}", key.expects))
+        let rejecting = meant.filter(|key| !self.path.is_empty() && !(key.accepts)(raw));
+        rejecting.map_or_else(String::new, |key| format!(" It expects {}", key.expects))
     }
 
     /// Returns the hint for an unknown key.
@@ -115,7 +115,7 @@ impl<'a, 't> Fields<'a, 't> {
             return match (has_header, header.starts_with("[[")) {
                 (true, true) => format!("did you mean `{header}`?"),
                 (true, false) => format!("move its keys to {header} and remove this header"),
-                (false, _) => format!("remove the line: there is `{near}` already"),
+                (false, _) => format!("remove the line: `{near}` is already set"),
             };
         }
         // Adding a table that has an `enabled` key would install a component.
@@ -125,11 +125,11 @@ impl<'a, 't> Fields<'a, 't> {
                 || schema.keys(parent).iter().all(|key| key.name != "enabled")
         };
         let fits = |other: &str, key: &Key| is_active(other) && (has_header || (key.accepts)(raw));
-        let needs = if has_header { String::new() } else { self.needs(near, value) };
-        suggest::unknown(schema, table, word, self.keys, fits) + &needs
+        let note = if has_header { String::new() } else { self.type_note(near, value) };
+        suggest::unknown(schema, table, word, self.keys, fits) + &note
     }
 
-    fn strangers(&mut self) {
+    fn report_unknown(&mut self) {
         for (key, value) in self.table {
             if self.reader.is_full() {
                 return;
@@ -137,18 +137,18 @@ impl<'a, 't> Fields<'a, 't> {
             if self.keys.iter().any(|known| known.name == key.get_ref()) {
                 continue;
             }
-            // Rules would miss the table that is meant.
+            // Skip validation, which would report follow-on errors about the intended table.
             self.reader.misnamed |= !self.path.is_empty() && self.reader.schema.is_table(key.get_ref());
             let hint = self.hint(key.get_ref(), value);
             let word = key.get_ref().escape_debug();
-            let what = match (self.path.is_empty(), value.get_ref()) {
+            let message = match (self.path.is_empty(), value.get_ref()) {
                 (true, DeValue::Table(_) | DeValue::Array(_)) => {
-                    format!("`{word}` is no table of an inventory")
+                    format!("unknown table `{word}`")
                 }
-                (true, _) => format!("`{word}` stands before any table"),
-                (false, _) => format!("`{word}` is no key of {}", bracketed(&self.path)),
+                (true, _) => format!("key `{word}` is outside any table"),
+                (false, _) => format!("unknown key `{word}` in {}", bracketed(&self.path)),
             };
-            let problem = Problem::error(&self.reader.source, "HAC-E010", key.span(), what).help(hint);
+            let problem = Problem::error(&self.reader.source, "HAC-E010", key.span(), message).help(hint);
             self.reader.problems.push(problem);
         }
     }
@@ -159,12 +159,12 @@ fn is_list_literal(value: &Spanned<DeValue<'_>>, raw: &str) -> bool {
     value.get_ref().is_array() && DeValue::parse(raw).is_ok()
 }
 
-/// `node[2]` is an item of `node`.
+/// Returns the table name of a path: `node` for `node[2]`.
 fn table_of(path: &str) -> &str {
     path.split('[').next().unwrap_or_default()
 }
 
-/// `node[2]` is shown as `[[node]]`, `vip` as `[vip]`.
+/// Formats a path as a table header: `[[node]]` for `node[2]`, `[vip]` for `vip`.
 fn bracketed(path: &str) -> String {
     match path.split_once('[') {
         Some((table, _)) => format!("[[{table}]]"),

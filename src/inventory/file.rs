@@ -1,5 +1,4 @@
-//! Owns the inventory as a whole: the model with the place of every value.
-//! Must not know how a file is read, nor rules.
+//! The `Inventory` type: the parsed tables and the source location of every value.
 
 use std::ops::{Deref, Range};
 use std::sync::Arc;
@@ -16,9 +15,8 @@ use super::quorum::Votes;
 use super::reader::Places;
 use super::tables::Tables;
 
-/// A `cluster.toml` that was read, with its defaults filled in. It derefs to
-/// its tables, so `inventory.postgres.port` is a value and
-/// `inventory.place_of("postgres.port")` where it stands.
+/// A parsed `cluster.toml` with its defaults filled in. It derefs to its tables, so `inventory.postgres.port`
+/// is a value and `inventory.place_of("postgres.port")` is its location.
 #[derive(Debug, Clone)]
 pub struct Inventory {
     pub(super) tables: Tables,
@@ -36,12 +34,12 @@ impl Deref for Inventory {
 }
 
 impl Inventory {
-    /// The file's text; literal secrets in it are starred out.
+    /// Returns the text of the file, with literal secrets redacted.
     pub fn source(&self) -> &Arc<Source> {
         &self.source
     }
 
-    /// What is worth a word and no error.
+    /// Returns the warnings found while loading the file.
     pub fn warnings(&self) -> &[Problem] {
         &self.warnings
     }
@@ -67,18 +65,18 @@ impl Inventory {
         self.tables.catalog.aliases()
     }
 
-    /// All hosts with their roles: nodes as they stand in the file, then the NAS, and what it
-    /// runs on.
+    /// Returns all nodes with their roles: the `[[node]]` tables in file order, then the NAS, then the
+    /// TrueNAS system that runs it.
     pub fn hosts(&self) -> Vec<Host> {
         hosts(&self.tables)
     }
 
-    /// Who has how many votes.
+    /// Returns the etcd votes of each node.
     pub fn votes(&self) -> Votes {
         Votes::of(&self.hosts())
     }
 
-    /// What templates see: every table with defaults, `hosts`, `computed`.
+    /// Returns the template context: every table with its defaults, plus `hosts` and `computed`.
     pub fn context(&self) -> serde_json::Value {
         let mut context = context::context(&self.tables);
         self.aliases().add_deprecated_variables(&mut context);
@@ -86,15 +84,15 @@ impl Inventory {
         context
     }
 
-    /// Where a value comes from, by its path: `vip.database`, `node[0].address`.
-    /// A value that is not written comes from the key its default is taken
-    /// from, else from its table; nothing, if the file has neither.
+    /// Returns the location of the value at `path`, such as `vip.database` or `node[0].address`. For an unset
+    /// value, falls back to the key that supplies its default, then to its table. Returns `None` if the file
+    /// has neither.
     pub fn place_of(&self, path: &str) -> Option<SourceLocation> {
         let span = self.find(path)?;
         Some(SourceLocation { source: Arc::clone(&self.source), span })
     }
 
-    /// Where the name of a value stands that a free table holds, such as a parameter's.
+    /// Returns the location of the key `name` in a free-form table, such as `postgres.parameters`.
     pub fn name_of(&self, path: &str, name: &str) -> Option<SourceLocation> {
         let value = self.places.get(path)?.clone();
         let before = self.source.text.get(..value.start)?.trim_end();
@@ -103,7 +101,7 @@ impl Inventory {
         Some(SourceLocation { source: Arc::clone(&self.source), span })
     }
 
-    /// Where a value is written that is; no table stands in for it.
+    /// Returns the location of the value at `path` only if the file sets it explicitly.
     pub fn written(&self, path: &str) -> Option<SourceLocation> {
         let span = self.places.get(path)?.clone();
         Some(SourceLocation { source: Arc::clone(&self.source), span })
@@ -113,16 +111,16 @@ impl Inventory {
         if let Some(span) = self.places.get(path) {
             return Some(span.clone());
         }
-        let taken = TAKEN_FROM.iter().find(|(key, _)| *key == path).map(|(_, from)| *from);
-        let taken = taken.or_else(|| self.tables.catalog.taken_from(path));
-        if let Some(span) = taken.and_then(|from| self.places.get(from)) {
+        let default_key = TAKEN_FROM.iter().find(|(key, _)| *key == path).map(|(_, from)| *from);
+        let default_key = default_key.or_else(|| self.tables.catalog.taken_from(path));
+        if let Some(span) = default_key.and_then(|from| self.places.get(from)) {
             return Some(span.clone());
         }
         let parent = &path[..path.rfind(['.', '['])?];
         self.find(parent)
     }
 
-    /// As [`Inventory::place_of`], and the start of the file where there is nothing.
+    /// Like [`Inventory::place_of`], but falls back to the start of the file.
     pub(super) fn span(&self, path: &str) -> Range<usize> {
         self.find(path).unwrap_or(0..0)
     }
@@ -131,7 +129,7 @@ impl Inventory {
         self.places.contains_key(path)
     }
 
-    /// A problem at the value of a path.
+    /// Creates an error that points at the value at `path`.
     pub(super) fn problem(&self, code: &'static str, path: &str, message: impl Into<String>) -> Problem {
         Problem::error(&self.source, code, self.span(path), message)
     }

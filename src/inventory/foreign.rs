@@ -1,5 +1,4 @@
-//! Owns recognising a file that is no TOML at all: UTF-16, binary, JSON, YAML.
-//! Must not know tables or keys of any file.
+//! Detects files that are not TOML, such as UTF-16 text, binary data, JSON and YAML.
 
 use std::sync::Arc;
 
@@ -8,18 +7,18 @@ use crate::span::Source;
 
 use super::redact::redact;
 
-/// What a file should be, for people.
+/// Describes the expected kind of file in error messages.
 #[derive(Debug, Clone, Copy)]
 pub struct Wanted {
-    /// `an inventory`
+    /// The kind of file, such as `an inventory`.
     pub what: &'static str,
-    /// How one begins: `[cluster] on a line, then name = "home"`.
+    /// A description of the first lines of such a file, for the hint.
     pub start: &'static str,
 }
 
-/// The text, where it is one in UTF-8.
+/// Decodes `bytes` as UTF-8. The error names the likely encoding.
 pub fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
-    if let Some(problem) = foreign(name, bytes) {
+    if let Some(problem) = encoding_problem(name, bytes) {
         return Err(problem);
     }
     std::str::from_utf8(bytes).map_err(|error| {
@@ -32,25 +31,28 @@ pub fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
     })
 }
 
-/// What the bytes are, where they are no text in UTF-8 or one with holes in it.
-fn foreign(name: &str, bytes: &[u8]) -> Option<Problem> {
-    let nowhere = Source::new(name, "");
-    let problem = |message: String| Problem::error(&nowhere, "HAC-E003", 0..0, message);
+/// Returns an error if `bytes` is UTF-16 or UTF-32, or contains a NUL byte.
+fn encoding_problem(name: &str, bytes: &[u8]) -> Option<Problem> {
+    let empty_source = Source::new(name, "");
+    let problem = |message: String| Problem::error(&empty_source, "HAC-E003", 0..0, message);
     if let Some((bits, order)) =
-        utf32(bytes).map(|order| (32, order)).or(utf16(bytes).map(|order| (16, order)))
+        detect_utf32(bytes).map(|order| (32, order)).or(detect_utf16(bytes).map(|order| (16, order)))
     {
-        let message = format!("{name} is text in UTF-{bits} ({order} endian), and TOML is UTF-8");
+        let message = format!("{name} is encoded as UTF-{bits} ({order} endian), but TOML requires UTF-8");
         let ending = if order == "little" { "le" } else { "be" };
         return Some(problem(message).help(format!("convert it: iconv -f utf-{bits}{ending} -t utf-8")));
     }
     let at = bytes.iter().position(|byte| *byte == 0)?;
     let line = bytes[..at].split(|byte| *byte == b'\n').count();
-    let message = format!("{name} has a NUL (byte 0) in line {line}, and a text has none");
-    Some(problem(message).help("was it cut by a crash, or is it a program's file? Take it from a backup"))
+    let message = format!("{name} is not a text file: line {line} contains a NUL byte");
+    Some(
+        problem(message)
+            .help("check that this is the right file; if it is corrupt, restore it from a backup"),
+    )
 }
 
-/// By its mark, or as three of four bytes of a Latin text are 0.
-fn utf32(bytes: &[u8]) -> Option<&'static str> {
+/// Detects UTF-32 by its BOM or by three NUL bytes in every four, and returns the byte order.
+fn detect_utf32(bytes: &[u8]) -> Option<&'static str> {
     match bytes {
         [0xff, 0xfe, 0, 0, ..] => Some("little"),
         [0, 0, 0xfe, 0xff, ..] => Some("big"),
@@ -60,8 +62,8 @@ fn utf32(bytes: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// By its mark, or as every other byte of a Latin text is 0.
-fn utf16(bytes: &[u8]) -> Option<&'static str> {
+/// Detects UTF-16 by its BOM or by alternating NUL bytes, and returns the byte order.
+fn detect_utf16(bytes: &[u8]) -> Option<&'static str> {
     match bytes {
         [0xff, 0xfe, ..] => return Some("little"),
         [0xfe, 0xff, ..] => return Some("big"),
@@ -69,43 +71,46 @@ fn utf16(bytes: &[u8]) -> Option<&'static str> {
     }
     let start = &bytes[..bytes.len().min(64) & !1];
     let zeros = |odd: usize| start.iter().skip(odd).step_by(2).filter(|byte| **byte == 0).count();
-    let most = start.len() * 3 / 8;
+    let threshold = start.len() * 3 / 8;
     match (zeros(0), zeros(1)) {
         _ if start.len() < 4 => None,
-        (0, low) if low > most => Some("little"),
-        (high, 0) if high > most => Some("big"),
+        (0, low) if low > threshold => Some("little"),
+        (high, 0) if high > threshold => Some("big"),
         _ => None,
     }
 }
 
-/// A text of another language; only where its first line is none of TOML.
+/// Returns an error if the first significant lines show that the file is JSON, XML, YAML or Markdown.
 pub fn language(source: &Arc<Source>, wanted: Wanted) -> Option<Problem> {
     let mut at = 0;
     let mut lines = source.text.split_inclusive('\n').map(|line| {
-        let place = at..at + line.trim_end().len();
+        let span = at..at + line.trim_end().len();
         at += line.len();
-        (place, line.trim_start_matches('\u{feff}').trim())
+        (span, line.trim_start_matches('\u{feff}').trim())
     });
-    let said = |(_, line): &(std::ops::Range<usize>, &str)| !line.is_empty() && !line.starts_with('#');
-    let (place, first) = lines.find(said)?;
+    let is_significant =
+        |(_, line): &(std::ops::Range<usize>, &str)| !line.is_empty() && !line.starts_with('#');
+    let (span, first) = lines.find(is_significant)?;
     if is_code_fence(first) {
-        return Some(code_fence(source, place));
+        return Some(code_fence(source, span));
     }
-    let next = lines.find(said).map_or("", |(_, line)| line);
+    let next = lines.find(is_significant).map_or("", |(_, line)| line);
     let list = first.starts_with("[{") || (first == "[" && next.starts_with(['{', '"', ']']));
     let found = if first.starts_with('{') || list {
         "JSON"
     } else if first.starts_with('<') && !first.starts_with("<<<") {
         "XML or HTML"
-    } else if first == "---" || first.starts_with("%YAML") || (yaml(first) && (next.is_empty() || yaml(next)))
+    } else if first == "---"
+        || first.starts_with("%YAML")
+        || (looks_like_yaml(first) && (next.is_empty() || looks_like_yaml(next)))
     {
         "YAML"
     } else {
         return None;
     };
-    let message = format!("this is {found}, and {} is TOML", wanted.what);
+    let message = format!("this file looks like {found}, but {} must be TOML", wanted.what);
     let help = format!("write it as TOML: {}", wanted.start);
-    Some(Problem::error(source, "HAC-E001", place, message).help(help))
+    Some(Problem::error(source, "HAC-E001", span, message).help(help))
 }
 
 pub(super) fn is_code_fence(line: &str) -> bool {
@@ -117,8 +122,8 @@ pub(super) fn code_fence(source: &Arc<Source>, line: std::ops::Range<usize>) -> 
         .help("remove every fence line, and any text outside the fences")
 }
 
-/// `key:`, `key: value`, `- item`, and no equals sign before the colon.
-fn yaml(line: &str) -> bool {
+/// Returns true if `line` looks like YAML (`key:`, `key: value` or `- item`) and not like a TOML assignment.
+fn looks_like_yaml(line: &str) -> bool {
     let key = |text: &str| {
         text.split_once(':').is_some_and(|(key, rest)| {
             let plain = |c: char| c.is_alphanumeric() || "_-. \"'".contains(c);

@@ -1,5 +1,4 @@
-//! Owns what a `PostgreSQL` that is there already says of itself, as tables of an inventory. Must
-//! not know how it was asked.
+//! Converts the settings discovered on an existing Patroni cluster into inventory tables.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -9,8 +8,8 @@ use serde::Deserialize;
 use super::address::Cidr;
 use super::major::Major;
 
-/// Parameters that are not the file's to set.
-const NOT_OURS: [&str; 14] = [
+/// Parameters that must not be set in `[postgres.parameters]`.
+const MANAGED_PARAMETERS: [&str; 14] = [
     "cluster_name",
     "external_pid_file",
     "hba_file",
@@ -26,12 +25,12 @@ const NOT_OURS: [&str; 14] = [
     "restore_command",
     "wal_log_hints",
 ];
-const NOT_OURS_BEGIN: [&str; 4] = ["archive_", "lc_", "recovery_", "ssl"];
+const MANAGED_PREFIXES: [&str; 4] = ["archive_", "lc_", "recovery_", "ssl"];
 
-/// The member that leads says it.
+/// The configuration of an existing cluster, as reported by its primary.
 #[derive(Debug, Clone, Deserialize)]
 pub struct Found {
-    /// Patroni's name of it.
+    /// The Patroni scope (cluster name).
     pub scope: String,
     pub leads: bool,
     version: u32,
@@ -60,11 +59,11 @@ struct SynchronousOptions {
 struct User {
     name: String,
     login: bool,
-    /// Keys that are true.
+    /// The role attributes that are enabled, such as `createdb`.
     may: Vec<String>,
     connection_limit: i64,
     member_of: Vec<String>,
-    /// Its password is kept as MD5 has it.
+    /// True if the password is stored as an MD5 hash.
     md5: bool,
 }
 
@@ -86,7 +85,7 @@ struct Rule {
 }
 
 impl Found {
-    /// `[postgres]` and all below it.
+    /// Returns the TOML for the keys of `[postgres]` and its subtables.
     pub(super) fn text(&self) -> String {
         let mut text = format!("data = {}\nmax_connections = {}\n", quoted(&self.data), self.max_connections);
         if self.version != *Major::default() {
@@ -98,20 +97,21 @@ impl Found {
         if self.synchronous {
             text.push_str(&self.synchronous_settings());
         }
-        let ours = |name: &str| {
-            !NOT_OURS.contains(&name) && !NOT_OURS_BEGIN.iter().any(|begin| name.starts_with(begin))
+        let is_configurable = |name: &str| {
+            !MANAGED_PARAMETERS.contains(&name)
+                && !MANAGED_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
         };
-        let parameters = self.parameters.iter().filter(|(name, _)| ours(name));
+        let parameters = self.parameters.iter().filter(|(name, _)| is_configurable(name));
         let parameters: String =
             parameters.map(|(name, value)| format!("{name} = {}\n", quoted(value))).collect();
         let users = self.users.iter().map(User::text);
-        let databases = self.databases.iter().map(|one| {
-            let owner = if one.owner == "postgres" {
+        let databases = self.databases.iter().map(|database| {
+            let owner = if database.owner == "postgres" {
                 String::new()
             } else {
-                format!("owner = {}\n", quoted(&one.owner))
+                format!("owner = {}\n", quoted(&database.owner))
             };
-            format!("\n[[postgres.database]]\nname = {}\n{owner}", quoted(&one.name))
+            format!("\n[[postgres.database]]\nname = {}\n{owner}", quoted(&database.name))
         });
         let rules = self.rules.iter().flat_map(Rule::texts);
         let contents: String = users.chain(databases).chain(rules).collect();
@@ -136,7 +136,11 @@ impl Found {
 
 impl User {
     fn text(&self) -> String {
-        let md5 = if self.md5 { "# MD5 keeps its password: set it anew, or it cannot log in.\n" } else { "" };
+        let md5 = if self.md5 {
+            "# This role has an MD5 password and cannot log in until you reset the password.\n"
+        } else {
+            ""
+        };
         let may: String = self.may.iter().map(|name| format!("{name} = true\n")).collect();
         let password = if self.login { "set_password = false\n" } else { "login = false\n" };
         let limit = match self.connection_limit {
@@ -151,8 +155,8 @@ impl User {
 }
 
 impl Rule {
-    /// One for each database and user that it names. Members reach one another by rules of
-    /// hacluster.
+    /// Returns one `[[postgres.hba]]` table per database and user of the rule. Loopback, replication and
+    /// superuser rules are skipped, because hacluster generates its own.
     fn texts(&self) -> Vec<String> {
         let address = match (self.address.as_deref(), self.netmask) {
             (Some("all"), _) => Some("0.0.0.0/0".to_owned()),
@@ -186,7 +190,7 @@ fn quoted(text: &str) -> String {
 mod tests {
     use super::*;
 
-    const SAID: &str = r#"{"leads": true, "version": 17, "data": "/var/lib/postgresql/17/main", "port": 5432,
+    const DISCOVERY_OUTPUT: &str = r#"{"leads": true, "version": 17, "data": "/var/lib/postgresql/17/main", "port": 5432,
             "max_connections": 150, "scope": "shop", "synchronous": false,
             "parameters": {"work_mem": "8MB", "max_wal_senders": "10", "listen_addresses": "0.0.0.0", "ssl_ca_file": "x"},
             "users": [
@@ -202,15 +206,16 @@ mod tests {
     #[test]
     fn synchronous_settings_are_kept() {
         let settings = r#""synchronous": true, "quorum": true, "strict": true, "standbys": 2"#;
-        let found: Found = serde_json::from_str(&SAID.replace(r#""synchronous": false"#, settings)).unwrap();
+        let found: Found =
+            serde_json::from_str(&DISCOVERY_OUTPUT.replace(r#""synchronous": false"#, settings)).unwrap();
         let expected = "synchronous = true\nsynchronous_mode = \"quorum\"\n\
                         synchronous_mode_strict = true\nsynchronous_node_count = 2\n";
         assert!(found.text().contains(expected), "{}", found.text());
     }
 
     #[test]
-    fn a_cluster_that_is_there_becomes_tables() {
-        let found: Found = serde_json::from_str(SAID).unwrap();
+    fn existing_cluster_converts_to_tables() {
+        let found: Found = serde_json::from_str(DISCOVERY_OUTPUT).unwrap();
         insta::assert_snapshot!(found.text(), @r#"
         data = "/var/lib/postgresql/17/main"
         max_connections = 150

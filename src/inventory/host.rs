@@ -1,5 +1,4 @@
-//! Owns a host as templates and playbooks see it, with its etcd members.
-//! Must not know why it has its roles.
+//! The resolved view of a node that templates and playbooks use, including its etcd members.
 
 use std::net::Ipv4Addr;
 
@@ -13,13 +12,13 @@ use super::roles::roles;
 use super::tables::Tables;
 use super::text::Name;
 
-/// TrueNAS, as a host and as its role.
-const CARRIER: &str = "truenas";
-/// How one logs in to a machine that hacluster made.
-const ROOT: &str = "root";
-const SSH: u16 = 22;
+/// The host name and role of the TrueNAS system that runs the NAS node.
+const TRUENAS: &str = "truenas";
+/// The SSH user of a NAS node that hacluster created.
+const APP_SSH_USER: &str = "root";
+const APP_SSH_PORT: u16 = 22;
 
-/// A member of Patroni's etcd. URLs carry the host's address, never a name.
+/// A member of Patroni's etcd cluster. Its URLs always use the node's IP address.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct EtcdMember {
     pub name: String,
@@ -31,7 +30,7 @@ pub struct EtcdMember {
     pub metrics_port: u16,
 }
 
-/// A machine with everything templates and playbooks ask about it.
+/// A node with its roles and connection settings resolved.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Host {
     pub name: String,
@@ -41,7 +40,7 @@ pub struct Host {
     pub etcd_members: Vec<EtcdMember>,
     pub is_nas: bool,
     pub failover_priority: u8,
-    /// Patroni never chooses it as a synchronous standby.
+    /// True if Patroni must not choose the node as a synchronous standby.
     pub nosync: bool,
     /// Position in the inventory, from 0; the NAS comes last.
     pub index: usize,
@@ -49,9 +48,9 @@ pub struct Host {
     pub ssh_port: u16,
     pub ssh_jump: Vec<JumpHost>,
     pub interface: Option<String>,
-    /// The LAN of its site.
+    /// The subnet of the node's site.
     pub subnet: Cidr,
-    /// Its table in the file, for `Inventory::place_of`: `node[0]` or `truenas`.
+    /// The path of the node's table, for `Inventory::place_of`: `node[0]` or `truenas`.
     pub path: String,
 }
 
@@ -60,24 +59,24 @@ impl Host {
         self.roles.contains(&role)
     }
 
-    /// What `@word` stands for: a role, or a tag of the file.
+    /// Returns true if the selector `@word` matches a role or tag of the node.
     pub fn belongs(&self, word: &str) -> bool {
         self.has(word) || self.tags.iter().any(|tag| &**tag == word)
     }
 
-    /// It is there to run another one.
-    pub fn carries(&self) -> bool {
-        self.has(CARRIER)
+    /// Returns true for the TrueNAS system that runs the NAS node.
+    pub fn is_truenas(&self) -> bool {
+        self.has(TRUENAS)
     }
 }
 
-/// All hosts: nodes as they stand in the file, then the NAS, and TrueNAS where the NAS is a
-/// machine that it runs.
+/// Returns all nodes: the `[[node]]` tables in file order, then the NAS, then the TrueNAS system if
+/// `truenas.runs_on` is set.
 pub fn hosts(tables: &Tables) -> Vec<Host> {
     let mut hosts: Vec<Host> = (0..tables.node.len()).map(|index| node(tables, index)).collect();
     if tables.truenas.enabled.on() {
         hosts.push(nas(tables, hosts.len()));
-        hosts.extend(tables.truenas.runs_on.map(|address| carrier(tables, address, hosts.len())));
+        hosts.extend(tables.truenas.runs_on.map(|address| truenas_host(tables, address, hosts.len())));
     }
     hosts
 }
@@ -113,8 +112,9 @@ fn nas(tables: &Tables, index: usize) -> Host {
     let seat = Seat { name: &nas.name, tags: &tags, address: nas.address, index, is_nas: true };
     let roles = roles(tables, &seat, &nas.roles);
     let votes = if roles.contains(&"etcd") { nas.etcd_members } else { 0 };
-    // Then the way in that the file names is that to TrueNAS, and the machine is as it was made.
-    let made = nas.runs_on.is_some();
+    // With `runs_on`, the SSH user, port and interface in `[truenas]` apply to TrueNAS itself. The NAS node
+    // keeps the settings that hacluster created it with.
+    let is_app = nas.runs_on.is_some();
     Host {
         name: nas.name.to_string(),
         address: nas.address,
@@ -125,33 +125,33 @@ fn nas(tables: &Tables, index: usize) -> Host {
         failover_priority: nas.failover_priority,
         nosync: nas.nosync,
         index,
-        ssh_user: if made { ROOT.to_owned() } else { user(tables) },
-        ssh_port: if made { SSH } else { nas.port.unwrap_or(tables.ssh.port) },
+        ssh_user: if is_app { APP_SSH_USER.to_owned() } else { truenas_user(tables) },
+        ssh_port: if is_app { APP_SSH_PORT } else { nas.port.unwrap_or(tables.ssh.port) },
         ssh_jump: nas.jump.as_ref().unwrap_or(&tables.ssh.jump).clone(),
-        interface: interface(tables, nas.address, nas.interface.as_deref()).filter(|_| !made),
+        interface: interface(tables, nas.address, nas.interface.as_deref()).filter(|_| !is_app),
         subnet: tables.lan_meant(nas.address).subnet,
         path: "truenas".to_owned(),
     }
 }
 
-fn user(tables: &Tables) -> String {
+fn truenas_user(tables: &Tables) -> String {
     tables.truenas.user.as_ref().unwrap_or(&tables.ssh.user).to_string()
 }
 
-/// TrueNAS itself, which has no part in the cluster.
-fn carrier(tables: &Tables, address: Ipv4Addr, index: usize) -> Host {
+/// Returns the TrueNAS system, which runs the NAS node but is not a cluster member.
+fn truenas_host(tables: &Tables, address: Ipv4Addr, index: usize) -> Host {
     let nas = &tables.truenas;
     Host {
-        name: CARRIER.to_owned(),
+        name: TRUENAS.to_owned(),
         address,
         etcd_members: Vec::new(),
-        roles: vec![CARRIER],
+        roles: vec![TRUENAS],
         tags: Vec::new(),
         is_nas: false,
         failover_priority: 0,
         nosync: false,
         index,
-        ssh_user: user(tables),
+        ssh_user: truenas_user(tables),
         ssh_port: nas.port.unwrap_or(tables.ssh.port),
         ssh_jump: nas.jump.as_ref().unwrap_or(&tables.ssh.jump).clone(),
         interface: nas.interface.as_deref().map(str::to_owned),
@@ -160,7 +160,7 @@ fn carrier(tables: &Tables, address: Ipv4Addr, index: usize) -> Host {
     }
 }
 
-/// Those of its table, and the name of its site.
+/// Returns the node's own tags plus the name of its site.
 fn tags(tables: &Tables, address: Ipv4Addr, own: &[Name]) -> Vec<Name> {
     let site = tables.lan_of(address).and_then(|lan| lan.name);
     own.iter().chain(site).cloned().collect()
@@ -170,15 +170,15 @@ fn interface(tables: &Tables, address: Ipv4Addr, own: Option<&str>) -> Option<St
     own.or_else(|| tables.lan_of(address)?.interface).map(str::to_owned)
 }
 
-/// Most members one host is given names for: a to z.
-const LETTERS: std::ops::RangeInclusive<char> = 'a'..='z';
+/// The name suffixes of etcd members that share a node, which limits them to 26.
+const MEMBER_SUFFIXES: std::ops::RangeInclusive<char> = 'a'..='z';
 
-/// `lettered` even where there is one: another may come and go, and the first
-/// keeps its name and its data.
+/// Returns the etcd members of a node. With `lettered`, even a single member gets a suffix, so that it keeps
+/// its name and data when other members are added or removed.
 fn members(tables: &Tables, host: &str, address: Ipv4Addr, count: u32, lettered: bool) -> Vec<EtcdMember> {
     let etcd = &tables.etcd;
     (0u16..)
-        .zip(LETTERS)
+        .zip(MEMBER_SUFFIXES)
         .zip(0..count)
         .map(|((at, letter), _)| {
             let [client_port, peer_port, metrics_port] =

@@ -15,9 +15,9 @@ pub(super) fn suggest_host_name(mut problem: Problem, inventory: &Inventory) -> 
     };
     let place = inventory.places.iter().find(|(path, place)| **place == span && takes_host(path));
     let Some((path, _)) = place.filter(|_| problem.code == "HAC-E030") else { return problem };
-    problem.message = format!("`{path}` is the address {address}, but it must be the name of a host");
+    problem.message = format!("`{path}` is the address {address}, but it must be the name of a node");
     problem.help(match inventory.hosts().into_iter().find(|host| host.address == address) {
-        Some(host) => format!("write {:?}, the name of that host", host.name),
+        Some(host) => format!("write {:?}, the name of that node", host.name),
         None => "add the machine as a [[node]], and use its name here".to_owned(),
     })
 }

@@ -1,5 +1,4 @@
-//! Owns the JSON schema of an inventory, by which editors complete and check one. Must not
-//! know single keys.
+//! Generates the JSON Schema of an inventory, which editors use for completion and validation.
 
 use serde_json::{Map, Value, json};
 
@@ -8,11 +7,11 @@ use super::key::Key;
 use super::schema::Schema;
 
 impl Schema {
-    /// As <https://json-schema.org/draft-07/schema> has it.
+    /// Returns the schema in the format of <https://json-schema.org/draft-07/schema>.
     pub fn json_schema(&self) -> Value {
         let mut schema = self.object("");
         schema["$schema"] = "http://json-schema.org/draft-07/schema#".into();
-        schema["title"] = "cluster.toml of hacluster".into();
+        schema["title"] = "hacluster inventory (cluster.toml)".into();
         schema
     }
 
@@ -28,12 +27,12 @@ impl Schema {
         let path = if table.is_empty() { key.name.to_owned() } else { format!("{table}.{}", key.name) };
         let inner = self.is_table(&path).then(|| self.object(&path));
         let mut property = match (inner, key.expects) {
-            // One of a kind may be written as a table.
+            // A list with one entry may be written as a plain table.
             (Some(inner), "a list") => json!({ "anyOf": [inner, { "type": "array", "items": inner }] }),
             (Some(inner), _) => inner,
-            (None, expects) => plain(expects, example::value(self, table, key)),
+            (None, expects) => value_schema(expects, example::value(self, table, key)),
         };
-        property["description"] = format!("{}; needs {}", key.doc, key.expects).into();
+        property["description"] = format!("{}; expects {}", key.doc, key.expects).into();
         if let Some(default) = self.default_of(&path).and_then(|text| serde_json::from_str(&text).ok()) {
             property["default"] = default;
         }
@@ -41,11 +40,11 @@ impl Schema {
     }
 }
 
-/// By a value that the key takes; where its type names all of them, those.
-fn plain(expects: &str, value: Option<String>) -> Value {
+/// Returns an `enum` if `expects` lists all allowed values, and otherwise the type of the example value.
+fn value_schema(expects: &str, value: Option<String>) -> Value {
     let parts: Vec<&str> = expects.split('"').collect();
-    let between = |text: &&str| matches!(text.trim(), "" | "," | "or" | ", or");
-    if parts.len() > 3 && parts.iter().step_by(2).all(between) {
+    let is_separator = |text: &&str| matches!(text.trim(), "" | "," | "or" | ", or");
+    if parts.len() > 3 && parts.iter().step_by(2).all(is_separator) {
         return json!({ "enum": parts.iter().skip(1).step_by(2).collect::<Vec<_>>() });
     }
     let kind = match expects {
@@ -68,22 +67,22 @@ fn plain(expects: &str, value: Option<String>) -> Value {
 mod tests {
     use crate::inventory::Catalog;
 
-    /// Paths of keys without a type.
-    fn untyped(path: &str, schema: &serde_json::Value, found: &mut Vec<String>) {
+    /// Collects the paths of keys that have no type.
+    fn collect_untyped(path: &str, schema: &serde_json::Value, found: &mut Vec<String>) {
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
             let path = format!("{path}{name}");
             if ["type", "enum", "anyOf"].iter().all(|word| property[word].is_null()) {
                 found.push(path.clone());
             }
-            untyped(&format!("{path}."), property, found);
+            collect_untyped(&format!("{path}."), property, found);
         }
     }
 
     #[test]
-    fn every_key_has_a_type_and_says_what_it_is_for() {
+    fn every_key_has_a_type_and_description() {
         let schema = Catalog::built_in().schema().json_schema();
         let mut found = Vec::new();
-        untyped("", &schema, &mut found);
+        collect_untyped("", &schema, &mut found);
         assert_eq!(found, Vec::<String>::new());
         let keys = &schema["properties"]["ssh"]["properties"]["host_keys"];
         assert_eq!(keys["enum"], serde_json::json!(["strict", "accept-new"]));

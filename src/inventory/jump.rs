@@ -1,5 +1,4 @@
-//! Owns how a jump host is written: `[user@]host[:port]`.
-//! Must not know which hosts are behind it.
+//! The jump host value type, written as `[user@]host[:port]`.
 
 use std::fmt;
 use std::net::Ipv6Addr;
@@ -15,12 +14,12 @@ use super::system_names::user;
 use super::value::{Value, read_text};
 use super::wrong::Wrong;
 
-/// A host that others are reached through.
+/// An SSH jump host.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JumpHost {
-    /// Where none is written, the account of `[ssh]`.
+    /// The SSH user. `None` means `ssh.user`.
     pub user: Option<String>,
-    /// An IP address or a name: it may stand outside of the LAN.
+    /// An IP address or a host name. Names are allowed because a jump host can be outside the LAN.
     pub host: String,
     pub port: u16,
     text: String,
@@ -30,24 +29,24 @@ impl JumpHost {
     fn parse(text: &str) -> Result<Self, Wrong> {
         harmless(text)?;
         if let Some((_, rest)) = text.split_once("://") {
-            return Err(Wrong::new("HAC-E030", format!("is {}, a URL", quoted(text)))
+            return Err(Wrong::new("HAC-E030", format!("is {}, a URL, not a jump host", quoted(text)))
                 .help(format!("write \"{}\"", rest.trim_end_matches('/'))));
         }
         if text.contains(',') {
             let items: Vec<String> = text.split(',').map(|item| format!("{:?}", item.trim())).collect();
             return Err(Wrong::new(
                 "HAC-E030",
-                format!("is {}, several jump hosts in one text", quoted(text)),
+                format!("is {}, which lists several jump hosts", quoted(text)),
             )
-            .help(format!("write each as an item of its own: {}", items.join(", "))));
+            .help(format!("write each as a separate list item: {}", items.join(", "))));
         }
-        let (account, place) = match text.split_once('@') {
-            Some((account, place)) => (Some(account), place),
+        let (account, host_port) = match text.split_once('@') {
+            Some((account, host_port)) => (Some(account), host_port),
             None => (None, text),
         };
         if account == Some("") {
-            return Err(Wrong::new("HAC-E030", format!("is {}: nobody stands before the @", quoted(text)))
-                .help(format!("write \"ops{text}\", or \"{place}\" for the account of [ssh]")));
+            return Err(Wrong::new("HAC-E030", format!("is {}: no user precedes the @", quoted(text)))
+                .help(format!("write \"ops{text}\", or \"{host_port}\" to use `ssh.user`")));
         }
         let within = |what: &str, wrong: Wrong| match account {
             Some(_) => {
@@ -55,12 +54,12 @@ impl JumpHost {
             }
             None => wrong,
         };
-        account.map_or(Ok(()), user).map_err(|wrong| within("account", wrong))?;
-        let (host, port) = reached(place).map_err(|wrong| within("host", wrong))?;
+        account.map_or(Ok(()), user).map_err(|wrong| within("user", wrong))?;
+        let (host, port) = parse_host_port(host_port).map_err(|wrong| within("host", wrong))?;
         let port = match port {
             None => 22,
             Some(port) => port.parse().ok().filter(|port| *port > 0).ok_or_else(|| {
-                let message = format!("is {}: {port:?} is no port from 1 to 65535", quoted(text));
+                let message = format!("is {}: {port:?} is not a port from 1 to 65535", quoted(text));
                 Wrong::new("HAC-E012", message).help(format!("write for example \"{host}:22\""))
             })?,
         };
@@ -68,9 +67,9 @@ impl JumpHost {
     }
 }
 
-/// Host and port, where the host can be one.
-fn reached(place: &str) -> Result<(&str, Option<&str>), Wrong> {
-    let (host, port) = split(place)?;
+/// Splits `host[:port]` and validates the host.
+fn parse_host_port(host_port: &str) -> Result<(&str, Option<&str>), Wrong> {
+    let (host, port) = split_host_port(host_port)?;
     if host.parse::<Ipv6Addr>().is_err() {
         let digits = host.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') && !host.is_empty();
         if digits { parse_ipv4(host).map(drop)? } else { dns_name(host)? }
@@ -78,26 +77,26 @@ fn reached(place: &str) -> Result<(&str, Option<&str>), Wrong> {
     Ok((host, port))
 }
 
-/// Host and port. An IPv6 address with a port stands in brackets.
-fn split(place: &str) -> Result<(&str, Option<&str>), Wrong> {
+/// Splits `host[:port]`. An IPv6 address must be in brackets if a port follows.
+fn split_host_port(host_port: &str) -> Result<(&str, Option<&str>), Wrong> {
     let brackets = |why: &str| {
-        Wrong::new("HAC-E030", format!("is {}: {why}", quoted(place)))
+        Wrong::new("HAC-E030", format!("is {}: {why}", quoted(host_port)))
             .help("write an IPv6 address like \"[fd00::1]:22\"")
     };
-    if let Some(rest) = place.strip_prefix('[') {
-        let (host, rest) = rest.split_once(']').ok_or_else(|| brackets("the bracket does not end"))?;
+    if let Some(rest) = host_port.strip_prefix('[') {
+        let (host, rest) = rest.split_once(']').ok_or_else(|| brackets("the closing bracket is missing"))?;
         let port = if rest.is_empty() { None } else { rest.strip_prefix(':') };
         if host.parse::<Ipv6Addr>().is_err() || (port.is_none() && !rest.is_empty()) {
-            return Err(brackets("only an IPv6 address stands in brackets, and only a port follows them"));
+            return Err(brackets("brackets must contain an IPv6 address, and only a port may follow them"));
         }
         return Ok((host, port));
     }
-    if place.matches(':').count() > 1 && place.parse::<Ipv6Addr>().is_err() {
-        return Err(brackets("with more than one colon it can only be an IPv6 address"));
+    if host_port.matches(':').count() > 1 && host_port.parse::<Ipv6Addr>().is_err() {
+        return Err(brackets("it has several colons but is not a valid IPv6 address"));
     }
-    match place.split_once(':') {
-        Some((host, port)) if place.matches(':').count() == 1 => Ok((host, Some(port))),
-        _ => Ok((place, None)),
+    match host_port.split_once(':') {
+        Some((host, port)) if host_port.matches(':').count() == 1 => Ok((host, Some(port))),
+        _ => Ok((host_port, None)),
     }
 }
 
@@ -128,8 +127,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn forms() {
-        // written, user, host, port
+    fn parses_all_forms() {
+        // (input, user, host, port)
         let cases = [
             ("bastion", None, "bastion", 22),
             ("ops@bastion.example:2222", Some("ops"), "bastion.example", 2222),

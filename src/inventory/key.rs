@@ -1,14 +1,13 @@
-//! Owns what is known of one key: its name, its type in words, its sentence. Must not
-//! know which table it is of.
+//! The schema entry of an inventory key.
 
-/// What a key is, for messages and documentation.
+/// The name, type and description of a key, for messages and documentation.
 #[derive(Debug, Clone, Copy)]
 pub struct Key {
     pub name: &'static str,
-    /// Follows "needs": "a whole number from 0 to 255".
+    /// A noun phrase that describes the type, such as "a list".
     pub expects: &'static str,
     pub doc: &'static str,
     pub required: bool,
-    /// Whether it takes this value, as it would stand in the file.
+    /// Returns true if the key accepts a value given in TOML syntax.
     pub accepts: fn(&str) -> bool,
 }

@@ -122,7 +122,7 @@ mod tests {
         let login = |at: usize| (hosts[at].name.clone(), hosts[at].ssh_user.clone(), hosts[at].ssh_port);
         assert_eq!(login(3), ("nas".into(), "root".into(), 22));
         assert_eq!(login(4), ("truenas".into(), "admin".into(), 2222));
-        assert!(hosts[4].carries() && hosts[4].roles.len() == 1);
+        assert!(hosts[4].is_truenas() && hosts[4].roles.len() == 1);
         assert_eq!(read.votes().layout(), "1,1,1,2");
         let base = read.context()["computed"]["with"]["base"].to_string();
         assert!(base.contains("192.168.15.51") && !base.contains("192.168.15.50"), "{base}");
