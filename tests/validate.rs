@@ -70,11 +70,8 @@ fn a_playbook_is_told_of_as_an_inventory_is() {
             "HAC-E001 mine.toml:1 this file looks like YAML, but a playbook must be TOML",
         ),
         (of(&utf16), "is encoded as UTF-16 (little endian), but TOML requires UTF-8"),
-        (
-            changed("title =", "titel ="),
-            "HAC-E082 mine.toml:3 `titel` is no key here | did you mean `title`?",
-        ),
-        (changed("\"mine\"\non", "\"mine\non"), "HAC-E001 mine.toml:3 the string that starts here"),
+        (changed("title =", "titel ="), "HAC-E082 mine.toml:3 unknown key `titel` | did you mean `title`?"),
+        (changed("\"mine\"\non", "\"mine\non"), "HAC-E001 mine.toml:3 the string value of"),
         (
             changed("on =", "needs = [\"etdc\"]\non ="),
             "HAC-E043 mine.toml:4 no playbook is named \"etdc\" | did you mean \"etcd\"?",

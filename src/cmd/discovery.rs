@@ -10,7 +10,7 @@ use crate::component::patroni::discovery;
 use crate::error::{Failure, Reason};
 use crate::exec::probe_all;
 use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
-use crate::inventory::{Cidr, Found, Sketch};
+use crate::inventory::{Cidr, Found, InventoryDraft};
 use crate::release::OsRelease;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
@@ -33,7 +33,7 @@ struct HostInfo {
 pub(super) fn discover(
     ui: &Ui,
     world: &World,
-    draft: &mut Sketch,
+    draft: &mut InventoryDraft,
 ) -> Result<BTreeMap<String, Facts>, Failure> {
     let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
     let needs =
@@ -64,7 +64,7 @@ pub(super) fn discover(
 
 /// Records the shared subnet, the gateway and the default PostgreSQL version in `draft`, and
 /// returns the first machine's network settings.
-fn record_network(draft: &mut Sketch, facts: &BTreeMap<String, Facts>) -> Result<HostInfo, Failure> {
+fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -> Result<HostInfo, Failure> {
     let mut networks = Vec::new();
     for machine in draft.all() {
         let output = facts
@@ -138,7 +138,7 @@ impl HostInfo {
 
 /// Returns candidate VIPs: addresses in the subnet that neither the gateway nor any of the machines
 /// holds, even temporarily.
-fn vip_candidates(draft: &Sketch, facts: &BTreeMap<String, Facts>) -> Vec<Ipv4Addr> {
+fn vip_candidates(draft: &InventoryDraft, facts: &BTreeMap<String, Facts>) -> Vec<Ipv4Addr> {
     let (first, last) = (draft.subnet.network(), draft.subnet.broadcast());
     let taken: BTreeSet<Ipv4Addr> =
         draft.all().map(|machine| machine.address).chain(draft.gateway).chain([first, last]).collect();

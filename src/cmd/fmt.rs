@@ -10,7 +10,7 @@ use super::deprecations::{self, playbook_upgrade, variable_uses, variable_warnin
 use crate::alias::{Aliases, replay};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure, Reason};
-use crate::inventory::{Catalog, Inventory, examine, laid_out};
+use crate::inventory::{Catalog, Inventory, examine, format_inventory};
 use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::problem::Problems;
 use crate::render::Renderer;
@@ -31,7 +31,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, check: bool, upgrade: bool) -> Res
     let upgraded =
         inventory.as_ref().map(|inventory| upgraded_inventory(inventory, &old, file)).transpose()?;
     let text = upgraded.as_ref().unwrap_or(&old);
-    let new = laid_out(text);
+    let new = format_inventory(text);
     let values = |text: &str| toml::from_str::<toml::Table>(text.trim_start_matches('\u{feff}')).ok();
     if values(text) != values(&new) {
         return Err(failure(file, "would get other values: nothing was written"));

@@ -15,7 +15,7 @@ use super::{discovery, hosts, own_key};
 use crate::cli::{Globals, InitArgs};
 use crate::error::{Exit, Failure, Reason};
 use crate::facts::Facts;
-use crate::inventory::{Cidr, Machine, Major, Sketch};
+use crate::inventory::{Cidr, InventoryDraft, Machine, Major};
 use crate::replace::parent_dir;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
@@ -58,7 +58,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     Ok(Exit::Clean)
 }
 
-fn next_step(draft: &Sketch) -> String {
+fn next_step(draft: &InventoryDraft) -> String {
     match &draft.found {
         Some(found) => format!(
             "These nodes already run the Patroni cluster {}.\n\
@@ -70,7 +70,7 @@ fn next_step(draft: &Sketch) -> String {
 }
 
 /// A recovery recipient must be a second key, in addition to the user's own.
-fn check_recovery_recipient(draft: &Sketch) -> Result<(), Failure> {
+fn check_recovery_recipient(draft: &InventoryDraft) -> Result<(), Failure> {
     let Some(recovery) = &draft.recovery_recipient else { return Ok(()) };
     let Some(own) = &draft.recipient else {
         let message = "cannot use --recovery-recipient: the secrets cannot be encrypted on this machine";
@@ -86,7 +86,7 @@ fn check_recovery_recipient(draft: &Sketch) -> Result<(), Failure> {
 }
 
 /// Creates a recovery key if the secrets will be encrypted to one key only, and returns its path.
-fn add_recovery_key(ui: &Ui, draft: &mut Sketch) -> Option<PathBuf> {
+fn add_recovery_key(ui: &Ui, draft: &mut InventoryDraft) -> Option<PathBuf> {
     if draft.recipient.is_none() || draft.recovery_recipient.is_some() {
         return None;
     }
@@ -97,7 +97,7 @@ fn add_recovery_key(ui: &Ui, draft: &mut Sketch) -> Option<PathBuf> {
 }
 
 /// Returns advice on the files that must survive the loss of this machine.
-fn backup_advice(draft: &Sketch, recovery_key: Option<&Path>) -> String {
+fn backup_advice(draft: &InventoryDraft, recovery_key: Option<&Path>) -> String {
     let advice = match (&draft.recipient, &draft.recovery_recipient, recovery_key) {
         (_, _, Some(path)) => format!(
             "Created the recovery key {}\n\
@@ -153,7 +153,7 @@ fn check_addresses(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure
 }
 
 /// Returns a draft of the inventory from the arguments alone, before any machine is probed.
-fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> Sketch {
+fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> InventoryDraft {
     let node =
         |(at, address): (usize, &Ipv4Addr)| Machine { name: format!("node{}", at + 1), address: *address };
     let named = |name: &str, address: Option<Ipv4Addr>| {
@@ -162,7 +162,7 @@ fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> Sketch 
     let dir = fs::canonicalize(parent_dir(file)).unwrap_or_default();
     let dir_name = dir.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let default_name = if is_valid_name(&dir_name) { dir_name } else { "home".to_owned() };
-    Sketch {
+    InventoryDraft {
         cluster: args.name.clone().unwrap_or(default_name),
         user: args.user.clone(),
         subnet: Cidr::new(Ipv4Addr::UNSPECIFIED, 0),
@@ -185,7 +185,7 @@ fn is_valid_name(text: &str) -> bool {
 
 /// Names the machines after their hostnames if all are valid, specific and unique. Returns a table
 /// that describes the machines.
-fn apply_hostnames(draft: &mut Sketch, facts: &BTreeMap<String, Facts>) -> String {
+fn apply_hostnames(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -> String {
     let usable_hostname = |machine: &Machine| {
         let name = facts.get(&machine.name)?.identity.hostname.split('.').next()?.to_lowercase();
         (is_valid_name(&name) && !GENERIC_HOSTNAMES.contains(&&*name)).then_some(name)

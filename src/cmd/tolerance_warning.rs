@@ -32,7 +32,7 @@ fn reduced_components(now: &Inventory, before: &str) -> Vec<(&'static str, Vec<S
     let changed = before != now.source().text;
     let before = changed.then(|| now.edited(before).ok()).flatten();
     let pairs = before.iter().flat_map(|before| LOSSES.iter().map(|of| of(now).zip(of(before))));
-    let reduced = pairs.flatten().filter(|(now, before)| now.votes.survive_less_than(&before.votes));
+    let reduced = pairs.flatten().filter(|(now, before)| now.votes.tolerates_less_than(&before.votes));
     reduced.map(|(now, before)| (now.title, now.votes.tolerated(), before.votes.tolerated())).collect()
 }
 

@@ -10,7 +10,7 @@ use super::world::World;
 use crate::error::{Failure, Reason};
 use crate::exec::now;
 use crate::expand::Resource;
-use crate::inventory::{Referred, nearest};
+use crate::inventory::{SecretReference, nearest};
 use crate::ledger::Ledger;
 use crate::plan::ObservedState;
 use crate::problem::{Problem, Problems};
@@ -50,7 +50,7 @@ impl World {
         let stored: Vec<&str> = stored.collect();
         let mut given = self.inventory.secrets_given();
         given.retain(|one| !stored.contains(&one.name.as_str()));
-        for Referred { name, path, .. } in &given {
+        for SecretReference { name, path, .. } in &given {
             ui.note(&format!(
                 "`{path}` cannot be generated. Enter its value with `hacluster secrets set {name}`."
             ));
@@ -140,7 +140,7 @@ impl World {
         given.chain(generated).find(|name| secrets.get(name).is_none())
     }
 
-    fn missing_external_secret(&self, reference: &Referred) -> Option<Problem> {
+    fn missing_external_secret(&self, reference: &SecretReference) -> Option<Problem> {
         let (location, path, name) =
             (self.inventory.place_of(&reference.path)?, self.secrets_path(), &reference.name);
         let message =
@@ -190,7 +190,7 @@ impl World {
     fn unknown_secret_problems(&self, missing: &[&str], known: &[&str]) -> Vec<Problem> {
         let referred = self.inventory.secrets_referred();
         let written = referred.iter().filter(|one| one.written && missing.contains(&one.name.as_str()));
-        let problem = |one: &Referred| {
+        let problem = |one: &SecretReference| {
             let location = self.inventory.place_of(&one.path)?;
             let path = self.secrets_path();
             let message = format!("`{}` refers to a secret that is not in {}", one.path, path.display());

@@ -13,7 +13,7 @@ use crate::cli::{Globals, SelectArgs};
 use crate::error::{Failure, Reason};
 use crate::expand::{Resource, expand};
 use crate::graph::{ComponentSummary, Graph};
-use crate::inventory::{self, Host, Inventory, Sketch, VirtualRouter};
+use crate::inventory::{self, Host, Inventory, InventoryDraft, VirtualRouter};
 use crate::plan::{ObservedState, Planner, Selection, Selector, SystemCompatibility};
 use crate::playbook::{self, Playbook};
 use crate::problem::{Problem, Problems};
@@ -107,8 +107,8 @@ impl World {
     }
 
     /// Only the ways to the machines of a file that is still to be written.
-    pub(super) fn sketched(globals: &Globals, sketch: &Sketch) -> Result<Self, Failure> {
-        let inventory = sketch.ways()?;
+    pub(super) fn sketched(globals: &Globals, sketch: &InventoryDraft) -> Result<Self, Failure> {
+        let inventory = sketch.connection_inventory()?;
         Ok(Self {
             hosts: inventory.hosts(),
             file: globals.file.clone(),

@@ -44,7 +44,7 @@ pub(super) fn read(
         Ok(text) => text,
         Err(problem) => return (None, vec![problem]),
     };
-    let mended = line_end::mended(text);
+    let mended = line_end::replace_bare_cr(text);
     let (text, found) = redact::redact(mended.as_ref().map_or(text, |(text, _)| text));
     let source = Source::new(name, text);
     let mut early: Vec<Problem> = mended.map(|(_, at)| line_end::problem(&source, at)).into_iter().collect();
@@ -65,7 +65,7 @@ pub(super) fn read(
     }
     let (mut document, errors) = DeTable::parse_recoverable(&source.text);
     let lists: Vec<&str> = catalog.schema().lists().collect();
-    let syntax = syntax::judge(&source, document.get_ref(), &errors, &lists);
+    let syntax = syntax::diagnose(&source, document.get_ref(), &errors, &lists);
     if let Some(problem) = fatal_problem(&source, &document, syntax.problems.is_empty()) {
         early.push(problem);
         return (None, early);
@@ -154,7 +154,7 @@ fn model(
     catalog: &'static Catalog,
     legacy: Legacy,
     mut problems: Vec<Problem>,
-    syntax: syntax::Verdict,
+    syntax: syntax::SyntaxReport,
 ) -> (Option<Inventory>, Vec<Problem>) {
     let mut reader = Reader::new(source, catalog.schema());
     let tables = Tables::read(document, catalog, &mut reader);

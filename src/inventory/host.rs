@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::address::Cidr;
 use super::jump::JumpHost;
 use super::port_map::member_port;
-use super::role::Seat;
+use super::role::NodeAttributes;
 use super::roles::roles;
 use super::tables::Tables;
 use super::text::Name;
@@ -84,7 +84,7 @@ pub fn hosts(tables: &Tables) -> Vec<Host> {
 fn node(tables: &Tables, index: usize) -> Host {
     let node = &tables.node[index];
     let tags = tags(tables, node.address, &node.tags);
-    let seat = Seat { name: &node.name, tags: &tags, address: node.address, index, is_nas: false };
+    let seat = NodeAttributes { name: &node.name, tags: &tags, address: node.address, index, is_nas: false };
     let roles = roles(tables, &seat, &node.roles);
     let votes = u32::from(roles.contains(&"etcd"));
     Host {
@@ -109,7 +109,7 @@ fn node(tables: &Tables, index: usize) -> Host {
 fn nas(tables: &Tables, index: usize) -> Host {
     let nas = &tables.truenas;
     let tags = tags(tables, nas.address, &nas.tags);
-    let seat = Seat { name: &nas.name, tags: &tags, address: nas.address, index, is_nas: true };
+    let seat = NodeAttributes { name: &nas.name, tags: &tags, address: nas.address, index, is_nas: true };
     let roles = roles(tables, &seat, &nas.roles);
     let votes = if roles.contains(&"etcd") { nas.etcd_members } else { 0 };
     // With `runs_on`, the SSH user, port and interface in `[truenas]` apply to TrueNAS itself. The NAS node

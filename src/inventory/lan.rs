@@ -1,5 +1,4 @@
-//! Owns which LAN an address is in: that of `[network]`, or of a `[[site]]`.
-//! Must not know what needs a LAN.
+//! The cluster's LANs: one for `[network]` and one for each `[[site]]`.
 
 use std::net::Ipv4Addr;
 
@@ -8,12 +7,12 @@ use super::cluster::Network;
 use super::model::BuiltIn;
 use super::text::Name;
 
-/// The network of one site. All its hosts hear each other's ARP.
+/// The network of one site. Its nodes share a broadcast domain, so ARP reaches all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lan<'t> {
-    /// Its table in the file: `network` or `site[0]`.
+    /// The path of the table that defines the LAN: `network` or `site[0]`.
     pub path: String,
-    /// The site's name, a tag of its hosts.
+    /// The site's name, which is also a tag of its nodes.
     pub name: Option<&'t Name>,
     pub subnet: Cidr,
     pub gateway: Option<Ipv4Addr>,
@@ -21,50 +20,53 @@ pub struct Lan<'t> {
 }
 
 impl BuiltIn {
-    /// That of `[network]`.
-    fn lan(&self) -> Lan<'_> {
+    /// Returns the LAN of `[network]`.
+    fn primary_lan(&self) -> Lan<'_> {
         let Network { subnet, gateway, interface, .. } = &self.network;
         let interface = interface.as_deref();
         Lan { path: "network".to_owned(), name: None, subnet: *subnet, gateway: *gateway, interface }
     }
 
-    /// That of `[network]` comes first.
+    /// Returns all LANs, starting with the LAN of `[network]`.
     pub fn lans(&self) -> impl Iterator<Item = Lan<'_>> {
-        let more = self.site.iter().enumerate().map(|(at, site)| Lan {
+        let sites = self.site.iter().enumerate().map(|(at, site)| Lan {
             path: format!("site[{at}]"),
             name: Some(&site.name),
             subnet: site.subnet,
             gateway: site.gateway,
             interface: site.interface.as_deref(),
         });
-        std::iter::once(self.lan()).chain(more)
+        std::iter::once(self.primary_lan()).chain(sites)
     }
 
-    /// Every LAN, and the pods: one comes to its own host with its own address, and to any
-    /// other with that of its host.
+    /// Returns the networks that local clients connect from: every LAN and the pod network.
+    ///
+    /// A pod reaches its own node from its pod address, and other nodes from its node's address.
     pub(super) fn near(&self) -> Vec<Cidr> {
         let pods = self.k3s.enabled.on().then_some(self.k3s.pod_cidr);
         self.lans().map(|lan| lan.subnet).chain(pods).collect()
     }
 
-    /// Where hosts and pods reach each other, with services and what is for all on a LAN.
+    /// Returns the networks of cluster-internal traffic: LANs, pods, services and multicast.
     pub fn inside(&self) -> Vec<Cidr> {
-        let all_on_a_lan = Cidr::new(Ipv4Addr::new(224, 0, 0, 0), 4);
+        let multicast = Cidr::new(Ipv4Addr::new(224, 0, 0, 0), 4);
         let services = self.k3s.enabled.on().then_some(self.k3s.service_cidr);
-        self.near().into_iter().chain(services).chain([all_on_a_lan]).collect()
+        self.near().into_iter().chain(services).chain([multicast]).collect()
     }
 
-    /// Nothing for an address that no LAN of the file holds.
+    /// Returns the LAN that contains `address`, if any.
     pub fn lan_of(&self, address: Ipv4Addr) -> Option<Lan<'_>> {
         self.lans().find(|lan| lan.subnet.contains(address))
     }
 
-    /// The one it is in, or was meant to be in.
+    /// Returns the LAN that contains `address`, falling back to the LAN of `[network]`.
     pub fn lan_meant(&self, address: Ipv4Addr) -> Lan<'_> {
-        self.lan_of(address).unwrap_or_else(|| self.lan())
+        self.lan_of(address).unwrap_or_else(|| self.primary_lan())
     }
 
-    /// Whether an address could move to this host. Where a LAN is unknown, another rule says so.
+    /// Returns true if both addresses are in the same LAN, so that a VIP can move between them.
+    ///
+    /// Also returns true if either is outside every LAN, because another check reports that error.
     pub(super) fn share_a_lan(&self, one: Ipv4Addr, other: Ipv4Addr) -> bool {
         match (self.lan_of(one), self.lan_of(other)) {
             (Some(one), Some(other)) => one == other,
@@ -78,7 +80,7 @@ mod tests {
     use crate::inventory::parse;
 
     #[test]
-    fn a_host_belongs_to_the_site_that_its_address_is_in() {
+    fn node_belongs_to_the_site_that_contains_its_address() {
         let text = include_bytes!("../../tests/cases/inventory/sites-good.toml");
         let read = parse("sites.toml", text).unwrap();
         let hosts = read.hosts();
@@ -99,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn pods_are_let_in_where_the_lan_is() {
+    fn pods_have_the_same_access_as_the_lan() {
         let read = parse("kube.toml", include_bytes!("../../inventories/lab-k3s.toml")).unwrap();
         let reach = &read.context()["computed"]["reach"];
         assert_eq!(reach["ntp"].to_string(), r#"["10.42.0.0/16","192.168.15.0/24"]"#);

@@ -1,28 +1,29 @@
-//! Owns the one layout of an inventory's text: spaces, quotes, empty lines, values below
-//! each other. Must not know tables or keys, nor whether the text is TOML.
+//! The inventory formatter, which normalises spaces, quotes and blank lines, and aligns values.
+//!
+//! It works on the text alone: it does not use the schema or check that the text is valid TOML.
 
 use super::literal::value_span;
 
-/// Column of what is said beside a value, where there is room.
-const BESIDE: usize = 34;
+/// The column at which trailing comments start, if the line is short enough.
+const COMMENT_COLUMN: usize = 34;
 
-/// A line, or a value over several with what stands around it.
+/// One logical line. A multi-line value counts as one row, together with its key and comment.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Row {
-    /// A key or a header.
+    /// The key or table header.
     head: String,
     value: Option<String>,
     comment: String,
 }
 
-/// The text anew. Its comments, its order and what its values mean are as they were.
-pub fn laid_out(text: &str) -> String {
+/// Formats an inventory. Comments, the order of keys and the meaning of values are preserved.
+pub fn format_inventory(text: &str) -> String {
     let mut rows: Vec<Row> = Vec::new();
     let mut rest = text.trim_start_matches('\u{feff}');
     while !rest.is_empty() {
         let (row, length) = Row::read(rest);
         rest = &rest[length..];
-        add(&mut rows, row);
+        push_row(&mut rows, row);
     }
     if rows.last().is_some_and(Row::is_empty) {
         rows.pop();
@@ -36,9 +37,9 @@ pub fn laid_out(text: &str) -> String {
         .collect()
 }
 
-/// One empty line before each table and what is said above it, none behind its header,
-/// and never two.
-fn add(rows: &mut Vec<Row>, row: Row) {
+/// Appends `row` and normalises blank lines: one before each table and its leading comment, none between
+/// a header and its first key, and never two in a row.
+fn push_row(rows: &mut Vec<Row>, row: Row) {
     if row.is_empty() {
         if rows.last().is_some_and(|last| !last.is_empty()) {
             rows.push(row);
@@ -47,9 +48,10 @@ fn add(rows: &mut Vec<Row>, row: Row) {
     }
     if row.is_header() {
         let above = |is: fn(&Row) -> bool| rows.iter().rev().take_while(|row| is(row)).count();
-        let (remarks, own) = (rows.len() - above(Row::is_remark), rows.len() - above(Row::is_own));
-        if remarks > 0 && !rows[remarks - 1].is_empty() {
-            rows.insert(own, Row::default());
+        let (comments_start, leading_start) =
+            (rows.len() - above(Row::is_comment), rows.len() - above(Row::is_leading_comment));
+        if comments_start > 0 && !rows[comments_start - 1].is_empty() {
+            rows.insert(leading_start, Row::default());
         }
     }
     if row.value.is_some()
@@ -61,7 +63,7 @@ fn add(rows: &mut Vec<Row>, row: Row) {
 }
 
 impl Row {
-    /// The first row of a text, and its length there.
+    /// Parses the first row of `text`, and returns it with its length in bytes.
     fn read(text: &str) -> (Self, usize) {
         let (mut at, mut depth, mut equals, mut comment) = (0, 0, None, None);
         while at < text.len() {
@@ -78,8 +80,8 @@ impl Row {
         }
         let end = comment.unwrap_or(at);
         let row = Self {
-            head: spaced(&text[..equals.unwrap_or(end)]),
-            value: equals.map(|equals| spaced(&text[equals + 1..end])),
+            head: normalize_spacing(&text[..equals.unwrap_or(end)]),
+            value: equals.map(|equals| normalize_spacing(&text[equals + 1..end])),
             comment: text[end..at].trim_end().to_owned(),
         };
         (row, text.len().min(at + 1))
@@ -93,52 +95,51 @@ impl Row {
         self.head.starts_with('[')
     }
 
-    /// A comment alone.
-    fn is_remark(&self) -> bool {
+    fn is_comment(&self) -> bool {
         self.head.is_empty() && !self.comment.is_empty()
     }
 
-    /// One that is about what follows, and no key put out of use.
-    fn is_own(&self) -> bool {
+    /// Returns true for a comment that describes what follows, as opposed to a commented-out key.
+    fn is_leading_comment(&self) -> bool {
         let key = |text: &str| toml::from_str::<toml::Table>(text).is_ok_and(|table| !table.is_empty());
-        self.is_remark() && !key(self.comment.trim_start_matches('#'))
+        self.is_comment() && !key(self.comment.trim_start_matches('#'))
     }
 
-    /// `width`: of the longest key in its block.
+    /// Renders the row. `width` is the length of the longest key in the row's block.
     fn text(&self, width: usize) -> String {
         let Self { head, value, comment } = self;
         let mut text =
             value.as_ref().map_or_else(|| head.clone(), |value| format!("{head:width$} = {value}"));
         if !text.is_empty() && !comment.is_empty() {
             let used = text.lines().last().unwrap_or_default().chars().count();
-            text.push_str(&" ".repeat(BESIDE.saturating_sub(used).max(2)));
+            text.push_str(&" ".repeat(COMMENT_COLUMN.saturating_sub(used).max(2)));
         }
         text + comment
     }
 }
 
-/// What a text begins with: a string, a sign, spaces, a comment, or a word.
+/// Returns the first token of `text`: a string, punctuation, whitespace, a comment or a bare word.
 fn token(text: &str) -> &str {
-    let sign = |c: char| "[]{},=\n".contains(c);
-    let space = |c: char| c.is_whitespace() && c != '\n';
-    let other = |c: char| sign(c) || space(c) || "#\"'".contains(c);
+    let is_punctuation = |c: char| "[]{},=\n".contains(c);
+    let is_space = |c: char| c.is_whitespace() && c != '\n';
+    let ends_word = |c: char| is_punctuation(c) || is_space(c) || "#\"'".contains(c);
     let length = match text.chars().next() {
         Some(quote @ ('"' | '\'')) => {
             let end = value_span(text, 0, text.find('\n').unwrap_or(text.len())).end;
-            // A text in three quotes may end with two of its own.
-            let most = if text.starts_with("\"\"\"") || text.starts_with("'''") { 5 } else { 1 };
-            end + text[end..].chars().take(most).take_while(|c| *c == quote).count()
+            // A multi-line string may end with up to two quotes before its closing delimiter.
+            let max_quotes = if text.starts_with("\"\"\"") || text.starts_with("'''") { 5 } else { 1 };
+            end + text[end..].chars().take(max_quotes).take_while(|c| *c == quote).count()
         }
         Some('#') => text.find('\n').unwrap_or(text.len()),
-        Some(c) if sign(c) => 1,
-        Some(c) if space(c) => text.find(|c| !space(c)).unwrap_or(text.len()),
-        _ => text.find(other).unwrap_or(text.len()),
+        Some(c) if is_punctuation(c) => 1,
+        Some(c) if is_space(c) => text.find(|c| !is_space(c)).unwrap_or(text.len()),
+        _ => text.find(ends_word).unwrap_or(text.len()),
     };
     &text[..length.min(text.len())]
 }
 
-/// With the spaces that belong there; on several lines as it is.
-fn spaced(text: &str) -> String {
+/// Normalises the spaces and quotes in a key or value. Multi-line values are left unchanged.
+fn normalize_spacing(text: &str) -> String {
     let mut rest = text.trim();
     if rest.contains('\n') {
         return rest.to_owned();
@@ -157,13 +158,13 @@ fn spaced(text: &str) -> String {
         if !tight {
             out.push(' ');
         }
-        out.push_str(&quoted(token));
+        out.push_str(&normalize_quotes(token));
     }
     out
 }
 
-/// `'text'` as `"text"`, where that is the same.
-fn quoted(token: &str) -> String {
+/// Converts `'text'` to `"text"` if both mean the same.
+fn normalize_quotes(token: &str) -> String {
     let inside = token.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\''));
     match inside {
         Some(inside) if !inside.contains(['\'', '"', '\\']) => format!("\"{inside}\""),

@@ -1,13 +1,12 @@
-//! Owns letters that look like plain ones and are others: Cyrillic, Greek, full
-//! width, quotes of a word processor. Must not know where they stand.
+//! Detection of characters that resemble ASCII, such as Cyrillic, Greek and full-width letters.
 
-/// Cyrillic and Greek letters and their Latin twins.
-const TWINS: [(&str, &str); 2] = [
+/// Cyrillic and Greek letters, each with the Latin letter that it resembles at the same index.
+const HOMOGLYPHS: [(&str, &str); 2] = [
     ("авеёікморстухһјԁѕАВЕКМНОРСТУХІЈЅ", "abeeikmopctyxhjdsABEKMHOPCTYXIJS"),
     ("αβγεηικνορτυχωΑΒΕΖΗΙΚΜΝΟΡΤΥΧ", "abyenikvoptuxwABEZHIKMNOPTYX"),
 ];
 
-/// The script of a character that is not ASCII.
+/// Returns the script or category of a non-ASCII character.
 pub(super) fn script(c: char) -> &'static str {
     match c {
         '\u{370}'..='\u{3ff}' => "Greek",
@@ -19,20 +18,21 @@ pub(super) fn script(c: char) -> &'static str {
     }
 }
 
-/// The plain character that it looks like.
+/// Returns the ASCII character that `c` resembles.
 pub(super) fn plain(c: char) -> Option<char> {
     match script(c) {
         "full-width" => char::from_u32(u32::from(c) - 0xff01 + 0x21),
         "special blank" => Some(' '),
-        _ => TWINS.iter().find_map(|(theirs, ours)| {
-            let at = theirs.chars().position(|twin| twin == c)?;
-            ours.chars().nth(at)
+        _ => HOMOGLYPHS.iter().find_map(|(lookalikes, latin)| {
+            let at = lookalikes.chars().position(|lookalike| lookalike == c)?;
+            latin.chars().nth(at)
         }),
     }
 }
 
-/// The text with plain characters, where every other one has a twin.
-pub(super) fn plainly(text: &str) -> Option<String> {
+/// Converts `text` to ASCII by replacing look-alikes and dropping invisible characters. Returns `None` if
+/// another non-ASCII character remains.
+pub(super) fn to_ascii(text: &str) -> Option<String> {
     let text: Option<String> = text
         .chars()
         .filter(|c| script(*c) != "invisible")
@@ -41,14 +41,14 @@ pub(super) fn plainly(text: &str) -> Option<String> {
     text
 }
 
-/// `а (U+0430) is a Cyrillic letter`
-pub(super) fn named(c: char) -> String {
+/// Describes a character for an error message: `а (U+0430) is a Cyrillic letter`.
+pub(super) fn describe_char(c: char) -> String {
     let code = u32::from(c);
     match script(c) {
-        "invisible" => format!("U+{code:04X} is a character that nobody sees"),
-        "special blank" => format!("U+{code:04X} is a blank that is no plain space"),
+        "invisible" => format!("U+{code:04X} is an invisible character"),
+        "special blank" => format!("U+{code:04X} is a non-ASCII space"),
         "full-width" => format!("{c} (U+{code:04X}) is a full-width character"),
-        "other" => format!("{c} (U+{code:04X}) is no plain letter"),
+        "other" => format!("{c} (U+{code:04X}) is not an ASCII character"),
         script => format!("{c} (U+{code:04X}) is a {script} letter"),
     }
 }
@@ -58,14 +58,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn twins_have_the_same_place() {
-        for (theirs, ours) in TWINS {
-            assert_eq!(theirs.chars().count(), ours.chars().count());
-            assert!(ours.is_ascii() && !theirs.chars().any(|c| c.is_ascii()));
+    fn every_homoglyph_maps_to_an_ascii_letter() {
+        for (lookalikes, latin) in HOMOGLYPHS {
+            assert_eq!(lookalikes.chars().count(), latin.chars().count());
+            assert!(latin.is_ascii() && !lookalikes.chars().any(|c| c.is_ascii()));
         }
-        assert_eq!(plainly("nаmе").as_deref(), Some("name"));
-        assert_eq!(plainly("ｎａｍｅ＝").as_deref(), Some("name="));
-        assert_eq!(plainly("größe"), None);
-        assert_eq!(named('а'), "а (U+0430) is a Cyrillic letter");
+        assert_eq!(to_ascii("nаmе").as_deref(), Some("name"));
+        assert_eq!(to_ascii("ｎａｍｅ＝").as_deref(), Some("name="));
+        assert_eq!(to_ascii("größe"), None);
+        assert_eq!(describe_char('а'), "а (U+0430) is a Cyrillic letter");
     }
 }

@@ -1,13 +1,12 @@
-//! Owns the parts of one line that may be no TOML: key, value, comment.
-//! Must not know what is wrong with it.
+//! Splitting of a single line, which may not be valid TOML, into its key and value.
 
 use std::ops::Range;
 
-/// A line in its parts, as far as it has them.
+/// The key and value of a line. A missing part is empty.
 pub(super) struct Line<'t> {
     pub(super) key: &'t str,
     pub(super) value: &'t str,
-    /// Where the value stands in the file.
+    /// The span of the value in the file, or of the whole line if it has no `=`.
     pub(super) place: Range<usize>,
 }
 
@@ -37,7 +36,7 @@ pub(super) fn without_comment(text: &str) -> &str {
     text
 }
 
-/// Characters that stand in no string and no comment.
+/// Returns the characters outside strings and comments, with their offsets.
 pub(super) fn bare_chars(text: &str) -> impl Iterator<Item = (usize, char)> {
     let mut quote = None;
     without_comment(text).char_indices().filter(move |(_, c)| match quote {
@@ -55,17 +54,17 @@ pub(super) fn bare_chars(text: &str) -> impl Iterator<Item = (usize, char)> {
     })
 }
 
-/// A key as TOML has them: words, dots, quotes.
+/// Returns true if `text` is a valid TOML key: bare, dotted or quoted.
 pub(super) fn is_key(text: &str) -> bool {
     !text.is_empty() && toml::from_str::<toml::Table>(&format!("{text} = 0")).is_ok()
 }
 
-/// A value as TOML has it; a text without quotes gets them.
+/// Returns `text` as a valid TOML value, adding quotes if it needs them.
 pub(super) fn as_value(text: &str) -> Option<String> {
-    let reads = |text: &str| toml::from_str::<toml::Table>(&format!("a = {text}")).is_ok();
+    let parses = |text: &str| toml::from_str::<toml::Table>(&format!("a = {text}")).is_ok();
     let quoted = || format!("\"{text}\"");
     if text.is_empty() {
         return None;
     }
-    if reads(text) { Some(text.to_owned()) } else { Some(quoted()).filter(|text| reads(text)) }
+    if parses(text) { Some(text.to_owned()) } else { Some(quoted()).filter(|text| parses(text)) }
 }

@@ -1,21 +1,22 @@
-//! Owns where the texts of a value stand, also in a broken file. Must not know which
-//! of them are secrets.
+//! Location of the string literals in a value. Also works on text that is not valid TOML.
 
 use std::ops::Range;
 
-/// Every text in the list or inline table that `place` begins with, after its key there;
-/// and its end, if that is inside of `place`.
-pub(super) fn texts(text: &str, place: Range<usize>) -> (Vec<(&str, Range<usize>)>, Option<usize>) {
-    let (mut at, mut depth, mut key, mut found) = (place.start, 0, "", Vec::new());
-    let mut name = place.start;
-    while let Some(c) = text.get(at..place.end).and_then(|rest| rest.chars().next()) {
+/// Finds the strings in the list or inline table at the start of `range`.
+///
+/// Returns each string's span with the key that precedes it, and the end of the value if the value ends
+/// within `range`.
+pub(super) fn string_literals(text: &str, range: Range<usize>) -> (Vec<(&str, Range<usize>)>, Option<usize>) {
+    let (mut at, mut depth, mut key, mut found) = (range.start, 0, "", Vec::new());
+    let mut key_start = range.start;
+    while let Some(c) = text.get(at..range.end).and_then(|rest| rest.chars().next()) {
         let mut end = at + c.len_utf8();
         match c {
             '[' | '{' => depth += 1,
             ']' | '}' => depth -= 1,
-            '=' => key = text[name..at].trim(),
+            '=' => key = text[key_start..at].trim(),
             '"' | '\'' => {
-                let line = text[at..place.end].find('\n').map_or(place.end, |end| at + end);
+                let line = text[at..range.end].find('\n').map_or(range.end, |end| at + end);
                 let span = value_span(text, at, line);
                 end = span.end + 1;
                 found.push((key, span));
@@ -23,7 +24,7 @@ pub(super) fn texts(text: &str, place: Range<usize>) -> (Vec<(&str, Range<usize>
             _ => {}
         }
         if matches!(c, '[' | '{' | ',') {
-            name = end;
+            key_start = end;
         }
         at = end;
         if depth == 0 {
@@ -33,7 +34,7 @@ pub(super) fn texts(text: &str, place: Range<usize>) -> (Vec<(&str, Range<usize>
     (found, None)
 }
 
-/// The characters of a value, without its quotes.
+/// Returns the span of the value at `start`, without its quotes.
 pub(super) fn value_span(text: &str, start: usize, line_end: usize) -> Range<usize> {
     let line = &text[start.min(line_end)..line_end];
     for quotes in ["\"\"\"", "'''"] {

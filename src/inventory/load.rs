@@ -1,5 +1,5 @@
-//! Owns reading an inventory: from a file or from bytes, all problems at once.
-//! Must not know single rules; `check` holds those.
+//! Entry points that read and validate an inventory from a file or from bytes. All problems are reported
+//! together.
 
 use std::path::Path;
 
@@ -10,7 +10,8 @@ use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::problem::{Problem, Problems, Severity};
 use crate::span::Source;
 
-/// The model as far as it can be read, with its warnings; and every error.
+/// Reads an inventory that may have errors. Returns the readable part, which holds the warnings, and all
+/// errors.
 pub fn examine(path: &Path, catalog: &'static Catalog) -> (Option<Inventory>, Vec<Problem>) {
     examine_skipping(path, catalog, &[])
 }
@@ -27,27 +28,26 @@ pub fn examine_skipping(
         Err(error) => {
             let source = Source::new(name.as_str(), "");
             let problem = Problem::error(&source, "HAC-E004", 0..0, format!("cannot read {name}: {error}"))
-                .help("create an inventory with `hacluster init`, or name one with --file FILE");
+                .help("create an inventory with `hacluster init`, or select one with --file FILE");
             (None, vec![problem])
         }
     }
 }
 
-/// Reads and checks a file.
+/// Reads and validates an inventory file.
 pub fn load(path: &Path, catalog: &'static Catalog) -> Result<Inventory, Problems> {
-    sound(examine(path, catalog))
+    into_result(examine(path, catalog))
 }
 
-/// Checks the bytes of a file called `name`, with the program's own playbooks. All its
-/// problems come at once.
+/// Parses and validates `bytes` against the built-in playbooks. `name` is the file name in messages.
 pub fn parse(name: &str, bytes: &[u8]) -> Result<Inventory, Problems> {
-    sound(checked(name, bytes, Catalog::built_in()))
+    into_result(checked(name, bytes, Catalog::built_in()))
 }
 
 impl Inventory {
-    /// Reads another text in this one's place.
+    /// Parses and validates an edited version of this inventory's text.
     pub fn edited(&self, text: &str) -> Result<Self, Problems> {
-        sound(checked(&self.source().name, text.as_bytes(), self.catalog))
+        into_result(checked(&self.source().name, text.as_bytes(), self.catalog))
     }
 }
 
@@ -76,7 +76,7 @@ fn sorted(warnings: Vec<Problem>) -> Vec<Problem> {
     Problems::check(warnings).unwrap_or_default()
 }
 
-fn sound((inventory, mut errors): (Option<Inventory>, Vec<Problem>)) -> Result<Inventory, Problems> {
+fn into_result((inventory, mut errors): (Option<Inventory>, Vec<Problem>)) -> Result<Inventory, Problems> {
     match inventory {
         Some(inventory) if errors.is_empty() => Ok(inventory),
         inventory => {

@@ -1,5 +1,4 @@
-//! Owns which major versions of PostgreSQL there are for hacluster.
-//! Must not know whose packages have them.
+//! The supported major versions of PostgreSQL.
 
 use std::fmt;
 use std::ops::{Deref, RangeInclusive};
@@ -12,9 +11,9 @@ use super::reader::Reader;
 use super::value::Value;
 use super::wrong::Wrong;
 
-/// With a Patroni, a Debian package and support.
+/// Versions that have Patroni support, a Debian package and upstream maintenance.
 const SUPPORTED: RangeInclusive<u32> = 14..=18;
-const USUAL: u32 = 17;
+const DEFAULT_VERSION: u32 = 17;
 
 /// A major version of `PostgreSQL`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -23,7 +22,7 @@ pub struct Major(u32);
 
 impl Default for Major {
     fn default() -> Self {
-        Self(USUAL)
+        Self(DEFAULT_VERSION)
     }
 }
 
@@ -52,8 +51,8 @@ impl Value for Major {
             return None;
         };
         if !SUPPORTED.contains(&number) {
-            let wrong = Wrong::new("HAC-E055", format!("is {number}; supported are 14 to 18"));
-            reader.wrong(wrong.help(format!("write version = {USUAL}")), value.span(), path);
+            let wrong = Wrong::new("HAC-E055", format!("is {number}; the supported versions are 14 to 18"));
+            reader.wrong(wrong.help(format!("write version = {DEFAULT_VERSION}")), value.span(), path);
         }
         Some(Self(number))
     }

@@ -1,5 +1,4 @@
-//! Owns the words for a playbook that has not the form of one. Must not know what the
-//! form is: the reader's types say that.
+//! Translation of serde's errors for a malformed playbook into messages and hints.
 
 use std::sync::Arc;
 
@@ -8,77 +7,78 @@ use crate::span::Source;
 
 use super::suggest::nearest;
 
-/// How a playbook begins.
+/// The minimal start of a playbook, for use in hints.
 pub const PLAYBOOK_START: &str = "[playbook] on a line, then name = \"mine\"";
 
-const FORM: &str = "docs/components.md shows the form of a playbook";
+const FORMAT_HINT: &str = "docs/components.md describes the playbook format";
 
-/// What may be written in several ways, by its type; a sentence and a fix for each.
-const OF_SEVERAL_FORMS: &[(&str, &str, &str)] = &[
+/// A message and a hint for each untagged enum, by type name. Serde reports only the name.
+const UNTAGGED_ENUMS: &[(&str, &str, &str)] = &[
     (
         "PackageList",
-        "`package` is no list of names, nor a list for each system",
+        "`package` must be a list of names, or one list per operating system",
         "write package = [\"htop\"]",
     ),
     (
         "TypeName",
-        "`type` is no type, no list of one and no table of one",
+        "`type` must be a type name, or a list or table with one type name",
         "write for example type = \"port\", type = [\"port\"] or type = { each = \"port\" }",
     ),
 ];
 
-/// The reader's complaint as a person would say it.
+/// Converts a deserialization error in a playbook into a problem with a hint.
 pub fn misfit(source: &Arc<Source>, error: &toml::de::Error) -> Problem {
     let span = error.span().unwrap_or(0..0);
-    let (message, help) = said(error.message());
+    let (message, help) = translate(error.message());
     Problem::error(source, "HAC-E082", span, message).help(help)
 }
 
-/// Its sentences are those of serde: unknown field 'x', expected one of 'a', 'b', in backticks.
-fn said(complaint: &str) -> (String, String) {
-    let mut words = complaint.split('`').skip(1).step_by(2);
-    let word = words.next().unwrap_or_default();
-    let known: Vec<&str> = words.collect();
-    let choice = || match nearest(word, known.iter().copied()) {
+/// Returns the message and hint for a serde error. Serde puts names in backticks: first the offending
+/// name, then the expected ones.
+fn translate(serde_message: &str) -> (String, String) {
+    let mut names = serde_message.split('`').skip(1).step_by(2);
+    let name = names.next().unwrap_or_default();
+    let known: Vec<&str> = names.collect();
+    let suggestion = || match nearest(name, known.iter().copied()) {
         Some(near) => format!("did you mean `{near}`?"),
-        None if known.is_empty() => FORM.to_owned(),
-        None => format!("known here: {}", known.join(", ")),
+        None if known.is_empty() => FORMAT_HINT.to_owned(),
+        None => format!("expected one of: {}", known.join(", ")),
     };
-    if complaint.starts_with("unknown field") {
-        return (format!("`{word}` is no key here"), choice());
+    if serde_message.starts_with("unknown field") {
+        return (format!("unknown key `{name}`"), suggestion());
     }
-    if complaint.starts_with("unknown variant") {
-        return (format!("{word:?} is none of the words that fit here"), choice());
+    if serde_message.starts_with("unknown variant") {
+        return (format!("unknown value {name:?}"), suggestion());
     }
-    if complaint.starts_with("missing field") {
-        let table = if ["playbook", "step"].contains(&word) { "the file" } else { "this table" };
-        let help = if word == "playbook" {
+    if serde_message.starts_with("missing field") {
+        let table = if ["playbook", "step"].contains(&name) { "the file" } else { "this table" };
+        let help = if name == "playbook" {
             format!("add {PLAYBOOK_START}")
         } else {
-            format!("add a line {word} = ...")
+            format!("add a line {name} = ...")
         };
-        return (format!("{table} has no `{word}`"), help);
+        return (format!("{table} has no `{name}`"), help);
     }
-    if let Some(said) = wrong_type(complaint) {
-        return said;
+    if let Some(translated) = translate_type_error(serde_message) {
+        return translated;
     }
-    let other = OF_SEVERAL_FORMS.iter().find(|(form, ..)| complaint.ends_with(&format!("enum {form}")));
-    other.map_or((complaint.to_owned(), FORM.to_owned()), |(_, message, help)| {
+    let other = UNTAGGED_ENUMS.iter().find(|(form, ..)| serde_message.ends_with(&format!("enum {form}")));
+    other.map_or((serde_message.to_owned(), FORMAT_HINT.to_owned()), |(_, message, help)| {
         ((*message).to_owned(), (*help).to_owned())
     })
 }
 
-fn wrong_type(complaint: &str) -> Option<(String, String)> {
-    let (found, wanted) = complaint.strip_prefix("invalid type: ")?.split_once(", expected ")?;
+fn translate_type_error(serde_message: &str) -> Option<(String, String)> {
+    let (found, wanted) = serde_message.strip_prefix("invalid type: ")?.split_once(", expected ")?;
     let found = found.replace("map", "a table").replace("sequence", "a list").replace('`', "");
     let wanted = match wanted {
-        "a sequence" => "a list, in [ ]",
-        "a string" | "a borrowed string" => "a text in quotes",
+        "a sequence" => "a list in [ ]",
+        "a string" | "a borrowed string" => "a quoted string",
         "a boolean" => "true or false",
-        other if other.starts_with("struct") || other == "a map" => "a table, in { }",
+        other if other.starts_with("struct") || other == "a map" => "a table in { }",
         other => other,
     };
-    Some((format!("this is {found}; it needs {wanted}"), format!("write {wanted}")))
+    Some((format!("expected {wanted}, found {found}"), format!("write {wanted}")))
 }
 
 #[cfg(test)]
@@ -86,29 +86,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn complaints_in_plain_words() {
+    fn translates_serde_errors() {
         let cases = [
             (
                 "unknown field `titel`, expected one of `name`, `title`",
-                "`titel` is no key here | did you mean `title`?",
+                "unknown key `titel` | did you mean `title`?",
             ),
-            ("unknown field `x`, expected `name` or `title`", "`x` is no key here | known here: name, title"),
+            (
+                "unknown field `x`, expected `name` or `title`",
+                "unknown key `x` | expected one of: name, title",
+            ),
             ("missing field `title`", "this table has no `title` | add a line title = ..."),
             (
                 "invalid type: integer `5`, expected a string",
-                "this is integer 5; it needs a text in quotes | write a text in quotes",
+                "expected a quoted string, found integer 5 | write a quoted string",
             ),
             (
                 "invalid type: map, expected a sequence",
-                "this is a table; it needs a list, in [ ] | write a list, in [ ]",
+                "expected a list in [ ], found a table | write a list in [ ]",
             ),
             (
                 "unknown variant `onc`, expected one of `leader`, `any`",
-                "\"onc\" is none of the words that fit here | known here: leader, any",
+                "unknown value \"onc\" | expected one of: leader, any",
             ),
         ];
-        for (complaint, expected) in cases {
-            let (message, help) = said(complaint);
+        for (serde_message, expected) in cases {
+            let (message, help) = translate(serde_message);
             assert_eq!(format!("{message} | {help}"), expected);
         }
     }

@@ -1,5 +1,4 @@
-//! Owns the words for a value of the wrong TOML type. Must not know which key
-//! of which table it is about, beyond the name it is given.
+//! Messages and hints for a value of the wrong TOML type.
 
 use toml::de::DeValue;
 
@@ -7,10 +6,10 @@ use super::example::named_in;
 use super::schema::Schema;
 use super::wrong::Wrong;
 
-/// Longest value that a message repeats.
-const SHOWN: usize = 40;
+/// The maximum number of characters of a value that a message quotes.
+const MAX_QUOTED_CHARS: usize = 40;
 
-/// Whether the key takes a value, as it would stand in the file.
+/// Returns true if the key accepts a value, given in TOML syntax.
 type Accepts = fn(&str) -> bool;
 
 pub(super) fn explain(
@@ -26,31 +25,37 @@ pub(super) fn explain(
         DeValue::Float(number) if number.as_str().contains(['n', 'i']) => "HAC-E013",
         _ => "HAC-E012",
     };
-    let wrong = Wrong::new(code, format!("is {}{}; it needs {expects}", shown(raw), kind(value)));
-    let set = |value: &str| if key.ends_with(']') { value.to_owned() } else { format!("{key} = {value}") };
-    let meant = meant(value, raw, expects).into_iter().find(|fixed| code == "HAC-E012" && accepts(fixed));
-    let unquoted = matches!(value, DeValue::String(_)) && !meant.iter().any(|fixed| fixed.starts_with('"'));
-    match meant {
-        Some(fixed) if unquoted => wrong.help(format!("write {}, without quotes", set(&fixed))),
-        Some(fixed) => wrong.help(format!("write {}", set(&fixed))),
+    let wrong = Wrong::new(code, format!("is {}{}; expected {expects}", abbreviate(raw), type_suffix(value)));
+    let assignment =
+        |value: &str| if key.ends_with(']') { value.to_owned() } else { format!("{key} = {value}") };
+    let suggestion =
+        conversions(value, raw, expects).into_iter().find(|fixed| code == "HAC-E012" && accepts(fixed));
+    let unquoted =
+        matches!(value, DeValue::String(_)) && !suggestion.iter().any(|fixed| fixed.starts_with('"'));
+    match suggestion {
+        Some(fixed) if unquoted => wrong.help(format!("write {}, without quotes", assignment(&fixed))),
+        Some(fixed) => wrong.help(format!("write {}", assignment(&fixed))),
         None if expects == "a table" => wrong.help(format!("write it as a table, [{path}]")),
         None => {
             match named_in(expects).or_else(|| schema.default_of(path)).filter(|example| accepts(example)) {
-                Some(example) => wrong.help(format!("write for example {}", set(&example))),
+                Some(example) => wrong.help(format!("write for example {}", assignment(&example))),
                 None => wrong.help(format!("write {expects}, or remove the line")),
             }
         }
     }
 }
 
-/// One thing where several may stand.
+/// Builds the error for a single value or table where a list is expected.
 pub(super) fn no_list(value: &DeValue<'_>, raw: &str, path: &str, item: &str, accepts: Accepts) -> Wrong {
     if matches!(value, DeValue::Table(_)) {
-        return Wrong::new("HAC-E012", "is one table; it can be there several times")
-            .help(format!("write [[{path}]] with two brackets"));
+        return Wrong::new("HAC-E012", "is a single table; expected an array of tables")
+            .help(format!("write [[{path}]] with double brackets"));
     }
     let key = path.rsplit('.').next().unwrap_or(path);
-    let wrong = Wrong::new("HAC-E012", format!("is {}; it needs a list, each item {item}", shown(raw)));
+    let wrong = Wrong::new(
+        "HAC-E012",
+        format!("is {}; expected a list in which each item is {item}", abbreviate(raw)),
+    );
     let lists = [raw.to_owned(), format!("\"{raw}\"")].map(|item| format!("[{item}]"));
     match lists.into_iter().find(|list| accepts(list)) {
         Some(list) => wrong.help(format!("write {key} = {list}")),
@@ -58,37 +63,38 @@ pub(super) fn no_list(value: &DeValue<'_>, raw: &str, path: &str, item: &str, ac
     }
 }
 
-fn kind(value: &DeValue<'_>) -> &'static str {
+fn type_suffix(value: &DeValue<'_>) -> &'static str {
     match value {
         DeValue::String(_) => ", a string",
         DeValue::Integer(_) => "",
         DeValue::Float(number) if number.as_str().contains("nan") => ", not a number",
         DeValue::Float(number) if number.as_str().contains("inf") => ", infinite",
         DeValue::Float(_) => ", a decimal number",
-        DeValue::Boolean(_) => ", a truth value",
+        DeValue::Boolean(_) => ", a boolean",
         DeValue::Datetime(_) => ", a date or time",
         DeValue::Array(_) => ", a list",
         DeValue::Table(_) => ", a table",
     }
 }
 
-/// The same in other TOML types, the nearest first; the key says which it takes.
-fn meant(value: &DeValue<'_>, raw: &str, expects: &str) -> Vec<String> {
+/// Returns the value converted to other TOML types, most likely first. The caller picks the first one
+/// that the key accepts.
+fn conversions(value: &DeValue<'_>, raw: &str, expects: &str) -> Vec<String> {
     match value {
         DeValue::String(text) => {
             let text = text.trim().to_lowercase();
-            let truth = match text.as_str() {
+            let boolean = match text.as_str() {
                 "yes" | "on" | "1" | "enabled" => "true",
                 "no" | "off" | "0" | "disabled" => "false",
                 other => other,
             };
-            vec![truth.to_owned(), text]
+            vec![boolean.to_owned(), text]
         }
         DeValue::Integer(number) => {
-            let truth = if number.as_str() == "1" { "true" } else { "false" };
-            let truth = ["0", "1"].contains(&number.as_str()).then(|| truth.to_owned());
+            let boolean = if number.as_str() == "1" { "true" } else { "false" };
+            let boolean = ["0", "1"].contains(&number.as_str()).then(|| boolean.to_owned());
             let seconds = expects.contains("\"10s\"").then(|| format!("\"{raw}s\""));
-            truth.into_iter().chain(seconds).chain([format!("\"{raw}\"")]).collect()
+            boolean.into_iter().chain(seconds).chain([format!("\"{raw}\"")]).collect()
         }
         DeValue::Float(number) => {
             let whole = number.as_str().split_once('.').filter(|(_, rest)| rest.bytes().all(|b| b == b'0'));
@@ -102,10 +108,10 @@ fn meant(value: &DeValue<'_>, raw: &str, expects: &str) -> Vec<String> {
     }
 }
 
-fn shown(raw: &str) -> String {
+fn abbreviate(raw: &str) -> String {
     let line = raw.lines().next().unwrap_or_default();
-    if line.chars().count() <= SHOWN && line == raw {
+    if line.chars().count() <= MAX_QUOTED_CHARS && line == raw {
         return line.escape_debug().to_string().replace("\\\"", "\"");
     }
-    line.chars().take(SHOWN).chain(['…']).collect()
+    line.chars().take(MAX_QUOTED_CHARS).chain(['…']).collect()
 }

@@ -1,5 +1,19 @@
-//! Owns the inventory: a `cluster.toml` as typed tables, what follows from
-//! them, and what is wrong with them. Must not know playbooks, hosts or plans.
+//! The inventory: `cluster.toml` parsed into typed tables, validated, and expanded into nodes.
+//!
+//! The main types are [`Inventory`], a parsed file with the span of every value; [`Tables`], its values
+//! with defaults filled in; and [`Host`], one node with its roles. The [`Catalog`] holds the [`Schema`]
+//! of all keys. Built-in tables are declared in Rust with the `table!` macro, and components declare
+//! their own tables in playbooks (see [`Declaration`]).
+//!
+//! Loading starts in `load` and is driven by `document`. The bytes are decoded, literal secrets are
+//! redacted, the text is parsed as TOML, and deprecated names are translated. Each value is then read
+//! into its type, defaults that depend on other tables are resolved, and the rules in `check` validate
+//! the relations between values.
+//!
+//! Secrets are redacted before parsing, and redaction preserves byte offsets, so a message can quote any
+//! line. Reading continues after an error, with a placeholder for the bad value, so that one run reports
+//! all problems. Problems that only follow from an earlier one are suppressed. This module never connects
+//! to a node.
 
 mod address;
 mod characters;
@@ -53,7 +67,7 @@ mod quorum;
 mod reserved_memory;
 mod reader;
 mod redact;
-mod referred;
+mod secret_reference;
 mod role;
 mod roles;
 mod s3;
@@ -61,7 +75,7 @@ mod schedule;
 mod schema;
 mod service_names;
 mod single;
-mod sketch;
+mod draft;
 mod suggest;
 mod syntax;
 mod syntax_line;
@@ -87,6 +101,7 @@ pub use declaration::{Declaration, Setting};
 pub use declared::{
     GrantOn, HbaType, Of, PostgresDatabase, PostgresGrant, PostgresHba, PostgresSlot, PostgresUser, Privilege,
 };
+pub use draft::{InventoryDraft, Machine};
 pub use drift::{Drift, KnownDrift};
 pub use edge::{
     Certificate, Cloudflare, Firewall, FirewallAllow, Ingress, K3s, Metallb, Protocol, Transport,
@@ -99,7 +114,7 @@ pub use host::{EtcdMember, Host, hosts};
 pub use jump::JumpHost;
 pub use key::Key;
 pub use lan::Lan;
-pub use layout::laid_out;
+pub use layout::format_inventory;
 pub use legacy::{FORMER_DEFAULTS, REMOVED_VARIABLES, formerly_ignored_setting};
 pub use load::{examine, examine_skipping, load, parse};
 pub use major::Major;
@@ -109,9 +124,8 @@ pub use ports::{Port, ports};
 pub use preset::Timing;
 pub use quorum::{HostVotes, Loss, Votes};
 pub use redact::redacted;
-pub use referred::Referred;
+pub use secret_reference::SecretReference;
 pub use schema::Schema;
-pub use sketch::{Machine, Sketch};
 pub use suggest::nearest;
 pub use syntax::document;
 pub use tables::Tables;

@@ -1,4 +1,4 @@
-//! Owns the list of the program's own tables. Must not know what is derived from them.
+//! The built-in tables of an inventory.
 
 use std::collections::BTreeMap;
 
@@ -13,50 +13,50 @@ use super::table::{Table, optional, table};
 use super::cluster::{Cluster, Network, Node, Pinned, Secrets, Site, Ssh, Truenas, Vip};
 
 table! {
-    /// Every table of the program, with its defaults.
+    /// All built-in tables, with their defaults.
     BuiltIn {
-        /// what the cluster is called
+        /// cluster name and general settings
         cluster: Cluster;
-        /// the LAN all hosts share; with several sites, that of the first
+        /// the LAN that the nodes share; with several sites, the LAN of the first site
         network: Network;
-        /// one per further site, with a LAN of its own
+        /// one entry per additional site, each with its own LAN
         site: Vec<Site>;
-        /// how hosts are reached
+        /// SSH connection settings
         ssh: Ssh = optional();
-        /// how passwords and keys are kept
+        /// storage of passwords and keys
         secrets: Secrets;
-        /// one per machine
+        /// one entry per node
         node: Vec<Node>;
-        /// the NAS as a further member
+        /// a NAS that joins the cluster as an additional node
         truenas: Truenas = optional();
-        /// addresses that move between hosts
+        /// virtual IP addresses (VIPs) that fail over between nodes
         vip: Vip = optional();
-        /// the lock that elects the PostgreSQL leader
+        /// etcd, which Patroni uses to elect the PostgreSQL primary
         etcd: Etcd = optional();
-        /// PostgreSQL under Patroni
+        /// PostgreSQL, managed by Patroni
         postgres: Postgres = optional();
-        /// a bucket off site: backups and snapshots go there too
+        /// S3 bucket for off-site copies of backups and snapshots
         s3: S3 = optional();
-        /// Kubernetes
+        /// Kubernetes (K3s)
         k3s: K3s = optional();
-        /// addresses for Kubernetes services
+        /// load balancer addresses for Kubernetes services
         metallb: Metallb = optional();
-        /// HTTPS into Kubernetes
+        /// HTTPS ingress for Kubernetes
         ingress: Ingress = optional();
-        /// the way in from the Internet
+        /// Cloudflare Tunnel for access from the Internet
         cloudflare: Cloudflare = optional();
-        /// who may connect to what
+        /// firewall rules for incoming connections
         firewall: Firewall = optional();
-        /// which versions of packages are installed
+        /// package version pins
         packages: Pinned = optional();
-        /// what `drift-check` does not count for a while
+        /// known drift that `drift-check` ignores temporarily
         drift: Drift = optional();
-        /// how many hosts do something at once: `hosts` anything, other names what steps say
+        /// maximum number of nodes that work at once: `hosts` for all steps, or a limit that steps name
         limits: BTreeMap<String, u32>;
     }
 }
 
-/// In the order of the model.
+/// The keys of every built-in table, in the order of the fields of [`BuiltIn`].
 pub(super) const TABLES: &[(&str, &[Key])] = &[
     ("cluster", Cluster::KEYS),
     ("network", Network::KEYS),

@@ -1,25 +1,24 @@
-//! Owns what a path may be, on a host and on the control side.
-//! Must not know whose path it is, nor whether it exists.
+//! Validation of paths on nodes and on the control machine. The file system is not accessed.
 
 use super::characters::{only, quoted};
 use super::wrong::Wrong;
 
-/// Without `//`, `/./` and a slash at the end.
+/// Removes `//`, `/./` and a trailing slash, and makes the path absolute.
 pub(super) fn normal(path: &str) -> String {
     let parts: Vec<&str> = path.split('/').filter(|part| !matches!(*part, "" | ".")).collect();
     format!("/{}", parts.join("/"))
 }
 
 pub(super) fn local_path(text: &str) -> Result<(), Wrong> {
-    only(text, |c| !"`$;|&<>*?\"'\\".contains(c), "all but ` $ ; | & < > * ? quotes and \\")
+    only(text, |c| !"`$;|&<>*?\"'\\".contains(c), "all characters except ` $ ; | & < > * ? quotes and \\")
 }
 
-/// Where services keep data, each in a folder of its own.
-const DATA: [&str; 10] =
+/// Directories under which services keep their data, each in its own subdirectory.
+const DATA_ROOTS: [&str; 10] =
     ["/var/lib", "/var/opt", "/var/local", "/var/db", "/srv", "/mnt", "/media", "/opt", "/data", "/home"];
 
-/// All that a Debian host has at its root, but the above.
-const SYSTEM: [&str; 21] = [
+/// The root directory and its entries on a Debian system, except those in [`DATA_ROOTS`].
+const SYSTEM_DIRS: [&str; 21] = [
     "/",
     "/bin",
     "/boot",
@@ -44,10 +43,11 @@ const SYSTEM: [&str; 21] = [
 ];
 
 /// Directories in /var that the system uses. Any other name there, such as /var/pgdata, is free.
-const VAR: [&str; 10] = ["backups", "cache", "crash", "lock", "log", "mail", "run", "spool", "tmp", "www"];
+const SYSTEM_VAR_DIRS: [&str; 10] =
+    ["backups", "cache", "crash", "lock", "log", "mail", "run", "spool", "tmp", "www"];
 
-/// Folders below those of [`DATA`] that belong to the system or to a package.
-const OWNED: &[&str] = &[
+/// Directories under [`DATA_ROOTS`] that belong to the system or to a package.
+const PACKAGE_DIRS: &[&str] = &[
     "/var/lib/apt",
     "/var/lib/chrony",
     "/var/lib/cloud",
@@ -97,29 +97,29 @@ const OWNED: &[&str] = &[
     "/srv/tftp",
 ];
 
-/// Whether `path` is `folder`, or below it.
-pub(super) fn within(path: &str, folder: &str) -> bool {
-    path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+/// Returns true if `path` is `dir` or is inside it.
+pub(super) fn within(path: &str, dir: &str) -> bool {
+    path.strip_prefix(dir).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
-/// Why a folder is not one that a service can have for itself.
-fn folder_fault(path: &str) -> Option<String> {
-    if let Some(folder) = DATA.iter().find(|folder| path == **folder) {
-        return Some(format!(", where other data lies too; a service needs a folder below {folder}"));
+/// Returns the reason why a service cannot use `path` as its own directory, as the end of a message.
+fn rejection_reason(path: &str) -> Option<String> {
+    if let Some(dir) = DATA_ROOTS.iter().find(|dir| path == **dir) {
+        return Some(format!(", which also holds other data; a service needs its own directory under {dir}"));
     }
-    let inside = |folder: &&&str| path == **folder || (**folder != "/" && within(path, folder));
-    // A folder at the root that no system has, such as /pgdata, is somebody's own.
+    let inside = |dir: &&&str| path == **dir || (**dir != "/" && within(path, dir));
+    // A non-standard top-level directory, such as `/pgdata`, was created by the user and is allowed.
     let in_var = path.strip_prefix("/var/").and_then(|rest| rest.split('/').next());
-    let usual =
-        DATA.iter().any(|folder| within(path, folder)) || in_var.is_some_and(|name| !VAR.contains(&name));
-    let system = SYSTEM.iter().find(inside).filter(|_| !usual).map(|folder| (folder, "of the system itself"));
-    let owned = || OWNED.iter().find(inside).map(|folder| (folder, "of the system or of another package"));
-    let (folder, whose) = system.or_else(owned)?;
-    let lead = if path == *folder { String::new() } else { format!(" which is inside of {folder},") };
-    Some(format!(",{lead} a directory {whose}"))
+    let is_data_dir = DATA_ROOTS.iter().any(|dir| within(path, dir))
+        || in_var.is_some_and(|name| !SYSTEM_VAR_DIRS.contains(&name));
+    let system = SYSTEM_DIRS.iter().find(inside).filter(|_| !is_data_dir).map(|dir| (dir, "the system"));
+    let owned = || PACKAGE_DIRS.iter().find(inside).map(|dir| (dir, "the system or another package"));
+    let (dir, owner) = system.or_else(owned)?;
+    let location = if path == *dir { String::new() } else { format!(" which is inside {dir},") };
+    Some(format!(",{location} a directory that belongs to {owner}"))
 }
 
-/// A folder on a host that one service has for itself.
+/// Checks the path of a directory on a node that one service uses exclusively.
 pub(super) fn host_path(text: &str) -> Result<(), Wrong> {
     only(
         text,
@@ -129,12 +129,12 @@ pub(super) fn host_path(text: &str) -> Result<(), Wrong> {
     let wrong = |code, message: String| Wrong::new(code, format!("is {}{message}", quoted(text)));
     if text.split('/').any(|part| part == "..") {
         return Err(
-            wrong("HAC-E034", "; a path may not go up with ..".into()).help("write the path it means")
+            wrong("HAC-E034", "; a path must not contain ..".into()).help("write the full path without ..")
         );
     }
     if !text.starts_with('/') {
         let fixed = normal(text.trim_start_matches("~/"));
-        let problem = wrong("HAC-E034", "; a path on a host starts with /".into());
+        let problem = wrong("HAC-E034", "; a path on a node must start with /".into());
         let example = "write for example \"/var/lib/…\"".to_owned();
         return Err(problem.help(if host_path(&fixed).is_ok() {
             format!("write \"{fixed}\"")
@@ -143,13 +143,13 @@ pub(super) fn host_path(text: &str) -> Result<(), Wrong> {
         }));
     }
     let path = normal(text);
-    if let Some(fault) = folder_fault(&path) {
-        return Err(wrong("HAC-E035", fault).help("name a directory of its own, such as \"/var/lib/…\""));
+    if let Some(reason) = rejection_reason(&path) {
+        return Err(wrong("HAC-E035", reason).help("use a dedicated directory, such as \"/var/lib/…\""));
     }
-    // A slash at the end was always taken; it is left out when it is read.
+    // A trailing slash is accepted, and is removed when the value is read.
     if text.strip_suffix('/').unwrap_or(text) != path {
         return Err(
-            wrong("HAC-E034", "; a path has no // and no /./".into()).help(format!("write \"{path}\""))
+            wrong("HAC-E034", "; a path must not contain // or /./".into()).help(format!("write \"{path}\""))
         );
     }
     Ok(())
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn data_lies_in_a_folder_of_its_own() {
+    fn data_requires_a_dedicated_directory() {
         let refused = "//etc/ /etc/. /usr/bin /root/.ssh /var/lib/dpkg /var/lib/dpkg/info / // /./  \
              /mnt /mnt/ /var/lib /srv// /var /var/log/pg /var/run/pg /run/pg /dev/shm/pg  \
              /home /data /opt/./ /var/lib/systemd/x /srv//pg /srv/./pg /etcd/../etc  \
@@ -168,16 +168,16 @@ mod tests {
         for path in refused.split_whitespace() {
             assert!(host_path(path).is_err(), "{path}");
         }
-        let fine = "/var/lib/etcd-patroni /var/lib/postgresql/17/cold /srv/pg /srv/pg/  \
+        let accepted = "/var/lib/etcd-patroni /var/lib/postgresql/17/cold /srv/pg /srv/pg/  \
              /mnt/tank/backups/postgres /data/pg /pgdata /pgdata/main /opt/pg /var/lib/dpkg2  \
              /etcd /media/disk/pg /var/opt/pg /home/pg/data /var/pgdata /var/db/pg";
-        for path in fine.split_whitespace() {
+        for path in accepted.split_whitespace() {
             assert!(host_path(path).is_ok(), "{path}: {:?}", host_path(path));
         }
     }
 
     #[test]
-    fn a_fix_is_never_wrong() {
+    fn suggested_paths_are_valid() {
         for path in ["//srv//pg/", "/srv/./pg", "srv/pg", "etc/x", "~/pg", "~/etc", "./srv/pg"] {
             let help = host_path(path).unwrap_err().help.unwrap();
             let fixed = help.split('"').nth(1).unwrap();

@@ -1,52 +1,54 @@
-//! Owns the map of the program's own ports: what listens where, who may reach it, and why. Clashes,
-//! firewall, the table in docs and the port scan read it. Must not know how any is used.
+//! The ports of the built-in components: which service listens where, and who may connect.
+//!
+//! This table is the source for the port conflict checks, the firewall rules, the port reference and the
+//! port scan.
 
 use super::model::BuiltIn;
 
-/// Who may reach a port from outside of its host.
+/// A group of clients that may connect to a port from outside its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Who {
-    /// Hosts with this role.
+    /// Nodes with this role.
     Role(&'static str),
     /// `firewall.ssh_from`
     Operators,
-    /// `postgres.allow`, and whom `[[postgres.hba]]` lets in.
+    /// `postgres.allow`, and the addresses that `[[postgres.hba]]` admits.
     Clients,
-    /// `network.subnet`, and that of each site
+    /// `network.subnet` and the subnet of each site.
     Lan,
     /// `k3s.pod_cidr`
     Pods,
 }
 
-/// Where a row's number comes from.
+/// The source of a row's port number.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Number {
-    /// No key moves it.
+    /// Not configurable.
     Fixed(u16),
-    /// Each host's own port of sshd.
+    /// The SSH port, which can differ between nodes.
     Ssh,
-    /// A key; nothing where the file wants none.
+    /// An inventory key. The function returns `None` if the port is disabled.
     Key(&'static str, fn(&BuiltIn) -> Option<u16>),
-    /// A key of the host's first etcd member; each further one has ten more.
+    /// An inventory key for the node's first etcd member. Each further member adds 10.
     Member(&'static str, fn(&BuiltIn) -> u16),
-    /// A key of a component's own table.
+    /// A key in a component's table.
     Setting(&'static str),
 }
 
-/// One thing that listens.
+/// One listening port in the port map.
 #[derive(Debug)]
 pub struct Row {
     pub name: &'static str,
     pub service: &'static str,
-    /// Role of the hosts where it listens.
+    /// The role of the nodes that listen on the port.
     pub on: &'static str,
-    /// `tcp`, `udp`, or `vrrp`, which has a number of its own and no port.
+    /// `tcp`, `udp` or `vrrp`. VRRP has no ports, so its number is the IP protocol number.
     pub protocol: &'static str,
     pub(super) number: Number,
-    /// Nobody: it listens on the host's own address 127.0.0.1, or need not be reached.
+    /// The allowed clients. Empty if the service listens on 127.0.0.1 or needs no remote access.
     pub from: &'static [Who],
     pub why: &'static str,
-    /// Path where Prometheus may ask for figures.
+    /// The HTTP path of the Prometheus metrics.
     pub metrics: Option<&'static str>,
 }
 
@@ -63,7 +65,7 @@ impl Row {
         Self { from, why, ..self }
     }
 
-    /// The key that sets it.
+    /// Returns the inventory key that sets the port.
     pub fn key(&self) -> Option<&'static str> {
         match self.number {
             Number::Fixed(_) => None,
@@ -73,7 +75,8 @@ impl Row {
     }
 }
 
-/// Ten apart, so that a host's members never meet; checks refuse ports that would wrap.
+/// Returns the port of a node's etcd member. Members are 10 apart so that their ports do not collide.
+/// Validation rejects base ports that would overflow.
 pub(super) fn member_port(base: u16, at: u16) -> u16 {
     base.saturating_add(at * 10)
 }
@@ -88,45 +91,52 @@ const K3S_NODE: Who = Role("k3s_node");
 const METALLB: Who = Role("metallb");
 
 const fn local(service: &'static str, on: &'static str, port: u16) -> Row {
-    row("local", service, on, "tcp").at(Fixed(port)).open(&[], "it listens on 127.0.0.1")
+    row("local", service, on, "tcp").at(Fixed(port)).open(&[], "listens on 127.0.0.1")
 }
 
-/// K3s's own ports: knowledge/k3s.md 15; no option moves them.
+/// The built-in ports. K3s has no options to change the ports that are listed as fixed.
+///
+/// The service name of an open port is a comment in the firewall rules, so renaming it changes a file on
+/// the nodes.
 pub(super) const PORT_MAP: &[Row] = &[
-    row("ssh", "sshd", "base", "tcp").at(Ssh).open(&[Operators], "you and hacluster log in"),
-    row("ntp", "chrony", "base", "udp").at(Fixed(123)).open(&[Lan], "the hosts agree on one time"),
+    row("ssh", "sshd", "base", "tcp").at(Ssh).open(&[Operators], "SSH access for operators and hacluster"),
+    row("ntp", "chrony", "base", "udp").at(Fixed(123)).open(&[Lan], "time synchronisation"),
     row("etcd-clients", "etcd's clients", "etcd", "tcp")
         .at(Member("etcd.client_port", |t| t.etcd.client_port))
-        .open(&[ETCD, PATRONI], "Patroni keeps its lock there"),
+        .open(&[ETCD, PATRONI], "Patroni stores its leader lock in etcd"),
     row("etcd-peers", "etcd's peers", "etcd", "tcp")
         .at(Member("etcd.peer_port", |t| t.etcd.peer_port))
-        .open(&[ETCD], "the members vote"),
+        .open(&[ETCD], "Raft traffic between members"),
     row("etcd-metrics", "etcd's metrics", "etcd", "tcp")
         .at(Member("etcd.metrics_port", |t| t.etcd.metrics_port))
-        .open(&[], "it listens on 127.0.0.1"),
+        .open(&[], "listens on 127.0.0.1"),
     row("postgres", "PostgreSQL", "postgres", "tcp")
         .at(Key("postgres.port", |t| Some(t.postgres.port)))
-        .open(&[PATRONI, Clients], "applications connect, standbys stream"),
+        .open(&[PATRONI, Clients], "client connections and streaming replication"),
     row("patroni", "Patroni's REST API", "patroni", "tcp")
         .at(Key("postgres.rest_port", |t| Some(t.postgres.rest_port)))
         .open(
             &[PATRONI, Clients],
-            "members and load balancers ask who leads; changes need a certificate and a password",
+            "members and load balancers look up the primary; changes require a certificate and a password",
         ),
     row("vrrp", "keepalived", "keepalived", "vrrp")
         .at(Fixed(112))
-        .open(&[Role("keepalived")], "the hosts agree on who has an address that moves"),
+        .open(&[Role("keepalived")], "election of the node that holds a VIP"),
     row("kubernetes", "the Kubernetes API", "k3s", "tcp")
         .at(Key("k3s.port", |t| Some(t.k3s.port)))
-        .open(&[K3S_NODE, Operators, Pods], "nodes join, you and pods ask it"),
-    row("k3s-etcd-clients", "K3s's etcd", "k3s", "tcp").at(Fixed(2379)).open(&[K3S], "its servers ask it"),
-    row("k3s-etcd-peers", "K3s's etcd", "k3s", "tcp").at(Fixed(2380)).open(&[K3S], "its members vote"),
-    row("k3s-etcd-metrics", "K3s's etcd", "k3s", "tcp").at(Fixed(2381)).open(&[], "it listens on 127.0.0.1"),
-    row("k3s-etcd-http", "K3s's etcd", "k3s", "tcp").at(Fixed(2382)).open(&[], "it listens on 127.0.0.1"),
+        .open(&[K3S_NODE, Operators, Pods], "API access for nodes, operators and pods"),
+    row("k3s-etcd-clients", "K3s's etcd", "k3s", "tcp")
+        .at(Fixed(2379))
+        .open(&[K3S], "datastore access for K3s servers"),
+    row("k3s-etcd-peers", "K3s's etcd", "k3s", "tcp")
+        .at(Fixed(2380))
+        .open(&[K3S], "Raft traffic between members"),
+    row("k3s-etcd-metrics", "K3s's etcd", "k3s", "tcp").at(Fixed(2381)).open(&[], "listens on 127.0.0.1"),
+    row("k3s-etcd-http", "K3s's etcd", "k3s", "tcp").at(Fixed(2382)).open(&[], "listens on 127.0.0.1"),
     row("local", "kube-apiserver", "k3s", "tcp")
         .at(Key("k3s.port", |t| t.k3s.port.checked_add(1)))
-        .open(&[], "it listens on 127.0.0.1, one above `k3s.port`"),
-    local("K3s's way to the API", "k3s_agent", 6444),
+        .open(&[], "listens on 127.0.0.1, one above `k3s.port`"),
+    local("K3s's API load balancer", "k3s_agent", 6444),
     local("kube-controller-manager", "k3s", 10257),
     local("cloud-controller-manager", "k3s", 10258),
     local("kube-scheduler", "k3s", 10259),
@@ -137,17 +147,17 @@ pub(super) const PORT_MAP: &[Row] = &[
     row("kubelet", "kubelet", "k3s_node", "tcp").at(Fixed(10250)).open(&[K3S, Pods], "logs, exec, metrics"),
     row("flannel", "flannel", "k3s_node", "udp")
         .at(Fixed(8472))
-        .open(&[K3S_NODE], "pods reach pods of other hosts"),
+        .open(&[K3S_NODE], "pod traffic between nodes"),
     row("metallb", "MetalLB", "metallb", "tcp")
         .at(Fixed(7946))
-        .open(&[METALLB], "its speakers find each other"),
+        .open(&[METALLB], "membership traffic between speakers"),
     row("metallb-udp", "MetalLB", "metallb", "udp")
         .at(Fixed(7946))
-        .open(&[METALLB], "its speakers find each other"),
-    row("metallb-metrics", "MetalLB's figures", "metallb", "tcp")
+        .open(&[METALLB], "membership traffic between speakers"),
+    row("metallb-metrics", "MetalLB's metrics", "metallb", "tcp")
         .at(Fixed(9120))
-        .open(&[], "`[[firewall.allow]]` lets a Prometheus in"),
+        .open(&[], "use `[[firewall.allow]]` to admit Prometheus"),
     row("metallb-health", "MetalLB's health", "metallb", "tcp")
         .at(Fixed(17472))
-        .open(&[], "its own node asks"),
+        .open(&[], "probed only by the local node"),
 ];

@@ -1,5 +1,5 @@
-//! Owns which ports a host's services listen on, and from which networks they are
-//! reached: the map of ports with an inventory's values. Must not know firewalls.
+//! Resolution of the port map for an inventory: the ports of each node, and the networks that may connect
+//! to them.
 
 use std::collections::BTreeMap;
 
@@ -10,34 +10,34 @@ use super::host::Host;
 use super::port_map::{Number, Row, Who, member_port};
 use super::tables::Tables;
 
-/// A port that a service of a host listens on.
+/// A port on which a service of a node listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Port {
-    /// Its row in the map.
+    /// The name of the row in the port map.
     pub name: &'static str,
     pub number: u16,
-    /// `tcp`, `udp`, or `vrrp`, a protocol without ports whose number this is.
+    /// `tcp`, `udp` or `vrrp`. VRRP has no ports, so `number` is the IP protocol number.
     pub protocol: &'static str,
-    /// What listens, in words.
+    /// The display name of the service.
     pub service: String,
-    /// The key that sets it; a port that cannot be set has the key of its component.
+    /// The key that sets the port, or the component's table if the port is fixed.
     #[serde(skip)]
     pub path: String,
-    /// Role of the hosts where it listens.
+    /// The role of the nodes that listen on the port.
     #[serde(skip)]
     pub on: &'static str,
-    /// Whether the key sets it.
+    /// True if the port can be changed through `path`.
     #[serde(skip)]
     pub settable: bool,
 }
 
-/// All ports of a host.
+/// Returns all ports of a node.
 pub fn ports(tables: &Tables, host: &Host) -> Vec<Port> {
     let rows = tables.catalog.ports().filter(|row| host.has(row.on));
-    rows.flat_map(|row| row_on(tables, host, row)).collect()
+    rows.flat_map(|row| ports_of_row(tables, host, row)).collect()
 }
 
-fn row_on(tables: &Tables, host: &Host, row: &Row) -> Vec<Port> {
+fn ports_of_row(tables: &Tables, host: &Host, row: &Row) -> Vec<Port> {
     let port = |number: u16, service: String| {
         let path = match row.number {
             Number::Ssh => format!("{}.port", host.path),
@@ -62,7 +62,7 @@ fn row_on(tables: &Tables, host: &Host, row: &Row) -> Vec<Port> {
     }
 }
 
-/// By row of the map, the networks that may reach it; none for what only its host may.
+/// Returns the networks that may connect to each port, by row name. The list is empty for local ports.
 pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, Vec<String>> {
     let of = |row: &Row| -> Vec<String> {
         let mut all: Vec<String> = row.from.iter().flat_map(|who| networks(tables, hosts, *who)).collect();

@@ -1,5 +1,4 @@
-//! Owns the timing presets and every default that depends on another table.
-//! Must not know whether a value is right; checks run afterwards.
+//! Timing presets, and defaults that depend on another key. They are resolved before validation.
 
 use std::net::Ipv4Addr;
 
@@ -10,8 +9,8 @@ use super::reader::Places;
 use super::value::Switch;
 use super::{AddressRange, Cidr, SecretName};
 
-/// Timing of a preset: Patroni in seconds, etcd in milliseconds, VRRP in
-/// hundredths of a second (measured in the lab: knowledge/postgres.md 4.5).
+/// The timing values of a preset, chosen from lab measurements. Patroni's are in seconds, etcd's in
+/// milliseconds, and the VRRP interval is in hundredths of a second.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Timing {
     pub ttl: u32,
@@ -45,7 +44,7 @@ impl Preset {
     }
 }
 
-/// Keys that [`resolve`] takes from another one where the file does not set them.
+/// Keys whose default [`resolve`] derives from another key, each paired with that source key.
 pub(super) const TAKEN_FROM: &[(&str, &str)] = &[
     ("postgres.ttl", "postgres.preset"),
     ("postgres.loop_wait", "postgres.preset"),
@@ -60,13 +59,13 @@ pub(super) const TAKEN_FROM: &[(&str, &str)] = &[
     ("ingress.hostnames", "cloudflare.hostname"),
 ];
 
-/// Fills what the file leaves to other tables, so that the model holds every value.
+/// Fills in the defaults that depend on other keys, so that the model holds every effective value.
 pub(super) fn resolve(tables: &mut BuiltIn, places: &Places) {
-    database(tables, places);
-    edge(tables);
+    resolve_database(tables, places);
+    resolve_edge(tables);
 }
 
-fn database(tables: &mut BuiltIn, places: &Places) {
+fn resolve_database(tables: &mut BuiltIn, places: &Places) {
     let near = tables.near();
     let (postgres, etcd) = (&mut tables.postgres, &mut tables.etcd);
     let timing = postgres.preset.timing();
@@ -91,14 +90,14 @@ fn database(tables: &mut BuiltIn, places: &Places) {
     }
 }
 
-/// Where the password of a user is kept that names no secret.
+/// Returns the default secret name for a user's password.
 pub(super) fn password_of(user: &PostgresUser) -> SecretName {
     let name = user.name.to_lowercase().replace('$', "-");
     let of = if user.of == Of::Cluster { "postgres" } else { user.of.as_str() };
     format!("secret://{of}-{name}").as_str().into()
 }
 
-fn edge(tables: &mut BuiltIn) {
+fn resolve_edge(tables: &mut BuiltIn) {
     if let (true, Some(vip)) = (tables.metallb.pool.is_empty(), tables.vip.ingress) {
         tables.metallb.pool.push(AddressRange::single(vip));
     }

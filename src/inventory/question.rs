@@ -1,37 +1,36 @@
-//! Owns yes-or-no questions that playbooks ask about the tables of a file, as expressions
-//! of templates. Must not know who asks.
+//! Boolean template expressions that playbooks evaluate against the inventory's tables.
 
 use minijinja::value::{Serde, Value};
 use minijinja::{Environment, Error, UndefinedBehavior, context};
 use serde_json::Value as Json;
 
-/// Most steps of one question: templates have far more.
+/// The evaluation budget of one expression. Templates have a much larger budget.
 const FUEL: u64 = 100_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Question(String);
 
 impl Question {
-    /// An error where it is no expression.
+    /// Returns an error if `text` is not a valid expression.
     pub(super) fn new(text: &str) -> Result<Self, String> {
-        environment().compile_expression(text).map_err(|error| words(&error))?;
+        environment().compile_expression(text).map_err(|error| error_message(&error))?;
         Ok(Self(text.to_owned()))
     }
 
-    /// Of the table `it`. An error where it reads what is not there.
+    /// Evaluates the expression with `it` as the current table. Reading an undefined value is an error.
     pub(super) fn holds(&self, tables: &Tables, it: &Json) -> Result<bool, String> {
         let environment = environment();
-        let expression = environment.compile_expression(&self.0).map_err(|error| words(&error))?;
+        let expression = environment.compile_expression(&self.0).map_err(|error| error_message(&error))?;
         let context = context! { it => Value::from(Serde(it)), ..tables.0.clone() };
-        let answer = expression.eval(context).map_err(|error| words(&error))?;
+        let answer = expression.eval(context).map_err(|error| error_message(&error))?;
         if answer.is_undefined() {
-            return Err(format!("`{}` asks for what no table has", self.0));
+            return Err(format!("`{}` refers to an undefined key", self.0));
         }
         Ok(answer.is_true())
     }
 }
 
-/// What questions read: made once for all of them.
+/// The inventory's tables as a template value, converted once and shared by all expressions.
 #[derive(Debug)]
 pub(super) struct Tables(Value);
 
@@ -48,7 +47,7 @@ fn environment() -> Environment<'static> {
     environment
 }
 
-fn words(error: &Error) -> String {
+fn error_message(error: &Error) -> String {
     error.detail().map_or_else(|| error.kind().to_string(), |detail| format!("{}: {detail}", error.kind()))
 }
 
@@ -59,14 +58,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_and_what_is_none() {
+    fn evaluates_expressions_and_rejects_undefined_values() {
         let tables = Tables::new(&json!({ "redis": { "hosts": ["a", "b"] } }));
         let holds = |text: &str| Question::new(text)?.holds(&tables, &json!({ "port": 1 }));
         assert_eq!(holds("redis.hosts|length > 1"), Ok(true));
         assert_eq!(holds("'c' in redis.hosts"), Ok(false));
         assert_eq!(holds("it.port == 1"), Ok(true));
         assert!(holds("redis.hosts >").unwrap_err().starts_with("syntax error"));
-        assert!(holds("redis.host").unwrap_err().contains("asks for what no table has"));
+        assert!(holds("redis.host").unwrap_err().contains("refers to an undefined key"));
         assert!(holds("redes.hosts").is_err());
     }
 }

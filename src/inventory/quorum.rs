@@ -1,12 +1,12 @@
-//! Owns the arithmetic of votes: quorum, margin, and which losses are survived.
-//! Must not know hosts that are down now, or how a loss is noticed.
+//! Quorum arithmetic for the configured nodes: how many votes there are, and which failures the cluster
+//! tolerates. The current health of the nodes is not considered.
 
 use serde::Serialize;
 
 use super::host::Host;
 use crate::quorum::{majority, margin, would_removal_increase_margin};
 
-/// The votes of one host; raft has no weights, so these are members.
+/// The votes of one node. Raft has no weights, so each vote is a separate member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct HostVotes {
     pub host: String,
@@ -14,16 +14,16 @@ pub struct HostVotes {
     pub is_nas: bool,
 }
 
-/// Who may decide: a majority of all votes.
+/// The distribution of votes over the nodes. A quorum is a majority of all votes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Votes {
     pub hosts: Vec<HostVotes>,
 }
 
-/// Most hosts that a layout spells out.
-const LAYOUT: usize = 12;
+/// The maximum number of nodes that [`Votes::layout`] lists.
+const MAX_LAYOUT_NODES: usize = 12;
 
-/// So many nodes, with or without the NAS, lost at once.
+/// A simultaneous failure of a number of nodes, with or without the NAS.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Loss {
     pub nodes: usize,
@@ -31,12 +31,12 @@ pub struct Loss {
 }
 
 impl Votes {
-    /// Those that elect `PostgreSQL`'s leader.
+    /// Returns the votes in the etcd cluster that elects the PostgreSQL primary.
     pub fn of(hosts: &[Host]) -> Self {
         Self::counted(hosts, |host| u32::try_from(host.etcd_members.len()).unwrap_or(u32::MAX))
     }
 
-    /// By a count of one's own.
+    /// Returns the votes that the function `votes` assigns to each node.
     pub fn counted(hosts: &[Host], votes: impl Fn(&Host) -> u32) -> Self {
         let votes =
             |host: &Host| HostVotes { host: host.name.clone(), votes: votes(host), is_nas: host.is_nas };
@@ -47,52 +47,52 @@ impl Votes {
         self.hosts.iter().map(|host| host.votes).sum()
     }
 
-    /// Fewest votes that can decide.
+    /// Returns the smallest number of votes that forms a majority.
     pub fn quorum(&self) -> u32 {
         u32::try_from(majority(self.total() as usize)).unwrap_or(u32::MAX)
     }
 
-    /// Votes that may be lost while a quorum remains.
+    /// Returns the number of votes that can be lost without losing quorum.
     pub fn margin(&self) -> u32 {
         self.total().saturating_sub(self.quorum())
     }
 
-    /// Votes left when the named hosts are gone.
+    /// Returns the votes that remain without the nodes in `lost`.
     pub fn without(&self, lost: &[&str]) -> u32 {
         self.hosts.iter().filter(|host| !lost.contains(&host.host.as_str())).map(|host| host.votes).sum()
     }
 
-    /// Whether the others can still decide when all these hosts are lost at the same time.
+    /// Returns true if quorum remains when all nodes in `lost` fail at the same time.
     pub fn survives(&self, lost: &[&str]) -> bool {
         self.total() > 0 && self.without(lost) >= self.quorum()
     }
 
-    /// The votes as people write them: `1,1,1,2`.
+    /// Formats the votes per node: `1,1,1,2`.
     pub fn layout(&self) -> String {
-        let shown = self.hosts.iter().take(LAYOUT).map(|host| host.votes.to_string());
-        let more = (self.hosts.len() > LAYOUT).then(|| "…".to_owned());
+        let shown = self.hosts.iter().take(MAX_LAYOUT_NODES).map(|host| host.votes.to_string());
+        let more = (self.hosts.len() > MAX_LAYOUT_NODES).then(|| "…".to_owned());
         shown.chain(more).collect::<Vec<_>>().join(",")
     }
 
-    /// The largest losses that are survived: `any 2 nodes; nas`.
+    /// Describes the largest tolerated losses, such as `any 2 nodes` and `nas`.
     pub fn tolerated(&self) -> Vec<String> {
         let survived = self.losses(true);
-        let largest = survived.iter().filter(|loss| !survived.iter().any(|other| loss.within(*other)));
-        largest.filter(|loss| loss.nodes > 0 || loss.nas).map(|loss| self.words(*loss)).collect()
+        let largest = survived.iter().filter(|loss| !survived.iter().any(|other| loss.is_subset_of(*other)));
+        largest.filter(|loss| loss.nodes > 0 || loss.nas).map(|loss| self.describe_loss(*loss)).collect()
     }
 
-    /// Whether the others survive a loss that these do not.
-    pub fn survive_less_than(&self, others: &Self) -> bool {
+    /// Returns true if `others` tolerates a loss that `self` does not.
+    pub fn tolerates_less_than(&self, others: &Self) -> bool {
         let own = self.losses(true);
         let possible = |loss: &&Loss| !loss.nas || self.nas().is_some();
         others.losses(true).iter().filter(possible).any(|loss| !own.contains(loss))
     }
 
-    /// The smallest losses after which nothing can be decided.
+    /// Describes the smallest losses that break quorum.
     pub fn fatal(&self) -> Vec<String> {
         let fatal = self.losses(false);
-        let smallest = fatal.iter().filter(|loss| !fatal.iter().any(|other| other.within(**loss)));
-        smallest.map(|loss| self.words(*loss)).collect()
+        let smallest = fatal.iter().filter(|loss| !fatal.iter().any(|other| other.is_subset_of(**loss)));
+        smallest.map(|loss| self.describe_loss(*loss)).collect()
     }
 
     fn nodes(&self) -> impl Iterator<Item = &HostVotes> {
@@ -103,19 +103,20 @@ impl Votes {
         self.hosts.iter().find(|host| host.is_nas)
     }
 
-    /// Nodes have one vote each, so a loss is a number of nodes, with or without the NAS.
+    /// Returns every possible loss. Only the NAS can have several votes, so the other nodes are
+    /// interchangeable.
     fn all_losses(&self) -> impl Iterator<Item = Loss> {
         let nas: &[bool] = if self.nas().is_some() { &[false, true] } else { &[false] };
         let nodes = self.nodes().count();
         nas.iter().flat_map(move |nas| (0..=nodes).map(|nodes| Loss { nodes, nas: *nas }))
     }
 
-    /// Losses of some votes, not of all.
+    /// Returns the losses that remove some votes, but not all.
     pub fn partial_losses(&self) -> Vec<Loss> {
         self.all_losses().filter(|loss| (1..self.total()).contains(&self.left(*loss))).collect()
     }
 
-    /// Votes left after a loss.
+    /// Returns the votes that remain after `loss`.
     pub fn left(&self, loss: Loss) -> u32 {
         let nodes: u32 = self.nodes().take(loss.nodes).map(|node| node.votes).sum();
         self.total() - nodes - self.nas().filter(|_| loss.nas).map_or(0, |nas| nas.votes)
@@ -125,10 +126,10 @@ impl Votes {
         self.all_losses().filter(|loss| (self.left(*loss) >= self.quorum()) == survived).collect()
     }
 
-    /// The most that may be lost one after another, where votes that are gone are taken out in
-    /// between: nodes alone, or the NAS and then nodes.
-    pub fn in_turn(&self) -> Vec<String> {
-        let turns = |nas: Option<&HostVotes>| {
+    /// Describes the longest tolerated sequences of failures if failed members are evicted in between:
+    /// one for nodes alone, and one that starts with the NAS.
+    pub fn tolerated_sequentially(&self) -> Vec<String> {
+        let sequence = |nas: Option<&HostVotes>| {
             let nodes = self.nodes().map(|node| node.votes as usize);
             let (mut alive, mut all) = (self.total() as usize, self.total() as usize);
             let mut survived = nas.map(|nas| nas.votes as usize).into_iter().chain(nodes).map_while(|lost| {
@@ -138,17 +139,17 @@ impl Votes {
             });
             let first = nas.map(|nas| survived.next().map(|()| nas.host.clone()));
             let nodes = survived.count();
-            let then = (nodes > 0).then(|| self.words(Loss { nodes, nas: false }));
+            let then = (nodes > 0).then(|| self.describe_loss(Loss { nodes, nas: false }));
             match first {
                 Some(None) => String::new(),
                 first => first.flatten().into_iter().chain(then).collect::<Vec<_>>().join(", then "),
             }
         };
-        let nas = self.nas().map(|nas| turns(Some(nas)));
-        [turns(None)].into_iter().chain(nas).filter(|words| !words.is_empty()).collect()
+        let nas = self.nas().map(|nas| sequence(Some(nas)));
+        [sequence(None)].into_iter().chain(nas).filter(|text| !text.is_empty()).collect()
     }
 
-    pub fn words(&self, loss: Loss) -> String {
+    pub fn describe_loss(&self, loss: Loss) -> String {
         let all = self.nodes().count();
         let nodes = match loss.nodes {
             0 => String::new(),
@@ -165,8 +166,8 @@ impl Votes {
 }
 
 impl Loss {
-    /// Whether `other` is this loss and more.
-    fn within(self, other: Self) -> bool {
+    /// Returns true if this loss is a proper subset of `other`.
+    fn is_subset_of(self, other: Self) -> bool {
         self != other && self.nodes <= other.nodes && (!self.nas || other.nas)
     }
 }
@@ -188,9 +189,8 @@ mod tests {
         Votes { hosts }
     }
 
-    /// The table of knowledge/postgres.md 4.1, row by row.
     #[test]
-    fn the_known_table() {
+    fn quorum_and_tolerance_by_nas_votes() {
         let rows: [(u32, u32, u32, [bool; 5]); 4] = [
             // NAS votes, quorum, margin, survived: n1 | n1 n2 | n1 n2 n3 | nas | nas n1
             (0, 2, 1, [true, false, false, true, true]),
@@ -207,11 +207,11 @@ mod tests {
     }
 
     #[test]
-    fn in_words() {
-        let seed = votes(&[1, 1, 1], 2);
-        assert_eq!(seed.layout(), "1,1,1,2");
-        assert_eq!(seed.tolerated(), ["any 2 nodes", "nas"]);
-        assert_eq!(seed.fatal(), ["all 3 nodes", "any 1 node together with nas"]);
+    fn describes_tolerated_and_fatal_losses() {
+        let with_nas = votes(&[1, 1, 1], 2);
+        assert_eq!(with_nas.layout(), "1,1,1,2");
+        assert_eq!(with_nas.tolerated(), ["any 2 nodes", "nas"]);
+        assert_eq!(with_nas.fatal(), ["all 3 nodes", "any 1 node together with nas"]);
         assert_eq!(votes(&[1, 1, 1], 0).tolerated(), ["any 1 node"]);
         assert_eq!(votes(&[1, 1, 1], 1).tolerated(), ["any 1 node", "nas"]);
         assert_eq!(votes(&[1, 1, 1, 1, 1], 0).tolerated(), ["any 2 nodes"]);
@@ -222,21 +222,21 @@ mod tests {
     }
 
     #[test]
-    fn fewer_or_other_votes_may_survive_less() {
+    fn detects_reduced_tolerance() {
         let less = |now: (&[u32], u32), before: (&[u32], u32)| {
-            votes(now.0, now.1).survive_less_than(&votes(before.0, before.1))
+            votes(now.0, now.1).tolerates_less_than(&votes(before.0, before.1))
         };
         assert!(less((&[1, 1, 1], 1), (&[1, 1, 1], 2)), "any 2 nodes");
         assert!(less((&[1, 1, 1], 0), (&[1, 1, 1], 2)) && less((&[1], 0), (&[1, 1, 1], 0)));
-        assert!(!less((&[1, 1, 1], 0), (&[1, 1, 1], 1)), "who is gone cannot be lost");
+        assert!(!less((&[1, 1, 1], 0), (&[1, 1, 1], 1)), "a removed NAS cannot fail");
         assert!(!less((&[1, 1, 1], 2), (&[1, 1, 1], 0)) && !less((&[1, 1, 1], 2), (&[1, 1, 1], 2)));
     }
 
     #[test]
-    fn more_may_go_one_after_another() {
-        assert_eq!(votes(&[1, 1, 1], 2).in_turn(), ["all 3 nodes", "nas, then any 1 node"]);
-        assert_eq!(votes(&[1, 1, 1], 0).in_turn(), ["any 1 node"]);
-        assert_eq!(votes(&[1, 1, 1, 1, 1], 0).in_turn(), ["any 3 nodes"]);
-        assert!(votes(&[1], 0).in_turn().is_empty());
+    fn tolerates_more_failures_in_sequence() {
+        assert_eq!(votes(&[1, 1, 1], 2).tolerated_sequentially(), ["all 3 nodes", "nas, then any 1 node"]);
+        assert_eq!(votes(&[1, 1, 1], 0).tolerated_sequentially(), ["any 1 node"]);
+        assert_eq!(votes(&[1, 1, 1, 1, 1], 0).tolerated_sequentially(), ["any 3 nodes"]);
+        assert!(votes(&[1], 0).tolerated_sequentially().is_empty());
     }
 }

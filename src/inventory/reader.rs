@@ -1,5 +1,4 @@
-//! Owns what is collected while a document is read: places, problems, and the words
-//! for a value of another type. Must not know types, nor any table.
+//! The state collected while an inventory is read: the span of every value, and all problems.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -15,8 +14,8 @@ use super::mismatch;
 use super::schema::{self, Schema};
 use super::wrong::Wrong;
 
-/// Where each value of the file stands, by its path (`vip.database`,
-/// `node[0].address`). A table's place is its header.
+/// The span of each value by its path, such as `vip.database` or `node[0].address`. The span of a table
+/// is its header.
 pub(super) type Places = BTreeMap<String, Range<usize>>;
 
 pub(super) type Node<'a, 't> = &'a Spanned<DeValue<'t>>;
@@ -28,12 +27,13 @@ pub(super) struct Reader {
     pub(super) problems: Vec<Problem>,
     /// Names of the top-level tables of the file.
     pub(super) tables: Vec<String>,
-    /// Headers of tables that lack a key: what a rule says of them is an echo.
+    /// The headers of tables that lack a required key. Further errors about them are suppressed.
     pub(super) incomplete: Vec<Range<usize>>,
-    /// A table stands under a wrong name: a rule would judge a file that nobody meant.
+    /// True if a table name is misspelled. The checks are then skipped, because their errors would
+    /// mislead.
     pub(super) misnamed: bool,
-    /// Only whether a value is taken counts: nobody reads why it is not.
-    is_trial: bool,
+    /// True if the caller only tests whether a value is accepted, so detailed messages are not needed.
+    is_test_only: bool,
 }
 
 impl Reader {
@@ -46,25 +46,25 @@ impl Reader {
             tables: Vec::new(),
             incomplete: Vec::new(),
             misnamed: false,
-            is_trial: false,
+            is_test_only: false,
         }
     }
 
-    /// Only tells whether values are taken.
-    pub(super) fn trial(source: &Arc<Source>) -> Self {
-        Self { is_trial: true, ..Self::new(source, &schema::NONE) }
+    /// Creates a reader that only tests whether values are accepted.
+    pub(super) fn test_only(source: &Arc<Source>) -> Self {
+        Self { is_test_only: true, ..Self::new(source, &schema::EMPTY) }
     }
 
-    /// Nobody reads more, so the rest of a flood is not looked at.
+    /// Returns true if further problems would not be shown, so that building them can be skipped.
     pub(super) fn is_full(&self) -> bool {
-        self.problems.len() >= MOST || self.is_trial
+        self.problems.len() >= MOST || self.is_test_only
     }
 
     pub(super) fn place(&mut self, path: &str, span: Range<usize>) {
         self.places.insert(path.to_owned(), span);
     }
 
-    /// The one table `path` is also known as the first of a list.
+    /// Records the spans of the single table `path` under `path[0]` as well.
     pub(super) fn first_of_a_list(&mut self, path: &str) {
         let inside = |(place, span): (&String, &Range<usize>)| {
             let rest = place.strip_prefix(path).filter(|rest| rest.is_empty() || rest.starts_with('.'))?;
@@ -84,7 +84,7 @@ impl Reader {
         self.problems.push(problem);
     }
 
-    /// A value is not what the key `expects`.
+    /// Reports a value whose type differs from `expects`.
     pub(super) fn mismatch(
         &mut self,
         value: Node<'_, '_>,
@@ -100,19 +100,19 @@ impl Reader {
         self.wrong(wrong, value.span(), path);
     }
 
-    /// `a.b = 1`, where `a.b` is one name.
+    /// Reports `a.b = 1` where `a.b` is meant as one key and therefore needs quotes.
     pub(super) fn dotted(&mut self, path: &str, key: &str, value: Node<'_, '_>) {
         let raw = self.source.text.get(value.span()).unwrap_or_default();
         let name = format!("{}.{key}", path.rsplit('.').next().unwrap_or(path));
         let wrong =
-            Wrong::new("HAC-E012", format!("is a table here: {name} has a dot, so it stands in quotes"))
+            Wrong::new("HAC-E012", format!("is read as a table: {name} contains a dot and must be quoted"))
                 .help(format!("write \"{name}\" = {raw}"));
         let line = self.source.text[..value.span().start].rfind('\n').map_or(0, |at| at + 1);
         let start = self.source.text[line..].find(|c: char| !c.is_whitespace()).map_or(line, |at| line + at);
         self.wrong(wrong, start..value.span().end, path);
     }
 
-    /// One thing where a list of what `expects` says may stand.
+    /// Reports a single value where a list is expected. `expects` describes the list's items.
     pub(super) fn no_list(
         &mut self,
         value: Node<'_, '_>,

@@ -1,47 +1,53 @@
-//! Owns finding literal secrets in a text and starring them out, before any
-//! other part sees it. Must not know TOML's grammar: broken files have secrets too.
+//! Redaction of literal secrets in a file's text, before any other code sees it.
+//!
+//! The scan does not use a TOML parser, because files with syntax errors can contain secrets too. Each
+//! secret byte becomes `*`, so all offsets stay valid.
 
 use std::ops::Range;
 
 use super::catalog::Catalog;
-use super::literal::{texts, value_span};
+use super::literal::{string_literals, value_span};
 use super::schema::Schema;
 use crate::redact::{self, Redactor, is_secret_name};
 
-/// A literal secret: the key it stands at, and the range that was starred out.
+/// A literal secret, with its key and the span that was redacted.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Found {
     pub(super) key: String,
     pub(super) span: Range<usize>,
-    /// The table of the file it stands in; empty inside a longer text.
+    /// The enclosing table. Empty if the secret is part of a longer string.
     table: String,
 }
 
 impl Found {
     pub(super) fn help(&self, schema: &Schema) -> String {
         if self.table.is_empty() {
-            return "leave it out of this text; hacluster keeps secrets beside the inventory".to_owned();
+            return "remove the secret from this string; hacluster stores secrets in a separate file"
+                .to_owned();
         }
         if schema.keys(&self.table).iter().any(|key| key.name == self.key && key.expects.contains("://")) {
-            return format!("write {} = \"secret://name\"; `hacluster secrets` keeps its value", self.key);
+            return format!(
+                "write {} = \"secret://name\"; store the value with `hacluster secrets`",
+                self.key
+            );
         }
-        "remove it; hacluster makes its secrets itself and `hacluster secrets` keeps them".to_owned()
+        "remove the secret; hacluster generates its own, which you manage with `hacluster secrets`".to_owned()
     }
 }
 
-/// The text with every literal secret replaced by as many stars: also of other files, and
-/// of one that was redacted before.
+/// Replaces every literal secret with asterisks. Also works on other file formats and on text that is
+/// already redacted.
 pub fn redacted(text: &str) -> String {
     redact(text).0
 }
 
-/// The same, and what was found.
+/// Returns the redacted text and the secrets that were found.
 pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
     let mut found = Vec::new();
     let mut hidden = Vec::new();
-    private_keys(text, &mut found);
+    find_private_keys(text, &mut found);
     let (mut start, mut table, mut redactor) = (0, "?", Redactor::default());
-    let mut listed = Listed(0, true);
+    let mut scan = ListScan { scanned_until: 0, is_terminated: true };
     for line in text.split_inclusive('\n') {
         let place = start..start + line.len();
         start = place.end;
@@ -49,11 +55,12 @@ pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
             table = line.trim().trim_matches(['[', ']']);
         }
         hidden.extend(
-            not_read(&mut redactor, line).map(|span| place.start + span.start..place.start + span.end),
+            find_outside_values(&mut redactor, line)
+                .map(|span| place.start + span.start..place.start + span.end),
         );
         if !line.trim_start().starts_with('#') {
-            assignments(text, place.clone(), table, &mut listed, &mut found);
-            inside_strings(text, place, &mut found);
+            find_assignments(text, place.clone(), table, &mut scan, &mut found);
+            find_inside_strings(text, place, &mut found);
         }
     }
     let mut bytes = text.as_bytes().to_vec();
@@ -64,14 +71,14 @@ pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
             }
         }
     }
-    // Whole characters became stars, so the text is still UTF-8.
+    // The text is still UTF-8, because only whole characters were replaced.
     let redacted = String::from_utf8(bytes).unwrap_or_default();
     (redacted, found)
 }
 
-/// What is no value of the file and yet shown with it: in a comment, or written with
-/// `:` in the place of `=`, then also on the lines below.
-fn not_read(redactor: &mut Redactor, line: &str) -> impl Iterator<Item = Range<usize>> + use<> {
+/// Finds secrets that are not TOML values but would appear in a quoted line: in a comment, or after `:`
+/// instead of `=`, including continuation lines.
+fn find_outside_values(redactor: &mut Redactor, line: &str) -> impl Iterator<Item = Range<usize>> + use<> {
     let mut quote = None;
     let mark = line.char_indices().find(|(_, c)| match (quote, c) {
         (None, '#') => true,
@@ -86,14 +93,15 @@ fn not_read(redactor: &mut Redactor, line: &str) -> impl Iterator<Item = Range<u
         _ => false,
     });
     let (code, comment) = line.trim_end().split_at(mark.map_or(line.trim_end().len(), |(at, _)| at));
-    let behind = redact::find_secret_span(comment).map(|span| code.len() + span.start..code.len() + span.end);
+    let in_comment =
+        redact::find_secret_span(comment).map(|span| code.len() + span.start..code.len() + span.end);
     let code = (redactor.is_inside_secret() || !code.contains('='))
         .then(|| redactor.next_secret_span(code))
         .flatten();
-    code.into_iter().chain(behind)
+    code.into_iter().chain(in_comment)
 }
 
-fn private_keys(text: &str, found: &mut Vec<Found>) {
+fn find_private_keys(text: &str, found: &mut Vec<Found>) {
     let mut from = 0;
     while let Some(at) = text[from..].find("-----BEGIN ") {
         let start = from + at;
@@ -105,8 +113,14 @@ fn private_keys(text: &str, found: &mut Vec<Found>) {
     }
 }
 
-/// `password = "..."`, also in inline tables.
-fn assignments(text: &str, line: Range<usize>, table: &str, listed: &mut Listed, found: &mut Vec<Found>) {
+/// Finds assignments such as `password = "..."`, including those in inline tables.
+fn find_assignments(
+    text: &str,
+    line: Range<usize>,
+    table: &str,
+    scan: &mut ListScan,
+    found: &mut Vec<Found>,
+) {
     for (at, _) in text[line.clone()].match_indices('=') {
         let equals = line.start + at;
         let before = text[line.start..equals].trim_end().trim_end_matches(['"', '\'']);
@@ -119,12 +133,12 @@ fn assignments(text: &str, line: Range<usize>, table: &str, listed: &mut Listed,
         let rest = &text[equals + 1..];
         let value = equals + 1 + (rest.len() - rest.trim_start_matches([' ', '\t']).len());
         if text[value..].starts_with(['[', '{']) && !text[value..].starts_with("{{") {
-            if value >= listed.0 {
-                self::listed(text, value..line.end, (key, table), listed, found);
+            if value >= scan.scanned_until {
+                find_in_list(text, value..line.end, (key, table), scan, found);
             }
             continue;
         }
-        if value < listed.0 && text[value..].starts_with(['"', '\'']) {
+        if value < scan.scanned_until && text[value..].starts_with(['"', '\'']) {
             continue;
         }
         let span = value_span(text, value, line.end);
@@ -135,16 +149,19 @@ fn assignments(text: &str, line: Range<usize>, table: &str, listed: &mut Listed,
     }
 }
 
-/// Up to where lists were read whole, and whether lists end at all: each is read once.
-struct Listed(usize, bool);
+/// Progress through lists and inline tables, which ensures that each is scanned only once.
+struct ListScan {
+    scanned_until: usize,
+    is_terminated: bool,
+}
 
-/// Every text in the list or inline table that begins there, but for those whose key the
-/// table has: `(its key, the table around it)`.
-fn listed(
+/// Records every string in the list or inline table at `place`, which is the value of the key `name` in
+/// `table`. If `name` is a table of the schema, the values of its known keys are skipped.
+fn find_in_list(
     text: &str,
     place: Range<usize>,
     (name, table): (&str, &str),
-    listed: &mut Listed,
+    scan: &mut ListScan,
     found: &mut Vec<Found>,
 ) {
     let known = |key: &str| {
@@ -153,10 +170,13 @@ fn listed(
             .tables()
             .any(|(table, keys)| table == name && keys.iter().any(|k| k.name == key))
     };
-    let whole = listed.1.then(|| texts(text, place.start..text.len())).filter(|(_, end)| end.is_some());
-    listed.1 = whole.is_some();
-    let (inside, end) = whole.unwrap_or_else(|| texts(text, place.clone()));
-    listed.0 = end.unwrap_or(place.end);
+    let whole = scan
+        .is_terminated
+        .then(|| string_literals(text, place.start..text.len()))
+        .filter(|(_, end)| end.is_some());
+    scan.is_terminated = whole.is_some();
+    let (inside, end) = whole.unwrap_or_else(|| string_literals(text, place.clone()));
+    scan.scanned_until = end.unwrap_or(place.end);
     for (key, span) in inside {
         if !text[span.clone()].starts_with("secret://") && !known(key) && !span.is_empty() {
             found.push(Found { key: name.to_owned(), span, table: table.to_owned() });
@@ -164,8 +184,8 @@ fn listed(
     }
 }
 
-/// `password=...` in a connection string, `user:password@` in a URL.
-fn inside_strings(text: &str, line: Range<usize>, found: &mut Vec<Found>) {
+/// Finds `password=...` in connection strings, `user:password@` in URLs, and age private keys.
+fn find_inside_strings(text: &str, line: Range<usize>, found: &mut Vec<Found>) {
     let body = &text[line.clone()];
     for name in ["password=", "passwd=", "pwd="] {
         for (at, _) in body.match_indices(name) {
@@ -191,12 +211,13 @@ fn inside_strings(text: &str, line: Range<usize>, found: &mut Vec<Found>) {
     }
 }
 
-/// Most secrets before one that are looked at for one that holds it.
-const NEAR: usize = 64;
+/// The number of secrets at each end of the list that are searched for an enclosing span.
+const SEARCH_WINDOW: usize = 64;
 
 fn push(found: &mut Vec<Found>, key: &str, span: Range<usize>) {
-    // What holds it stands before it: on its line, or a private key over several.
-    let near = found.iter().rev().take(NEAR).chain(found.iter().take(NEAR));
+    // An enclosing secret is either on the same line, and so at the end of the list, or a multi-line
+    // private key, and so at its start.
+    let near = found.iter().rev().take(SEARCH_WINDOW).chain(found.iter().take(SEARCH_WINDOW));
     let known = near.into_iter().any(|other| other.span.start <= span.start && span.end <= other.span.end);
     if !span.is_empty() && !known {
         found.push(Found { key: key.to_owned(), span, table: String::new() });
@@ -208,7 +229,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_starred_out_and_nothing_else_is() {
+    fn redacts_only_secrets() {
         let cases = [
             ("password = \"hunter2\"", "password = \"*******\""),
             ("password = \"hun\\\"ter2\" # x", "password = \"*********\" # x"),
@@ -240,7 +261,7 @@ mod tests {
         ];
         for (text, expected) in cases {
             assert_eq!(redact(text).0, expected);
-            assert_eq!(redacted(expected), expected, "twice is as good as once");
+            assert_eq!(redacted(expected), expected, "redaction is idempotent");
         }
     }
 }

@@ -1,22 +1,22 @@
-//! Owns how much memory pods leave on a host: to the system, and to the database beside them.
+//! The memory that Kubernetes must leave free on a node for the system and for PostgreSQL.
 
 use super::host::Host;
 use super::tables::Tables;
 use crate::postgres_settings::rows;
 
-/// Pages of PostgreSQL in a mebibyte, which `shared_buffers` is counted in.
-const PAGES: f64 = 128.0;
+/// PostgreSQL pages per MiB. `shared_buffers` is measured in pages.
+const PAGES_PER_MIB: f64 = 128.0;
 
-/// Mebibytes, for Kubernetes. PostgreSQL has its buffers on top of what the system needs.
+/// Returns the reserved memory in MiB: `k3s.reserved_memory`, plus `shared_buffers` on PostgreSQL nodes.
 pub(super) fn reserved_memory(tables: &Tables, host: &Host) -> u64 {
     let buffers = tables.postgres.parameters.get("shared_buffers").filter(|_| host.has("postgres"));
     let buffers = buffers.and_then(|value| rows("shared_buffers").last()?.parse_amount(&value.to_string()));
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a number of pages")]
-    let buffers = (buffers.unwrap_or_default() / PAGES) as u64;
+    let buffers = (buffers.unwrap_or_default() / PAGES_PER_MIB) as u64;
     mebibytes(&tables.k3s.reserved_memory) + buffers
 }
 
-/// Of a size as the inventory has them: `512mb`, `1g`.
+/// Converts an inventory size such as `512mb` or `1g` to MiB.
 fn mebibytes(size: &str) -> u64 {
     let digits = size.trim_end_matches(|c: char| !c.is_ascii_digit());
     let number: u64 = digits.parse().unwrap_or_default();

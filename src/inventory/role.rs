@@ -1,5 +1,4 @@
-//! Owns the roles that follow from the program's own tables, and who has them.
-//! Must not know what a role does; playbooks say that.
+//! The built-in roles, and the rules that assign them to nodes by default.
 
 use std::net::Ipv4Addr;
 
@@ -7,11 +6,11 @@ use super::model::BuiltIn;
 use super::text::Name;
 use super::virtual_router::VirtualRouter;
 
-/// It comes with whoever builds upon it.
+/// The role that is added automatically if an enabled component needs it.
 pub(super) const PKI: &str = "pki";
 
-/// What decides about a host's roles before the file's own changes.
-pub(super) struct Seat<'a> {
+/// The attributes of a node that determine its default roles.
+pub(super) struct NodeAttributes<'a> {
     pub(super) name: &'a Name,
     pub(super) tags: &'a [Name],
     pub(super) address: Ipv4Addr,
@@ -20,10 +19,10 @@ pub(super) struct Seat<'a> {
     pub(super) is_nas: bool,
 }
 
-/// A role and who has it unless the file says otherwise.
-pub(super) type Rule = (&'static str, fn(&BuiltIn, &Seat<'_>) -> bool);
+/// A role, and a predicate for the nodes that have it by default.
+pub(super) type Rule = (&'static str, fn(&BuiltIn, &NodeAttributes<'_>) -> bool);
 
-/// In the order in which components build upon each other.
+/// The built-in roles, in dependency order.
 pub(super) const RULES: &[Rule] = &[
     ("base", |_, _| true),
     ("truenas", |_, _| false),
@@ -32,23 +31,24 @@ pub(super) const RULES: &[Rule] = &[
     ("etcd", |t, _| t.etcd.enabled.on()),
     ("postgres", |t, _| t.postgres.enabled.on()),
     ("patroni", |t, _| t.postgres.enabled.on()),
-    ("keepalived", |t, seat| {
-        let answers = |router: &VirtualRouter| router.on != "k3s" || !seat.is_nas;
-        let near = |router: &VirtualRouter| t.share_a_lan(router.address, seat.address);
-        t.virtual_routers().iter().any(|router| answers(router) && near(router))
+    ("keepalived", |t, node| {
+        let can_serve = |router: &VirtualRouter| router.on != "k3s" || !node.is_nas;
+        let is_on_same_lan = |router: &VirtualRouter| t.share_a_lan(router.address, node.address);
+        t.virtual_routers().iter().any(|router| can_serve(router) && is_on_same_lan(router))
     }),
     ("k3s_node", |t, _| t.k3s.enabled.on()),
-    ("k3s", |t, seat| t.k3s.enabled.on() && !seat.is_nas),
+    ("k3s", |t, node| t.k3s.enabled.on() && !node.is_nas),
     ("k3s_agent", |_, _| false),
-    ("metallb", |t, seat| t.metallb.enabled.on() && !seat.is_nas),
-    ("ingress", |t, seat| t.ingress.enabled.on() && !seat.is_nas),
-    ("cloudflare", |t, seat| t.cloudflare.enabled.on() && !seat.is_nas),
+    ("metallb", |t, node| t.metallb.enabled.on() && !node.is_nas),
+    ("ingress", |t, node| t.ingress.enabled.on() && !node.is_nas),
+    ("cloudflare", |t, node| t.cloudflare.enabled.on() && !node.is_nas),
 ];
 
-/// On every node of Kubernetes, and on no other host: pods go where it puts them.
+/// Roles that only Kubernetes nodes have. They apply to all of them, because the scheduler places the
+/// pods.
 pub(super) const IN_KUBERNETES: [&str; 4] = ["k3s_node", "metallb", "ingress", "cloudflare"];
 
-/// Their names.
+/// Returns the names of the built-in roles.
 pub(super) fn names() -> impl Iterator<Item = &'static str> + Clone {
     RULES.iter().map(|(role, _)| *role)
 }

@@ -1,48 +1,48 @@
-//! Owns which host has which role: by the program's tables, by those of components, by the
-//! file's own changes. Must not know what a role does; playbooks say that.
+//! Assignment of roles to a node, from the built-in rules, the placement of components and the node's
+//! `roles` key.
 
 use super::declaration::{Declaration, Placement};
-use super::role::{IN_KUBERNETES, PKI, RULES, Seat};
+use super::role::{IN_KUBERNETES, NodeAttributes, PKI, RULES};
 use super::tables::Tables;
 use super::text::RoleChange;
 
-pub(super) fn roles(tables: &Tables, seat: &Seat<'_>, changes: &[RoleChange]) -> Vec<&'static str> {
-    let said = |role: &str| {
+pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleChange]) -> Vec<&'static str> {
+    let explicit = |role: &str| {
         changes.iter().rev().find_map(|change| match change.strip_prefix('-') {
             Some(name) => (name == role).then_some(false),
             None => (&**change == role).then_some(true),
         })
     };
-    let pulled = |role: &str| role == PKI && tables.is_needed(PKI);
-    let fixed = RULES
+    let is_dependency = |role: &str| role == PKI && tables.is_needed(PKI);
+    let built_in = RULES
         .iter()
-        .filter(|(role, wants)| said(role).unwrap_or_else(|| wants(tables, seat) || pulled(role)));
-    let mut roles: Vec<&'static str> = fixed.map(|(role, _)| *role).collect();
-    // Who only runs pods is no server, and an address of theirs never moves to it.
+        .filter(|(role, wants)| explicit(role).unwrap_or_else(|| wants(tables, node) || is_dependency(role)));
+    let mut roles: Vec<&'static str> = built_in.map(|(role, _)| *role).collect();
+    // An agent is not a K3s server, so it runs keepalived only if it also hosts the database.
     let (agent, data) = (roles.contains(&"k3s_agent"), roles.contains(&"patroni"));
-    let of_servers = |role: &str| role == "k3s" || (role == "keepalived" && !data);
-    roles.retain(|role| !agent || !of_servers(role));
+    let is_server_role = |role: &str| role == "k3s" || (role == "keepalived" && !data);
+    roles.retain(|role| !agent || !is_server_role(role));
     let kubernetes = agent || roles.contains(&"k3s");
     roles.retain(|role| kubernetes || !IN_KUBERNETES.contains(role));
     for component in tables.catalog.components() {
-        let wants = || is_on(component, tables, seat, &roles);
-        if said(component.name).unwrap_or_else(wants) {
+        let wants = || is_placed_on(component, tables, node, &roles);
+        if explicit(component.name).unwrap_or_else(wants) {
             roles.push(component.name);
         }
     }
     roles
 }
 
-/// Whether a component is on a host that has these roles already.
-fn is_on(component: &Declaration, tables: &Tables, seat: &Seat<'_>, roles: &[&str]) -> bool {
+/// Returns true if `component` is placed on a node that already has `roles`.
+fn is_placed_on(component: &Declaration, tables: &Tables, node: &NodeAttributes<'_>, roles: &[&str]) -> bool {
     let table = tables.of(component);
-    let belongs = |word: &str| roles.contains(&word) || seat.tags.iter().any(|tag| &**tag == word);
-    let named = |word: &str| word.strip_prefix('@').map_or(&**seat.name == word, belongs);
+    let belongs = |word: &str| roles.contains(&word) || node.tags.iter().any(|tag| &**tag == word);
+    let named = |word: &str| word.strip_prefix('@').map_or(&**node.name == word, belongs);
     component.is_wanted(table)
         && Declaration::names(table, named).unwrap_or_else(|| match component.placement {
             Placement::All => true,
-            Placement::Nodes => !seat.is_nas,
-            Placement::First(count) => !seat.is_nas && seat.index < count,
+            Placement::Nodes => !node.is_nas,
+            Placement::First(count) => !node.is_nas && node.index < count,
             Placement::With(word) => belongs(word),
         })
 }
@@ -51,7 +51,7 @@ fn is_on(component: &Declaration, tables: &Tables, seat: &Seat<'_>, roles: &[&st
 mod tests {
     use crate::inventory::{Host, Inventory, parse};
 
-    const SEED: &str = r#"
+    const BASE_INVENTORY: &str = r#"
         cluster = { name = "cold" }
         network = { subnet = "192.168.15.0/24", interface = "eth0" }
         ssh = { user = "admin", port = 2222 }
@@ -67,11 +67,11 @@ mod tests {
     "#;
 
     fn read(more: &str) -> Inventory {
-        parse("seed.toml", format!("{SEED}{more}").as_bytes()).unwrap()
+        parse("seed.toml", format!("{BASE_INVENTORY}{more}").as_bytes()).unwrap()
     }
 
     #[test]
-    fn roles_follow_components_and_a_host_may_differ() {
+    fn roles_follow_components_unless_overridden() {
         let hosts = read("").hosts();
         let database = ["base", "pki", "etcd", "postgres", "patroni", "keepalived"];
         let with = |more: &[&'static str]| [&database[..], more].concat();
@@ -81,8 +81,8 @@ mod tests {
     }
 
     #[test]
-    fn an_agent_runs_pods_and_is_no_server() {
-        let text = SEED.replace("\"-k3s\", \"redis\"", "\"k3s_agent\"");
+    fn k3s_agent_has_no_server_roles() {
+        let text = BASE_INVENTORY.replace("\"-k3s\", \"redis\"", "\"k3s_agent\"");
         let more = "metallb = { pool = [\"192.168.15.240-192.168.15.250\"] }";
         let roles = parse("seed.toml", format!("{text}{more}").as_bytes()).unwrap().hosts()[1].roles.clone();
         assert!(roles.ends_with(&["keepalived", "k3s_node", "k3s_agent", "metallb"]), "{roles:?}");
@@ -91,15 +91,22 @@ mod tests {
         let agent = format!("{name}roles = [\"k3s_agent\"]\n");
         let text = include_str!("../../inventories/lab-k3s.toml").replace(name, &agent);
         let alone = &parse("kube.toml", text.as_bytes()).unwrap().hosts()[2];
-        assert_eq!(alone.roles, ["base", "firewall", "k3s_node", "k3s_agent"], "no address moves to it");
+        assert_eq!(
+            alone.roles,
+            ["base", "firewall", "k3s_node", "k3s_agent"],
+            "an agent never holds the VIP"
+        );
     }
 
     #[test]
-    fn the_way_in_is_that_of_the_host_then_of_all() {
+    fn node_settings_override_global_settings() {
         let login = |host: &Host| (host.ssh_user.clone(), host.ssh_port, host.interface.clone().unwrap());
         let logins: Vec<_> = read("").hosts().iter().map(login).collect();
         let expected = [("admin", 2222, "eth0"), ("root", 2222, "eth0"), ("admin", 22, "eth1")];
-        assert_eq!(logins, expected.map(|(user, port, card)| (user.to_owned(), port, card.to_owned())));
+        assert_eq!(
+            logins,
+            expected.map(|(user, port, interface)| (user.to_owned(), port, interface.to_owned()))
+        );
     }
 
     #[test]
@@ -115,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn a_machine_on_truenas_takes_part_and_truenas_does_not() {
+    fn truenas_guest_is_a_member_but_truenas_is_not() {
         let read =
             read("truenas = { address = \"192.168.15.51\", runs_on = \"192.168.15.50\" }\nfirewall = {}");
         let hosts = read.hosts();
@@ -129,12 +136,12 @@ mod tests {
     }
 
     #[test]
-    fn a_host_listens_where_its_roles_do() {
+    fn ports_follow_roles() {
         let read = read("firewall = {}\nmetallb = { pool = [\"192.168.15.240-192.168.15.250\"] }");
         let context = read.context();
         for host in context["hosts"].as_array().unwrap() {
             let ports = host["ports"].as_array().unwrap().iter().map(|port| port["name"].as_str().unwrap());
-            // Kubernetes' own programs also talk to each other on the host.
+            // Skip the loopback ports of the Kubernetes components.
             let ports: Vec<&str> = ports.filter(|name| *name != "local").collect();
             let built =
                 ["ssh", "ntp", "etcd-clients", "etcd-peers", "etcd-metrics", "postgres", "patroni", "vrrp"];
@@ -155,9 +162,9 @@ mod tests {
     }
 
     #[test]
-    fn a_nas_with_one_vote_may_get_another() {
+    fn single_nas_member_has_a_suffix() {
         let more = "truenas = { address = \"192.168.15.50\", etcd_members = 1 }";
-        let text = format!("{SEED}{more}").replace("\"-k3s\", ", "\"-etcd\", ");
+        let text = format!("{BASE_INVENTORY}{more}").replace("\"-k3s\", ", "\"-etcd\", ");
         let hosts = parse("seed.toml", text.as_bytes()).unwrap().hosts();
         assert_eq!(hosts[3].etcd_members.len(), 1);
         assert_eq!(hosts[3].etcd_members[0].name, "nas-a");

@@ -1,25 +1,25 @@
-//! Owns the table about a bucket of S3. Must not know who keeps what in it.
+//! The `[s3]` table.
 
 use super::table::table;
 use super::text::{Bucket, Endpoint, Region, SecretName, Text};
 use super::value::Switch;
 
 table! {
-    /// `[s3]`: a bucket at any service that speaks S3.
+    /// `[s3]`: a bucket at any S3-compatible service.
     S3 {
-        /// off without the table
+        /// true by default if the table is present
         enabled: Switch;
-        /// where it is: "s3.eu-central-003.backblazeb2.com", with a port where that is not 443
+        /// host name, such as "s3.eu-central-003.backblazeb2.com"; add the port if it is not 443
         endpoint: Endpoint;
-        /// name of the bucket, which is there already
+        /// name of an existing bucket
         bucket: Bucket;
-        /// folder in it; the cluster's name by default
+        /// path prefix in the bucket; defaults to the cluster name
         folder: Option<Text>;
-        /// region, which some services ask for
+        /// region, which some services require
         region: Region = "us-east-1".into();
-        /// id of the key that may write there
+        /// access key ID with write permission for the bucket
         access_key: SecretName = "secret://s3-access-key".into();
-        /// the key itself
+        /// secret access key
         secret_key: SecretName = "secret://s3-secret-key".into();
     }
 }

@@ -1,37 +1,37 @@
-//! Owns which tables and keys an inventory can have, and their defaults: what
-//! messages and documentation are made of. Must not know how they are read.
+//! The schema of an inventory: its tables, keys and defaults. Messages and the key reference are
+//! generated from it.
 
 use serde_json::Value;
 
 use super::key::Key;
 
-/// Tables by name, and what they hold where nobody sets anything.
+/// All tables with their keys and default values.
 #[derive(Debug)]
 pub struct Schema {
-    /// The file itself has the name "".
+    /// The keys of each table. The top level has the empty name.
     pub(super) tables: Vec<(&'static str, &'static [Key])>,
     pub(super) defaults: Value,
 }
 
-/// Of a value that is only tried.
-pub(super) static NONE: Schema = Schema { tables: Vec::new(), defaults: Value::Null };
+/// An empty schema, for readers that only test whether a value is accepted.
+pub(super) static EMPTY: Schema = Schema { tables: Vec::new(), defaults: Value::Null };
 
 impl Schema {
-    /// Tables with their keys, in the order of the model.
+    /// Returns the tables and their keys, in declaration order.
     pub fn tables(&self) -> impl Iterator<Item = (&'static str, &'static [Key])> {
         self.tables.iter().copied()
     }
 
-    /// Those of one table; the file itself has the name "".
+    /// Returns the keys of `table`. The top level has the empty name.
     pub fn keys(&self, table: &str) -> &'static [Key] {
         self.tables().find(|(name, _)| *name == table).map_or(&[], |(_, keys)| keys)
     }
 
-    pub(super) fn is_table(&self, word: &str) -> bool {
-        self.tables().any(|(table, _)| table == word)
+    pub(super) fn is_table(&self, name: &str) -> bool {
+        self.tables().any(|(table, _)| table == name)
     }
 
-    /// Tables that may be there several times.
+    /// Returns the names of the arrays of tables.
     pub(super) fn lists(&self) -> impl Iterator<Item = &'static str> {
         let is_list = |table: &str| {
             let (parent, name) = table.rsplit_once('.').unwrap_or(("", table));
@@ -41,12 +41,12 @@ impl Schema {
         self.tables().map(|(table, _)| table).filter(move |table| is_list(table))
     }
 
-    /// As its header stands in a file.
+    /// Returns the header of `table`: `[table]` or `[[table]]`.
     pub fn bracketed(&self, table: &str) -> String {
         if self.lists().any(|list| list == table) { format!("[[{table}]]") } else { format!("[{table}]") }
     }
 
-    /// What a key has that nobody sets, as TOML writes it.
+    /// Returns the default of a key in TOML syntax, if the default is a non-empty scalar.
     pub fn default_of(&self, path: &str) -> Option<String> {
         match self.defaults.pointer(&format!("/{}", path.replace('.', "/")))? {
             Value::String(text) if !text.is_empty() => Some(format!("{text:?}")),

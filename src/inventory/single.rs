@@ -1,5 +1,4 @@
-//! Owns the words for a list whose items are written as one table: `[node]` several
-//! times. Must not know what a list is of.
+//! Detection of an array of tables that is written with single brackets, such as a repeated `[node]`.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -7,39 +6,39 @@ use std::sync::Arc;
 use crate::problem::Problem;
 use crate::span::Source;
 
-/// Most headers that one problem points at.
-const SHOWN: usize = 2;
+/// The maximum number of headers that one problem labels.
+const MAX_LABELS: usize = 2;
 
-/// For each such list one problem, with the headers of all its items: what the parser
-/// says of those follows from it.
+/// Returns one problem for each of `lists` that is written with single brackets, together with the spans
+/// of all its headers. Parser errors in those tables are consequences and can be suppressed.
 pub(super) fn lists_as_tables(source: &Arc<Source>, lists: &[&str]) -> Vec<(Problem, Vec<Range<usize>>)> {
     let (mut at, mut headers) = (0, Vec::new());
     for line in source.text.split_inclusive('\n') {
-        let place = at..at + line.trim_end().len();
+        let span = at..at + line.trim_end().len();
         at += line.len();
         if line.trim_start().starts_with('[') {
             let header = line.split('#').next().unwrap_or_default().trim();
             let name = header.trim_matches(['[', ']', ' ']);
-            headers.extend(lists.contains(&name).then(|| (name, !header.starts_with("[["), place)));
+            headers.extend(lists.contains(&name).then(|| (name, !header.starts_with("[["), span)));
         }
     }
-    lists.iter().filter_map(|list| as_table(source, list, &headers)).collect()
+    lists.iter().filter_map(|list| check_list(source, list, &headers)).collect()
 }
 
-/// Name, whether it has one bracket, and place.
+/// A table header: its name, whether it has single brackets, and its span.
 type Header<'t> = (&'t str, bool, Range<usize>);
 
-fn as_table(
+fn check_list(
     source: &Arc<Source>,
     list: &str,
     headers: &[Header<'_>],
 ) -> Option<(Problem, Vec<Range<usize>>)> {
-    let own = || headers.iter().filter(|(name, ..)| *name == list);
-    let all: Vec<Range<usize>> = own().map(|(.., place)| place.clone()).collect();
-    let mut single = own().filter(|(_, single, _)| *single).map(|(.., place)| place.clone());
+    let matching = || headers.iter().filter(|(name, ..)| *name == list);
+    let all: Vec<Range<usize>> = matching().map(|(.., span)| span.clone()).collect();
+    let mut single = matching().filter(|(_, single, _)| *single).map(|(.., span)| span.clone());
     let first = single.next().filter(|_| all.len() > 1)?;
-    let message = format!("[{list}] is one table, and this file has {} of them", all.len());
+    let message = format!("[{list}] defines a single table, but the file has {} of them", all.len());
     let problem = Problem::error(source, "HAC-E012", first, message);
-    let problem = single.take(SHOWN - 1).fold(problem, |problem, place| problem.also(place, "here too"));
-    Some((problem.help(format!("write [[{list}]] with two brackets, at each of them")), all))
+    let problem = single.take(MAX_LABELS - 1).fold(problem, |problem, span| problem.also(span, "here too"));
+    Some((problem.help(format!("write [[{list}]] with double brackets for each entry")), all))
 }

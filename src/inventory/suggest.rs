@@ -1,10 +1,9 @@
-//! Owns the guess at what an unknown word was meant to be.
-//! Must not know why it is unknown.
+//! Suggestions for unknown keys, tables and values.
 
 use super::key::Key;
 use super::schema::Schema;
 
-/// What other tools call it, and what it is called here. A dot names a table's key.
+/// Names that other tools use, each with hacluster's name. A dotted name is a key in a table.
 const SYNONYMS: &[(&str, &str)] = &[
     ("ip", "address"),
     ("ip_address", "address"),
@@ -33,8 +32,8 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("priority", "failover_priority"),
 ];
 
-/// Keys and tables that are no more, here or anywhere, and what to do now.
-const GONE: &[(&str, &str, &str)] = &[
+/// Removed keys and tables, as the parent table, the key and advice.
+const REMOVED_KEYS: &[(&str, &str, &str)] = &[
     ("backup", "schedule", "set `full` and `differential` instead, for example full = \"Sun 02:00 UTC\""),
     ("timescaledb", "mode", "remove the line: [timescaledb] is always a separate server"),
     (
@@ -42,20 +41,22 @@ const GONE: &[(&str, &str, &str)] = &[
         "platform",
         "remove the line if the NAS runs Debian; for TrueNAS SCALE, see `hacluster explain truenas.runs_on`",
     ),
-    ("timescaledb", "readers", TIMESCALEDB),
-    ("timescaledb", "databases", TIMESCALEDB),
-    ("ingress", "controller", NGINX),
-    ("ingress", "class", NGINX),
-    ("", "nginx", NGINX),
-    ("", "ingress-nginx", NGINX),
-    ("", "ingress_nginx", NGINX),
+    ("timescaledb", "readers", TIMESCALEDB_ADVICE),
+    ("timescaledb", "databases", TIMESCALEDB_ADVICE),
+    ("ingress", "controller", NGINX_ADVICE),
+    ("ingress", "class", NGINX_ADVICE),
+    ("", "nginx", NGINX_ADVICE),
+    ("", "ingress-nginx", NGINX_ADVICE),
+    ("", "ingress_nginx", NGINX_ADVICE),
 ];
 
-const TIMESCALEDB: &str = "declare them as for the cluster, with one line more: [[postgres.user]] and [[postgres.database]] with of = \"timescaledb\"";
+const TIMESCALEDB_ADVICE: &str =
+    "declare them in [[postgres.user]] and [[postgres.database]], with of = \"timescaledb\"";
 
-const NGINX: &str = "remove it: [ingress] brings Traefik, as ingress-nginx ended in March 2026 and gets no fixes; with nginx = true there, Traefik serves what was written for ingress-nginx";
+const NGINX_ADVICE: &str = "remove this setting: [ingress] installs Traefik, because ingress-nginx was retired in March 2026; set nginx = true in [ingress] to serve ingress-nginx resources";
 
-/// The nearest word, at most a third of its length away.
+/// Returns the closest of `known`, if its edit distance is at most a third of the length of `word`. A
+/// distance of 1 is always accepted.
 pub fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&'w str> {
     let limit = (word.chars().count() / 3).max(1);
     known
@@ -67,16 +68,16 @@ pub fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&
         .map(|(_, candidate)| candidate)
 }
 
-/// The key of the same table that an unknown one stands for.
+/// Returns the key among `keys` for which `word` is a misspelling or a synonym.
 pub(super) fn meant<'k>(word: &str, keys: &'k [Key]) -> Option<&'k str> {
     let own = || keys.iter().map(|key| key.name);
     nearest(word, own()).or_else(|| {
-        let (_, ours) = SYNONYMS.iter().find(|(theirs, _)| *theirs == word)?;
-        own().find(|key| Some(*key) == ours.rsplit('.').next())
+        let (_, canonical) = SYNONYMS.iter().find(|(synonym, _)| *synonym == word)?;
+        own().find(|key| Some(*key) == canonical.rsplit('.').next())
     })
 }
 
-/// Help for an unknown key: in its own table, then by other tools' names, then in all tables.
+/// Returns the hint for an unknown key. Searches its own table, then the synonyms, then all tables.
 ///
 /// `fits` returns true if the line could move to a key of another table.
 pub(super) fn unknown(
@@ -86,32 +87,32 @@ pub(super) fn unknown(
     keys: &[Key],
     fits: impl Fn(&str, &Key) -> bool,
 ) -> String {
-    if let Some((_, _, now)) = GONE.iter().find(|(of, key, _)| (*of, *key) == (table, word)) {
-        return (*now).to_owned();
+    if let Some((_, _, advice)) = REMOVED_KEYS.iter().find(|(of, key, _)| (*of, *key) == (table, word)) {
+        return (*advice).to_owned();
     }
     if let Some(near) = meant(word, keys) {
         return format!("did you mean `{}`?", styled(schema, table, near));
     }
-    let synonym = SYNONYMS.iter().find(|(theirs, _)| *theirs == word).map(|(_, ours)| *ours);
-    if let Some((other, key)) = synonym.and_then(|ours| ours.split_once('.')) {
+    let synonym = SYNONYMS.iter().find(|(synonym, _)| *synonym == word).map(|(_, canonical)| *canonical);
+    if let Some((other, key)) = synonym.and_then(|canonical| canonical.split_once('.')) {
         return format!("did you mean `{key}` in {}?", schema.bracketed(other));
     }
     if !table.is_empty() && schema.is_table(word) {
         let header = schema.bracketed(word);
-        return format!("{header} is a table of its own: write {header} on a line, and its keys below");
+        return format!("{header} is a separate table: write {header} on its own line, with its keys below");
     }
-    let homes: Vec<String> = schema
+    let other_tables: Vec<String> = schema
         .tables()
         .filter(|(name, keys)| {
             ![table, ""].contains(name) && keys.iter().any(|key| key.name == word && fits(name, key))
         })
         .map(|(name, _)| schema.bracketed(name))
         .collect();
-    if !homes.is_empty() {
-        return format!("`{word}` belongs in {}", homes.join(" or "));
+    if !other_tables.is_empty() {
+        return format!("`{word}` belongs in {}", other_tables.join(" or "));
     }
     let all: Vec<&str> = keys.iter().map(|key| key.name).collect();
-    format!("known here: {}", all.join(", "))
+    format!("valid keys: {}", all.join(", "))
 }
 
 /// Returns a key as it is written: as a header if it is a table.

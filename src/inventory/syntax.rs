@@ -1,5 +1,7 @@
-//! Owns the words for a text that is not TOML, and which lines it spoils.
-//! Must not know tables or keys of an inventory.
+//! Reporting of TOML syntax errors.
+//!
+//! One mistake often causes several parser errors. This module reports the first cause, and records the
+//! affected lines so that follow-up errors in them are suppressed.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -13,94 +15,98 @@ use crate::span::Source;
 use super::single::lists_as_tables;
 use super::syntax_line::{explain, looks_like_header};
 
-/// What the parser's complaints come to.
+/// The syntax errors of a file, and the parts of the file that they affect.
 #[derive(Debug)]
-pub(super) struct Verdict {
+pub(super) struct SyntaxReport {
     pub(super) problems: Vec<Problem>,
-    /// Lines whose content means nothing.
-    spoiled: Vec<Range<usize>>,
-    /// A header or a bracket is broken: keys may stand in the wrong table.
+    /// Spans that could not be parsed reliably.
+    unreliable: Vec<Range<usize>>,
+    /// True if a header or bracket is malformed, so keys may have ended up in the wrong table.
     pub(super) structure: bool,
 }
 
-impl Verdict {
+impl SyntaxReport {
     pub(super) fn hides(&self, offset: usize) -> bool {
-        self.spoiled.iter().any(|lines| lines.contains(&offset))
+        self.unreliable.iter().any(|lines| lines.contains(&offset))
     }
 }
 
-/// Another file that people write, or why it is no TOML; `lists` are tables that may be
-/// there several times.
+/// Parses a hand-written TOML file other than the inventory. `lists` names its arrays of tables.
 pub fn document<'s>(
     source: &'s Arc<Source>,
     lists: &[&'static str],
 ) -> Result<Spanned<DeTable<'s>>, Problems> {
     let (document, errors) = DeTable::parse_recoverable(&source.text);
-    Problems::check(judge(source, document.get_ref(), &errors, lists).problems)?;
+    Problems::check(diagnose(source, document.get_ref(), &errors, lists).problems)?;
     Ok(document)
 }
 
-/// At most one problem a line; what follows from a broken header or bracket is left out.
-pub(super) fn judge(
+/// Converts parser errors into at most one problem per line. Errors that follow from a malformed header
+/// or bracket are omitted.
+pub(super) fn diagnose(
     source: &Arc<Source>,
     document: &DeTable<'_>,
     errors: &[Error],
     lists: &[&'static str],
-) -> Verdict {
-    let mut verdict = before_lines(source, lists);
-    for (span, message) in by_line(source, errors) {
+) -> SyntaxReport {
+    let mut report = multi_line_errors(source, lists);
+    for (span, message) in sort_by_line(source, errors) {
         let mut span = span;
         if message.contains("multi-line") {
-            span = opening(&source.text, span.start);
+            span = opening_quotes(&source.text, span.start);
         }
         let line = line_of(&source.text, span.start);
-        if verdict.problems.len() >= MOST {
-            verdict.spoiled.push(line.start..source.text.len());
-            verdict.structure = true;
+        if report.problems.len() >= MOST {
+            report.unreliable.push(line.start..source.text.len());
+            report.structure = true;
             break;
         }
-        if verdict.hides(span.start) || verdict.spoiled.iter().any(|lines| lines.contains(&line.start)) {
+        if report.hides(span.start) || report.unreliable.iter().any(|lines| lines.contains(&line.start)) {
             continue;
         }
         let header = looks_like_header(&source.text[line.clone()]);
-        let twice = message.starts_with("duplicate key");
-        if header && verdict.structure && twice {
-            // The parser lost its place at the broken header before.
+        let is_duplicate = message.starts_with("duplicate key");
+        if header && report.structure && is_duplicate {
+            // This duplicate is a consequence of an earlier malformed header.
             continue;
         }
-        let problem =
-            if twice { duplicate(source, document, span) } else { explain(source, &line, span, message) };
+        let problem = if is_duplicate {
+            duplicate_error(source, document, span)
+        } else {
+            explain(source, &line, span, message)
+        };
         let bracket =
             message.contains("array") || message.contains("inline table") || message.contains("multi-line");
-        verdict.structure |= bracket || (header && !twice);
-        let end = spoiled_until(&source.text, line.end, bracket, header);
-        // What is missing at the end of the file has its place behind the last character.
+        report.structure |= bracket || (header && !is_duplicate);
+        let end = unreliable_until(&source.text, line.end, bracket, header);
+        // An error about something missing at the end of the file points past the last character.
         let end = if end == source.text.len() { end + 1 } else { end };
-        verdict.spoiled.push(line.start..end);
-        verdict.problems.push(problem);
+        report.unreliable.push(line.start..end);
+        report.problems.push(problem);
     }
-    verdict
+    report
 }
 
-/// What spoils more than a line.
-fn before_lines(source: &Arc<Source>, lists: &[&'static str]) -> Verdict {
-    let mut verdict = Verdict { problems: Vec::new(), spoiled: Vec::new(), structure: false };
-    conflicts(source, &mut verdict);
+/// Reports the errors that affect several lines: merge conflicts, and lists with single brackets.
+fn multi_line_errors(source: &Arc<Source>, lists: &[&'static str]) -> SyntaxReport {
+    let mut report = SyntaxReport { problems: Vec::new(), unreliable: Vec::new(), structure: false };
+    report_merge_conflicts(source, &mut report);
     for (problem, headers) in lists_as_tables(source, lists) {
-        verdict.problems.push(problem);
+        report.problems.push(problem);
         let whole = |header: &Range<usize>| {
             header.start..next_header(&source.text, line_of(&source.text, header.start).end)
         };
-        // Of a flood nobody reads what else is in it.
+        // Beyond the problem limit, skip the rest of the file.
         let rest = headers.get(MOST).map(|header| header.start..source.text.len() + 1);
-        verdict.spoiled.extend(headers.iter().take(MOST).map(whole).chain(rest));
-        verdict.structure = true;
+        report.unreliable.extend(headers.iter().take(MOST).map(whole).chain(rest));
+        report.structure = true;
     }
-    verdict
+    report
 }
 
-/// A broken header also makes a duplicate of its name: the first reason of a line counts.
-fn by_line<'e>(source: &Source, errors: &'e [Error]) -> Vec<(Range<usize>, &'e str)> {
+/// Sorts the errors by line. Duplicate keys come last within a line, because a malformed header also
+/// causes a duplicate error and only the first error of a line is reported.
+fn sort_by_line<'e>(source: &Source, errors: &'e [Error]) -> Vec<(Range<usize>, &'e str)> {
     let mut errors: Vec<(Range<usize>, &str)> =
         errors.iter().map(|error| (error.span().unwrap_or(0..0), error.message())).collect();
     errors.sort_by_cached_key(|(span, message)| {
@@ -109,7 +115,7 @@ fn by_line<'e>(source: &Source, errors: &'e [Error]) -> Vec<(Range<usize>, &'e s
     errors
 }
 
-fn spoiled_until(text: &str, line_end: usize, bracket: bool, header: bool) -> usize {
+fn unreliable_until(text: &str, line_end: usize, bracket: bool, header: bool) -> usize {
     match (bracket, header) {
         (true, _) => text.len(),
         (false, true) => next_header(text, line_end),
@@ -117,7 +123,7 @@ fn spoiled_until(text: &str, line_end: usize, bracket: bool, header: bool) -> us
     }
 }
 
-/// The line that holds `offset`, with its line feed.
+/// Returns the span of the line that contains `offset`, including its line feed.
 pub(super) fn line_of(text: &str, offset: usize) -> Range<usize> {
     let mut offset = offset.min(text.len());
     while !text.is_char_boundary(offset) {
@@ -128,8 +134,8 @@ pub(super) fn line_of(text: &str, offset: usize) -> Range<usize> {
     start..end
 }
 
-/// Where a string over several lines started that has no end.
-fn opening(text: &str, end: usize) -> Range<usize> {
+/// Returns the span of the opening quotes of an unterminated multi-line string.
+fn opening_quotes(text: &str, end: usize) -> Range<usize> {
     let before = text.get(..end).unwrap_or(text);
     let start = before.rfind("\"\"\"").max(before.rfind("'''")).unwrap_or(0);
     start..before.len().min(start + 3)
@@ -146,7 +152,7 @@ fn next_header(text: &str, from: usize) -> usize {
     at
 }
 
-fn conflicts(source: &Arc<Source>, verdict: &mut Verdict) {
+fn report_merge_conflicts(source: &Arc<Source>, report: &mut SyntaxReport) {
     let mut from = 0;
     while let Some(at) = find_line(&source.text, from, "<<<<<<<") {
         let end = find_line(&source.text, at, ">>>>>>>")
@@ -154,9 +160,9 @@ fn conflicts(source: &Arc<Source>, verdict: &mut Verdict) {
         let problem =
             Problem::error(source, "HAC-E001", at..at + 7, "an unresolved merge conflict starts here")
                 .help("keep one of the two sides and remove the lines <<<<<<<, ======= and >>>>>>>");
-        verdict.problems.push(problem);
-        verdict.spoiled.push(at..end);
-        verdict.structure = true;
+        report.problems.push(problem);
+        report.unreliable.push(at..end);
+        report.structure = true;
         from = end;
     }
 }
@@ -172,31 +178,34 @@ fn find_line(text: &str, from: usize, start: &str) -> Option<usize> {
     None
 }
 
-fn duplicate(source: &Arc<Source>, document: &DeTable<'_>, span: Range<usize>) -> Problem {
+fn duplicate_error(source: &Arc<Source>, document: &DeTable<'_>, span: Range<usize>) -> Problem {
     let key = source.text.get(span.clone()).unwrap_or_default();
     let line = source.text[line_of(&source.text, span.start)].trim();
     let table = line.starts_with('[');
     let mut places = Vec::new();
-    keys(document, key.trim_matches(['"', '\'']), &mut places);
+    find_key_spans(document, key.trim_matches(['"', '\'']), &mut places);
     if table {
         // A later header replaces the span of the first one: look for it in the text.
-        places = headers(&source.text[..span.start], line);
+        places = find_headers(&source.text[..span.start], line);
     }
     let first = places.into_iter().filter(|place| place.end <= span.start).max_by_key(|place| place.start);
     let what = if table { line.to_owned() } else { format!("`{key}`") };
     let Some(first) = first else {
-        return Problem::error(source, "HAC-E002", span, format!("{what} is there twice"))
+        return Problem::error(source, "HAC-E002", span, format!("{what} is defined twice"))
             .help("remove one of them");
     };
     let (number, _) = source.line_column(first.start);
-    let fix =
-        if table { "move its keys there and remove this header" } else { "remove one of the two lines" };
-    Problem::error(source, "HAC-E002", span, format!("{what} is there twice, first in line {number}"))
-        .also(first, "first here")
+    let fix = if table {
+        "move the keys to the first table and remove this header"
+    } else {
+        "remove one of the two lines"
+    };
+    Problem::error(source, "HAC-E002", span, format!("{what} is defined twice, first on line {number}"))
+        .also(first, "first defined here")
         .help(fix)
 }
 
-fn headers(text: &str, header: &str) -> Vec<Range<usize>> {
+fn find_headers(text: &str, header: &str) -> Vec<Range<usize>> {
     let mut at = 0;
     let mut found = Vec::new();
     let name = header.trim_matches(['[', ']']);
@@ -209,17 +218,17 @@ fn headers(text: &str, header: &str) -> Vec<Range<usize>> {
     found
 }
 
-fn keys(table: &DeTable<'_>, word: &str, found: &mut Vec<Range<usize>>) {
+fn find_key_spans(table: &DeTable<'_>, word: &str, found: &mut Vec<Range<usize>>) {
     for (key, value) in table {
         if key.get_ref() == word {
             found.push(key.span());
         }
         match value.get_ref() {
-            DeValue::Table(table) => keys(table, word, found),
+            DeValue::Table(table) => find_key_spans(table, word, found),
             DeValue::Array(items) => {
                 for item in items {
                     if let DeValue::Table(table) = item.get_ref() {
-                        keys(table, word, found);
+                        find_key_spans(table, word, found);
                     }
                 }
             }

@@ -1,5 +1,5 @@
-//! Owns the `table!` macro: one declaration makes the struct, its defaults, its
-//! reader and its documentation. Must not know any particular table.
+//! The `table!` macro, which generates an inventory table's struct, defaults, reader and key
+//! documentation from one declaration.
 
 use toml::de::DeValue;
 
@@ -35,19 +35,21 @@ pub(super) const fn any_required(keys: &[Key]) -> bool {
     false
 }
 
-/// A key that is a word of Rust too stands there as `r#type`.
-pub(super) const fn plain(name: &'static str) -> &'static str {
+/// Strips the `r#` from a key that is a Rust keyword, such as `r#type`.
+pub(super) const fn unraw(name: &'static str) -> &'static str {
     match name.as_bytes() {
         [b'r', b'#', rest @ ..] => match std::str::from_utf8(rest) {
-            Ok(plain) => plain,
+            Ok(stripped) => stripped,
             Err(_) => name,
         },
         _ => name,
     }
 }
 
-/// `Name { /// doc \n key: Type = default; }`: a key without a default must be
-/// written, unless its type can be empty (an option, a list, a switch).
+/// Declares a table as `Name { key: Type = default; }`, with a doc comment on the table and on each key.
+///
+/// The comment of a key is its description for users. A key without a default is required, unless its
+/// type can be empty (`Option`, a list, a map or `Switch`).
 macro_rules! table {
     ($(#[doc = $about:literal])+ $name:ident {
         $( $(#[doc = $doc:literal])+ $key:ident: $type:ty $(= $default:expr)?; )+
@@ -61,7 +63,7 @@ macro_rules! table {
         impl $crate::inventory::table::Table for $name {
             const KEYS: &'static [$crate::inventory::key::Key] = &[$(
                 $crate::inventory::key::Key {
-                    name: $crate::inventory::table::plain(stringify!($key)),
+                    name: $crate::inventory::table::unraw(stringify!($key)),
                     expects: <$type as $crate::inventory::value::Value>::EXPECTS,
                     doc: concat!($($doc),+).trim_ascii_start(),
                     required: $crate::inventory::table::required!($type $(, $default)?),
@@ -75,7 +77,7 @@ macro_rules! table {
 
             fn fields(fields: &mut $crate::inventory::fields::Fields<'_, '_>) -> Self {
                 let default = Self::defaults();
-                let table = Self { $( $key: fields.get($crate::inventory::table::plain(stringify!($key)), default.$key), )+ };
+                let table = Self { $( $key: fields.get($crate::inventory::table::unraw(stringify!($key)), default.$key), )+ };
                 fields.finish();
                 table
             }
@@ -119,7 +121,7 @@ macro_rules! required {
 
 pub(super) use {default, required, table};
 
-/// A table the file need not have: its own `required` keys count only once it is there.
+/// Returns the default of an optional table. Its required keys apply only if the table is present.
 pub(super) fn optional<T: Value>() -> T {
     T::placeholder()
 }

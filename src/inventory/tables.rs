@@ -1,5 +1,4 @@
-//! Owns the tables of one file: those of the program, and those that components bring.
-//! Must not know what is derived from them.
+//! The values of an inventory: the built-in tables and the tables that components declare.
 
 use std::collections::BTreeMap;
 use std::ops::Deref;
@@ -18,14 +17,14 @@ use super::preset::resolve;
 use super::reader::Reader;
 use super::table::Table as _;
 
-/// They deref to those of the program: `tables.postgres.port`.
+/// All tables of an inventory. Dereferences to the built-in tables, as in `tables.postgres.port`.
 #[derive(Debug, Clone, Serialize)]
 pub struct Tables {
     #[serde(flatten)]
     built_in: BuiltIn,
-    /// Each table that a component brings, with every default.
+    /// The table of each component, with defaults filled in.
     #[serde(flatten)]
-    own: BTreeMap<&'static str, Json>,
+    declared: BTreeMap<&'static str, Json>,
     #[serde(skip)]
     pub(super) catalog: &'static Catalog,
 }
@@ -39,7 +38,7 @@ impl Deref for Tables {
 
 impl PartialEq for Tables {
     fn eq(&self, other: &Self) -> bool {
-        self.built_in == other.built_in && self.own == other.own
+        self.built_in == other.built_in && self.declared == other.declared
     }
 }
 
@@ -54,40 +53,42 @@ impl Tables {
         let keys = catalog.schema().keys("");
         let mut built_in = BuiltIn::fields(&mut Fields::new(table, document.span(), "", keys, reader));
         resolve(&mut built_in, &reader.places);
-        // Our types always serialise.
+        // Serialising the tables cannot fail.
         let known = serde_json::to_value(&built_in).unwrap_or_default();
-        let own = catalog.components().map(|one| (one.name, one.read(table.get(one.name), &known, reader)));
-        let own = own.collect();
-        Self { built_in, own, catalog }
+        let declared = catalog
+            .components()
+            .map(|component| (component.name, component.read(table.get(component.name), &known, reader)));
+        let declared = declared.collect();
+        Self { built_in, declared, catalog }
     }
 
-    /// The table of a component, with every default.
+    /// Returns the table of `component`, with defaults filled in.
     pub(super) fn of(&self, component: &Declaration) -> &Json {
-        &self.own[component.name]
+        &self.declared[component.name]
     }
 
-    /// Components with a table of their own that the file asks for.
+    /// Returns the components that declare a table and are enabled in this inventory.
     pub(super) fn wanted(&self) -> impl Iterator<Item = &'static Declaration> {
         self.catalog.components().filter(|component| component.is_wanted(self.of(component)))
     }
 
-    /// Whether a playbook of this name has a table of its own.
+    /// Returns true if the playbook `name` declares its own table.
     pub fn declares(&self, name: &str) -> bool {
         self.catalog.components().any(|component| component.name == name)
     }
 
-    /// A key of a component's own table: `timescaledb.port`.
+    /// Returns a value from a component's table, by a path such as `timescaledb.port`.
     pub(super) fn setting(&self, path: &str) -> Option<&Json> {
         let (table, key) = path.split_once('.')?;
-        self.own.get(table)?.get(key)
+        self.declared.get(table)?.get(key)
     }
 
-    /// Some component that the file asks for builds upon `name`.
+    /// Returns true if an enabled component depends on `name`.
     pub(super) fn is_needed(&self, name: &str) -> bool {
         self.wanted().any(|component| component.needs.contains(&name))
     }
 
-    /// The port of a row; of etcd's members the first.
+    /// Returns the port number of `row`. For etcd, this is the port of a node's first member.
     pub fn number(&self, row: &Row) -> Option<u16> {
         match row.number {
             Number::Fixed(number) => Some(number),

@@ -1,5 +1,4 @@
-//! Owns the kinds of text an inventory holds and which characters each may
-//! have. Must not know which key is of which kind.
+//! The string types of an inventory, each with its own validation rule.
 
 use std::fmt;
 use std::ops::Deref;
@@ -65,7 +64,7 @@ macro_rules! text {
 }
 
 text! {
-    /// A DNS label: the name of a cluster or a host.
+    /// A DNS label: the name of a cluster or a node.
     Name, "a name in quotes", label;
     /// A host name with dots, such as `app.example.org`.
     DnsName, "a host name in quotes", dns_name;
@@ -75,19 +74,19 @@ text! {
     PostgresName, "a name in quotes", postgres_name;
     /// A network interface.
     Interface, "an interface name in quotes, such as \"eth0\"", interface;
-    /// A proxy for HTTP.
-    Proxy, "an address in quotes, such as \"http://192.168.15.1:3128\"", proxy;
-    /// An absolute path on a host.
+    /// An HTTP proxy.
+    Proxy, "a URL in quotes, such as \"http://192.168.15.1:3128\"", proxy;
+    /// An absolute path on a node.
     HostPath, "an absolute path in quotes", host_path, normal;
-    /// A path on the control side; `~` is the user's home.
+    /// A path on the control machine. `~` is the user's home directory.
     LocalPath, "a path in quotes", local_path;
-    /// A role to add, or with a leading `-` to leave out.
+    /// A role to add, or to remove if it starts with `-`.
     RoleChange, "a role in quotes, such as \"redis\" or \"-k3s\"", role_change;
-    /// A host, or with a leading `@` all that have a tag or role.
-    HostOrTag, "a host in quotes, or a tag such as \"@db\"", host_or_tag;
-    /// `secret://name`: where a secret is kept, never the secret.
+    /// A node name, or `@name` for all nodes with that tag or role.
+    HostOrTag, "a node name in quotes, or a tag such as \"@db\"", host_or_tag;
+    /// A reference to a secret, `secret://name`. It never holds the secret's value.
     SecretName, "a reference such as \"secret://name\"", secret_name;
-    /// Whom the secrets file is encrypted to.
+    /// A public key to which the secrets file is encrypted.
     Recipient, "a public key in quotes, such as \"age1...\" or \"ssh-ed25519 ...\"", recipient;
     /// A version of a Debian package.
     PackageVersion, "a version in quotes, such as \"17.6-0+deb13u1\"", package_version;
@@ -95,14 +94,14 @@ text! {
     K3sRelease, "a release in quotes, such as \"v1.36.3+k3s1\"", k3s;
     /// A release of another program.
     Release, "a release in quotes, such as \"v0.16.1\"", release;
-    /// A size, as Redis writes it.
+    /// A size in Redis syntax.
     Size, "a size in quotes, such as \"256mb\"", size;
-    /// Whom a certificate authority writes to.
-    Email, "an address in quotes, such as \"me@example.org\"", email;
-    /// When something is done, as systemd writes it.
-    Calendar, "a calendar in quotes, such as \"Sun 02:00\"", calendar;
-    /// When something is done, as cron writes it.
-    Cron, "a schedule in quotes, such as \"0 * * * *\"", cron;
+    /// An email address, such as the contact address for a CA.
+    Email, "an email address in quotes, such as \"me@example.org\"", email;
+    /// A schedule as a systemd calendar event.
+    Calendar, "a calendar event in quotes, such as \"Sun 02:00\"", calendar;
+    /// A schedule as a cron expression.
+    Cron, "a cron schedule in quotes, such as \"0 * * * *\"", cron;
     /// A zone of the tz database, such as `Europe/Berlin`.
     TimeZone, "a time zone in quotes, such as \"Europe/Berlin\"", time_zone;
     /// The name of an S3 bucket.
@@ -117,30 +116,30 @@ text! {
     Image, "an image in quotes, such as \"ghcr.io/you/shop:1.4\"", image;
     /// An amount of CPU or memory, as Kubernetes writes it.
     Quantity, "a Kubernetes quantity in quotes, such as \"1\"", quantity;
-    /// A plain word: the name of something, an account, a method.
-    Word, "a word in quotes", word;
-    /// Any other text.
-    Text, "a text in quotes", not_empty;
+    /// An identifier, such as the name of an object, an account or a method.
+    Word, "an identifier in quotes", word;
+    /// Any non-empty string.
+    Text, "a string in quotes", not_empty;
 }
 
 impl SecretName {
-    /// A name that is not a reference yet; else what is wrong with it.
+    /// Builds a reference from a bare secret name, or returns why the name is not allowed.
     pub fn of(name: &str) -> Result<Self, String> {
         let reference = format!("secret://{name}");
         harmless(&reference).and_then(|()| secret_name(&reference)).map_err(|wrong| wrong.message)?;
         Ok(Self(reference))
     }
 
-    /// What the secrets file calls it.
+    /// Returns the name without `secret://`, as used in the secrets file.
     pub fn name(&self) -> &str {
         self.strip_prefix("secret://").unwrap_or(self)
     }
 }
 
 fn word(text: &str) -> Result<(), Wrong> {
-    // It ends up behind a command, which would take it for an option or a path.
+    // The value becomes a command argument, where it could be mistaken for an option or a path.
     if let Some(first) = text.chars().next().filter(|c| ['-', '/', '.', ':'].contains(c)) {
-        let message = format!("is {}; a word does not start with {first}", quoted(text));
+        let message = format!("is {}; an identifier cannot start with {first}", quoted(text));
         return Err(Wrong::new("HAC-E030", message).help("start it with a letter or digit"));
     }
     only(text, |c| c.is_ascii_alphanumeric() || "-_.+:/@".contains(c), "letters, digits and - _ . + : / @")
@@ -154,7 +153,7 @@ fn host_or_tag(text: &str) -> Result<(), Wrong> {
     text.strip_prefix('@').map_or_else(|| label(text), role)
 }
 
-/// A tag, or a component such as `node_exporter`.
+/// Checks a tag or a component name such as `node_exporter`.
 fn role(text: &str) -> Result<(), Wrong> {
     let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_".contains(c);
     if text.contains('_') { only(text, plain, "a-z, 0-9, - and _") } else { label(text) }
@@ -162,14 +161,18 @@ fn role(text: &str) -> Result<(), Wrong> {
 
 fn secret_name(text: &str) -> Result<(), Wrong> {
     let Some(name) = text.strip_prefix("secret://") else {
-        // The text may be the secret itself: it is not repeated.
-        return Err(Wrong::new("HAC-E060", "holds a literal; secrets do not belong into an inventory")
-            .help("write \"secret://name\"; `hacluster secrets` keeps the value beside the inventory"));
+        // Do not quote the value in the message, because it may be the secret itself.
+        return Err(Wrong::new(
+            "HAC-E060",
+            "contains a literal value; secrets do not belong in the inventory",
+        )
+        .help("write \"secret://name\"; store the value with `hacluster secrets`"));
     };
     only(name, |c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_./".contains(c), "a-z, 0-9 and - _ . /")
 }
 
 fn recipient(text: &str) -> Result<(), Wrong> {
-    check_recipient(text)
-        .map_err(|no| Wrong::new("HAC-E062", format!("is {}, {}", quoted(text), no.why)).help(no.fix))
+    check_recipient(text).map_err(|error| {
+        Wrong::new("HAC-E062", format!("is {}, {}", quoted(text), error.why)).help(error.fix)
+    })
 }

@@ -1,5 +1,4 @@
-//! Owns which time zones there are, on every system that hosts may run.
-//! Must not know who asks.
+//! Validation of time zones against the list that all supported operating systems provide.
 
 use super::characters::{only, quoted};
 use super::suggest::nearest;
@@ -17,24 +16,24 @@ pub(super) fn time_zone(text: &str) -> Result<(), Wrong> {
     let wrong = |why: &str| Wrong::new("HAC-E017", format!("is {}, {why}", quoted(text)));
     Err(match (renamed(text), meant(text)) {
         (Some(zone), _) => {
-            wrong("a name that hosts no longer know").help(format!("write \"{zone}\", as it is called now"))
+            wrong("an obsolete time zone name").help(format!("write \"{zone}\", the current name"))
         }
-        (None, Some(zone)) => wrong("no time zone that hosts know").help(format!("did you mean \"{zone}\"?")),
-        (None, None) => wrong("no time zone that hosts know")
-            .help("write the place, such as \"Europe/Berlin\"; `timedatectl list-timezones` names them"),
+        (None, Some(zone)) => wrong("an unknown time zone").help(format!("did you mean \"{zone}\"?")),
+        (None, None) => wrong("an unknown time zone")
+            .help("write a zone such as \"Europe/Berlin\"; `timedatectl list-timezones` lists all zones"),
     })
 }
 
-/// What a zone is called now: `Europe/Kyiv` for `Europe/Kiev`.
+/// Returns the current name of a renamed zone, such as `Europe/Kyiv` for `Europe/Kiev`.
 pub(super) fn renamed(text: &str) -> Option<&'static str> {
     let links = include_str!("time_zone_links.txt").lines().filter_map(|line| line.split_once(' '));
     links.filter(|(old, _)| *old != "#").find(|(old, _)| old.eq_ignore_ascii_case(text)).map(|(_, zone)| zone)
 }
 
-/// The zone of a town, or the one that is spelled nearly so.
+/// Suggests the zone for a city name or a misspelled zone.
 pub(super) fn meant(text: &str) -> Option<&'static str> {
-    let town = |zone: &&str| zone.rsplit('/').next().is_some_and(|town| town.eq_ignore_ascii_case(text));
-    time_zones().find(town).or_else(|| nearest(text, time_zones()))
+    let city = |zone: &&str| zone.rsplit('/').next().is_some_and(|city| city.eq_ignore_ascii_case(text));
+    time_zones().find(city).or_else(|| nearest(text, time_zones()))
 }
 
 #[cfg(test)]
@@ -42,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_names_have_a_new_one() {
+    fn obsolete_names_map_to_valid_zones() {
         let new = ["Europe/Kiev", "Asia/Calcutta", "us/eastern", "Europe/Berlin", "#"].map(renamed);
         assert_eq!(new, [Some("Europe/Kyiv"), Some("Asia/Kolkata"), Some("America/New_York"), None, None]);
         let links = include_str!("time_zone_links.txt").lines().filter(|line| !line.starts_with('#'));

@@ -1,5 +1,5 @@
-//! Owns how one TOML value becomes a typed one, and the words for when it
-//! does not. Must not know tables, keys, or what a value is for.
+//! The [`Value`] trait, which converts a TOML value to a typed one, and its implementations for scalars
+//! and collections.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -15,41 +15,41 @@ use crate::span::Source;
 
 /// A type that a key of the inventory can have.
 pub(super) trait Value: Sized {
-    /// Follows "needs": a whole number from 0 to 255.
+    /// Describes the accepted values in messages, such as "an integer from 0 to 255".
     const EXPECTS: &'static str;
-    /// A key of this type without a default must be written.
+    /// True if a key of this type is required unless it has a default.
     const REQUIRED: bool = true;
 
-    /// Reads a value; if it is wrong, tells the reader and returns nothing.
+    /// Reads a value. On error, reports the problem to `reader` and returns `None`.
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self>;
 
-    /// What stands in the model where the file has nothing usable.
+    /// Returns the value that replaces a missing or rejected one, so that reading can continue.
     fn placeholder() -> Self;
 
-    /// Tells the reader that a value has another type.
+    /// Reports that `value` has the wrong type.
     fn mismatch(value: Node<'_, '_>, path: &str, reader: &mut Reader) {
         reader.mismatch(value, path, Self::EXPECTS, accepts::<Self>);
     }
 
-    /// What a key that was left out means in a table that is there.
+    /// Returns the value of a key that is omitted from a table that is present.
     fn unset(default: Self) -> Self {
         default
     }
 }
 
-/// What `read` makes of a value, as it would stand in the file; nothing where it is wrong.
+/// Reads `value`, given in TOML syntax, with `read`. Returns `None` if it is rejected.
 pub(super) fn tried<V>(
     value: &str,
     read: impl FnOnce(Node<'_, '_>, &str, &mut Reader) -> Option<V>,
 ) -> Option<V> {
     let source = Source::new("", format!("a = {value}"));
     let document = DeTable::parse(&source.text).ok()?;
-    let mut reader = Reader::trial(&source);
+    let mut reader = Reader::test_only(&source);
     let read = read(document.get_ref().get("a")?, "a", &mut reader);
     read.filter(|_| reader.problems.is_empty())
 }
 
-/// Whether a key of this type takes `value`, as it would stand in the file.
+/// Returns true if a key of type `T` accepts `value`, given in TOML syntax.
 pub(super) fn accepts<T: Value>(value: &str) -> bool {
     tried(value, T::read).is_some()
 }
@@ -85,8 +85,8 @@ macro_rules! parsed {
 parsed! {
     Ipv4Addr, "an IPv4 address in quotes", parse_ipv4, Ipv4Addr::UNSPECIFIED;
     Cidr, "a network in quotes, such as \"192.168.15.0/24\"", Cidr::parse, Cidr::new(Ipv4Addr::UNSPECIFIED, 0);
-    AddressRange, "addresses in quotes, such as \"192.168.15.100-192.168.15.110\"", AddressRange::parse,
-        AddressRange::single(Ipv4Addr::UNSPECIFIED);
+    AddressRange, "an address range in quotes, such as \"192.168.15.100-192.168.15.110\"",
+        AddressRange::parse, AddressRange::single(Ipv4Addr::UNSPECIFIED);
 }
 
 macro_rules! integer {
@@ -113,27 +113,27 @@ macro_rules! integer {
 }
 
 integer! {
-    u8, 0, "a whole number from 0 to 255";
+    u8, 0, "an integer from 0 to 255";
     u16, 1, "a port from 1 to 65535";
-    u32, 0, "a whole number";
-    u64, 0, "a whole number";
+    u32, 0, "a non-negative integer";
+    u64, 0, "a non-negative integer";
 }
 
 impl Value for bool {
     const EXPECTS: &'static str = "true or false";
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
-        let DeValue::Boolean(truth) = value.get_ref() else {
+        let DeValue::Boolean(boolean) = value.get_ref() else {
             Self::mismatch(value, path, reader);
             return None;
         };
-        Some(*truth)
+        Some(*boolean)
     }
     fn placeholder() -> Self {
         false
     }
 }
 
-/// `enabled`: off where the table is missing, on where it is there.
+/// The `enabled` key of a table. Defaults to true if the table is present, and to false otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
 pub struct Switch(pub(super) bool);
@@ -175,7 +175,8 @@ impl<T: Value> Value for Vec<T> {
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         let DeValue::Array(items) = value.get_ref() else {
             reader.no_list(value, path, T::EXPECTS, accepts::<Self>);
-            // With one bracket too few: what the table says counts all the same.
+            // For `[table]` instead of `[[table]]`, read it as the only item so that its keys are
+            // checked.
             let table = T::EXPECTS == "a table" && matches!(value.get_ref(), DeValue::Table(_));
             let item = Some(format!("{path}[0]")).filter(|_| table && !reader.is_full())?;
             reader.place(&item, value.span());

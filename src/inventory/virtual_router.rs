@@ -1,5 +1,4 @@
-//! Owns the addresses that hosts hand to each other by VRRP.
-//! Must not know which hosts those are, nor how they are told.
+//! The VIPs that fail over between nodes through VRRP.
 
 use std::net::Ipv4Addr;
 
@@ -7,27 +6,27 @@ use serde::Serialize;
 
 use super::model::BuiltIn;
 
-/// An address that moves between hosts, as VRRP calls it.
+/// A VRRP virtual router: one VIP that a group of nodes shares.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct VirtualRouter {
-    /// What answers there: its key in `[vip]`.
+    /// The key in `[vip]`, which names the service behind the VIP.
     pub name: &'static str,
     pub address: Ipv4Addr,
-    /// VRRP's number for those who share the address, 1 to 255.
+    /// The VRRP virtual router ID, from 1 to 255.
     pub id: u32,
-    /// Role of the hosts that can answer there.
+    /// The role of the nodes that can hold the VIP.
     pub on: &'static str,
 }
 
 impl VirtualRouter {
-    /// Its place in the file.
+    /// Returns the path of the inventory key.
     pub fn path(&self) -> String {
         format!("vip.{}", self.name)
     }
 }
 
 impl BuiltIn {
-    /// That of the database comes first.
+    /// Returns the virtual routers of the enabled services, starting with the database.
     pub fn virtual_routers(&self) -> Vec<VirtualRouter> {
         let router = |name, on, id: Option<u32>| {
             move |address: Ipv4Addr| {

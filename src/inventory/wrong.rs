@@ -1,7 +1,9 @@
-//! Owns why a value is refused, before anybody knows where it stands.
-//! Must not know values.
+//! The error type of value validation.
 
-/// Why a value is refused. The message follows "`table.key` ".
+/// The reason why a value is rejected, without its location.
+///
+/// The reader adds the span and puts the key's path before the message, so the message starts with a
+/// verb.
 #[derive(Debug)]
 pub(super) struct Wrong {
     pub(super) code: &'static str,

@@ -43,7 +43,7 @@ impl QuorumLosses {
         let row = |((loss, outcome), candidates): (&(Loss, &str), &usize)| {
             let left = votes.left(*loss);
             json!({
-                "type": "loss", "component": self.component, "lost": votes.words(*loss),
+                "type": "loss", "component": self.component, "lost": votes.describe_loss(*loss),
                 "left": left, "decides": left >= votes.quorum(), "then": outcome, "candidates": candidates,
             })
         };
@@ -58,7 +58,7 @@ impl QuorumLosses {
         let votes = &self.votes;
         let row = |(loss, outcome): &(Loss, &str)| {
             vec![
-                votes.words(*loss),
+                votes.describe_loss(*loss),
                 format!("{} of {}", votes.left(*loss), votes.total()),
                 (*outcome).to_owned(),
             ]

@@ -62,7 +62,7 @@ impl FaultsReport {
 fn quorum_table(losses: &QuorumLosses) -> QuorumTable<'_> {
     let votes = &losses.votes;
     let row = |(loss, then): &(_, &'static str)| LossRow {
-        lost: votes.words(*loss),
+        lost: votes.describe_loss(*loss),
         left: votes.left(*loss),
         survived: votes.left(*loss) >= votes.quorum(),
         then,

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use hacluster::inventory::laid_out;
+use hacluster::inventory::format_inventory;
 use toml::Table;
 
 use super::cases;
@@ -22,7 +22,7 @@ fn shipped_inventories_are_laid_out() {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|ending| ending == "toml") {
                 let text = fs::read_to_string(&path).unwrap();
-                assert_eq!(laid_out(&text), text, "{}", path.display());
+                assert_eq!(format_inventory(&text), text, "{}", path.display());
                 all += 1;
             }
         }
@@ -37,12 +37,12 @@ fn values_comments_and_order_stay() {
         let Ok(text) = String::from_utf8(fs::read(&case).unwrap()) else { continue };
         let text = text.trim_start_matches('\u{feff}');
         let Ok(values) = toml::from_str::<Table>(text) else { continue };
-        let new = laid_out(text);
+        let new = format_inventory(text);
         let name = case.file_name().unwrap().display();
         // Not a number is unlike itself.
         let alike = toml::from_str::<Table>(&new).unwrap().to_string() == values.to_string();
         assert!(alike, "{name}:\n{new}");
-        assert_eq!((comments(&new), &laid_out(&new)), (comments(text), &new), "{name}");
+        assert_eq!((comments(&new), &format_inventory(&new)), (comments(text), &new), "{name}");
         all += 1;
     }
     assert!(all >= 130, "{all}");
@@ -76,7 +76,7 @@ address = ''
 
 #[test]
 fn a_rough_file_is_laid_out() {
-    insta::assert_snapshot!(laid_out(ROUGH), @r#"
+    insta::assert_snapshot!(format_inventory(ROUGH), @r#"
     # ours
     [cluster]
     name    = "cold"                  #the first
@@ -100,7 +100,7 @@ fn a_rough_file_is_laid_out() {
 
     address = ""
     "#);
-    assert_eq!(laid_out(&ROUGH.replace('\n', "\r\n")).replace('\r', ""), laid_out(ROUGH));
+    assert_eq!(format_inventory(&ROUGH.replace('\n', "\r\n")).replace('\r', ""), format_inventory(ROUGH));
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn fmt_writes_only_what_it_may() {
     let ended = place.run(&["fmt"]);
     assert_eq!(
         (ended.code, ended.out.as_str(), there()),
-        (0, "cluster.toml is laid out anew.\n", laid_out(&rough))
+        (0, "cluster.toml is laid out anew.\n", format_inventory(&rough))
     );
     assert_eq!((check().code, place.run(&["-q", "fmt", "--check"]).out), (0, String::new()));
     let broken = format!("{rough}[postgres\n");

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::LoadedSecrets;
 use crate::error::Failure;
-use crate::inventory::Referred;
+use crate::inventory::SecretReference;
 use crate::report::problems::format_location;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
@@ -43,7 +43,7 @@ fn rows(loaded: &LoadedSecrets) -> Vec<SecretRow> {
         is_stored: true,
     };
     let row = |name: String| {
-        let references: Vec<&Referred> = referred.iter().filter(|one| one.name == name).collect();
+        let references: Vec<&SecretReference> = referred.iter().filter(|one| one.name == name).collect();
         let kind = references.first().map_or_else(|| "password".to_owned(), |one| one.kind());
         let mut uses: Vec<String> = purpose(&name).map(str::to_owned).into_iter().collect();
         uses.extend(references.iter().map(|one| describe_reference(loaded, one)));
@@ -57,7 +57,7 @@ fn ca_rotation_note(loaded: &LoadedSecrets) -> &'static str {
     if loaded.secrets.ca_rotation_stage().is_some() { "; rotation in progress" } else { "" }
 }
 
-fn describe_reference(loaded: &LoadedSecrets, reference: &Referred) -> String {
+fn describe_reference(loaded: &LoadedSecrets, reference: &SecretReference) -> String {
     let place =
         loaded.inventory.place_of(&reference.path).map(|place| format!(" ({})", format_location(&place)));
     format!("{}{}", reference.path, place.unwrap_or_default())

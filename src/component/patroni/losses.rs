@@ -141,7 +141,7 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<QuorumLosses> {
     let sequential_losses = if inventory.etcd.last_man_standing {
         format!(
             "\nSuccessive failures tolerated, at least two minutes apart: {}.",
-            votes.in_turn().join("; or ")
+            votes.tolerated_sequentially().join("; or ")
         )
     } else {
         String::new()

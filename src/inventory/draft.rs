@@ -1,5 +1,4 @@
-//! Owns the text of a first inventory, with a word on what may be changed. Must not know how
-//! its values were found, nor write files.
+//! Generation of the commented inventory that `hacluster init` writes.
 
 use std::net::Ipv4Addr;
 
@@ -7,63 +6,64 @@ use super::address::Cidr;
 use super::edit::node_block;
 use super::file::Inventory;
 use super::found::Found;
-use super::layout::laid_out;
+use super::layout::format_inventory;
 use super::load::parse;
 use super::major::Major;
 use super::reader::Places;
 use crate::problem::Problems;
 
-/// A member of the cluster to be.
+/// A node of the new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Machine {
     pub name: String,
     pub address: Ipv4Addr,
 }
 
-/// What a first inventory says.
+/// The values from which a new inventory is generated.
 #[derive(Debug, Clone)]
-pub struct Sketch {
+pub struct InventoryDraft {
     pub cluster: String,
-    /// The account on all machines.
+    /// The SSH user on all nodes.
     pub user: String,
     pub subnet: Cidr,
     pub gateway: Option<Ipv4Addr>,
     pub machines: Vec<Machine>,
-    /// It has a vote and no data.
+    /// A node that has an etcd vote but stores no data.
     pub witness: Option<Machine>,
     pub nas: Option<Machine>,
-    /// The address that follows the database.
+    /// The VIP that follows the PostgreSQL primary.
     pub vip: Option<Ipv4Addr>,
-    /// What the machines' own packages have.
+    /// The PostgreSQL major version in the nodes' distribution packages.
     pub postgres: u32,
-    /// Public key that may read the secrets, which are then kept encrypted.
+    /// The public key to which the secrets are encrypted. Without one, they are not encrypted.
     pub recipient: Option<String>,
     /// A second public key, whose private key is stored away from this machine.
     pub recovery_recipient: Option<String>,
-    /// What runs there already.
+    /// The existing installation on the nodes, if there is one.
     pub found: Option<Found>,
 }
 
-/// What a machine without data does without.
-const WITNESS: [&str; 3] = ["-postgres", "-patroni", "-keepalived"];
+/// The role changes that make a node a witness.
+const WITNESS_ROLES: [&str; 3] = ["-postgres", "-patroni", "-keepalived"];
 
 fn quoted(text: &str) -> String {
     toml::Value::from(text).to_string()
 }
 
-impl Sketch {
-    /// All of them, in the order of the file.
+impl InventoryDraft {
+    /// Returns all nodes, in file order.
     pub fn all(&self) -> impl Iterator<Item = &Machine> {
         self.machines.iter().chain(&self.witness).chain(&self.nas)
     }
 
-    /// As it will be read.
+    /// Parses and validates the generated text.
     pub fn read(&self) -> Result<Inventory, Problems> {
         parse("the new file", self.text().as_bytes())
     }
 
-    /// Only the ways to the machines. No place of a file stands behind its values.
-    pub fn ways(&self) -> Result<Inventory, Problems> {
+    /// Returns an inventory with only the settings needed to connect to the nodes. It has no spans,
+    /// because its values do not come from a file.
+    pub fn connection_inventory(&self) -> Result<Inventory, Problems> {
         let head =
             format!("[cluster]\nname = \"new\"\nha = false\n[network]\nsubnet = \"{}\"\n", self.subnet);
         let ssh = format!("[ssh]\nuser = {}\n", quoted(&self.user));
@@ -76,12 +76,12 @@ impl Sketch {
     pub fn text(&self) -> String {
         let alone = self.all().count() == 1;
         let mut text = format!(
-            "# One file for the whole cluster. `hacluster explain TABLE` lists what a table may have.\n\n\
+            "# Inventory of the whole cluster. `hacluster explain TABLE` lists the keys of a table.\n\n\
              [cluster]\nname = {}\n",
             quoted(&self.cluster)
         );
         if alone {
-            text.push_str("ha = false # one machine alone: nothing takes over\n");
+            text.push_str("ha = false # single node: no failover\n");
         }
         text.push_str(&format!("\n[network]\nsubnet = \"{}\"\n", self.subnet));
         if let Some(gateway) = self.gateway {
@@ -94,11 +94,11 @@ impl Sketch {
         text.push_str(&self.members());
         if let Some(vip) = self.vip.filter(|_| !alone) {
             text.push_str(&format!(
-                "\n# Applications connect here: it is always on the machine that leads. Keep it out of\n\
-                 # the addresses that your router hands out (DHCP).\n[vip]\ndatabase = \"{vip}\"\n"
+                "\n# Applications connect to this virtual IP, which follows the primary. Keep it outside\n\
+                 # your router's DHCP range.\n[vip]\ndatabase = \"{vip}\"\n"
             ));
         }
-        laid_out(&(text + &self.postgres()))
+        format_inventory(&(text + &self.postgres()))
     }
 
     fn secrets(&self) -> String {
@@ -108,12 +108,13 @@ impl Sketch {
             None => ("Only this key", own),
         };
         format!(
-            "\n# {comment} can decrypt secrets.age, so that file may go into git.\n[secrets]\nrecipients = [{list}]\n"
+            "\n# {comment} can decrypt secrets.age, so you can commit that file.\n[secrets]\nrecipients = [{list}]\n"
         )
     }
 
     fn postgres(&self) -> String {
-        let head = "\n[postgres]\npreset = \"fast\" # how soon a standby takes over: `hacluster explain postgres.preset`\n";
+        let head =
+            "\n[postgres]\npreset = \"fast\" # failover speed: see `hacluster explain postgres.preset`\n";
         if let Some(found) = &self.found {
             return format!("{head}{}", found.text());
         }
@@ -123,12 +124,13 @@ impl Sketch {
             format!("version = {}\n", self.postgres)
         };
         format!(
-            "{head}{major}\n# An application of yours: `hacluster status --dsn` says how it connects.\n\
+            "{head}{major}\n# Example application. `hacluster status --dsn` prints its connection string.\n\
              [[postgres.user]]\nname = \"app\"\n\n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n"
         )
     }
 
-    /// Their votes come to an odd number: an even one survives no more.
+    /// Renders the nodes so that the number of votes is odd, because an even number adds no fault
+    /// tolerance.
     fn members(&self) -> String {
         let nodes = self.machines.len() + usize::from(self.witness.is_some());
         let even = nodes.is_multiple_of(2);
@@ -137,13 +139,16 @@ impl Sketch {
         for (index, machine) in self.machines.iter().enumerate() {
             let last = index + 1 == self.machines.len();
             let roles: Vec<String> = spare.clone().into_iter().filter(|_| last).collect();
-            let why =
-                if roles.is_empty() { "" } else { "# No vote: an even number of them survives no more.\n" };
-            text.push_str(&format!("\n{why}{}", node_block(&machine.name, machine.address, &roles)));
+            let comment = if roles.is_empty() {
+                ""
+            } else {
+                "# No etcd vote: an even number of votes adds no fault tolerance.\n"
+            };
+            text.push_str(&format!("\n{comment}{}", node_block(&machine.name, machine.address, &roles)));
         }
         if let Some(witness) = &self.witness {
-            let block = node_block(&witness.name, witness.address, &WITNESS.map(str::to_owned));
-            text.push_str(&format!("\n# It has a vote and no data.\n{block}"));
+            let block = node_block(&witness.name, witness.address, &WITNESS_ROLES.map(str::to_owned));
+            text.push_str(&format!("\n# Witness: has an etcd vote but stores no data.\n{block}"));
         }
         if let Some(nas) = &self.nas {
             let votes = if even { 1 } else { 2 };
@@ -160,13 +165,13 @@ impl Sketch {
 mod tests {
     use super::*;
 
-    fn sketch(nodes: usize, witness: bool, nas: bool) -> Sketch {
+    fn draft(nodes: usize, witness: bool, nas: bool) -> InventoryDraft {
         let machine = |name: &str, last: u8| Machine {
             name: name.to_owned(),
             address: Ipv4Addr::new(192, 168, 15, last),
         };
         let node = |at: usize| machine(&format!("node{at}"), 100 + u8::try_from(at).unwrap());
-        Sketch {
+        InventoryDraft {
             cluster: "cold".to_owned(),
             user: "admin".to_owned(),
             subnet: Cidr::new(Ipv4Addr::new(192, 168, 15, 0), 24),
@@ -183,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn any_number_of_machines_makes_a_sound_file_with_odd_votes() {
+    fn any_node_count_gives_a_valid_inventory_with_odd_votes() {
         for (nodes, witness, nas, votes) in [
             (1, false, false, 1),
             (2, true, false, 3),
@@ -194,17 +199,17 @@ mod tests {
             (4, false, true, 5),
             (5, false, false, 5),
         ] {
-            let sketch = sketch(nodes, witness, nas);
-            let read = parse("cluster.toml", sketch.text().as_bytes());
-            let read = read.unwrap_or_else(|problems| panic!("{}\n{problems:?}", sketch.text()));
-            assert_eq!(read.votes().total(), votes, "{}", sketch.text());
+            let draft = draft(nodes, witness, nas);
+            let read = parse("cluster.toml", draft.text().as_bytes());
+            let read = read.unwrap_or_else(|problems| panic!("{}\n{problems:?}", draft.text()));
+            assert_eq!(read.votes().total(), votes, "{}", draft.text());
             assert!(read.warnings().is_empty(), "{:?}", read.warnings());
         }
     }
 
     #[test]
-    fn it_says_what_may_be_changed() {
-        insta::assert_snapshot!(Sketch { postgres: 15, ..sketch(2, true, false) }.text(), @r#"
+    fn generates_a_commented_inventory() {
+        insta::assert_snapshot!(InventoryDraft { postgres: 15, ..draft(2, true, false) }.text(), @r#"
         # One file for the whole cluster. `hacluster explain TABLE` lists what a table may have.
 
         [cluster]
