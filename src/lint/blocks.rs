@@ -1,38 +1,38 @@
-//! Owns text of nested braces, as keepalived writes it: words, and blocks with a
-//! head. Must not know what the words mean.
+//! Parser for brace-delimited configuration files, such as those of keepalived and nftables.
 
 use super::Finding;
 
-/// A line, or a block with its head.
+/// A single statement, or a block with the words that precede its opening brace.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Block {
     pub line: usize,
     pub words: Vec<String>,
-    pub inside: Vec<Block>,
+    pub children: Vec<Block>,
 }
 
 impl Block {
+    /// Returns the first word, which is the keyword.
     pub(super) fn kind(&self) -> &str {
         self.words.first().map_or("", String::as_str)
     }
 
-    /// The second word.
+    /// Returns the second word: the name of a block, or the value of a statement.
     pub(super) fn name(&self) -> &str {
         self.words.get(1).map_or("", String::as_str)
     }
 
     pub(super) fn all<'a>(&'a self, kind: &'a str) -> impl Iterator<Item = &'a Block> {
-        self.inside.iter().filter(move |block| block.kind() == kind)
+        self.children.iter().filter(move |block| block.kind() == kind)
     }
 
-    /// The second word of the first line of that kind.
+    /// Returns the value of the first child that starts with the keyword `kind`.
     pub(super) fn get<'a>(&'a self, kind: &'a str) -> Option<&'a str> {
         self.all(kind).next().map(Block::name)
     }
 }
 
-/// Words of a line up to a comment; quotes keep words together.
-fn words(line: &str) -> Vec<String> {
+/// Splits a line into words, up to the first comment. A quoted string is one word.
+fn split_words(line: &str) -> Vec<String> {
     let (mut words, mut word, mut quoted) = (Vec::new(), String::new(), false);
     for c in line.chars() {
         match c {
@@ -51,45 +51,48 @@ fn words(line: &str) -> Vec<String> {
     words
 }
 
-/// The whole text as one block.
+/// Parses `text` into a root block whose children are the top-level statements.
 pub(super) fn parse(text: &str) -> Result<Block, Finding> {
     let mut open = vec![Block::default()];
-    for (at, line) in text.lines().enumerate() {
-        let mut current = Block { line: at + 1, ..Block::default() };
-        for word in words(line) {
+    for (index, line) in text.lines().enumerate() {
+        let mut current = Block { line: index + 1, ..Block::default() };
+        for word in split_words(line) {
             match word.as_str() {
-                "{" => open.push(std::mem::replace(&mut current, Block { line: at + 1, ..Block::default() })),
+                "{" => {
+                    open.push(std::mem::replace(&mut current, Block { line: index + 1, ..Block::default() }));
+                }
                 "}" => {
-                    close(
+                    append_child(
                         &mut open,
-                        std::mem::replace(&mut current, Block { line: at + 1, ..Block::default() }),
+                        std::mem::replace(&mut current, Block { line: index + 1, ..Block::default() }),
                     );
                     let Some(block) = open.pop().filter(|_| !open.is_empty()) else {
                         return Err(Finding::new(
-                            at + 1,
-                            "it closes a block that was never opened",
-                            "take the } away, or look for a missing {",
+                            index + 1,
+                            "unmatched closing brace",
+                            "remove the } or add the missing {",
                         ));
                     };
-                    close(&mut open, block);
+                    append_child(&mut open, block);
                 }
                 _ => current.words.push(word),
             }
         }
-        close(&mut open, current);
+        append_child(&mut open, current);
     }
     match open.pop() {
-        Some(whole) if open.is_empty() => Ok(whole),
+        Some(root) if open.is_empty() => Ok(root),
         Some(block) => {
-            let what = format!("{} is never closed", block.words.join(" "));
-            Err(Finding::new(block.line, what, "a } is missing: the file was cut, or a line was lost"))
+            let message = format!("{} is never closed", block.words.join(" "));
+            Err(Finding::new(block.line, message, "add the missing }; the file may be truncated"))
         }
         None => Ok(Block::default()),
     }
 }
 
-fn close(open: &mut [Block], block: Block) {
-    if let Some(around) = open.last_mut().filter(|_| !block.words.is_empty()) {
-        around.inside.push(block);
+/// Adds `block` to the innermost open block, unless it has no words.
+fn append_child(open: &mut [Block], block: Block) {
+    if let Some(parent) = open.last_mut().filter(|_| !block.words.is_empty()) {
+        parent.children.push(block);
     }
 }

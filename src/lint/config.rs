@@ -1,5 +1,4 @@
-//! Owns what a configuration file says, in whatever language: values by dotted name.
-//! Must not know what a name means, nor who reads the file.
+//! A format-independent view of a configuration file, used for key-by-key diffs.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -7,41 +6,44 @@ use std::path::Path;
 use super::settings;
 use super::yaml::{self, Node, Value};
 
-/// Each name with its values. A list has several, and so has a name on several lines.
+/// The values of a file by dotted name. A list or a repeated key has several values.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Config(BTreeMap<String, Vec<String>>);
 
 impl Config {
-    /// `None` where the file has no names, or cannot be read.
+    /// Parses `text` in the format that the extension of `path` indicates. Returns `None` if the text
+    /// cannot be parsed or has no named settings.
     pub fn read(path: &str, text: &str) -> Option<Self> {
-        let ending = Path::new(path).extension().and_then(|ending| ending.to_str()).unwrap_or_default();
-        let tree = match ending {
-            // JSON is YAML too.
+        let extension =
+            Path::new(path).extension().and_then(|extension| extension.to_str()).unwrap_or_default();
+        let tree = match extension {
+            // JSON is a subset of YAML.
             "yaml" | "yml" | "json" => yaml::parse(text).ok()?,
             "toml" => from_toml(toml::from_str(text).ok()?),
-            _ => return Self::of_lines(text),
+            _ => return Self::from_ini(text),
         };
         let mut config = Self::default();
         config.collect("", &tree);
-        // A text or a list alone has no name.
+        // A top-level scalar or list has no names.
         Some(config).filter(|_| matches!(tree.value, Value::Table(_)))
     }
 
-    /// `name = value` on each line, with or without `[sections]`.
-    fn of_lines(text: &str) -> Option<Self> {
-        let (settings, wrong) = settings::unit(text);
-        let odd = |c: char| !(c.is_ascii_alphanumeric() || "_-.:/*@".contains(c));
-        let named =
-            settings.iter().all(|s| !s.key.is_empty() && !s.key.starts_with('-') && !s.key.contains(odd));
-        // The first line of a program is no comment.
-        if settings.is_empty() || !wrong.is_empty() || !named || text.starts_with("#!") {
+    /// Parses `name = value` lines, with or without `[sections]`.
+    fn from_ini(text: &str) -> Option<Self> {
+        let (settings, errors) = settings::parse_unit(text);
+        let is_invalid = |c: char| !(c.is_ascii_alphanumeric() || "_-.:/*@".contains(c));
+        let has_valid_keys = settings
+            .iter()
+            .all(|s| !s.key.is_empty() && !s.key.starts_with('-') && !s.key.contains(is_invalid));
+        // A shebang marks a script, even if the remaining lines look like settings.
+        if settings.is_empty() || !errors.is_empty() || !has_valid_keys || text.starts_with("#!") {
             return None;
         }
         let mut config = Self::default();
         for setting in settings {
             let section = Some(setting.section).filter(|section| !section.is_empty());
-            let name =
-                section.map_or_else(|| setting.key.clone(), |section| below(&word(&section), &setting.key));
+            let name = section
+                .map_or_else(|| setting.key.clone(), |section| join_path(&quote_key(&section), &setting.key));
             config.0.entry(name).or_default().push(setting.value);
         }
         Some(config)
@@ -51,14 +53,14 @@ impl Config {
         match &node.value {
             Value::Table(table) if !table.is_empty() => {
                 for (key, node) in table {
-                    self.collect(&below(path, key), node);
+                    self.collect(&join_path(path, key), node);
                 }
             }
             Value::List(list) if !list.is_empty() => {
-                self.0.insert(format!("{path}[]"), list.iter().map(shown).collect());
+                self.0.insert(format!("{path}[]"), list.iter().map(format_node).collect());
             }
             _ => {
-                self.0.insert(path.to_owned(), vec![shown(node)]);
+                self.0.insert(path.to_owned(), vec![format_node(node)]);
             }
         }
     }
@@ -72,23 +74,23 @@ impl Config {
     }
 }
 
-/// A dot in a name parts nothing.
-fn word(name: &str) -> String {
+/// Quotes a key that contains a separator, so that it remains one segment of a dotted name.
+fn quote_key(name: &str) -> String {
     if name.contains(['.', ' ', '"', '[']) { format!("\"{name}\"") } else { name.to_owned() }
 }
 
-fn below(path: &str, name: &str) -> String {
-    if path.is_empty() { word(name) } else { format!("{path}.{}", word(name)) }
+fn join_path(path: &str, name: &str) -> String {
+    if path.is_empty() { quote_key(name) } else { format!("{path}.{}", quote_key(name)) }
 }
 
-/// On one line, but for texts of several. Quotes tell a text from a number.
-fn shown(node: &Node) -> String {
+/// Formats a node on one line, except for multi-line strings. Quotes distinguish strings from numbers.
+fn format_node(node: &Node) -> String {
     match &node.value {
         Value::Scalar { text, plain: true } => text.clone(),
         Value::Scalar { text, .. } => format!("\"{text}\""),
-        Value::List(list) => format!("[{}]", list.iter().map(shown).collect::<Vec<_>>().join(", ")),
+        Value::List(list) => format!("[{}]", list.iter().map(format_node).collect::<Vec<_>>().join(", ")),
         Value::Table(table) => {
-            let pair = |(key, node): &(String, Node)| format!("{}: {}", word(key), shown(node));
+            let pair = |(key, node): &(String, Node)| format!("{}: {}", quote_key(key), format_node(node));
             format!("{{{}}}", table.iter().map(pair).collect::<Vec<_>>().join(", "))
         }
     }

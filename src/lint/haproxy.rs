@@ -1,52 +1,51 @@
-//! Owns the rules of haproxy.cfg that `haproxy -c` lets pass or fails of at the wrong
-//! time. Must not know inventories.
+//! Linter for `haproxy.cfg`. It finds mistakes that `haproxy -c` accepts or reports too late.
 
 use std::net::IpAddr;
 
 use super::Finding;
-use super::settings::{Setting, words};
+use super::settings::{Setting, parse_directives};
 
 const TIMEOUTS: [&str; 3] = ["connect", "client", "server"];
 
 pub(super) fn check(text: &str) -> Vec<Finding> {
-    let all = words(text);
-    let mut found: Vec<Finding> = all.iter().filter_map(name).collect();
+    let settings = parse_directives(text);
+    let mut findings: Vec<Finding> = settings.iter().filter_map(check_server_address).collect();
     let mut binds: Vec<&Setting> = Vec::new();
-    for bind in all.iter().filter(|s| s.key == "bind") {
-        let at = |s: &Setting| s.value.split_whitespace().next().unwrap_or_default().to_owned();
-        if let Some(first) = binds.iter().find(|other| at(other) == at(bind)) {
-            let what = format!("it binds {} as line {} does", at(bind), first.line);
-            found.push(Finding::new(
+    for bind in settings.iter().filter(|s| s.key == "bind") {
+        let address = |s: &Setting| s.value.split_whitespace().next().unwrap_or_default().to_owned();
+        if let Some(first) = binds.iter().find(|other| address(other) == address(bind)) {
+            let message = format!("{} is already bound on line {}", address(bind), first.line);
+            findings.push(Finding::new(
                 bind.line,
-                what,
-                "the kernel would share connections between the two: give each its own",
+                message,
+                "use a different address or port; the kernel would split connections between the two",
             ));
         }
         binds.push(bind);
     }
-    let serves = all.iter().any(|s| ["frontend", "listen", "backend"].contains(&s.key.as_str()));
-    let timeout = |name: &&str| all.iter().any(|s| s.key == "timeout" && s.value.starts_with(name));
-    for name in TIMEOUTS.iter().filter(|name| serves && !timeout(name)) {
-        let fix = "set it in `defaults`: without it connections of dead peers stay for ever";
-        found.push(Finding::new(0, format!("timeout {name} is not set"), fix));
+    let has_proxy = settings.iter().any(|s| ["frontend", "listen", "backend"].contains(&s.key.as_str()));
+    let has_timeout = |name: &&str| settings.iter().any(|s| s.key == "timeout" && s.value.starts_with(name));
+    for name in TIMEOUTS.iter().filter(|name| has_proxy && !has_timeout(name)) {
+        let hint = "set it in `defaults`; otherwise connections to dead peers are never closed";
+        findings.push(Finding::new(0, format!("timeout {name} is not set"), hint));
     }
-    found
+    findings
 }
 
-/// Servers by name keep haproxy from starting while DNS is dead.
-fn name(setting: &Setting) -> Option<Finding> {
+/// Rejects a server that is given by host name, because it stops `haproxy` from starting while DNS is down.
+fn check_server_address(setting: &Setting) -> Option<Finding> {
     if setting.key != "server" {
         return None;
     }
     let mut words = setting.value.split_whitespace();
     let (server, address) = (words.next()?, words.next()?);
     let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
-    let fine = host.parse::<IpAddr>().is_ok()
+    let is_allowed = host.parse::<IpAddr>().is_ok()
         || host.starts_with('/')
         || host.starts_with("unix@")
         || setting.value.contains("resolvers");
-    (!fine).then(|| {
-        let what = format!("server {server} is named {host}");
-        Finding::new(setting.line, what, "write its address: while DNS is dead haproxy would not start")
+    (!is_allowed).then(|| {
+        let message = format!("server {server} uses the host name {host}");
+        Finding::new(setting.line, message, "use an IP address; HAProxy would not start while DNS is down")
     })
 }

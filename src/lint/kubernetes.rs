@@ -1,39 +1,43 @@
-//! Owns the check of a manifest: each document is an object that the API could take in. Must
-//! not know kinds of objects.
+//! Linter for Kubernetes manifests. It checks that each YAML document has the fields that all objects
+//! require, but does not know the schemas of individual kinds.
 
 use super::Finding;
 use super::yaml::parse;
 
 pub(super) fn check(text: &str) -> Vec<Finding> {
-    documents(text).into_iter().flat_map(|(before, document)| object(before, &document)).collect()
+    split_documents(text)
+        .into_iter()
+        .flat_map(|(line_offset, document)| check_object(line_offset, &document))
+        .collect()
 }
 
-/// Each with the number of lines before it; those without a word are none.
-fn documents(text: &str) -> Vec<(usize, String)> {
-    let mut all = vec![(0, String::new())];
-    for (at, line) in text.lines().enumerate() {
+/// Splits `text` into YAML documents, each with the number of lines that precede it. Documents that contain
+/// only comments and blank lines are omitted.
+fn split_documents(text: &str) -> Vec<(usize, String)> {
+    let mut documents = vec![(0, String::new())];
+    for (index, line) in text.lines().enumerate() {
         if line.trim_end() == "---" {
-            all.push((at + 1, String::new()));
-        } else if let Some((_, document)) = all.last_mut() {
+            documents.push((index + 1, String::new()));
+        } else if let Some((_, document)) = documents.last_mut() {
             document.push_str(line);
             document.push('\n');
         }
     }
-    let says = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('#');
-    all.retain(|(_, document)| document.lines().any(says));
-    all
+    let has_content = |line: &str| !line.trim().is_empty() && !line.trim_start().starts_with('#');
+    documents.retain(|(_, document)| document.lines().any(has_content));
+    documents
 }
 
-fn object(before: usize, document: &str) -> Vec<Finding> {
+fn check_object(line_offset: usize, document: &str) -> Vec<Finding> {
     let tree = match parse(document) {
         Ok(tree) => tree,
-        Err(finding) => return vec![Finding { line: finding.line + before, ..finding }],
+        Err(finding) => return vec![Finding { line: finding.line + line_offset, ..finding }],
     };
     let values = tree.values();
-    let lacks = |key: &&str| !values.contains_key(*key);
+    let is_missing = |key: &&str| !values.contains_key(*key);
     let finding = |key: &str| {
-        let fix = "add it; a line --- stands between two objects";
-        Finding::new(tree.line + before, format!("an object has no {key}"), fix)
+        let hint = "add the field, and separate objects with a --- line";
+        Finding::new(tree.line + line_offset, format!("the object has no {key}"), hint)
     };
-    ["apiVersion", "kind", "metadata.name"].into_iter().filter(lacks).map(finding).collect()
+    ["apiVersion", "kind", "metadata.name"].into_iter().filter(is_missing).map(finding).collect()
 }

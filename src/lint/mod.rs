@@ -1,5 +1,14 @@
-//! Owns our own check of files as hosts would get them: what a service's checker lets
-//! pass, or what has none. Pure. Must not know where a file comes from or goes.
+//! Built-in linters for rendered configuration files.
+//!
+//! The linters run during planning, before a file reaches a node. They find mistakes that the service's own
+//! validator accepts, and cover formats that have no validator.
+//!
+//! A step selects a format with [`Lint`]. [`Lint::check`] returns the [`Finding`]s for a text, and
+//! [`Lint::compare`] verifies that the service would read the expected values from it. Each format has its
+//! own module, built on the parsers in `blocks`, `settings` and `yaml`. [`Config`] uses the same parsers to
+//! flatten a file for key-by-key diffs.
+//!
+//! All functions are pure. A finding may quote a value from the file, so the caller must redact it.
 
 mod blocks;
 mod config;
@@ -21,7 +30,7 @@ use serde::{Deserialize, Serialize};
 
 pub use config::Config;
 
-/// The formats there is a check for, as a step names them.
+/// A file format that has a linter, as named by a step's `lint` key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Lint {
@@ -36,95 +45,95 @@ pub enum Lint {
     Systemd,
 }
 
-/// How we reach the host: what a file must leave open.
+/// The SSH endpoint and user that hacluster connects with. A configuration must not block them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reach {
+pub struct SshTarget {
     pub address: String,
     pub user: String,
     pub port: u16,
 }
 
-/// One thing that is wrong.
+/// A mistake that a linter found.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// From 1; 0 where no single line is at fault.
+    /// The 1-based line number, or 0 if the finding does not concern a single line.
     pub line: usize,
-    pub what: String,
-    pub fix: String,
+    pub message: String,
+    pub hint: String,
 }
 
 impl Finding {
-    fn new(line: usize, what: impl Into<String>, fix: impl Into<String>) -> Self {
-        Self { line, what: what.into(), fix: fix.into() }
+    fn new(line: usize, message: impl Into<String>, hint: impl Into<String>) -> Self {
+        Self { line, message: message.into(), hint: hint.into() }
     }
 }
 
 impl Lint {
-    /// What is wrong with `text`, in the order of its lines.
-    pub fn check(self, text: &str, reach: &Reach) -> Vec<Finding> {
-        let mut found = whole(text);
-        found.extend(match self {
+    /// Lints `text` and returns the findings, sorted by line.
+    pub fn check(self, text: &str, target: &SshTarget) -> Vec<Finding> {
+        let mut findings = check_common(text);
+        findings.extend(match self {
             Self::Etcd => etcd::check(text),
             Self::Haproxy => haproxy::check(text),
             Self::Keepalived => keepalived::check(text),
             Self::Kubernetes => kubernetes::check(text),
-            Self::Nftables => nftables::check(text, reach),
+            Self::Nftables => nftables::check(text, target),
             Self::Patroni => patroni::check(text),
             Self::Redis => redis::check(text),
-            Self::Sshd => sshd::check(text, reach),
+            Self::Sshd => sshd::check(text, target),
             Self::Systemd => systemd::check(text),
         });
-        found.sort_by_key(|finding| finding.line);
-        found
+        findings.sort_by_key(|finding| finding.line);
+        findings
     }
 
-    /// What the service will read, by dotted name; nothing where the format has no
-    /// names that are told reliably.
+    /// Returns the values that the service would read, by dotted name, or `None` if the format cannot be
+    /// parsed reliably enough.
     fn values(self, text: &str) -> Option<BTreeMap<String, String>> {
         match self {
-            Self::Etcd => Some(settings::values(&settings::environment(text).0)),
+            Self::Etcd => Some(settings::values(&settings::parse_environment(text).0)),
             Self::Patroni => yaml::parse(text).ok().map(|tree| tree.values()),
             _ => None,
         }
     }
 
-    /// Where the service would read another value than is meant: what a value of the
-    /// inventory does to the file around it.
-    pub fn compare(self, text: &str, meant: &BTreeMap<String, String>) -> Vec<Finding> {
+    /// Reports each expected value that the service would not read from `text`.
+    ///
+    /// This detects inventory values that change the syntax of the surrounding file.
+    pub fn compare(self, text: &str, expected: &BTreeMap<String, String>) -> Vec<Finding> {
         let Some(values) = self.values(text) else { return Vec::new() };
-        let differs = |(name, value): (&String, &String)| {
-            let read = values.get(name);
-            let what = match read {
-                Some(read) if read == value => return None,
-                Some(_) => format!("{name} is read as another value than is meant"),
-                None => format!("{name} is not read at all"),
+        let mismatch = |(name, value): (&String, &String)| {
+            let actual = values.get(name);
+            let message = match actual {
+                Some(actual) if actual == value => return None,
+                Some(_) => format!("{name} would be read with a different value than intended"),
+                None => format!("{name} would not be read"),
             };
             Some(Finding::new(
                 0,
-                what,
-                "look at the value in the inventory: a quote, a line's end or a # in it changes the file around it",
+                message,
+                "check the inventory value for a quote, line break or # that breaks the file's syntax",
             ))
         };
-        meant.iter().filter_map(differs).collect()
+        expected.iter().filter_map(mismatch).collect()
     }
 }
 
-/// What holds for every file.
-fn whole(text: &str) -> Vec<Finding> {
-    let mut found = Vec::new();
+/// Runs the checks that apply to all formats.
+fn check_common(text: &str) -> Vec<Finding> {
+    let mut findings = Vec::new();
     if !text.is_empty() && !text.ends_with('\n') {
-        let fix =
-            "end the template with a newline: without one nobody can tell a whole file from one that was cut";
-        found.push(Finding::new(text.lines().count(), "the last line has no end", fix));
+        let hint = "end the template with a newline; otherwise the file looks truncated";
+        findings.push(Finding::new(text.lines().count(), "the final newline is missing", hint));
     }
-    let odd = |line: &str| line.chars().any(|c| c.is_control() && c != '\t');
-    let lines = text.lines().enumerate().filter(|(_, line)| odd(line));
-    found.extend(lines.map(|(at, _)| {
+    let has_control_character = |line: &str| line.chars().any(|c| c.is_control() && c != '\t');
+    let lines = text.lines().enumerate().filter(|(_, line)| has_control_character(line));
+    findings.extend(lines.map(|(index, _)| {
         Finding::new(
-            at + 1,
-            "a control character stands in it",
-            "take it out of the template or the inventory's value",
+            index + 1,
+            "the line contains a control character",
+            "remove the character from the template or the inventory value",
         )
     }));
-    found
+    findings
 }

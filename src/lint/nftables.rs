@@ -1,50 +1,54 @@
-//! Owns the rules of an nftables file that `nft -c` cannot know: that it can be read
-//! twice and leaves our own way in open. Only what can be told without its grammar.
+//! Linter for nftables rulesets. It checks two things that `nft -c` cannot: that a reload does not
+//! duplicate rules, and that hacluster can still connect.
+//!
+//! The checks are heuristics and do not parse the full nftables grammar.
 
 use super::blocks::{Block, parse};
-use super::{Finding, Reach};
+use super::{Finding, SshTarget};
 
-pub(super) fn check(text: &str, reach: &Reach) -> Vec<Finding> {
-    // Sets in braces on a line of their own words are blocks without a head to us.
-    let whole = match parse(&text.replace(';', "\n").replace('!', "not ")) {
-        Ok(whole) => whole,
+pub(super) fn check(text: &str, target: &SshTarget) -> Vec<Finding> {
+    // The block parser ends statements at line breaks and treats `!` as a comment. It parses a set in
+    // braces as a block.
+    let root = match parse(&text.replace(';', "\n").replace('!', "not ")) {
+        Ok(root) => root,
         Err(mut finding) => {
             finding.line = 0;
             return vec![finding];
         }
     };
-    let flushed =
-        whole.inside.iter().any(|b| b.words.starts_with(&["flush".to_owned(), "ruleset".to_owned()]));
-    let cleared = |table: &Block| {
+    let is_flushed =
+        root.children.iter().any(|b| b.words.starts_with(&["flush".to_owned(), "ruleset".to_owned()]));
+    let is_cleared = |table: &Block| {
         let name = &table.words[1..];
-        whole
-            .inside
+        root.children
             .iter()
             .any(|b| ["delete", "destroy", "flush"].contains(&b.kind()) && b.words.ends_with(name))
     };
-    let mut found = Vec::new();
-    for table in whole.all("table").filter(|table| !table.inside.is_empty()) {
-        if !flushed && !cleared(table) {
-            let what = format!("{} is not emptied before", table.words.join(" "));
-            found.push(Finding::new(0, what, "write `flush ruleset`, or `destroy table ...` before it: else each reload adds the rules again"));
+    let mut findings = Vec::new();
+    for table in root.all("table").filter(|table| !table.children.is_empty()) {
+        if !is_flushed && !is_cleared(table) {
+            let message = format!("{} is not flushed before it is defined", table.words.join(" "));
+            let hint = "add `flush ruleset` or `destroy table ...` above it; otherwise each reload \
+                        duplicates the rules";
+            findings.push(Finding::new(0, message, hint));
         }
-        found.extend(table.all("chain").filter_map(|chain| shut(chain, text, reach)));
+        findings.extend(table.all("chain").filter_map(|chain| check_input_chain(chain, text, target)));
     }
-    found
+    findings
 }
 
-/// A chain of what comes in that drops by default and does not let us in.
-fn shut(chain: &Block, text: &str, reach: &Reach) -> Option<Finding> {
-    let all: Vec<String> = flat(chain);
+/// Reports an input chain with a drop policy that blocks SSH, established connections or loopback traffic.
+fn check_input_chain(chain: &Block, text: &str, target: &SshTarget) -> Option<Finding> {
+    let all: Vec<String> = flatten_rules(chain);
     let has = |words: &[&str]| all.iter().any(|line| words.iter().all(|word| line.contains(word)));
     if !has(&["hook input"]) || !has(&["policy drop"]) {
         return None;
     }
-    // What names, jumps and sets lead to is not followed.
+    // Variables, named sets, jumps and includes are not followed, so such a chain cannot be assessed.
     if text.contains(['$', '@']) || has(&["jump"]) || has(&["goto"]) || has(&["include"]) {
         return None;
     }
-    let ssh = reach.port.to_string();
+    let ssh = target.port.to_string();
     let words = |line: &String| -> Vec<String> {
         line.split([' ', ',']).filter(|w| !w.is_empty()).map(str::to_owned).collect()
     };
@@ -52,29 +56,29 @@ fn shut(chain: &Block, text: &str, reach: &Reach) -> Option<Finding> {
     let open = all
         .iter()
         .any(|line| line.contains("dport") && line.contains("accept") && words(line).iter().any(port));
-    let lacks = if !open {
-        format!("port {ssh}, where hacluster connects to, is not accepted")
+    let reason = if !open {
+        format!("does not accept hacluster's SSH port {ssh}")
     } else if !has(&["established", "accept"]) {
-        "answers to what the host itself asks are not accepted (ct state established)".to_owned()
+        "does not accept replies to outgoing connections (ct state established)".to_owned()
     } else if !has(&["lo", "accept", "iif"]) {
-        "what the host says to itself is not accepted (iif lo)".to_owned()
+        "does not accept loopback traffic (iif lo)".to_owned()
     } else {
         return None;
     };
     Some(Finding::new(
         0,
-        format!("{} drops by default, and {lacks}", chain.words.join(" ")),
-        "add a rule that accepts it",
+        format!("{} drops by default and {reason}", chain.words.join(" ")),
+        "add a rule that accepts this traffic",
     ))
 }
 
-/// Lines of a chain, what stands in braces within its line.
-fn flat(chain: &Block) -> Vec<String> {
+/// Returns the rules of a chain, one per line, with the elements of each set inlined.
+fn flatten_rules(chain: &Block) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     let mut last = 0;
-    for block in &chain.inside {
-        let inside: Vec<String> = block.inside.iter().map(|b| b.words.join(" ")).collect();
-        let line = format!("{} {}", block.words.join(" "), inside.join(" "));
+    for block in &chain.children {
+        let children: Vec<String> = block.children.iter().map(|b| b.words.join(" ")).collect();
+        let line = format!("{} {}", block.words.join(" "), children.join(" "));
         match lines.last_mut() {
             Some(open) if !block.words.is_empty() && block.line == last && block.kind() == "accept" => {
                 open.push_str(&line);

@@ -1,10 +1,10 @@
-//! Owns the rules of Patroni's file that its own checker lets pass: bounds, times
-//! that do not fit together, unknown tables. Must not know inventories.
+//! Linter for Patroni's configuration file. It finds mistakes that Patroni's validator accepts: values out
+//! of range, inconsistent timeouts and unknown sections.
 
 use super::Finding;
 use super::yaml::{Node, Value, parse};
 
-const TABLES: [&str; 20] = [
+const SECTIONS: [&str; 20] = [
     "scope",
     "namespace",
     "name",
@@ -26,7 +26,7 @@ const TABLES: [&str; 20] = [
     "multisite",
     "thread_pool_size",
 ];
-const NEEDED: [&str; 6] = [
+const REQUIRED: [&str; 6] = [
     "scope",
     "name",
     "restapi.listen",
@@ -34,10 +34,10 @@ const NEEDED: [&str; 6] = [
     "postgresql.listen",
     "postgresql.data_dir",
 ];
-/// Where the lock is.
-const STORES: [&str; 7] = ["etcd", "etcd3", "consul", "zookeeper", "exhibitor", "kubernetes", "raft"];
-/// Names, and the least Patroni takes; below it takes its own silently.
-const NUMBERS: [(&str, u64); 8] = [
+/// The sections that configure a DCS, which holds the leader lock.
+const DCS_SECTIONS: [&str; 7] = ["etcd", "etcd3", "consul", "zookeeper", "exhibitor", "kubernetes", "raft"];
+/// Integer settings and their minimum values. Patroni silently replaces a lower value.
+const INTEGERS: [(&str, u64); 8] = [
     ("bootstrap.dcs.ttl", 20),
     ("bootstrap.dcs.loop_wait", 1),
     ("bootstrap.dcs.retry_timeout", 3),
@@ -53,7 +53,7 @@ const CHOICES: [(&str, &[&str]); 4] = [
     ("etcd3.protocol", &["http", "https"]),
     ("bootstrap.dcs.synchronous_mode", &["true", "false", "quorum"]),
 ];
-/// One is nothing without the other.
+/// Pairs in which the first setting requires the second.
 const PAIRS: [(&str, &str); 4] = [
     ("restapi.certfile", "restapi.keyfile"),
     ("ctl.certfile", "ctl.keyfile"),
@@ -66,62 +66,61 @@ pub(super) fn check(text: &str) -> Vec<Finding> {
         Ok(tree) => tree,
         Err(finding) => return vec![finding],
     };
-    let mut found = tree.doubtful();
-    found.extend(tables(&tree));
-    found.extend(numbers(&tree));
-    found.extend(times(&tree));
-    found.extend(words(&tree));
-    found
+    let mut findings = tree.check_ambiguous_booleans();
+    findings.extend(check_sections(&tree));
+    findings.extend(check_integers(&tree));
+    findings.extend(check_timeouts(&tree));
+    findings.extend(check_values(&tree));
+    findings
 }
 
-fn tables(tree: &Node) -> Vec<Finding> {
-    let Value::Table(all) = &tree.value else {
+fn check_sections(tree: &Node) -> Vec<Finding> {
+    let Value::Table(sections) = &tree.value else {
         return vec![Finding::new(
             tree.line,
-            "it is no table of settings",
+            "the file is not a YAML mapping",
             "see the template patroni/config.yml.j2",
         )];
     };
-    let unknown = all.iter().filter(|(key, _)| !TABLES.contains(&key.as_str()));
-    let mut found: Vec<Finding> = unknown
+    let unknown = sections.iter().filter(|(key, _)| !SECTIONS.contains(&key.as_str()));
+    let mut findings: Vec<Finding> = unknown
         .map(|(key, node)| {
             Finding::new(
                 node.line,
-                format!("Patroni knows no table {key:?}"),
-                "it would be left out without a word; look at its indentation",
+                format!("unknown Patroni section {key:?}"),
+                "check its spelling and indentation; Patroni would silently ignore it",
             )
         })
         .collect();
-    let empty = |path: &&&str| tree.text(path).is_none_or(|(_, text)| text.is_empty());
-    found.extend(
-        NEEDED
-            .iter()
-            .filter(empty)
-            .map(|path| Finding::new(0, format!("{path} is missing"), "Patroni does not start without it")),
+    let is_missing = |path: &&&str| tree.text(path).is_none_or(|(_, text)| text.is_empty());
+    findings.extend(
+        REQUIRED.iter().filter(is_missing).map(|path| {
+            Finding::new(0, format!("{path} is missing"), "set it; Patroni requires it to start")
+        }),
     );
-    if !STORES.iter().any(|store| tree.get(store).is_some()) {
-        found.push(Finding::new(0, "it names no store for the lock", "give it etcd3 with hosts"));
+    if !DCS_SECTIONS.iter().any(|store| tree.get(store).is_some()) {
+        findings.push(Finding::new(0, "no DCS is configured", "add an etcd3 section with hosts"));
     }
-    found
+    findings
 }
 
-fn numbers(tree: &Node) -> Vec<Finding> {
-    let bad = |(path, least): &(&str, u64)| {
+fn check_integers(tree: &Node) -> Vec<Finding> {
+    let check_integer = |(path, min): &(&str, u64)| {
         let (line, text) = tree.text(path)?;
-        let small = text.parse::<u64>().ok().is_none_or(|number| number < *least);
-        small.then(|| {
+        let is_invalid = text.parse::<u64>().ok().is_none_or(|number| number < *min);
+        is_invalid.then(|| {
             Finding::new(
                 line,
-                format!("{path} is {text:?}, no whole number of at least {least}"),
-                "Patroni takes its own value instead, without a word",
+                format!("{path} is {text:?}, but must be an integer of at least {min}"),
+                "correct the value; Patroni would silently replace it",
             )
         })
     };
-    NUMBERS.iter().filter_map(bad).collect()
+    INTEGERS.iter().filter_map(check_integer).collect()
 }
 
-/// A leader must be able to miss an answer twice before its lock ends.
-fn times(tree: &Node) -> Option<Finding> {
+/// Checks that the leader can time out twice on the DCS before its lock expires.
+fn check_timeouts(tree: &Node) -> Option<Finding> {
     let number = |name: &str| {
         let (line, text) = tree.text(&format!("bootstrap.dcs.{name}"))?;
         Some((line, text.parse::<u64>().ok()?))
@@ -130,47 +129,47 @@ fn times(tree: &Node) -> Option<Finding> {
         (number("ttl")?, number("loop_wait")?, number("retry_timeout")?);
     let needed = wait + 2 * retry;
     (needed > ttl).then(|| {
-        let what = format!("ttl is {ttl}, less than loop_wait + 2 x retry_timeout = {needed}");
+        let message = format!("ttl is {ttl}, less than loop_wait + 2 x retry_timeout = {needed}");
         Finding::new(
             line,
-            what,
-            "a leader would lose its lock while it still tries: raise ttl or lower the others",
+            message,
+            "raise ttl or lower the other two; the leader lock could expire during a retry",
         )
     })
 }
 
-fn words(tree: &Node) -> Vec<Finding> {
-    let mut found = Vec::new();
+fn check_values(tree: &Node) -> Vec<Finding> {
+    let mut findings = Vec::new();
     for (path, choices) in CHOICES {
         if let Some((line, text)) = tree.text(path).filter(|(_, text)| !choices.contains(text)) {
-            found.push(Finding::new(
+            findings.push(Finding::new(
                 line,
                 format!("{path} is {text:?}"),
-                format!("write one of {}", choices.join(", ")),
+                format!("use one of {}", choices.join(", ")),
             ));
         }
     }
     for (one, other) in PAIRS {
         if let (Some(node), None) = (tree.get(one), tree.get(other)) {
-            found.push(Finding::new(
+            findings.push(Finding::new(
                 node.line,
-                format!("{one} is set and {other} is not"),
-                "set both or none",
+                format!("{one} is set but {other} is not"),
+                "set both or neither",
             ));
         }
     }
     for (path, line, text, _) in tree.scalars() {
         if path.ends_with(".password") && text.is_empty() {
-            found.push(Finding::new(line, format!("{path} is empty"), "give it a secret"));
+            findings.push(Finding::new(line, format!("{path} is empty"), "set it to a secret"));
         }
     }
     let priority = tree.text("tags.failover_priority").filter(|(_, text)| *text != "0");
     if let (Some((line, _)), Some((_, "true"))) = (priority, tree.text("tags.nofailover")) {
-        found.push(Finding::new(
+        findings.push(Finding::new(
             line,
             "tags.failover_priority contradicts tags.nofailover",
-            "keep failover_priority; 0 means that it never leads",
+            "keep failover_priority; a priority of 0 prevents promotion",
         ));
     }
-    found
+    findings
 }

@@ -1,10 +1,10 @@
-//! Owns the rules of redis.conf, which nothing checks before Redis dies of it or
-//! stands open. Must not know inventories.
+//! Linter for `redis.conf`. Redis has no validator, so a mistake would stop it from starting or leave it
+//! unprotected.
 
 use super::Finding;
-use super::settings::{Setting, words};
+use super::settings::{Setting, parse_directives};
 
-const SWITCHES: [&str; 14] = [
+const BOOLEANS: [&str; 14] = [
     "activerehashing",
     "aof-use-rdb-preamble",
     "appendonly",
@@ -20,7 +20,7 @@ const SWITCHES: [&str; 14] = [
     "replica-serve-stale-data",
     "stop-writes-on-bgsave-error",
 ];
-const NUMBERS: [(&str, u64, u64); 10] = [
+const INTEGERS: [(&str, u64, u64); 10] = [
     ("port", 0, 65535),
     ("tls-port", 0, 65535),
     ("timeout", 0, u64::MAX),
@@ -52,18 +52,18 @@ const CHOICES: [(&str, &[&str]); 3] = [
 const SIZES: [&str; 3] = ["maxmemory", "repl-backlog-size", "auto-aof-rewrite-min-size"];
 
 pub(super) fn check(text: &str) -> Vec<Finding> {
-    let all = words(text);
-    let mut found: Vec<Finding> = all.iter().filter_map(one).collect();
-    let get = |key: &str| all.iter().rev().find(|s| s.key == key);
-    let locked = ["requirepass", "aclfile", "user"].iter().any(|key| get(key).is_some());
-    if let Some(open) = get("protected-mode").filter(|s| s.value == "no" && !locked) {
-        found.push(Finding::new(
+    let settings = parse_directives(text);
+    let mut findings: Vec<Finding> = settings.iter().filter_map(check_setting).collect();
+    let get = |key: &str| settings.iter().rev().find(|s| s.key == key);
+    let requires_password = ["requirepass", "aclfile", "user"].iter().any(|key| get(key).is_some());
+    if let Some(open) = get("protected-mode").filter(|s| s.value == "no" && !requires_password) {
+        findings.push(Finding::new(
             open.line,
-            "protected-mode is no, and nothing asks for a password",
-            "set requirepass or an ACL: everybody who reaches the port would own the data",
+            "protected-mode is disabled and no password is required",
+            "set requirepass or an ACL; otherwise any client that reaches the port has full access",
         ));
     }
-    found
+    findings
 }
 
 fn is_size(value: &str) -> bool {
@@ -92,9 +92,9 @@ fn count_arguments(value: &str) -> Option<usize> {
     quote.is_none().then_some(count)
 }
 
-fn quoting(Setting { line, key, value, .. }: &Setting) -> Option<Finding> {
+fn check_quoting(Setting { line, key, value, .. }: &Setting) -> Option<Finding> {
     match count_arguments(value) {
-        None => Some(Finding::new(*line, format!("a quote of {key} is never closed"), "close it")),
+        None => Some(Finding::new(*line, format!("{key} has an unclosed quote"), "add the closing quote")),
         Some(2..) if ["requirepass", "masterauth"].contains(&key.as_str()) => Some(Finding::new(
             *line,
             format!("{key} has more than one argument"),
@@ -104,40 +104,40 @@ fn quoting(Setting { line, key, value, .. }: &Setting) -> Option<Finding> {
     }
 }
 
-fn one(setting: &Setting) -> Option<Finding> {
+fn check_setting(setting: &Setting) -> Option<Finding> {
     let Setting { line, key, value, .. } = setting;
-    let wrong = |fix: String| Some(Finding::new(*line, format!("{key} is {value:?}"), fix));
+    let invalid = |hint: String| Some(Finding::new(*line, format!("{key} is {value:?}"), hint));
     if value.is_empty() {
         return Some(Finding::new(
             *line,
             format!("{key} has no value"),
-            "Redis dies of it at its next start: write one, or take the line out",
+            "add a value or remove the line; Redis would fail at its next start",
         ));
     }
-    if let Some(finding) = quoting(setting) {
+    if let Some(finding) = check_quoting(setting) {
         return Some(finding);
     }
-    if SWITCHES.contains(&key.as_str()) && !["yes", "no"].contains(&value.as_str()) {
-        return wrong("write yes or no".to_owned());
+    if BOOLEANS.contains(&key.as_str()) && !["yes", "no"].contains(&value.as_str()) {
+        return invalid("use yes or no".to_owned());
     }
-    if let Some((_, least, most)) = NUMBERS.iter().find(|(name, ..)| name == key)
-        && !value.parse::<u64>().is_ok_and(|number| (*least..=*most).contains(&number))
+    if let Some((_, min, max)) = INTEGERS.iter().find(|(name, ..)| name == key)
+        && !value.parse::<u64>().is_ok_and(|number| (*min..=*max).contains(&number))
     {
-        return wrong(format!("write a whole number, at least {least}"));
+        return invalid(format!("use an integer of at least {min}"));
     }
     if let Some((_, choices)) =
         CHOICES.iter().find(|(name, _)| name == key).filter(|(_, all)| !all.contains(&value.as_str()))
     {
-        return wrong(format!("write one of {}", choices.join(", ")));
+        return invalid(format!("use one of {}", choices.join(", ")));
     }
     if SIZES.contains(&key.as_str()) && !is_size(value) {
-        return wrong("write a number with kb, mb or gb".to_owned());
+        return invalid("use a number with the unit kb, mb or gb".to_owned());
     }
     if key == "sentinel" && value.starts_with("monitor ") && value.split_whitespace().count() != 5 {
         return Some(Finding::new(
             *line,
-            "sentinel monitor wants a name, an address, a port and a quorum",
-            "write all four",
+            "sentinel monitor requires a name, an address, a port and a quorum",
+            "specify exactly these four arguments",
         ));
     }
     None

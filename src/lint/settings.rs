@@ -1,11 +1,10 @@
-//! Owns files of lines: `KEY=VALUE`, `key value`, and sections of them, with what is
-//! wrong in their form. Must not know what a key means.
+//! Parsers for line-based formats: environment files, systemd units and `key value` directives.
 
 use std::collections::BTreeMap;
 
 use super::Finding;
 
-/// One line that says something.
+/// One key and its value. `section` is empty outside a section.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Setting {
     pub line: usize,
@@ -18,98 +17,98 @@ pub(super) fn values(settings: &[Setting]) -> BTreeMap<String, String> {
     settings.iter().map(|s| (s.key.clone(), s.value.clone())).collect()
 }
 
-fn lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
-    let said = |line: &&str| !line.is_empty() && !line.starts_with(['#', ';']);
+/// Returns the trimmed lines with their 1-based numbers, without blank lines and comments.
+fn content_lines(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let has_content = |line: &&str| !line.is_empty() && !line.starts_with(['#', ';']);
     text.lines()
         .map(str::trim)
         .enumerate()
-        .map(|(at, line)| (at + 1, line))
-        .filter(move |(_, line)| said(line))
+        .map(|(index, line)| (index + 1, line))
+        .filter(move |(_, line)| has_content(line))
 }
 
-/// An environment file as systemd reads it, without quoting: what would need
-/// quotes is refused.
-pub(super) fn environment(text: &str) -> (Vec<Setting>, Vec<Finding>) {
-    let (mut settings, mut found): (Vec<Setting>, Vec<Finding>) = (Vec::new(), Vec::new());
-    for (line, text) in lines(text) {
+/// Parses a systemd environment file. Quoting is not supported, so a value that would need it is reported.
+pub(super) fn parse_environment(text: &str) -> (Vec<Setting>, Vec<Finding>) {
+    let (mut settings, mut findings): (Vec<Setting>, Vec<Finding>) = (Vec::new(), Vec::new());
+    for (line, text) in content_lines(text) {
         let pair = text.split_once('=').filter(|(key, _)| {
-            let inside = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
-            key.starts_with(|c: char| c.is_ascii_uppercase() || c == '_') && key.chars().all(inside)
+            let is_name_char = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_';
+            key.starts_with(|c: char| c.is_ascii_uppercase() || c == '_') && key.chars().all(is_name_char)
         });
         let Some((key, value)) = pair else {
-            found.push(Finding::new(
+            findings.push(Finding::new(
                 line,
-                "it is no NAME=VALUE",
-                "write one variable a line; a value may hold no line's end",
+                "expected NAME=VALUE",
+                "write one variable per line; a value cannot contain a line break",
             ));
             continue;
         };
         if settings.iter().any(|s| s.key == key) {
-            found.push(Finding::new(
+            findings.push(Finding::new(
                 line,
-                format!("{key} stands there twice"),
-                "keep one of them: the last counts",
+                format!("{key} is set twice"),
+                "remove one of the lines; only the last takes effect",
             ));
         }
         if value.contains(['"', '\'', '\\', '$', '`']) || value.trim() != value {
-            found.push(Finding::new(
+            findings.push(Finding::new(
                 line,
                 format!("the value of {key} needs quoting"),
-                "use a value without quotes, backslashes, $ and spaces at its ends",
+                "use a value without quotes, backticks, backslashes, $ or surrounding spaces",
             ));
         }
         let (key, value) = (key.to_owned(), value.to_owned());
         settings.push(Setting { line, section: String::new(), key, value });
     }
-    (settings, found)
+    (settings, findings)
 }
 
-/// A unit file: sections, and lines that go on after a backslash.
-pub(super) fn unit(text: &str) -> (Vec<Setting>, Vec<Finding>) {
-    let (mut settings, mut found) = (Vec::new(), Vec::new());
+/// Parses a systemd unit file, including sections and backslash continuation lines.
+pub(super) fn parse_unit(text: &str) -> (Vec<Setting>, Vec<Finding>) {
+    let (mut settings, mut findings) = (Vec::new(), Vec::new());
     let mut section = String::new();
-    let mut open: Option<(usize, String)> = None;
-    for (at, raw) in text.lines().enumerate() {
+    let mut pending: Option<(usize, String)> = None;
+    for (index, raw) in text.lines().enumerate() {
         let line = raw.trim();
-        if line.starts_with(['#', ';']) || (line.is_empty() && open.is_none()) {
+        if line.starts_with(['#', ';']) || (line.is_empty() && pending.is_none()) {
             continue;
         }
-        let (first, mut whole) = open.take().unwrap_or((at + 1, String::new()));
+        let (first, mut joined) = pending.take().unwrap_or((index + 1, String::new()));
         if let Some(rest) = line.strip_suffix('\\') {
-            whole.push_str(rest);
-            open = Some((first, whole));
+            joined.push_str(rest);
+            pending = Some((first, joined));
             continue;
         }
-        whole.push_str(line);
-        if let Some(name) = whole.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        joined.push_str(line);
+        if let Some(name) = joined.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
             name.clone_into(&mut section);
-        } else if let Some((key, value)) = whole.split_once('=') {
+        } else if let Some((key, value)) = joined.split_once('=') {
             let (key, value) = (key.trim().to_owned(), value.trim().to_owned());
             settings.push(Setting { line: first, section: section.clone(), key, value });
         } else {
-            found.push(Finding::new(
+            findings.push(Finding::new(
                 first,
-                "it is neither a [Section] nor Key=value",
-                "systemd leaves such a line out without a word",
+                "expected [Section] or Key=value",
+                "correct or remove the line; systemd would silently ignore it",
             ));
         }
     }
-    if let Some((line, _)) = open {
-        found.push(Finding::new(
+    if let Some((line, _)) = pending {
+        findings.push(Finding::new(
             line,
             "the file ends after a backslash",
-            "take the backslash away or write the rest",
+            "remove the backslash or add the continuation line",
         ));
     }
-    (settings, found)
+    (settings, findings)
 }
 
-/// Lines of a word and what belongs to it.
-pub(super) fn words(text: &str) -> Vec<Setting> {
+/// Parses `key value` or `key=value` lines. Keys are converted to lower case.
+pub(super) fn parse_directives(text: &str) -> Vec<Setting> {
     let split = |(line, text): (usize, &str)| {
         let (key, value) = text.split_once(|c: char| c.is_whitespace() || c == '=').unwrap_or((text, ""));
         let value = value.trim_start_matches(|c: char| c.is_whitespace() || c == '=').to_owned();
         Setting { line, section: String::new(), key: key.to_lowercase(), value }
     };
-    lines(text).map(split).collect()
+    content_lines(text).map(split).collect()
 }

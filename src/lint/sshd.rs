@@ -1,12 +1,12 @@
-//! Owns the rules of sshd's files that `sshd -t` lets pass and that would lock us
-//! out. Must not know inventories. What stands below `Match` is not judged.
+//! Linter for sshd configuration files. It finds settings that `sshd -t` accepts but that would lock
+//! hacluster out. `Match` blocks are not checked.
 
-use super::settings::{Setting, words};
-use super::{Finding, Reach};
+use super::settings::{Setting, parse_directives};
+use super::{Finding, SshTarget};
 use crate::wildcard;
 
-/// Settings that may stand there more than once; of all others the first counts.
-const MANY: [&str; 15] = [
+/// Keywords that may be repeated. For all other keywords, sshd uses the first value.
+const REPEATABLE: [&str; 15] = [
     "acceptenv",
     "allowgroups",
     "allowusers",
@@ -24,81 +24,79 @@ const MANY: [&str; 15] = [
     "subsystem",
 ];
 
-pub(super) fn check(text: &str, reach: &Reach) -> Vec<Finding> {
-    let all = words(text);
-    let global: Vec<&Setting> = all.iter().take_while(|s| s.key != "match").collect();
-    let mut found = Vec::new();
+const LOCKOUT_HINT: &str = "change the setting; hacluster would no longer be able to log in";
+
+pub(super) fn check(text: &str, target: &SshTarget) -> Vec<Finding> {
+    let settings = parse_directives(text);
+    let global: Vec<&Setting> = settings.iter().take_while(|s| s.key != "match").collect();
+    let mut findings = Vec::new();
     for (at, setting) in global.iter().enumerate() {
-        let twice =
-            global[..at].iter().any(|s| s.key == setting.key) && !MANY.contains(&setting.key.as_str());
-        if twice {
-            found.push(Finding::new(
+        let is_duplicate =
+            global[..at].iter().any(|s| s.key == setting.key) && !REPEATABLE.contains(&setting.key.as_str());
+        if is_duplicate {
+            findings.push(Finding::new(
                 setting.line,
-                format!("{} stands there twice", setting.key),
-                "keep one of them: the first counts, silently",
+                format!("{} is set twice", setting.key),
+                "remove one of the lines; sshd silently uses the first",
             ));
         }
-        if let Some(what) = shuts(setting, reach) {
-            found.push(Finding::new(
-                setting.line,
-                what,
-                "hacluster could not log in any more: leave its own way open",
-            ));
+        if let Some(message) = lockout_reason(setting, target) {
+            findings.push(Finding::new(setting.line, message, LOCKOUT_HINT));
         }
     }
-    found.extend(nowhere(&global, reach));
-    found
+    findings.extend(check_cumulative(&global, target));
+    findings
 }
 
-/// What one setting alone shuts.
-fn shuts(setting: &Setting, reach: &Reach) -> Option<String> {
+/// Returns a message if this setting alone prevents hacluster from logging in.
+fn lockout_reason(setting: &Setting, target: &SshTarget) -> Option<String> {
     let value = setting.value.to_lowercase();
-    let user = &reach.user;
+    let user = &target.user;
     let any = |patterns: &str| patterns.split_whitespace().any(|p| matches(p, user));
     match setting.key.as_str() {
-        "denyusers" if any(&setting.value) => Some(format!("DenyUsers names {user}")),
+        "denyusers" if any(&setting.value) => Some(format!("DenyUsers matches {user}")),
         "permitrootlogin" if user == "root" && ["no", "forced-commands-only"].contains(&value.as_str()) => {
-            Some(format!("PermitRootLogin is {value}, and hacluster logs in as root"))
+            Some(format!("PermitRootLogin is {value}, but hacluster logs in as root"))
         }
         "pubkeyauthentication" if value == "no" => Some("PubkeyAuthentication is no".to_owned()),
         "authenticationmethods" if !value.split_whitespace().any(|m| m == "any" || m == "publickey") => {
-            Some(format!("AuthenticationMethods {value} does not take a key alone"))
+            Some(format!("AuthenticationMethods {value} does not allow login with only a public key"))
         }
         _ => None,
     }
 }
 
-/// A pattern with a host in it may name us.
+/// Returns true if `pattern` can match `user`. The host part of `user@host` is assumed to match.
 fn matches(pattern: &str, user: &str) -> bool {
     let name = pattern.split('@').next().unwrap_or(pattern);
     wildcard::matches(name, user)
 }
 
-/// What all lines of a setting together leave open.
-fn nowhere(global: &[&Setting], reach: &Reach) -> Vec<Finding> {
-    let of = |key: &'static str| global.iter().filter(move |s| s.key == key);
-    let mut found = Vec::new();
-    let mut shut = |key: &'static str, what: String, open: &dyn Fn(&str) -> bool| {
-        if let Some(first) = of(key).next()
-            && !of(key).flat_map(|s| s.value.split_whitespace()).any(open)
+/// Checks the cumulative keywords, for which at least one value must admit hacluster.
+fn check_cumulative(global: &[&Setting], target: &SshTarget) -> Vec<Finding> {
+    let with_key = |key: &'static str| global.iter().filter(move |s| s.key == key);
+    let mut findings = Vec::new();
+    let mut require = |key: &'static str, message: String, admits: &dyn Fn(&str) -> bool| {
+        if let Some(first) = with_key(key).next()
+            && !with_key(key).flat_map(|s| s.value.split_whitespace()).any(admits)
         {
-            found.push(Finding::new(
-                first.line,
-                what,
-                "hacluster could not log in any more: leave its own way open",
-            ));
+            findings.push(Finding::new(first.line, message, LOCKOUT_HINT));
         }
     };
-    let (user, port, address) = (&reach.user, reach.port, &reach.address);
-    shut("allowusers", format!("AllowUsers does not name {user}"), &|p| matches(p, user));
-    shut("port", format!("no Port is {port}, where hacluster connects to"), &|p| p == port.to_string());
-    let here = |at: &str| {
+    let (user, port, address) = (&target.user, target.port, &target.address);
+    require("allowusers", format!("AllowUsers does not include {user}"), &|p| matches(p, user));
+    require("port", format!("Port does not include hacluster's SSH port {port}"), &|p| p == port.to_string());
+    let covers_address = |at: &str| {
         at.contains(address.as_str())
             || at.starts_with("0.0.0.0")
             || at.starts_with("::")
             || at.starts_with("[::]")
             || at == "*"
     };
-    shut("listenaddress", format!("no ListenAddress is {address}, where hacluster connects to"), &here);
-    found
+    require(
+        "listenaddress",
+        format!("ListenAddress does not include the SSH address {address}"),
+        &covers_address,
+    );
+    findings
 }

@@ -1,5 +1,4 @@
-//! Owns YAML as a tree with lines, and what two readers may understand in two ways.
-//! Must not know what the keys mean.
+//! A YAML parser that keeps line numbers and reports constructs that parsers interpret differently.
 
 use std::collections::BTreeMap;
 
@@ -7,10 +6,10 @@ use saphyr_parser::{Event, Parser, ScalarStyle};
 
 use super::Finding;
 
-/// Deeper than any file of ours.
-const DEPTH: usize = 64;
-/// Words that YAML 1.1, which Python's reader follows, takes for true and false.
-const SWITCHES: [&str; 6] = ["yes", "no", "on", "off", "y", "n"];
+/// The nesting limit, which is far above what any generated file needs.
+const MAX_DEPTH: usize = 64;
+/// Unquoted words that are booleans in YAML 1.1, the version that Python's parser implements.
+const BOOLEAN_WORDS: [&str; 6] = ["yes", "no", "on", "off", "y", "n"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Value {
@@ -27,16 +26,16 @@ pub(super) struct Node {
 
 type Events<'a> = std::vec::IntoIter<(Event<'a>, usize)>;
 
-/// The one document of a text.
+/// Parses `text`, which must contain exactly one document.
 pub(super) fn parse(text: &str) -> Result<Node, Finding> {
     let mut events = Vec::new();
     for event in Parser::new_from_str(text) {
         let (event, span) = event.map_err(|error| {
-            let what = format!("it is no YAML: {}", error.info());
+            let message = format!("invalid YAML: {}", error.info());
             Finding::new(
                 error.marker().line(),
-                what,
-                "look at the value before it: a quote or a colon in it needs quoting (tojson)",
+                message,
+                "check the preceding value; if it contains a quote or colon, use the `tojson` filter",
             )
         })?;
         match event {
@@ -45,22 +44,22 @@ pub(super) fn parse(text: &str) -> Result<Node, Finding> {
             Event::DocumentStart(_) => {
                 return Err(Finding::new(
                     span.start.line(),
-                    "a second document begins",
-                    "take the line --- out",
+                    "unexpected second YAML document",
+                    "remove the --- line",
                 ));
             }
             event => events.push((event, span.start.line())),
         }
     }
-    node(&mut events.into_iter(), DEPTH)
+    parse_node(&mut events.into_iter(), MAX_DEPTH)
 }
 
-fn node(events: &mut Events<'_>, depth: usize) -> Result<Node, Finding> {
+fn parse_node(events: &mut Events<'_>, depth: usize) -> Result<Node, Finding> {
     let Some((event, line)) = events.next() else {
-        return Err(Finding::new(0, "the file is empty", "see what its template needs"));
+        return Err(Finding::new(0, "the file is empty", "check the conditions in its template"));
     };
     if depth == 0 {
-        return Err(Finding::new(line, "it is nested too deeply", "no such file needs that"));
+        return Err(Finding::new(line, "the YAML is nested too deeply", "reduce the nesting"));
     }
     let value = match event {
         Event::Scalar(text, style, ..) => {
@@ -69,7 +68,7 @@ fn node(events: &mut Events<'_>, depth: usize) -> Result<Node, Finding> {
         Event::SequenceStart(..) => {
             let mut list = Vec::new();
             while !matches!(events.as_slice().first(), Some((Event::SequenceEnd, _)) | None) {
-                list.push(node(events, depth - 1)?);
+                list.push(parse_node(events, depth - 1)?);
             }
             events.next();
             Value::List(list)
@@ -77,29 +76,29 @@ fn node(events: &mut Events<'_>, depth: usize) -> Result<Node, Finding> {
         Event::MappingStart(..) => {
             let mut table: Vec<(String, Node)> = Vec::new();
             while !matches!(events.as_slice().first(), Some((Event::MappingEnd, _)) | None) {
-                let key = node(events, depth - 1)?;
+                let key = parse_node(events, depth - 1)?;
                 let Value::Scalar { text, .. } = key.value else {
-                    return Err(Finding::new(key.line, "a key is no word", "write NAME: VALUE"));
+                    return Err(Finding::new(key.line, "a key is not a scalar", "use NAME: VALUE"));
                 };
                 if table.iter().any(|(other, _)| *other == text) {
                     return Err(Finding::new(
                         key.line,
-                        format!("{text:?} stands there twice"),
-                        "keep one of them: the last one counts, silently",
+                        format!("duplicate key {text:?}"),
+                        "remove one of the keys; only the last takes effect",
                     ));
                 }
-                table.push((text, node(events, depth - 1)?));
+                table.push((text, parse_node(events, depth - 1)?));
             }
             events.next();
             Value::Table(table)
         }
-        _ => return Err(Finding::new(line, "an anchor or alias stands here", "write the value itself")),
+        _ => return Err(Finding::new(line, "YAML aliases are not supported", "use the value itself")),
     };
     Ok(Node { line, value })
 }
 
 impl Node {
-    /// The node by its dotted name.
+    /// Returns the node at a dotted path.
     pub(super) fn get(&self, path: &str) -> Option<&Self> {
         path.split('.').try_fold(self, |at, name| match &at.value {
             Value::Table(table) => table.iter().find(|(key, _)| key == name).map(|(_, node)| node),
@@ -108,6 +107,7 @@ impl Node {
         })
     }
 
+    /// Returns the line and text of the scalar at a dotted path.
     pub(super) fn text(&self, path: &str) -> Option<(usize, &str)> {
         match self.get(path)? {
             Self { line, value: Value::Scalar { text, .. } } => Some((*line, text)),
@@ -115,7 +115,7 @@ impl Node {
         }
     }
 
-    /// Every scalar by its dotted name.
+    /// Returns all scalars as (dotted path, line, text, whether the scalar is unquoted).
     pub(super) fn scalars(&self) -> Vec<(String, usize, &str, bool)> {
         let mut all = Vec::new();
         self.collect("", &mut all);
@@ -137,17 +137,16 @@ impl Node {
         self.scalars().into_iter().map(|(path, _, text, _)| (path, text.to_owned())).collect()
     }
 
-    /// Words without quotes that one reader takes for a text and another for true or
-    /// false.
-    pub(super) fn doubtful(&self) -> Vec<Finding> {
-        let doubtful = |text: &str| SWITCHES.contains(&text.to_lowercase().as_str());
-        let found = self.scalars().into_iter().filter(|(_, _, text, plain)| *plain && doubtful(text));
-        found
+    /// Reports unquoted words that some parsers read as strings and others as booleans.
+    pub(super) fn check_ambiguous_booleans(&self) -> Vec<Finding> {
+        let is_ambiguous = |text: &str| BOOLEAN_WORDS.contains(&text.to_lowercase().as_str());
+        let ambiguous = self.scalars().into_iter().filter(|(_, _, text, plain)| *plain && is_ambiguous(text));
+        ambiguous
             .map(|(path, line, text, _)| {
                 Finding::new(
                     line,
-                    format!("{path} is {text} without quotes, which is read as true or false"),
-                    "put it in quotes, or write true or false",
+                    format!("{path} is an unquoted {text}, which is read as a boolean"),
+                    "quote the value, or use true or false",
                 )
             })
             .collect()

@@ -2,7 +2,7 @@
 //! never sent to a host.
 
 use crate::expand::Resource;
-use crate::lint::{Finding, Lint, Reach};
+use crate::lint::{Finding, Lint, SshTarget};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::resource::Kind;
@@ -24,12 +24,12 @@ pub(super) fn lint_content(
     let (Some(lint), Some(text)) = (lint, text) else { return Ok(()) };
     let text = text.expose();
     let host = |key: &str| resource.setting("host", key);
-    let reach = Reach {
+    let ssh_target = SshTarget {
         address: host("address").unwrap_or_default(),
         user: host("ssh_user").unwrap_or_else(|| "root".to_owned()),
         port: resource.number("host", "ssh_port").unwrap_or(22),
     };
-    let mut found = lint.check(text, &reach);
+    let mut found = lint.check(text, &ssh_target);
     if let Kind::File(file) = kind {
         found.extend(lint.compare(text, &file.holds));
     }
@@ -51,7 +51,7 @@ fn finding_to_problem(
     let template_location = template.and_then(|name| renderer.place(name, line?));
     let location = template_location.unwrap_or_else(|| SourceLocation::clone(&resource.place));
     let at = if finding.line > 0 { format!(" at line {}", finding.line) } else { String::new() };
-    let message = format!("{} would be invalid{at}: {}", resource.id, finding.what);
+    let message = format!("{} would be invalid{at}: {}", resource.id, finding.message);
     let masked_message = secrets.map_or_else(|| message.clone(), |secrets| secrets.mask().redact(&message));
-    Problem::error(&location.source, "HAC-E096", location.span, masked_message).help(finding.fix.clone())
+    Problem::error(&location.source, "HAC-E096", location.span, masked_message).help(finding.hint.clone())
 }

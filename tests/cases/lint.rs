@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use hacluster::lint::{Finding, Lint, Reach};
+use hacluster::lint::{Finding, Lint, SshTarget};
 use serde::Deserialize;
 
 use super::{Case, toml_string};
@@ -30,8 +30,8 @@ struct Edit {
 pub(super) const FORMATS: [&str; 9] =
     ["etcd", "haproxy", "keepalived", "kubernetes", "nftables", "patroni", "redis", "sshd", "systemd"];
 
-fn reach() -> Reach {
-    Reach { address: "192.168.15.101".to_owned(), user: "root".to_owned(), port: 22 }
+fn ssh_target() -> SshTarget {
+    SshTarget { address: "192.168.15.101".to_owned(), user: "root".to_owned(), port: 22 }
 }
 
 fn linter_for(case: &Case) -> Lint {
@@ -39,7 +39,7 @@ fn linter_for(case: &Case) -> Lint {
 }
 
 fn findings(lint: Lint, text: &str, holds: &BTreeMap<String, String>) -> Vec<Finding> {
-    let mut found = lint.check(text, &reach());
+    let mut found = lint.check(text, &ssh_target());
     found.extend(lint.compare(text, holds));
     found
 }
@@ -51,7 +51,7 @@ pub(super) fn render_result(case: &Case) -> String {
     let mut write_findings = |name: &str, text: &str| {
         let reported = findings(lint, text, &input.holds);
         let lines: Vec<String> =
-            reported.iter().map(|f| toml_string(&format!("{}: {}; {}", f.line, f.what, f.fix))).collect();
+            reported.iter().map(|f| toml_string(&format!("{}: {}; {}", f.line, f.message, f.hint))).collect();
         let _ = writeln!(out, "{name} = [{}]", lines.join(",\n  "));
     };
     write_findings("whole", &input.text);

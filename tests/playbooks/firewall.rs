@@ -1,6 +1,6 @@
 //! Tests of the firewall rules that each host gets.
 
-use hacluster::lint::{Lint, Reach};
+use hacluster::lint::{Lint, SshTarget};
 
 use super::{Cluster, lab_with};
 
@@ -93,9 +93,9 @@ fn truenas_itself_is_left_alone() {
 #[test]
 fn rules_that_block_the_ssh_port_are_rejected() {
     let text = rules(&Cluster::lab(), "node1");
-    let reach = |port| Reach { address: "192.168.15.101".to_owned(), user: "root".to_owned(), port };
+    let ssh_target = |port| SshTarget { address: "192.168.15.101".to_owned(), user: "root".to_owned(), port };
     let findings = |port| -> Vec<String> {
-        Lint::Nftables.check(&text, &reach(port)).into_iter().map(|finding| finding.what).collect()
+        Lint::Nftables.check(&text, &ssh_target(port)).into_iter().map(|finding| finding.message).collect()
     };
     assert_eq!(findings(22), Vec::<String>::new());
     insta::assert_snapshot!(findings(2222).join("\n"), @"chain input drops by default, and port 2222, where hacluster connects to, is not accepted");

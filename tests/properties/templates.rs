@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use hacluster::lint::{Lint, Reach};
+use hacluster::lint::{Lint, SshTarget};
 use hacluster::render::Renderer;
 use hacluster::span::{Source, SourceLocation};
 use proptest::prelude::*;
@@ -16,8 +16,8 @@ fn render_with_value(template: &str, value: &str) -> String {
     Renderer::new(None, None).line(template, &place, &context).unwrap()
 }
 
-fn reach() -> Reach {
-    Reach { address: "10.0.0.1".to_owned(), user: "root".to_owned(), port: 22 }
+fn ssh_target() -> SshTarget {
+    SshTarget { address: "10.0.0.1".to_owned(), user: "root".to_owned(), port: 22 }
 }
 
 /// Templates insert values into YAML and JSON with the `tojson` filter.
@@ -47,8 +47,8 @@ fn an_environment_file_keeps_values_verbatim_or_is_rejected() {
             ("ETCD_NAME".to_owned(), value.clone()),
             ("ETCD_DATA_DIR".to_owned(), "/d".to_owned()),
         ]);
-        let mut found = Lint::Etcd.check(&file, &reach());
-        found.retain(|finding| !finding.what.ends_with("is missing"));
+        let mut found = Lint::Etcd.check(&file, &ssh_target());
+        found.retain(|finding| !finding.message.ends_with("is missing"));
         found.extend(Lint::Etcd.compare(&file, &expected));
         let needs_quoting = |c: char| (c.is_control() && c != '\t') || "\"'\\$`".contains(c);
         prop_assert!(
@@ -78,7 +78,7 @@ fn linters_handle_any_input() {
             Lint::Sshd,
             Lint::Systemd,
         ] {
-            for finding in lint.check(&file, &reach()) {
+            for finding in lint.check(&file, &ssh_target()) {
                 prop_assert!(finding.line <= file.len() + 1, "{:?} {:?}", lint, finding);
             }
         }

@@ -71,7 +71,7 @@ fn inventory_value_that_injects_a_setting_is_rejected() {
     assert_eq!(plan_result(&TestModel::tiny(&steps("n1"), None)), "2 changes");
     let message = plan_result(&TestModel::tiny(&steps("n1\nETCD_INITIAL_CLUSTER_STATE=new"), None));
     assert!(
-        message.contains("n1/file:/etc/x.env would be invalid: ETCD_NAME is read as another value"),
+        message.contains("n1/file:/etc/x.env would be invalid: ETCD_NAME would be read with a different"),
         "{message}"
     );
 }
