@@ -1,5 +1,13 @@
-//! Owns rendering: templates and the strings of playbooks, strictly. Must not
-//! know what is rendered or where it goes.
+//! Rendering of templates and of the strings and expressions in playbooks.
+//!
+//! [`Renderer`] wraps a strict `minijinja` environment: an undefined variable is an error, only strings and
+//! numbers can be printed, and both run time and output size are limited. Errors are returned as problems
+//! that point at the source line.
+//!
+//! `templates` loads the built-in and user templates, `filters` registers the filters, `output` enforces
+//! the size limit, and `former_defaults` keeps older user templates working.
+//!
+//! Only template files can call `secret()`, because playbook strings appear in plans.
 
 mod filters;
 mod output;
@@ -24,54 +32,54 @@ use crate::problem::{Problem, Problems};
 use crate::secrets::{CA_SECRET_NAME, Secrets};
 use crate::span::{Source, SourceLocation};
 
-/// Most steps of one template or expression: the longest that come with the program take
-/// some thousand a host.
+/// The instruction limit for one template or expression. The largest built-in templates use a few thousand
+/// instructions per node.
 const FUEL: u64 = 5_000_000;
 
-/// What errors call a string of a playbook.
-const LINE: &str = "a playbook's string";
-/// What minijinja calls an expression.
+/// The template name under which playbook strings are rendered.
+const PLAYBOOK_STRING: &str = "playbook string";
+/// The template name that `minijinja` gives to expressions.
 const EXPRESSION: &str = "<expression>";
 
-/// A template could not be rendered, and why.
+/// The reason why a template could not be rendered.
 #[derive(Debug, thiserror::Error)]
 pub enum RenderError {
     #[error(transparent)]
     Problems(#[from] Problems),
-    /// It reads a secret and none are at hand.
+    /// The template reads a secret, but the secrets are not loaded.
     #[error("requires the secrets, which are not available")]
     NoSecrets,
 }
 
-/// All templates, and the language they are written in.
+/// The built-in and user templates, and the environment that renders them.
 #[derive(Debug)]
 pub struct Renderer {
     env: Environment<'static>,
     sources: BTreeMap<String, Arc<Source>>,
-    lacked_secrets: Arc<AtomicBool>,
-    /// Files among the templates that could not be read.
-    pub unread: Vec<Problem>,
+    secrets_missing: Arc<AtomicBool>,
+    /// One problem for each file in the template directory that could not be read.
+    pub read_errors: Vec<Problem>,
 }
 
 impl Renderer {
-    /// Built-in templates, each replaced whole by a file of the same name below
-    /// `overrides` where there is one; other files there are templates too.
+    /// Loads the built-in templates and all files under `overrides`. A file replaces the built-in template
+    /// of the same name.
     pub fn new(overrides: Option<&Path>, secrets: Option<Arc<Secrets>>) -> Self {
-        let Templates { sources, unread } = Templates::all(overrides);
-        let lacked_secrets = Arc::new(AtomicBool::new(false));
+        let Templates { sources, read_errors } = Templates::load(overrides);
+        let secrets_missing = Arc::new(AtomicBool::new(false));
         let mut env = environment();
         filters::register(&mut env, secrets.as_ref());
-        let flag = Arc::clone(&lacked_secrets);
+        let flag = Arc::clone(&secrets_missing);
         let by_name = secrets.clone();
         env.add_function("secret", move |state: &State<'_, '_>, name: String| {
-            in_a_file(state)?;
+            require_template_file(state)?;
             secret(by_name.as_deref(), &flag, &name)
         });
-        let flag = Arc::clone(&lacked_secrets);
-        env.add_function("authority", move || authority(secrets.as_deref(), &flag));
+        let flag = Arc::clone(&secrets_missing);
+        env.add_function("authority", move || ca_bundle(secrets.as_deref(), &flag));
         let by_name = sources.clone();
         env.set_loader(move |name| Ok(by_name.get(name).map(|source| source.text.clone())));
-        Self { env, sources, lacked_secrets, unread }
+        Self { env, sources, secrets_missing, read_errors }
     }
 
     /// Makes `secret(name)` and `authority()` return the result of `lookup` instead of real secrets.
@@ -90,7 +98,7 @@ impl Renderer {
         self.sources.keys().map(String::as_str)
     }
 
-    /// All templates with their names.
+    /// Returns all templates with their names.
     pub fn sources(&self) -> impl Iterator<Item = (&str, &Source)> {
         self.sources.iter().map(|(name, source)| (name.as_str(), &**source))
     }
@@ -105,12 +113,12 @@ impl Renderer {
         self.sources.contains_key(name)
     }
 
-    /// A template as it is written.
+    /// Returns the source text of the template `name`.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.sources.get(name).map(|source| source.text.as_str())
     }
 
-    /// The one place in the template `name` where this line stands as it is.
+    /// Returns the location of `line` in the template `name`, if it occurs there verbatim exactly once.
     pub fn place(&self, name: &str, line: &str) -> Option<SourceLocation> {
         let source = self.sources.get(name)?;
         let mut found = source.text.match_indices(line).filter(|_| !line.trim().is_empty());
@@ -123,7 +131,7 @@ impl Renderer {
     pub fn template(&self, name: &str, context: &Value) -> Result<String, RenderError> {
         let rendered = self.env.get_template(name).and_then(|template| render(&template, context));
         rendered.map_err(|error| {
-            if self.lacked_secrets.swap(false, Ordering::Relaxed) {
+            if self.secrets_missing.swap(false, Ordering::Relaxed) {
                 return RenderError::NoSecrets;
             }
             RenderError::Problems(self.locate(name, &error).into())
@@ -141,7 +149,7 @@ impl Renderer {
         let error = chain.filter(|error| error.name().is_some()).last().unwrap_or(error);
         let fallback = Source::new(name, "");
         let source = error.name().and_then(|n| self.sources.get(n)).or(self.sources.get(name));
-        let problem = problem(error, source.unwrap_or(&fallback), 0);
+        let problem = template_problem(error, source.unwrap_or(&fallback), 0);
         match error.source().and_then(|source| source.downcast_ref::<Unwritable>()) {
             Some(Unwritable { message, hint }) => {
                 Problem { code: "HAC-E155", message: message.clone(), ..problem }.help(hint)
@@ -155,17 +163,19 @@ impl Renderer {
         if !text.contains("{{") && !text.contains("{%") {
             return Ok(text.to_owned());
         }
-        let template = self.env.template_from_named_str(LINE, text);
-        template.and_then(|template| render(&template, context)).map_err(|error| at_place(&error, at).into())
+        let template = self.env.template_from_named_str(PLAYBOOK_STRING, text);
+        template
+            .and_then(|template| render(&template, context))
+            .map_err(|error| playbook_problem(&error, at).into())
     }
 
     /// Evaluates an expression such as `postgres.enabled`.
     pub fn expression(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Value, Problems> {
         let value = self.env.compile_expression(text).and_then(|e| e.eval(context.clone()));
-        value.map_err(|error| at_place(&error, at).into())
+        value.map_err(|error| playbook_problem(&error, at).into())
     }
 
-    /// Dotted names of what a template reads: `vip.database`, `host.name`.
+    /// Returns the dotted names of the variables that a template reads, such as `vip.database`.
     pub fn reads(&self, name: &str) -> Vec<String> {
         let Ok(template) = self.env.get_template(name) else { return Vec::new() };
         let mut names: Vec<String> = template.undeclared_variables(true).into_iter().collect();
@@ -193,7 +203,7 @@ fn environment() -> Environment<'static> {
         ValueKind::Undefined => Err(Error::from(ErrorKind::UndefinedError)),
         kind => Err(Error::new(
             ErrorKind::InvalidOperation,
-            format!("a {kind} cannot be printed as it is; use a filter such as tojson or join(',')"),
+            format!("a {kind} cannot be printed directly; use a filter such as tojson or join(',')"),
         )),
     });
     let syntax =
@@ -204,44 +214,48 @@ fn environment() -> Environment<'static> {
     env
 }
 
-/// The secrets, or an error that is told apart from every other.
-fn at_hand<'a>(secrets: Option<&'a Secrets>, lacked: &AtomicBool) -> Result<&'a Secrets, Error> {
+/// Returns the secrets. If they are not loaded, sets `missing` so that the caller can distinguish this
+/// error from others.
+fn require_secrets<'a>(secrets: Option<&'a Secrets>, missing: &AtomicBool) -> Result<&'a Secrets, Error> {
     secrets.ok_or_else(|| {
-        lacked.store(true, Ordering::Relaxed);
+        missing.store(true, Ordering::Relaxed);
         Error::new(ErrorKind::InvalidOperation, "the secrets are not available")
     })
 }
 
-/// Certificates of the authorities that hosts trust, without the last line's end.
-fn authority(secrets: Option<&Secrets>, lacked: &AtomicBool) -> Result<String, Error> {
-    Ok(at_hand(secrets, lacked)?.trust_bundle().trim_end().to_owned())
+/// Returns the trusted CA certificates, without the final newline.
+fn ca_bundle(secrets: Option<&Secrets>, missing: &AtomicBool) -> Result<String, Error> {
+    Ok(require_secrets(secrets, missing)?.trust_bundle().trim_end().to_owned())
 }
 
-/// What a playbook says itself is shown in plans: it reads no secret.
-fn in_a_file(state: &State<'_, '_>) -> Result<(), Error> {
-    if [LINE, EXPRESSION].contains(&state.name()) {
-        let why = "plans show this text, so it reads no secret; move it into a template: file = { path = \"...\", template = \"mine/secret.j2\" }";
-        return Err(Error::new(ErrorKind::InvalidOperation, why));
+/// Rejects `secret()` in playbook strings and expressions, because plans display them.
+fn require_template_file(state: &State<'_, '_>) -> Result<(), Error> {
+    if [PLAYBOOK_STRING, EXPRESSION].contains(&state.name()) {
+        let reason = "secret() is not allowed here because plans display this text; use a template: \
+                   file = { path = \"...\", template = \"mine/secret.j2\" }";
+        return Err(Error::new(ErrorKind::InvalidOperation, reason));
     }
     Ok(())
 }
 
-/// By its name, or as the inventory refers to it.
-fn secret(secrets: Option<&Secrets>, lacked: &AtomicBool, name: &str) -> Result<String, Error> {
+/// Returns a secret, given its name or its `secret://` reference.
+fn secret(secrets: Option<&Secrets>, missing: &AtomicBool, name: &str) -> Result<String, Error> {
     let name = name.strip_prefix("secret://").unwrap_or(name);
-    let secrets = at_hand(secrets, lacked)?;
+    let secrets = require_secrets(secrets, missing)?;
     let value = secrets.get(name).map(|secret| secret.expose().to_owned());
-    value.ok_or_else(|| Error::new(ErrorKind::InvalidOperation, format!("the secrets file has no {name}")))
+    value.ok_or_else(|| {
+        Error::new(ErrorKind::InvalidOperation, format!("secret {name} is not in the secrets file"))
+    })
 }
 
-fn words(error: &Error) -> String {
+fn error_message(error: &Error) -> String {
     if error.kind() == ErrorKind::OutOfFuel {
-        return format!("it was stopped after {FUEL} steps: a loop in it is too long");
+        return format!("rendering exceeded the limit of {FUEL} instructions; check for a long loop");
     }
     error.detail().map_or_else(|| error.kind().to_string(), |detail| format!("{}: {detail}", error.kind()))
 }
 
-fn problem(error: &Error, source: &Arc<Source>, offset: usize) -> Problem {
+fn template_problem(error: &Error, source: &Arc<Source>, offset: usize) -> Problem {
     let line_start =
         |line: usize| source.text.match_indices('\n').nth(line.saturating_sub(2)).map_or(0, |m| m.0 + 1);
     let span = error.range().unwrap_or_else(|| {
@@ -249,12 +263,12 @@ fn problem(error: &Error, source: &Arc<Source>, offset: usize) -> Problem {
         start..start
     });
     let span = span.start + offset..span.end + offset;
-    Problem::error(source, "HAC-E080", span, words(error))
-        .help("a template may read only what it is given; `hacluster render` shows one alone")
+    Problem::error(source, "HAC-E080", span, error_message(error))
+        .help("check the syntax and variable names; test a single template with `hacluster render`")
 }
 
-fn at_place(error: &Error, at: &SourceLocation) -> Problem {
-    Problem::error(&at.source, "HAC-E081", at.span.clone(), words(error))
+fn playbook_problem(error: &Error, at: &SourceLocation) -> Problem {
+    Problem::error(&at.source, "HAC-E081", at.span.clone(), error_message(error))
 }
 
 #[cfg(test)]
@@ -275,7 +289,7 @@ mod tests {
         assert!(line("{{ flag }}").unwrap_err().to_string().contains("use a filter"));
         assert!(line("{{ nmae }}").unwrap_err().to_string().starts_with("p.toml:1:1: error[HAC-E081]"));
         let endless = "{% for a in range(99999) %}{% for b in range(99999) %}{% endfor %}{% endfor %}";
-        assert!(line(endless).unwrap_err().to_string().contains("a loop in it is too long"));
+        assert!(line(endless).unwrap_err().to_string().contains("exceeded the limit"));
         assert_eq!(line("{{ name|sh }} {{ \"it's\"|sh }}").unwrap(), r"a 'it'\''s'");
     }
 }

@@ -77,7 +77,7 @@ impl World {
         let (secrets, blind) = unlock::load_secrets(&store, if sound { vault } else { SecretsAccess::Skip })?;
         let secrets = secrets.map(Arc::new);
         let renderer = Renderer::new(templates.as_deref(), secrets.clone());
-        problems.extend(renderer.unread.iter().cloned());
+        problems.extend(renderer.read_errors.iter().cloned());
         let playbooks = playbooks.filter(|_| problems.is_empty()).unwrap_or_default();
         let context = unlock::template_context(&inventory, secrets.as_deref());
         let mut resources = kept(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();

@@ -1,5 +1,7 @@
-//! Owns which templates there are: those of the program and those in the user's folder,
-//! which may be any folder by mistake. Must not know their language.
+//! Loading of the built-in templates and the user's template directory.
+//!
+//! The user's directory may be an unrelated one by mistake, so its size is limited and symlinks that leave
+//! it are not followed.
 
 use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind};
@@ -11,52 +13,52 @@ use crate::plain_file::{self, MAX_FILE_BYTES};
 use crate::problem::Problem;
 use crate::span::Source;
 
-/// Most files and folders among the user's own, and bytes of all.
-const ENTRIES: usize = 1000;
-const BYTES: usize = 16 << 20;
+/// Limits on the number of entries in the user's directory and on their total size.
+const MAX_ENTRIES: usize = 1000;
+const MAX_BYTES: usize = 16 << 20;
 
 pub(super) struct Templates {
-    /// By the name that steps give.
+    /// The templates, by the name that steps refer to.
     pub(super) sources: BTreeMap<String, Arc<Source>>,
-    /// Files among them that could not be read.
-    pub(super) unread: Vec<Problem>,
+    /// One problem for each file that could not be read.
+    pub(super) read_errors: Vec<Problem>,
 }
 
 impl Templates {
-    pub(super) fn all(overrides: Option<&Path>) -> Self {
-        let mut all = Self { sources: builtin::templates(), unread: Vec::new() };
-        if let Some(folder) = overrides
-            && let Err(why) = all.own(folder)
+    pub(super) fn load(overrides: Option<&Path>) -> Self {
+        let mut templates = Self { sources: builtin::templates(), read_errors: Vec::new() };
+        if let Some(dir) = overrides
+            && let Err(error) = templates.load_dir(dir)
         {
-            all.unread = vec![Problem::unread(folder.display().to_string(), &why)];
+            templates.read_errors = vec![Problem::unread(dir.display().to_string(), &error)];
         }
-        all
+        templates
     }
 
-    /// Everything in `root`, but nothing outside that a link leads to.
-    fn own(&mut self, root: &Path) -> Result<(), Error> {
-        let too = |what: String| {
-            Error::new(ErrorKind::InvalidInput, format!("{what}; is it a folder of templates?"))
+    /// Loads all files under `root`, except through symlinks that point outside it.
+    fn load_dir(&mut self, root: &Path) -> Result<(), Error> {
+        let too_large = |limit: String| {
+            Error::new(ErrorKind::InvalidInput, format!("the directory {limit}; is the path correct?"))
         };
-        let home = root.canonicalize()?;
-        let (mut folders, mut entries, mut bytes) = (vec![root.to_owned()], 0, 0);
-        while let Some(folder) = folders.pop() {
-            for entry in folder.read_dir().into_iter().flatten().flatten() {
+        let real_root = root.canonicalize()?;
+        let (mut pending, mut entries, mut bytes) = (vec![root.to_owned()], 0, 0);
+        while let Some(dir) = pending.pop() {
+            for entry in dir.read_dir().into_iter().flatten().flatten() {
                 let (path, plain) = (entry.path(), entry.file_type().is_ok_and(|kind| kind.is_file()));
                 entries += 1;
-                if entries > ENTRIES {
-                    return Err(too(format!("it has more than {ENTRIES} files")));
+                if entries > MAX_ENTRIES {
+                    return Err(too_large(format!("has more than {MAX_ENTRIES} files")));
                 }
                 let shown = path.display().to_string();
                 let Ok(name) = path.strip_prefix(root) else { continue };
                 let read = match (!plain).then(|| path.canonicalize().ok()).flatten() {
-                    // Back to a folder above it.
-                    Some(to) if folder.canonicalize().is_ok_and(|folder| folder.starts_with(&to)) => continue,
-                    Some(to) if !to.starts_with(&home) => {
-                        Err(Error::new(ErrorKind::InvalidInput, "it is a link out of its folder"))
+                    // Skip a symlink to an ancestor, which would loop.
+                    Some(to) if dir.canonicalize().is_ok_and(|dir| dir.starts_with(&to)) => continue,
+                    Some(to) if !to.starts_with(&real_root) => {
+                        Err(Error::new(ErrorKind::InvalidInput, "symlink points outside the directory"))
                     }
                     _ if path.is_dir() => {
-                        folders.push(path);
+                        pending.push(path);
                         continue;
                     }
                     _ => plain_file::read_text(&path, MAX_FILE_BYTES),
@@ -66,12 +68,12 @@ impl Templates {
                         bytes += text.len();
                         self.sources.insert(name.display().to_string(), Source::normalized(shown, &text));
                     }
-                    // Editors keep locks and half-written files there.
-                    Err(_) if hidden(&path) => {}
-                    Err(why) => self.unread.push(Problem::unread(shown, &why)),
+                    // Editors store lock and swap files under hidden names.
+                    Err(_) if is_hidden(&path) => {}
+                    Err(error) => self.read_errors.push(Problem::unread(shown, &error)),
                 }
-                if bytes > BYTES {
-                    return Err(too(format!("it has more than {} MiB", BYTES >> 20)));
+                if bytes > MAX_BYTES {
+                    return Err(too_large(format!("has more than {} MiB", MAX_BYTES >> 20)));
                 }
             }
         }
@@ -79,7 +81,7 @@ impl Templates {
     }
 }
 
-fn hidden(path: &Path) -> bool {
+fn is_hidden(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
 }
 
@@ -90,26 +92,30 @@ mod tests {
 
     use super::*;
 
-    fn unread(folder: &Path) -> String {
-        let unread = Templates::all(Some(folder)).unread;
-        unread.into_iter().map(|problem| problem.message).collect::<Vec<_>>().join("\n")
+    fn read_errors(dir: &Path) -> String {
+        let read_errors = Templates::load(Some(dir)).read_errors;
+        read_errors.into_iter().map(|problem| problem.message).collect::<Vec<_>>().join("\n")
     }
 
     #[test]
-    fn a_folder_that_leads_anywhere_is_not_read() {
+    fn rejects_escaping_symlinks_and_oversized_directories() {
         let dir = tempfile::tempdir().unwrap();
         let (own, other) = (dir.path().join("own"), dir.path().join("other"));
         fs::create_dir(&own).unwrap();
         fs::create_dir(&other).unwrap();
         fs::write(own.join("a.j2"), "a").unwrap();
         symlink("a.j2", own.join("same.j2")).unwrap();
-        assert_eq!(unread(&own), "");
+        assert_eq!(read_errors(&own), "");
         symlink("/etc/passwd", own.join("b.j2")).unwrap();
-        assert!(unread(&own).ends_with("b.j2: it is a link out of its folder"), "{}", unread(&own));
-        for n in 0..=ENTRIES {
+        assert!(
+            read_errors(&own).ends_with("b.j2: symlink points outside the directory"),
+            "{}",
+            read_errors(&own)
+        );
+        for n in 0..=MAX_ENTRIES {
             fs::write(other.join(n.to_string()), "").unwrap();
         }
         symlink(&other, dir.path().join("templates")).unwrap();
-        assert!(unread(&dir.path().join("templates")).contains("more than 1000 files"));
+        assert!(read_errors(&dir.path().join("templates")).contains("more than 1000 files"));
     }
 }
