@@ -143,7 +143,7 @@ mod tests {
                 reason: String::new(),
                 action: OrphanAction::Remove { also_removed: BTreeSet::new() },
             };
-            world.resources.push(Resource::gone("node1/unit:unbound", "node1", orphan, playbook));
+            world.resources.push(Resource::orphaned("node1/unit:unbound", "node1", orphan, playbook));
             port_conflicts(&world, &world.hosts[0], &["dns"].into(), &facts).len()
         };
         assert_eq!((refusals("dns"), refusals("another")), (0, 1));

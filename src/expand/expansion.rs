@@ -1,5 +1,4 @@
-//! Owns the walk: which step runs on which host for which item, and what two
-//! steps may not both say. Must not know what a step's strings become.
+//! Iteration over nodes, steps and items, and detection of steps that declare the same resource.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,28 +17,29 @@ use crate::resource::{Kind, OnChange};
 use crate::shared::Shared;
 use crate::span::{Source, SourceLocation};
 
-/// Most items that a step is done for on one host.
-const ITEMS: usize = 10_000;
+/// The maximum length of an `each` list on one node.
+const MAX_ITEMS: usize = 10_000;
 
 pub(super) struct Expansion<'a> {
-    /// The inventory's values: one copy that all resources of all hosts share.
+    /// The inventory's template variables, shared by all resources.
     context: Value,
     pub(super) renderer: &'a Renderer,
     pub(super) resources: Vec<Resource>,
-    /// The members of the playbook's group are those of another one.
+    /// Whether another playbook creates the members of the current playbook's group.
     pub(super) guest: bool,
-    /// Where each id stands.
-    seen: HashMap<ArcStr, usize>,
-    /// One playbook's kinds by step and filled strings; by null where nothing is filled in.
-    pub(super) known: HashMap<(ArcStr, Json), Kind>,
+    /// The index in `resources` of each id.
+    index_by_id: HashMap<ArcStr, usize>,
+    /// The current playbook's kinds, by step name and rendered table. A step without template expressions
+    /// is stored under `Json::Null`.
+    pub(super) kind_cache: HashMap<(ArcStr, Json), Kind>,
 }
 
-/// One step on one host, for one item.
-pub(super) struct Spot<'a> {
+/// One step on one node, for one item.
+pub(super) struct StepInstance<'a> {
     pub(super) playbook: &'a Playbook,
     pub(super) step: &'a Step,
     host: &'a str,
-    /// The same as a list, which all its resources share.
+    /// `host` as a one-element list, shared by the node's resources.
     hosts: &'a Shared<Vec<String>>,
     item: Option<&'a Json>,
     pub(super) context: Shared<Value>,
@@ -52,176 +52,192 @@ impl<'a> Expansion<'a> {
             renderer,
             resources: Vec::new(),
             guest: false,
-            seen: HashMap::new(),
-            known: HashMap::new(),
+            index_by_id: HashMap::new(),
+            kind_cache: HashMap::new(),
         }
     }
 
-    pub(super) fn playbook(&mut self, playbook: &Playbook, host: &Json) -> Result<(), Problems> {
+    pub(super) fn expand_playbook(&mut self, playbook: &Playbook, host: &Json) -> Result<(), Problems> {
         let has_role = host["roles"].as_array().is_some_and(|roles| roles.iter().any(|r| r == &playbook.on));
         let Some(name) = host["name"].as_str().filter(|_| has_role) else { return Ok(()) };
         let context = Shared::from(context! { host => Value::from(Serde(host)), ..self.context.clone() });
-        if !self.holds(playbook.when.as_ref(), &playbook.source, &context)? {
+        if !self.is_enabled(playbook.when.as_ref(), &playbook.source, &context)? {
             return Ok(());
         }
-        let all = self.list(playbook.each.as_ref(), &playbook.source, &context)?;
+        let all = self.each_items(playbook.each.as_ref(), &playbook.source, &context)?;
         let hosts = &Shared::from(vec![name.to_owned()]);
         for step in playbook.steps() {
-            let spot = |item, context| Spot { playbook, step, host: name, hosts, item, context };
+            let instance = |item, context| StepInstance { playbook, step, host: name, hosts, item, context };
             if step.uses_item {
-                let own = step.each.as_ref().map(|each| self.list(Some(each), &step.place.source, &context));
+                let own =
+                    step.each.as_ref().map(|each| self.each_items(Some(each), &step.place.source, &context));
                 for item in own.transpose()?.as_ref().unwrap_or(&all) {
-                    self.step(&spot(Some(item), with_item(item, &context).into()))?;
+                    self.expand_step(&instance(Some(item), with_item(item, &context).into()))?;
                 }
             } else {
-                self.step(&spot(None, context.clone()))?;
+                self.expand_step(&instance(None, context.clone()))?;
             }
         }
         Ok(())
     }
 
-    fn holds(
+    fn is_enabled(
         &self,
         when: Option<&(String, std::ops::Range<usize>)>,
         source: &Arc<Source>,
         context: &Value,
     ) -> Result<bool, Problems> {
         let Some((text, span)) = when else { return Ok(true) };
-        let value = self.renderer.expression(text, &place(source, span), context)?;
+        let value = self.renderer.expression(text, &location(source, span), context)?;
         Ok(value.is_true())
     }
 
-    fn list(
+    fn each_items(
         &self,
         each: Option<&(String, std::ops::Range<usize>)>,
         source: &Arc<Source>,
         context: &Value,
     ) -> Result<Vec<Json>, Problems> {
-        each.map_or(Ok(Vec::new()), |(text, span)| self.items(text, &place(source, span), context))
+        each.map_or(Ok(Vec::new()), |(text, span)| self.evaluate_list(text, &location(source, span), context))
     }
 
-    fn items(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Vec<Json>, Problems> {
+    fn evaluate_list(&self, text: &str, at: &SourceLocation, context: &Value) -> Result<Vec<Json>, Problems> {
         let value = self.renderer.expression(text, at, context)?;
-        if let Some(count) = value.len().filter(|count| *count > ITEMS) {
-            let message = format!("this list has {count} items, and {ITEMS} are the most");
+        if let Some(count) = value.len().filter(|count| *count > MAX_ITEMS) {
+            let message = format!("the list has {count} items, but the limit is {MAX_ITEMS}");
             return Err(Problem::error(&at.source, "HAC-E081", at.span.clone(), message).into());
         }
         let json = serde_json::to_value(&value).unwrap_or_default();
         Ok(if let Json::Array(items) = json { items } else { Vec::new() })
     }
 
-    fn step(&mut self, spot: &Spot<'_>) -> Result<(), Problems> {
-        if !self.holds(spot.step.when.as_ref(), &spot.step.place.source, &spot.context)? {
+    fn expand_step(&mut self, instance: &StepInstance<'_>) -> Result<(), Problems> {
+        if !self.is_enabled(instance.step.when.as_ref(), &instance.step.place.source, &instance.context)? {
             return Ok(());
         }
-        let kinds = self.kinds(spot)?;
-        let notifies = self.notifies(spot)?;
+        let kinds = self.kinds(instance)?;
+        let notifies = self.notified_units(instance)?;
         for kind in kinds {
-            check_paths(spot.step, &kind)?;
-            self.add(spot, kind, notifies.clone())?;
+            check_paths(instance.step, &kind)?;
+            self.add_resource(instance, kind, notifies.clone())?;
         }
         Ok(())
     }
 
-    fn add(
+    fn add_resource(
         &mut self,
-        spot: &Spot<'_>,
+        instance: &StepInstance<'_>,
         kind: Kind,
         notifies: Vec<(String, OnChange)>,
     ) -> Result<(), Problems> {
-        let once = spot.step.once;
-        // Items of a step's own list are nothing to the other steps' items.
-        let item = spot.item.filter(|_| spot.step.each.is_none());
+        let once = instance.step.once;
+        // An item of the step's own `each` list is unrelated to the playbook's items, so it is not
+        // recorded.
+        let item = instance.item.filter(|_| instance.step.each.is_none());
         let item = item.map(|item| item["name"].as_str().map_or_else(|| item.to_string(), str::to_owned));
-        let owner = if once.is_some() { "cluster" } else { spot.host };
+        let owner = if once.is_some() { "cluster" } else { instance.host };
         let suffix = item.as_ref().filter(|i| !kind.label().contains(*i)).map(|i| format!("@{i}"));
         let id = ArcStr::from(format!("{owner}/{}{}", kind.label(), suffix.unwrap_or_default()));
-        if let Some(first) = self.seen.get(&id) {
-            return self.again(spot, &kind, *first);
+        if let Some(first) = self.index_by_id.get(&id) {
+            return self.merge_duplicate(instance, &kind, *first);
         }
-        self.seen.insert(id.clone(), self.resources.len());
+        self.index_by_id.insert(id.clone(), self.resources.len());
         self.resources.push(Resource {
             id,
-            hosts: spot.hosts.clone(),
+            hosts: instance.hosts.clone(),
             once,
             kind,
-            playbook: spot.playbook.name.clone(),
-            step: spot.step.name.clone(),
+            playbook: instance.playbook.name.clone(),
+            step: instance.step.name.clone(),
             item,
-            phase: spot.step.phase,
-            rolling: spot.step.rolling,
-            confirm: spot.step.confirm,
-            serial: spot.step.serial,
-            group: spot.playbook.group,
+            phase: instance.step.phase,
+            rolling: instance.step.rolling,
+            confirm: instance.step.confirm,
+            serial: instance.step.serial,
+            group: instance.playbook.group,
             guest: self.guest,
-            limit: spot.step.limit.clone(),
+            limit: instance.step.limit.clone(),
             notifies,
-            place: spot.step.place.clone(),
-            context: spot.context.clone(),
+            place: instance.step.place.clone(),
+            context: instance.context.clone(),
         });
         Ok(())
     }
 
-    /// The same id again: one more host for a step that runs once, a package
-    /// two playbooks want; anything else is a contradiction.
-    fn again(&mut self, spot: &Spot<'_>, kind: &Kind, first: usize) -> Result<(), Problems> {
+    /// Handles a duplicate id. A run-once step gains a candidate node, and a package that two playbooks
+    /// require is merged. Any other duplicate is an error.
+    fn merge_duplicate(
+        &mut self,
+        instance: &StepInstance<'_>,
+        kind: &Kind,
+        first: usize,
+    ) -> Result<(), Problems> {
         let first = &mut self.resources[first];
-        if first.once.is_some() && first.step == spot.step.name && first.playbook == spot.playbook.name {
-            first.hosts.push(spot.host.to_owned());
+        if first.once.is_some()
+            && first.step == instance.step.name
+            && first.playbook == instance.playbook.name
+        {
+            first.hosts.push(instance.host.to_owned());
             return Ok(());
         }
         if let (Kind::Package(first), Kind::Package(other)) = (&mut first.kind, kind) {
             first.on = first.on.union(&other.on);
             return Ok(());
         }
-        let place = &spot.step.place;
+        let place = &instance.step.place;
         Err(Problem::error(
             &place.source,
             "HAC-E087",
             place.span.clone(),
-            format!("{} is already set by another step", first.id),
+            format!("{} is already managed by another step", first.id),
         )
-        .help(format!("step {:?} of playbook {} sets it; keep one of them", first.step, first.playbook))
+        .help(format!(
+            "step {:?} of playbook {} also manages it; remove one of the steps",
+            first.step, first.playbook
+        ))
         .into())
     }
 
-    fn notifies(&self, spot: &Spot<'_>) -> Result<Vec<(String, OnChange)>, Problems> {
+    fn notified_units(&self, instance: &StepInstance<'_>) -> Result<Vec<(String, OnChange)>, Problems> {
         let mut found = Vec::new();
-        for (name, _) in &spot.step.notify {
-            let Some(target) = spot.playbook.steps().iter().find(|s| &s.name == name) else { continue };
+        for (name, _) in &instance.step.notify {
+            let Some(target) = instance.playbook.steps().iter().find(|s| &s.name == name) else { continue };
             let StepKind::One(Kind::Unit(unit)) = &target.kind else { continue };
-            // A unit that this host does not have owes nothing.
-            if !target.uses_item && !self.holds(target.when.as_ref(), &target.place.source, &spot.context)? {
+            // Skip a unit whose `when` condition excludes this node.
+            if !target.uses_item
+                && !self.is_enabled(target.when.as_ref(), &target.place.source, &instance.context)?
+            {
                 continue;
             }
-            if target.uses_item && spot.item.is_none() {
-                // A step of the whole host notifies the unit of every item.
-                for item in self.list(spot.playbook.each.as_ref(), &spot.playbook.source, &spot.context)? {
-                    let context = with_item(&item, &spot.context);
+            if target.uses_item && instance.item.is_none() {
+                // A step that does not iterate over items notifies the unit of every item.
+                let playbook = instance.playbook;
+                for item in self.each_items(playbook.each.as_ref(), &playbook.source, &instance.context)? {
+                    let context = with_item(&item, &instance.context);
                     found.push((self.fill(unit, &target.place, &context)?.full_name(), unit.on_change));
                 }
             } else {
-                found.push((self.fill(unit, &target.place, &spot.context)?.full_name(), unit.on_change));
+                found.push((self.fill(unit, &target.place, &instance.context)?.full_name(), unit.on_change));
             }
         }
         Ok(found)
     }
 }
 
-/// A path that is written in a way that hides where it leads.
+/// Rejects a path that is not absolute and normalized, because its target would not be obvious.
 fn check_paths(step: &Step, kind: &Kind) -> Result<(), Problems> {
     let SourceLocation { source, span } = &*step.place;
     let written = source.text.get(span.clone()).unwrap_or_default();
-    let bad = kind
+    let invalid = kind
         .manage()
         .paths()
         .into_iter()
         .find_map(|path| Some((path, path_error(path, written.contains("{{"))?)));
-    let Some((path, why)) = bad else { return Ok(()) };
+    let Some((path, reason)) = invalid else { return Ok(()) };
     let place = written.find(&format!("\"{path}\"")).map(|at| span.start + at);
     let place = place.map_or(span.clone(), |at| at..at + path.len() + 2);
-    let message = format!("step {:?} has the path {path:?}: {why}", step.name);
-    let help = "write it from the root, each folder once: \"/etc/app/app.conf\"";
+    let message = format!("step {:?} cannot use {path:?}: {reason}", step.name);
+    let help = "use an absolute, normalized path such as \"/etc/app/app.conf\"";
     Err(Problem::error(source, "HAC-E034", place, message).help(help).into())
 }
 
@@ -229,6 +245,6 @@ fn with_item(item: &Json, context: &Value) -> Value {
     context! { it => Value::from(Serde(item)), ..context.clone() }
 }
 
-fn place(source: &Arc<Source>, span: &std::ops::Range<usize>) -> SourceLocation {
+fn location(source: &Arc<Source>, span: &std::ops::Range<usize>) -> SourceLocation {
     SourceLocation { source: Arc::clone(source), span: span.clone() }
 }

@@ -1,5 +1,4 @@
-//! Owns filling in: a step's table, its strings rendered, as resource kinds.
-//! Must not know hosts, nor the other steps.
+//! Rendering of the strings in a step's table, which yields the step's resource kinds.
 
 use std::collections::BTreeMap;
 
@@ -8,41 +7,45 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
-use super::expansion::{Expansion, Spot};
+use super::expansion::{Expansion, StepInstance};
 use crate::playbook::{PackageList, StepKind};
 use crate::problem::{Problem, Problems};
 use crate::resource::{File, Kind, Package, Sysctl};
 use crate::span::SourceLocation;
 
 impl Expansion<'_> {
-    pub(super) fn kinds(&mut self, spot: &Spot<'_>) -> Result<Vec<Kind>, Problems> {
-        let Spot { step, context, .. } = spot;
+    pub(super) fn kinds(&mut self, instance: &StepInstance<'_>) -> Result<Vec<Kind>, Problems> {
+        let StepInstance { step, context, .. } = instance;
         match &step.kind {
-            StepKind::One(kind) => Ok(vec![self.one(kind, spot)?]),
+            StepKind::One(kind) => Ok(vec![self.render_kind(kind, instance)?]),
             StepKind::Packages(list) => self.packages(list, &step.place, context),
-            StepKind::Sysctls(map) => self.sysctls(map, spot),
+            StepKind::Sysctls(map) => self.sysctls(map, instance),
         }
     }
 
-    /// Hosts whose strings come out alike share one.
-    fn one(&mut self, kind: &Kind, Spot { step, context, .. }: &Spot<'_>) -> Result<Kind, Problems> {
-        let everywhere = (step.name.clone(), Json::Null);
-        if let Some(kind) = self.known.get(&everywhere) {
+    /// Renders a step of a single kind. Nodes with identical results share one cached value.
+    fn render_kind(
+        &mut self,
+        kind: &Kind,
+        StepInstance { step, context, .. }: &StepInstance<'_>,
+    ) -> Result<Kind, Problems> {
+        let literal_key = (step.name.clone(), Json::Null);
+        if let Some(kind) = self.kind_cache.get(&literal_key) {
             return Ok(kind.clone());
         }
-        let alike = (step.name.clone(), self.filled(kind, &step.place, context)?);
-        if let Some(kind) = self.known.get(&alike) {
+        let rendered_key = (step.name.clone(), self.fill_to_json(kind, &step.place, context)?);
+        if let Some(kind) = self.kind_cache.get(&rendered_key) {
             return Ok(kind.clone());
         }
-        let literal = serde_json::to_value(kind).is_ok_and(|written| written == alike.1);
-        let mut kind: Kind = read(&alike.1, &step.place)?;
+        let literal = serde_json::to_value(kind).is_ok_and(|written| written == rendered_key.1);
+        let mut kind: Kind = deserialize(&rendered_key.1, &step.place)?;
         kind.manage_mut().set_step_name(&step.name);
-        self.known.insert(if literal { everywhere } else { alike }, kind.clone());
+        self.kind_cache.insert(if literal { literal_key } else { rendered_key }, kind.clone());
         Ok(kind)
     }
 
-    /// By system: the union of all lists, each package with the systems it is for,
-    /// because ids do not depend on facts.
+    /// Returns the union of the package lists of all operating systems, because ids must not depend on
+    /// facts. Each package records the systems that it applies to.
     fn packages(
         &self,
         list: &PackageList,
@@ -60,15 +63,19 @@ impl Expansion<'_> {
         Ok(filled.into_iter().zip(&names).map(package).collect())
     }
 
-    /// The live settings, and the file that keeps them over a reboot.
-    fn sysctls(&self, map: &BTreeMap<String, String>, spot: &Spot<'_>) -> Result<Vec<Kind>, Problems> {
-        let map: BTreeMap<String, String> = self.fill(map, &spot.step.place, &spot.context)?;
+    /// Returns the runtime sysctl settings and the file that persists them across reboots.
+    fn sysctls(
+        &self,
+        map: &BTreeMap<String, String>,
+        instance: &StepInstance<'_>,
+    ) -> Result<Vec<Kind>, Problems> {
+        let map: BTreeMap<String, String> = self.fill(map, &instance.step.place, &instance.context)?;
         let lines: String = map.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
-        let (playbook, step) = spot.playbook.original_names(&spot.step.name);
+        let (playbook, step) = instance.playbook.original_names(&instance.step.name);
         let name = format!("{playbook} {step}").replace(|c: char| !c.is_alphanumeric(), "-");
         let file = File::literal(
             &format!("/etc/sysctl.d/60-hacluster-{name}.conf"),
-            &format!("# Managed by hacluster: {}.\n{lines}", spot.playbook.title),
+            &format!("# Managed by hacluster: {}.\n{lines}", instance.playbook.title),
         );
         let live = map.into_iter().map(|(key, value)| Kind::Sysctl(Sysctl { key, value }.into()));
         Ok(std::iter::once(Kind::File(file.into())).chain(live).collect())
@@ -81,19 +88,24 @@ impl Expansion<'_> {
         at: &SourceLocation,
         context: &Value,
     ) -> Result<T, Problems> {
-        read(&self.filled(spec, at, context)?, at)
+        deserialize(&self.fill_to_json(spec, at, context)?, at)
     }
 
-    fn filled(&self, spec: &impl Serialize, at: &SourceLocation, context: &Value) -> Result<Json, Problems> {
+    fn fill_to_json(
+        &self,
+        spec: &impl Serialize,
+        at: &SourceLocation,
+        context: &Value,
+    ) -> Result<Json, Problems> {
         let mut json = serde_json::to_value(spec).unwrap_or_default();
         fill_json(&mut json, &mut |text| self.renderer.line(text, at, context))?;
         Ok(json)
     }
 }
 
-fn read<T: DeserializeOwned>(filled: &Json, at: &SourceLocation) -> Result<T, Problems> {
+fn deserialize<T: DeserializeOwned>(filled: &Json, at: &SourceLocation) -> Result<T, Problems> {
     T::deserialize(filled).map_err(|error| {
-        let message = format!("the step does not read: {error}");
+        let message = format!("the step is invalid after rendering: {error}");
         Problem::error(&at.source, "HAC-E082", at.span.clone(), message).into()
     })
 }

@@ -1,5 +1,12 @@
-//! Owns expansion: playbooks over hosts become resources, strings filled in.
-//! Must not know facts: ids, paths and needs never depend on them.
+//! Expansion of playbooks into resources.
+//!
+//! [`expand`] evaluates every playbook for every node that has its role. It evaluates `when` and `each`,
+//! renders the strings of each step, and returns one [`Resource`] for each managed object. `expansion`
+//! contains the iteration and the conflict checks, and `fill` renders the strings.
+//!
+//! Expansion reads only the inventory. Resource ids, paths and the probes that [`needs`] derives from them
+//! therefore never depend on facts. Content that requires facts or secrets, such as a template, is rendered
+//! later by [`Resource::resolve`].
 
 mod expansion;
 mod fill;
@@ -22,13 +29,13 @@ use crate::secrets::Secrets;
 use crate::shared::Shared;
 use crate::span::{Source, SourceLocation};
 
-/// One resource, with where it comes from and what it is tied to.
+/// A managed object, with the step that declares it and its scheduling constraints.
 #[derive(Debug, Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Resource {
-    /// `node1/file:/etc/hosts`, or `cluster/wait:...` where it runs once.
+    /// For example `node1/file:/etc/hosts`, or `cluster/wait:...` for a step that runs once per cluster.
     pub id: ArcStr,
-    /// Where it runs; for one that runs once, where it may.
+    /// The node that the resource is on, or all candidate nodes if the step runs once per cluster.
     pub hosts: Shared<Vec<String>>,
     pub once: Option<Once>,
     pub kind: Kind,
@@ -37,28 +44,29 @@ pub struct Resource {
     pub item: Option<String>,
     pub phase: Phase,
     pub rolling: bool,
-    /// It may lock us out, or makes a unit read what may.
+    /// The change can lock hacluster out, so a new connection must confirm it. Also set on the units that
+    /// such a resource notifies.
     pub confirm: bool,
-    /// One host at a time, and none after one that failed.
+    /// Apply to one node at a time, and stop after the first failure.
     pub serial: bool,
     pub group: Option<GroupId>,
-    /// It only keeps to its group's order: the members are another playbook's.
+    /// The resource follows its group's rolling order, but another playbook creates the members.
     pub guest: bool,
     pub limit: Option<ArcStr>,
-    /// Units that owe something when this changes.
+    /// The units to restart or reload when this resource changes.
     pub notifies: Vec<(String, OnChange)>,
     pub place: Shared<SourceLocation>,
     context: Shared<Value>,
 }
 
 impl Resource {
-    /// What a host's ledger holds and no step asks for.
-    pub fn gone(id: &str, host: &str, gone: Orphan, playbook: &str) -> Self {
+    /// Creates the resource for an orphan: a ledger entry that no step declares any more.
+    pub fn orphaned(id: &str, host: &str, orphan: Orphan, playbook: &str) -> Self {
         Self {
             id: id.into(),
             hosts: vec![host.to_owned()].into(),
             once: None,
-            kind: Kind::Gone(gone.into()),
+            kind: Kind::Gone(orphan.into()),
             playbook: playbook.into(),
             step: ArcStr::new(),
             item: None,
@@ -76,34 +84,34 @@ impl Resource {
         }
     }
 
-    /// A member of its group is there because of it, so the group's gate comes after.
+    /// Returns true if this resource creates a member of its group, so that the group's gate follows it.
     pub fn makes_member(&self) -> bool {
         !self.guest && self.kind.manage().creates_member()
     }
 
-    /// Its host, where it runs on one and always the same.
+    /// Returns the resource's node, or `None` if the step runs once per cluster.
     pub fn host(&self) -> Option<&str> {
         if self.once.is_some() { None } else { self.hosts.first().map(String::as_str) }
     }
 
-    /// The leader of its group, where it runs there.
+    /// Returns the group's current leader, if the step runs on the leader and that node is a candidate.
     pub fn leader(&self, view: &View) -> Option<&str> {
         let group = self.group.filter(|_| self.once == Some(Once::Leader))?;
         let leader = group.leader_host(view)?;
         self.hosts.iter().find(|host| **host == leader).map(String::as_str)
     }
 
-    /// A text of the inventory: that of table and key.
+    /// Returns the string value of `table.key` in the resource's template variables.
     pub fn setting(&self, table: &str, key: &str) -> Option<String> {
         self.context.get_attr(table).ok()?.get_attr(key).ok()?.as_str().map(str::to_owned)
     }
 
-    /// A small number of the inventory, likewise.
+    /// Returns the value of `table.key` as a `u16`, such as a port.
     pub fn number(&self, table: &str, key: &str) -> Option<u16> {
         self.context.get_attr(table).ok()?.get_attr(key).ok()?.try_into().ok()
     }
 
-    /// The kind with everything filled in that needs facts or secrets.
+    /// Returns the kind with all content that depends on facts or secrets filled in.
     pub fn resolve(
         &self,
         renderer: &Renderer,
@@ -112,12 +120,12 @@ impl Resource {
         now: u64,
     ) -> Result<Kind, ResolveError> {
         let mut kind = self.kind.clone();
-        let with = Filling { resource: self, renderer, secrets, facts, now };
-        kind.manage_mut().resolve(&with)?;
+        let resolver = ResourceResolver { resource: self, renderer, secrets, facts, now };
+        kind.manage_mut().resolve(&resolver)?;
         Ok(kind)
     }
 
-    /// Renders any template as this resource's host would see it.
+    /// Renders the template `name` with this resource's variables.
     pub fn render(&self, renderer: &Renderer, name: &str, facts: &Facts) -> Result<String, RenderError> {
         renderer.template(name, &self.template_context(facts))
     }
@@ -137,7 +145,7 @@ impl Resource {
     }
 }
 
-struct Filling<'a> {
+struct ResourceResolver<'a> {
     resource: &'a Resource,
     renderer: &'a Renderer,
     secrets: Option<&'a Secrets>,
@@ -145,7 +153,7 @@ struct Filling<'a> {
     now: u64,
 }
 
-impl Resolver for Filling<'_> {
+impl Resolver for ResourceResolver<'_> {
     fn template(&self, name: &str) -> Result<String, ResolveError> {
         self.resource.render(self.renderer, name, self.facts).map_err(|error| match error {
             RenderError::Problems(problems) => ResolveError::Render(problems),
@@ -166,7 +174,7 @@ impl Resolver for Filling<'_> {
     }
 }
 
-/// What every host's probe must ask for these resources.
+/// Returns, for each node, the facts that its probe must collect for these resources.
 pub fn needs(resources: &[Resource]) -> BTreeMap<String, Needs> {
     let mut all: BTreeMap<String, Needs> = BTreeMap::new();
     for resource in resources {
@@ -182,7 +190,7 @@ pub fn needs(resources: &[Resource]) -> BTreeMap<String, Needs> {
     all
 }
 
-/// Expands all playbooks. `context` is the inventory's, with its `hosts`.
+/// Expands all playbooks. `context` holds the inventory's template variables, including `hosts`.
 pub fn expand(
     playbooks: &[Playbook],
     context: &Json,
@@ -191,26 +199,27 @@ pub fn expand(
     let mut work = expansion::Expansion::new(context, renderer);
     let mut problems = Vec::new();
     for playbook in playbooks {
-        let hosts_it = |other: &&Playbook| {
+        let creates_members = |other: &&Playbook| {
             playbook.needs.iter().any(|name| *name == other.name) && other.group == playbook.group
         };
-        work.known.clear();
-        work.guest = playbook.group.is_some() && playbooks.iter().any(|other| hosts_it(&other));
+        work.kind_cache.clear();
+        work.guest = playbook.group.is_some() && playbooks.iter().any(|other| creates_members(&other));
         for host in context["hosts"].as_array().into_iter().flatten() {
-            if let Err(Problems(mut more)) = work.playbook(playbook, host) {
+            if let Err(Problems(mut more)) = work.expand_playbook(playbook, host) {
                 problems.append(&mut more);
             }
         }
     }
     Problems::check(problems)?;
     work.resources.shrink_to_fit();
-    confirm_units(&mut work.resources);
-    surround_units(&mut work.resources);
+    propagate_confirmation(&mut work.resources);
+    attach_managed_files(&mut work.resources);
     Ok(work.resources)
 }
 
-/// What must be confirmed counts from when a unit reads it; one host at a time.
-fn confirm_units(resources: &mut [Resource]) {
+/// Propagates `confirm` to the notified units, because a change takes effect only when a unit reads it.
+/// Every resource that needs confirmation is also made serial.
+fn propagate_confirmation(resources: &mut [Resource]) {
     let notified = |r: &Resource| -> Vec<_> {
         r.notifies.iter().map(|(unit, _)| (r.hosts.clone(), unit.clone())).collect()
     };
@@ -223,8 +232,8 @@ fn confirm_units(resources: &mut [Resource]) {
     }
 }
 
-/// What a unit must know of its host's other steps.
-fn surround_units(resources: &mut [Resource]) {
+/// Gives each unit the paths of the managed files on its node, so that it can recognize unmanaged files.
+fn attach_managed_files(resources: &mut [Resource]) {
     let mut files: BTreeMap<_, Shared<Vec<String>>> = BTreeMap::new();
     for resource in resources.iter() {
         if let Kind::File(file) = &resource.kind {

@@ -66,7 +66,7 @@ mod tests {
             let id = format!("{host}/{}", kind.label());
             let action = OrphanAction::Remove { also_removed: BTreeSet::new() };
             let orphan = Orphan { kind, reason: String::new(), action };
-            let mut resource = Resource::gone(&id, host, orphan, "own");
+            let mut resource = Resource::orphaned(&id, host, orphan, "own");
             (resource.group, resource.rolling) = (Some(*group), *rolling);
             plan.assessments.push(Assessment::new(
                 index,

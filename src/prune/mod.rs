@@ -161,7 +161,7 @@ fn orphan_resource(
     }
     kind.manage_mut().prepare_removal(is_group_removed);
     let orphan = Orphan { kind, reason, action };
-    let mut resource = Resource::gone(entry.id, host, orphan, &owned.playbook);
+    let mut resource = Resource::orphaned(entry.id, host, orphan, &owned.playbook);
     resource.rolling = owned.group.is_some() && !is_group_removed;
     resource.group = owned.group;
     resource.item = owned.item;

@@ -78,7 +78,7 @@ fn member_that_is_being_removed_may_be_unhealthy() {
         let kind = serde_json::from_value(json!({ "unit": { "name": "own" } })).unwrap();
         let fate = OrphanAction::Remove { also_removed: BTreeSet::new() };
         let gone = Orphan { kind, reason: String::new(), action: fate };
-        let mut resource = Resource::gone(&format!("{host}/unit:own"), host, gone, "own");
+        let mut resource = Resource::orphaned(&format!("{host}/unit:own"), host, gone, "own");
         resource.group = Some(group);
         resource
     };
