@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use toml::de::DeTable;
 
-use super::Declaration;
-use super::read::before_steps;
+use super::read::{before_steps, forever};
+use super::{Declaration, Refusal, Setting};
 use crate::alias::{Alias, Aliases, Scope, declared_aliases};
+use crate::inventory::catalog::Catalog;
 use crate::inventory::misfit::misfit;
+use crate::inventory::port_map::{Number, Row};
 use crate::problem::Problem;
 use crate::span::Source;
 
@@ -34,7 +36,64 @@ pub(in crate::inventory) fn read_aliases(
             );
         }
     }
-    Ok(aliases.into_iter().map(|(alias, _)| alias).collect())
+    let mut aliases: Vec<Alias> = aliases.into_iter().map(|(alias, _)| alias).collect();
+    if let Some(table) = table.filter(|_| !source.built_in) {
+        let inherited: Vec<Alias> =
+            inherited_aliases(table).filter(|alias| !aliases.contains(alias)).collect();
+        aliases.extend(inherited);
+    }
+    Ok(aliases.into_iter().collect())
+}
+
+/// Returns the aliases of a built-in playbook's settings that also fit the user's copy of it.
+fn inherited_aliases(table: &Declaration) -> impl Iterator<Item = Alias> {
+    let built_in = Catalog::built_in().aliases();
+    let all = built_in.in_scope(Scope::InventoryKey).chain(built_in.in_scope(Scope::InventoryValue));
+    all.filter(move |alias| {
+        let (owner, old) = alias.old.split_once('.').unwrap_or_default();
+        let is_still_a_choice = old.split_once('=').is_some_and(|(key, value)| {
+            table.settings.iter().any(|setting| setting.key.name == key && setting.choices.contains(&value))
+        });
+        owner == table.name && !is_still_a_choice && fault(alias, Some(table)).is_none()
+    })
+    .cloned()
+}
+
+/// Gives the settings in a copy of a built-in playbook their current names.
+///
+/// Built-in templates and other playbooks read the current names. If an older copy kept the former
+/// name, they would silently use the default instead of the value in the inventory.
+pub(super) fn rename_settings(
+    table: &str,
+    settings: &mut [Setting],
+    ports: &mut [Row],
+    rules: &mut [Refusal],
+) {
+    let aliases = Catalog::built_in().aliases();
+    let declared: Vec<&'static str> = settings.iter().map(|setting| setting.key.name).collect();
+    for setting in settings {
+        let old = setting.key.name;
+        let old_path = format!("{table}.{old}");
+        let Some(new) = aliases.replacement(Scope::InventoryKey, &old_path) else { continue };
+        if declared.contains(&new) {
+            continue;
+        }
+        let new_path = forever(&format!("{table}.{new}"));
+        let current_choice = |choice: &'static str| -> &'static str {
+            aliases.replacement(Scope::InventoryValue, &format!("{new_path}={choice}")).unwrap_or(choice)
+        };
+        setting.key.name = new;
+        setting.choices = setting.choices.iter().copied().map(current_choice).collect::<Vec<_>>().leak();
+        if let Some(default) = setting.default.as_str() {
+            setting.default = current_choice(forever(default)).into();
+        }
+        for port in ports.iter_mut().filter(|port| port.key() == Some(old_path.as_str())) {
+            port.number = Number::Setting(new_path);
+        }
+        for rule in rules.iter_mut().filter(|rule| rule.at == old) {
+            new.clone_into(&mut rule.at);
+        }
+    }
 }
 
 fn fault(alias: &Alias, table: Option<&Declaration>) -> Option<String> {

@@ -9,6 +9,7 @@ use serde::de::IntoDeserializer;
 use toml::de::DeTable;
 use toml::{Spanned, Value};
 
+use super::aliases::rename_settings;
 use super::raw::{Body, Head, Header, RawRefusal};
 use super::refusal::Refusal;
 use super::setting::{HOSTS, Setting};
@@ -148,8 +149,12 @@ impl Reading<'_> {
         // What names a setting that could not be read is no second mistake.
         let (ports, refusals) =
             if self.problems.is_empty() { (body.port, body.refuse) } else { (Vec::new(), Vec::new()) };
-        let ports = ports.into_iter().filter_map(|port| self.port(port, &settings)).collect::<Vec<_>>();
-        let refusals = refusals.into_iter().filter_map(|one| self.refusal(one, &settings)).collect();
+        let mut ports = ports.into_iter().filter_map(|port| self.port(port, &settings)).collect::<Vec<_>>();
+        let mut refusals: Vec<Refusal> =
+            refusals.into_iter().filter_map(|one| self.refusal(one, &settings)).collect();
+        if !self.source.built_in {
+            rename_settings(self.name, &mut settings, &mut ports, &mut refusals);
+        }
         Declaration {
             name: self.name,
             title: forever(&header.title),
