@@ -94,8 +94,10 @@ fn reads_depend_on_which_hosts_remain() {
 fn explain_dns_prints_the_records_for_an_external_resolver() {
     let external = "\n[dns]\nnames = [\"app.example.org\"]\naddress = \"192.168.15.100\"\n";
     let run_output = TestProject::new(&format!("{VALID_INVENTORY}{external}")).run(&["explain", "dns"]);
-    let (_, by_hand) =
-        run_output.out.split_once("\n\nYour router").unwrap_or_else(|| panic!("{}", run_output.out));
+    let (_, by_hand) = run_output
+        .out
+        .split_once("\n\nAdd these records to your router")
+        .unwrap_or_else(|| panic!("{}", run_output.out));
     insta::assert_snapshot!(by_hand, @r#"
     , or whoever answers your LAN, needs these names. With dnsmasq, as on OpenWrt:
 
@@ -114,7 +116,7 @@ fn explain_dns_prints_the_records_for_an_external_resolver() {
     "#);
     let with_resolver = TestProject::new(&format!("{VALID_INVENTORY}{external}resolver = \"dnsmasq\"\n"))
         .run(&["explain", "dns"]);
-    assert!(with_resolver.code == 0 && !with_resolver.out.contains("Your router"), "{}", with_resolver.out);
+    assert!(with_resolver.code == 0 && !with_resolver.out.contains("your router"), "{}", with_resolver.out);
 }
 
 #[test]

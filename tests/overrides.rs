@@ -101,12 +101,12 @@ fn a_step_can_be_disabled_only_if_no_file_needs_it() {
         let patch = format!("[patch]\nplaybook = \"patroni\"\ndisable = [\"{step}\"]\n{more}");
         validate(&[("playbooks/mine.toml", &patch)])
     };
-    assert_eq!(disable("requests without delay", ""), [""; 0]);
-    let refused = disable("no promotion on a full disk", "");
+    assert_eq!(disable("tcp-nodelay-hook", ""), [""; 0]);
+    let refused = disable("pre-promote-hook", "");
     assert!(refused.len() == 1 && refused[0].starts_with("HAC-E152 playbooks/mine.toml:3 "), "{refused:?}");
     let hinted = &refused[0][refused[0].find("assert = ").unwrap()..];
     assert_eq!(
-        disable("no promotion on a full disk", &format!("[[step]]\nname = \"own\"\n{hinted}\n")),
+        disable("pre-promote-hook", &format!("[[step]]\nname = \"own\"\n{hinted}\n")),
         [""; 0]
     );
 }

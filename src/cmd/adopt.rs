@@ -23,7 +23,8 @@ use crate::secret::Secret;
 use crate::secrets::Secrets;
 
 /// What the former Patroni stands on, or is told of.
-const LATER: [&str; 2] = ["assert:no other Patroni", "unit:etcd.service"];
+/// A copy of the playbook from an earlier release has the assertion under its former name.
+const LATER: [&str; 3] = ["assert:no-unmanaged-patroni", "assert:no other Patroni", "unit:etcd.service"];
 /// The step that replaces its settings.
 const SETTINGS: &str = "patroni/settings";
 /// The step that starts ours.

@@ -49,10 +49,10 @@ mod tests {
             level=fatal msg=\"Error: bootstrap data already found and encrypted with different token\"";
         let annotated = annotate(log);
         let likely: Vec<&str> = annotated.lines().filter(|line| line.starts_with("likely cause: ")).collect();
-        assert!(likely[0].starts_with("likely cause: the secret k3s-token is not the one"), "{likely:?}");
+        assert!(likely[0].starts_with("likely cause: the secret k3s-token does not match"), "{likely:?}");
         assert_eq!(
             likely[1..],
-            ["likely cause: a disk is full: `df -h` and `df -i` on that host say which one"]
+            ["likely cause: a disk is full. Run `df -h` and `df -i` on that node to find it"]
         );
         assert_eq!(annotate("exit 1"), "exit 1", "nobody guesses");
     }

@@ -45,12 +45,13 @@ const IGNORED_KEYS: [(&str, &str); 6] = [
 ];
 
 /// Template variables that have no direct replacement, each with advice.
-pub const REMOVED_VARIABLES: [(&str, &str); 11] = [
+pub const REMOVED_VARIABLES: [(&str, &str); 12] = [
     ("host.platform", "every managed host runs Debian or Ubuntu"),
     ("truenas.platform", "use `truenas.runs_on`"),
     ("timescaledb.mode", "use `postgres.timescaledb`"),
     ("timescaledb.host", "use `computed.with.timescaledb[0].name`"),
     ("redis.host", "use `computed.with.redis[0].name`"),
+    ("redis.loss", "use `redis.persistence`, which is \"always\" instead of \"nothing\""),
     IGNORED_KEYS[0],
     IGNORED_KEYS[1],
     IGNORED_KEYS[2],
@@ -60,10 +61,11 @@ pub const REMOVED_VARIABLES: [(&str, &str); 11] = [
 ];
 
 /// Keys that had a default in the first release and are now unset by default.
-pub const FORMER_DEFAULTS: [(&str, &str); 4] = [
+pub const FORMER_DEFAULTS: [(&str, &str); 5] = [
     (TIMEZONE, "Etc/UTC"),
     ("backup.rpo", "5m"),
     ("redis.policy", "allkeys-lru"),
+    ("redis.maxmemory_policy", "allkeys-lru"),
     ("cloudflare.credentials", "secret://cloudflare-tunnel"),
 ];
 
@@ -248,6 +250,11 @@ impl Legacy {
         let platform =
             |host: &Json| Some(json!(if host["roles"] == json!(["truenas"]) { "scale" } else { "debian" }));
         set_variable(context, "hosts.platform", &platform);
+        let loss = |redis: &Json| {
+            let persistence = redis.get("persistence")?;
+            Some(if *persistence == "always" { json!("nothing") } else { persistence.clone() })
+        };
+        set_variable(context, "redis.loss", &loss);
     }
 }
 

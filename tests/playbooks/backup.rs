@@ -232,7 +232,7 @@ fn backups_of_another_cluster_are_detected() {
     let dir = tempfile::tempdir().unwrap();
     let path_of = |name: &str| dir.path().join(name);
     let cluster = lab_with_backup("[backup]\nhost = \"nas\"\n\n[s3]\nenabled  = false\n");
-    let step = cluster.resources.iter().find(|one| one.id == "nas/assert:backups of this data").unwrap();
+    let step = cluster.resources.iter().find(|one| one.id == "nas/assert:backups-match-cluster").unwrap();
     let Kind::Assert(assert) = &step.kind else { panic!() };
     let here = |path: &str| path_of(path).to_string_lossy().into_owned();
     let check = assert.check.replace("/srv/backups", &here("srv")).replace("/var/lib/pgbackrest", &here(""));

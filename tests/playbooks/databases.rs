@@ -79,13 +79,13 @@ fn objects_run_on_the_primary_after_their_dependencies() {
         ));
     }
     insta::assert_snapshot!(summary, @r"
-    cluster/postgres_user:reader (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster
-    cluster/postgres_user:readers (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster
-    cluster/postgres_user:Shop.App (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster, cluster/postgres_user:readers
-    cluster/postgres_database:shop (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster, cluster/postgres_user:Shop.App
-    cluster/postgres_grant:reader on shop/public tables (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster, cluster/postgres_database:shop, cluster/postgres_user:Shop.App, cluster/postgres_user:reader
-    cluster/postgres_extension:shop/pg_trgm (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster, cluster/postgres_database:shop
-    cluster/postgres_powers:powers of roles (Leader) after cluster/gate:patroni, cluster/patroni_config:settings of the whole cluster, cluster/postgres_user:Shop.App, cluster/postgres_user:reader, cluster/postgres_user:readers
+    cluster/postgres_user:reader (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config
+    cluster/postgres_user:readers (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config
+    cluster/postgres_user:Shop.App (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_user:readers
+    cluster/postgres_database:shop (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_user:Shop.App
+    cluster/postgres_grant:reader on shop/public tables (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_database:shop, cluster/postgres_user:Shop.App, cluster/postgres_user:reader
+    cluster/postgres_extension:shop/pg_trgm (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_database:shop
+    cluster/postgres_powers:role-audit (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_user:Shop.App, cluster/postgres_user:reader, cluster/postgres_user:readers
     ");
 }
 
@@ -124,7 +124,7 @@ fn declarations_map_to_resource_fields() {
 #[test]
 fn declared_hba_rules_come_between_internal_and_general_rules() {
     let cluster = cluster_with_objects();
-    let id = "cluster/patroni_config:settings of the whole cluster";
+    let id = "cluster/patroni_config:dynamic-config";
     let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
     let rules: Vec<&str> = config.config["postgresql"]["pg_hba"]
         .as_array()

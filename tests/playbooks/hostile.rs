@@ -47,7 +47,7 @@ fn check_parameters(dir: &Path, values: &[String]) {
     let rows = values.iter().enumerate().map(|(at, value)| format!("\"extra.a{at}\" = '''{value}'''\n"));
     let table = format!("[postgres.parameters]\n{}\n[timescaledb]", rows.collect::<String>());
     let cluster = lab_with("[timescaledb]", &table);
-    let kind = cluster.resolved_kind("cluster/patroni_config:settings of the whole cluster", |_| ());
+    let kind = cluster.resolved_kind("cluster/patroni_config:dynamic-config", |_| ());
     let yaml = cluster.file_text("node1/file:/etc/patroni/config.yml");
 
     let mut view = View::default();

@@ -8,9 +8,9 @@ use hacluster::resource::Kind;
 
 use super::{Cluster, example_inventory};
 
-const VERSION: &str = "node1/assert:one minor version after the other";
-const NETWORKS: &str = "node1/assert:its networks stay";
-const NAMES: &str = "node1/assert:name servers for pods";
+const VERSION: &str = "node1/assert:upgrade-path";
+const NETWORKS: &str = "node1/assert:immutable-settings";
+const NAMES: &str = "node1/assert:pod-nameservers";
 
 fn k3s_cluster(from: &str, to: &str) -> Cluster {
     let text = example_inventory("lab-k3s.toml").source().text.replace(from, to);

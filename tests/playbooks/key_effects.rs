@@ -24,7 +24,7 @@ ingress = { enabled = true }
 cloudflare = { enabled = true }
 app = { enabled = true, image = "example.org/app:1" }
 backup = { enabled = true, host = "nas" }
-redis = { hosts = ["node1", "node2", "node3"], loss = "1s" }
+redis = { hosts = ["node1", "node2", "node3"], persistence = "1s" }
 sentinel = { enabled = true }
 dumps = { enabled = true, recipients = ["age1x"] }
 pihole = { enabled = true, url = "https://192.168.15.2" }

@@ -36,10 +36,11 @@ fn shell_snippets(cluster: &Cluster) -> Vec<String> {
 fn shellcheck_finds_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let mut texts = shell_snippets(&Cluster::lab());
-    for loss in ["cache", "1s"] {
+    for persistence in ["cache", "1s"] {
         let text =
             example_inventory("lab.toml").source().text.replace("[sentinel]\nenabled = false", "[sentinel]");
-        let redis = format!("[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\nloss = \"{loss}\"");
+        let redis =
+            format!("[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\npersistence = \"{persistence}\"");
         let text = text.replace("[redis]\nhosts = [\"node1\"]", &redis);
         let cluster =
             Cluster::from_inventory(hacluster::inventory::parse("lab.toml", text.as_bytes()).unwrap());

@@ -101,9 +101,9 @@ fn the_app_script_converges_on_every_supported_version() {
         );
         fs::remove_file(dir.join("starts")).unwrap();
         fs::write(dir.join("docker.status"), "PENDING").unwrap();
-        assert!(!assertion_passes(&cluster, dir, version, "truenas/assert:apps of TrueNAS"), "{version}");
+        assert!(!assertion_passes(&cluster, dir, version, "truenas/assert:truenas-apps"), "{version}");
         fs::remove_file(dir.join("docker.status")).unwrap();
-        assert!(assertion_passes(&cluster, dir, version, "truenas/assert:apps of TrueNAS"), "{version}");
+        assert!(assertion_passes(&cluster, dir, version, "truenas/assert:truenas-apps"), "{version}");
     }
 }
 
@@ -120,7 +120,7 @@ fn assertion_passes(cluster: &Cluster, dir: &Path, version: &str, step: &str) ->
 fn truenas_versions_without_docker_apps_are_rejected() {
     let (cluster, temp_dir) = (with_truenas(), tempfile::tempdir().unwrap());
     let is_supported = |version: &str| {
-        assertion_passes(&cluster, temp_dir.path(), version, "truenas/assert:version of TrueNAS")
+        assertion_passes(&cluster, temp_dir.path(), version, "truenas/assert:truenas-version")
     };
     assert_eq!(VERSIONS.map(is_supported), [true; 4]);
     assert_eq!(["TrueNAS-SCALE-24.04.2.5", "TrueNAS-13.0-U6", "TrueNAS-25"].map(is_supported), [false; 3]);

@@ -121,7 +121,7 @@ fn password_rotation_waits_for_all_clients_of_the_password() {
             assert!(is_held_back, "{}: {:?}", world.id(index), sim.outcomes[&index]);
         }
         let root = world.find("cluster/etcd_password:root");
-        let settings = world.find("cluster/patroni_config:settings of the whole cluster");
+        let settings = world.find("cluster/patroni_config:dynamic-config");
         for index in [root, settings] {
             assert_eq!(sim.outcomes[&index], Outcome::Changed, "{}", world.id(index));
         }

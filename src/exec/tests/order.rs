@@ -105,7 +105,7 @@ fn leader_step_is_deferred_if_the_leader_is_unreachable() {
     let mut observed = ObservedState::default();
     observed.facts.insert("node2".to_owned(), Facts::default());
     set_group_formed(&mut observed.view, world, GroupId::PATRONI, "node1");
-    let step = &world.resources[world.find("cluster/wait:the address answers")];
+    let step = &world.resources[world.find("cluster/wait:database-vip")];
     assert_eq!(world.planner().host_of(step, &observed).as_deref(), Some("node2"));
     observed.unreachable.insert("node1".to_owned(), "its key is not trusted".to_owned().into());
     assert_eq!(world.planner().host_of(step, &observed), None);

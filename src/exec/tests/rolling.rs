@@ -114,9 +114,9 @@ fn member_steps_are_skipped_if_cluster_settings_fail() {
     let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), 3);
     set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
     set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
-    sim.failing_steps = [world.find("cluster/patroni_config:settings of the whole cluster")].into();
+    sim.failing_steps = [world.find("cluster/patroni_config:dynamic-config")].into();
     let sim = sim.run();
-    for id in ["node2/postgres_in_force:what is in force", "node2/patroni_restart:restart for settings"] {
+    for id in ["node2/postgres_in_force:runtime-config", "node2/patroni_restart:pending-restart"] {
         assert!(matches!(sim.outcomes[&world.find(id)], Outcome::Skipped { .. }), "{id}");
     }
 }
@@ -181,7 +181,7 @@ fn a_gate_with_nothing_on_either_side_is_not_waited_for() {
 #[test]
 fn leader_step_runs_on_the_current_leader() {
     let sim = simulate_formed(3, "node3", all_changing_tasks(TestModel::lab()));
-    let wait = TestModel::lab().find("cluster/wait:the address answers");
+    let wait = TestModel::lab().find("cluster/wait:database-vip");
     let host = sim.log.iter().find_map(|work| match work {
         Work::Late { host, steps } if steps.contains(&wait) => Some(host.as_str()),
         _ => None,
@@ -205,7 +205,7 @@ fn postgres_objects_are_applied_on_the_current_leader() {
         let steps = steps.iter().map(|step| world.id(*step)).filter(|id| id.starts_with("cluster/postgres_"));
         done.extend(steps.map(|id| (host.as_str(), id)));
     }
-    let order = ["user:app", "database:shop", "powers:powers of roles", "extension:shop/pg_trgm"];
+    let order = ["user:app", "database:shop", "powers:role-audit", "extension:shop/pg_trgm"];
     let expected: Vec<String> = order.iter().map(|what| format!("cluster/postgres_{what}")).collect();
     assert_eq!(done, expected.iter().map(|id| ("node3", id.as_str())).collect::<Vec<_>>());
 }

@@ -180,8 +180,8 @@ fn gate_depends_on_its_members_until_the_group_is_formed() {
 #[test]
 fn gate_is_polled_even_if_its_members_are_unselected() {
     let world = TestModel::lab();
-    let chosen = "patroni_config:settings*";
-    let settings = "cluster/patroni_config:settings of the whole cluster";
+    let chosen = "patroni_config:dynamic*";
+    let settings = "cluster/patroni_config:dynamic-config";
     let members =
         ["node1", "node2", "node3", "nas"].map(|host| format!("{host}/file:/etc/patroni/config.yml"));
     let changed: Vec<&str> = members.iter().map(String::as_str).chain([settings]).collect();

@@ -138,7 +138,7 @@ fn a_pinned_postgresql_restarts_through_patroni() {
     let plan = plan(&world, &observe_formed_cluster(&world));
     assert_eq!(
         restarts(&plan),
-        [("patroni_restart:restart for settings".to_owned(), 4), timescaledb_restart()].into()
+        [("patroni_restart:pending-restart".to_owned(), 4), timescaledb_restart()].into()
     );
     insta::assert_snapshot!(effect_starting_with(&plan, "PostgreSQL restarts"), @"PostgreSQL restarts for an update of postgresql-17, one member at a time with a health check after each: nas, then node3, then node2, then a switchover from node1 to node2, which restarts node1");
 }
@@ -194,7 +194,7 @@ fn manual_update_causes_a_pending_restart_of_older_services() {
         |id: &str| plan.changes().find(|a| a.id == id).and_then(|a| Some(a.pending_action()?.from.clone()));
     let restart_reason = |id: &str| pending_restart(id).unwrap_or_default();
     assert_eq!(
-        restart_reason("node2/patroni_restart:restart for settings"),
+        restart_reason("node2/patroni_restart:pending-restart"),
         "owes a restart: postgresql-17 was updated to 9 after it started"
     );
     assert_eq!(

@@ -53,7 +53,7 @@ fn adopts_without_restart(stage: &mut Stage) -> Result<String> {
     ensure!(text.contains("name         = \"app\"\nset_password = false"), "{text}");
     let refused = stage.expect(1, &["apply", "--adopt", "all", "--auto-approve"])?;
     ensure!(
-        refused.combined().contains("`hacluster adopt` takes its cluster over"),
+        refused.combined().contains("`hacluster adopt` takes over its cluster"),
         "{}",
         refused.describe()
     );

@@ -100,7 +100,7 @@ fn check_renewal(stage: &Stage, browser: &Browser) -> Result {
 fn check_provided_certificate(stage: &mut Stage) -> Result {
     stage.workdir.edit("certificate = \"dns01\"", "certificate = \"provided\"")?;
     let refused = stage.expect(1, &["apply", "--auto-approve"])?.combined();
-    ensure!(refused.contains("no certificate with its key"), "{refused}");
+    ensure!(refused.contains("no certificate with a matching key"), "{refused}");
     for name in ["first", "second"] {
         let tls = TestCertificate::new(&stage.workdir.path("."), name, &format!("DNS:{}", PAGE.name))?;
         let (certificate, key) = (read(&tls.certificate)?, read(&tls.key)?);

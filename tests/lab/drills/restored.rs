@@ -86,7 +86,7 @@ fn restore_into_new_cluster(stage: &mut Stage) -> Result {
     stage.lab.on_all(&HOSTS, wipe_data)?;
     stage.hacluster(&["apply", "--auto-approve"])?;
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
-    ensure!(planned.stdout.contains("has backups of data that was here before"), "{}", planned.describe());
+    ensure!(planned.stdout.contains("contains backups of an earlier cluster"), "{}", planned.describe());
     let restore = stage.expect(0, &["restore", "latest", "--confirm", "cold"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     ensure!(query_primary(stage, COUNT_ROWS)? == "1000", "{}", restore.describe());

@@ -38,7 +38,7 @@ const MAX_DOWNTIME: Duration = Duration::from_secs(10);
 /// The longest period of unreplicated writes that may be lost, as documented in `docs/services.md`.
 const MAX_LOSS_WINDOW: Duration = Duration::from_secs(4);
 
-const CACHE: &str = "loss = \"cache\"";
+const CACHE: &str = "persistence = \"cache\"";
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
 /// Prefixes `script` with a shell function `redis` that queries the local Redis with full
@@ -53,7 +53,7 @@ fn redis_script(script: &str) -> String {
 
 /// Replaces the single Redis with one on each of the three nodes, managed by Sentinel.
 pub(super) fn enable_sentinel(stage: &mut Stage) -> Result {
-    let settings = "[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\nloss = \"1s\"";
+    let settings = "[redis]\nhosts = [\"node1\", \"node2\", \"node3\"]\npersistence = \"1s\"";
     stage.workdir.edit("[redis]\nhosts = [\"node1\"]", settings)?;
     stage.workdir.edit("[sentinel]\nenabled = false", "[sentinel]")?;
     stage.expect(0, &APPLY).map(drop)
@@ -80,7 +80,7 @@ fn check_failover(stage: &mut Stage) -> Result<String> {
     wait_for("a plan without changes", seconds(60), seconds(3), || stage.expect_converged())?;
 
     // During the second change Redis is a cache, so no host has the data on disk.
-    let persistent_gap = apply_edit_under_load(stage, &mut client, "loss = \"1s\"", CACHE)?;
+    let persistent_gap = apply_edit_under_load(stage, &mut client, "persistence = \"1s\"", CACHE)?;
     let cache_gap =
         apply_edit_under_load(stage, &mut client, CACHE, &format!("{CACHE}\nmaxmemory = \"128mb\""))?;
     let written = client.written;

@@ -13,14 +13,14 @@ fn cluster_wide_settings_are_the_same_in_etcd_and_in_the_bootstrap_section() {
         "preset  = \"fast\"",
         "parameters = { work_mem = \"8MB\", jit = false }\nmax_connections = 150",
     );
-    let id = "cluster/patroni_config:settings of the whole cluster";
+    let id = "cluster/patroni_config:dynamic-config";
     let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
     let postgresql = &config.config["postgresql"];
     assert_eq!(postgresql["parameters"]["work_mem"], "8MB");
     assert_eq!(postgresql["parameters"]["jit"], "off");
     assert_eq!(postgresql["parameters"]["max_connections"], 150);
     assert_eq!(config.config["ttl"], 30);
-    let id = "node1/postgres_in_force:what is in force";
+    let id = "node1/postgres_in_force:runtime-config";
     let Kind::PostgresInForce(live) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
     assert_eq!(live.config["cluster"], config.config);
     let yaml = cluster.file_text("node1/file:/etc/patroni/config.yml");
@@ -52,7 +52,7 @@ fn a_template_that_renders_invalid_json_is_reported_with_its_line() {
 #[test]
 fn a_crashed_primary_fails_over_immediately_only_in_synchronous_mode() {
     let timeout = |cluster: Cluster| {
-        let id = "cluster/patroni_config:settings of the whole cluster";
+        let id = "cluster/patroni_config:dynamic-config";
         let Kind::PatroniConfig(config) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
         config.config["primary_start_timeout"].clone()
     };
@@ -78,7 +78,7 @@ fn synchronous_options_reach_patroni_only_when_they_are_set() {
             cluster.file_text(&format!("{host}/file:/etc/patroni/config.yml")).contains("nosync: true")
         };
         assert_eq!(["node1", "nas"].map(has_tag), [false, true]);
-        let id = "cluster/patroni_config:settings of the whole cluster";
+        let id = "cluster/patroni_config:dynamic-config";
         let Kind::PatroniConfig(patroni) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
         ["synchronous_mode", "synchronous_mode_strict", "synchronous_node_count"]
             .map(|key| patroni.config[key].to_string())

@@ -99,7 +99,7 @@ fn switchover_needs_a_candidate(stage: &mut Stage) -> Result<String> {
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
     let preset = "preset  = \"fast\"";
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
-    stage.expect(0, &["apply", "--auto-approve", "--target", "patroni/settings of the whole cluster"])?;
+    stage.expect(0, &["apply", "--auto-approve", "--target", "patroni/dynamic-config"])?;
     stage.expect(0, &["apply", "--auto-approve", "--exclude", "patroni_restart:*"])?;
     let has_pending_restart = |stage: &Stage, host: &str| -> Result<bool> {
         let rows = stage.cluster()?.patronictl("node1")?;

@@ -91,7 +91,7 @@ fn empty_primary(stage: &mut Stage) -> Result<String> {
     wait_for_keys(stage, 3)?;
 
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
-    stage.workdir.edit("loss = \"1s\"", CACHE)?;
+    stage.workdir.edit("persistence = \"1s\"", CACHE)?;
     stage.expect(0, &APPLY)?;
     stage.lab.sh(wait_for_keys(stage, 3)?, CRASH)?;
     wait_for_keys(stage, 3)?;
