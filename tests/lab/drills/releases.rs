@@ -73,7 +73,7 @@ directory = { path = "/srv/sample" }
 "#;
 
 /// Records, each time that the VIP is added to the host, whether PostgreSQL there is in recovery.
-const WATCH_VIP: &str = r#"cat >/run/watch-vip <<'END'
+const WATCH_VIP: &str = r"cat >/run/watch-vip <<'END'
 ip -o monitor address | while read -r event; do
     case $event in
     Deleted*) ;;
@@ -82,7 +82,7 @@ ip -o monitor address | while read -r event; do
 done
 END
 : >/run/vip-events
-systemd-run --quiet --unit=watch-vip --property=RuntimeMaxSec=1800 sh /run/watch-vip"#;
+systemd-run --quiet --unit=watch-vip --property=RuntimeMaxSec=1800 sh /run/watch-vip";
 
 fn fixtures(release: &str) -> PathBuf {
     repository_root().join("tests/compat").join(release)
@@ -128,8 +128,8 @@ fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
         ensure!(history.stdout.contains(" apply"), "the earlier runs are missing: {}", history.describe());
         Ok(())
     })?;
-    let stale = stage.expect(1, &["apply", "old.plan"])?;
-    ensure!(stale.stderr.contains("0.1.0"), "the plan's release is not named: {}", stale.describe());
+    let refusal = stage.expect(1, &["apply", "old.plan"])?;
+    ensure!(refusal.stderr.contains("0.1.0"), "the plan's release is not named: {}", refusal.describe());
     let (rows, gap) = upgrade_under_load(stage)?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
