@@ -10,18 +10,19 @@ pub(super) fn known_codes(inventory: &Inventory) -> Vec<Problem> {
     let known: Vec<&str> = built_in.chain(declared.filter_map(|refusal| refusal.warning)).collect();
     let listed = inventory.cluster.acknowledged_warnings.iter().enumerate();
     let unknown = listed.filter(|(_, code)| !known.contains(&&***code));
-    let problem = |(at, code): (usize, &str)| {
+    let problem = |(index, code): (usize, &str)| {
         let spellings = [code.to_owned(), format!("HAC-{code}")];
-        let meant = known.iter().find(|known| spellings.iter().any(|code| known.eq_ignore_ascii_case(code)));
-        let help = match meant {
-            Some(meant) => format!("write {meant:?}"),
+        let suggestion =
+            known.iter().find(|known| spellings.iter().any(|code| known.eq_ignore_ascii_case(code)));
+        let help = match suggestion {
+            Some(suggestion) => format!("write {suggestion:?}"),
             None if code.starts_with("HAC-E") => {
                 "remove it from the list; an error must be corrected".to_owned()
             }
             None => "remove it from the list, or copy the code that `hacluster validate` shows".to_owned(),
         };
-        let path = format!("cluster.acknowledged_warnings[{at}]");
+        let path = format!("cluster.acknowledged_warnings[{index}]");
         inventory.problem("HAC-E017", &path, format!("{code:?} is not the code of a warning")).help(help)
     };
-    unknown.map(|(at, code)| problem((at, code))).collect()
+    unknown.map(|(index, code)| problem((index, code))).collect()
 }

@@ -1,5 +1,4 @@
-//! Owns the rules about the addresses of machines.
-//! Must not know VIPs and pools.
+//! Rules for the addresses of nodes and the NAS.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -7,109 +6,113 @@ use std::net::Ipv4Addr;
 use crate::inventory::{Cidr, Inventory, Lan};
 use crate::problem::Problem;
 
-use super::free::{Free, lan_is_wrong, machines};
+use super::free::{FreeAddresses, MachineAddress, is_subnet_wrong, machines};
 
-/// An address that a machine on a LAN cannot have, and why.
-fn unusable(address: Ipv4Addr) -> Option<&'static str> {
+/// Describes why a node cannot have `address`, or returns `None` if it can.
+fn unusable_reason(address: Ipv4Addr) -> Option<&'static str> {
     match address {
-        a if a.is_loopback() => Some("loopback: it means the machine itself, on every machine"),
-        a if a.is_unspecified() => Some("the address of nobody"),
-        a if a.is_link_local() => Some("link-local: a machine gives it to itself when DHCP gives it none"),
-        a if a.is_multicast() => Some("multicast: it names a group, no machine"),
-        a if a.is_broadcast() || a.octets()[0] >= 240 => Some("reserved"),
+        a if a.is_loopback() => Some("a loopback address, which other nodes cannot reach"),
+        a if a.is_unspecified() => Some("the unspecified address"),
+        a if a.is_link_local() => Some("a link-local address, which is self-assigned when DHCP has no lease"),
+        a if a.is_multicast() => Some("a multicast address"),
+        a if a.is_broadcast() || a.octets()[0] >= 240 => Some("a reserved address"),
         a if a.octets()[0] == 0 => Some("in 0.0.0.0/8, which is not routed"),
         _ => None,
     }
 }
 
-pub(super) fn usable(inventory: &Inventory) -> Vec<Problem> {
-    let problem = |machine: super::free::Static| {
-        let why = unusable(machine.address)?;
-        let message = format!("{} of {} is {why}", machine.address, machine.what);
-        let help = format!("write its address on the LAN, {}", inventory.network.subnet);
+pub(super) fn unusable(inventory: &Inventory) -> Vec<Problem> {
+    let problem = |machine: MachineAddress| {
+        let reason = unusable_reason(machine.address)?;
+        let message = format!("{} of {} is {reason}", machine.address, machine.description);
+        let help = format!("use the node's address in the subnet {}", inventory.network.subnet);
         Some(inventory.problem("HAC-E029", &machine.path, message).help(help))
     };
     machines(inventory).into_iter().filter_map(problem).collect()
 }
 
-pub(super) fn duplicates(inventory: &Inventory, free: &Free<'_>) -> Vec<Problem> {
+pub(super) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let mut seen = BTreeMap::new();
     let mut problems = Vec::new();
     let mut machines = machines(inventory);
     machines.sort_by_key(|machine| inventory.span(&machine.path).start);
     for machine in machines {
-        let (address, path, what) = (machine.address, machine.path.clone(), machine.what.clone());
+        let (address, path, description) =
+            (machine.address, machine.path.clone(), machine.description.clone());
         if let Some(lan) = inventory.lans().find(|lan| lan.gateway == Some(address)) {
-            let message = format!("{address} of {what} is the gateway's address");
-            let problem = inventory.problem("HAC-E020", &path, message).help(free.next(&path, address));
+            let message = format!("{address} of {description} is the gateway's address");
+            let problem = inventory.problem("HAC-E020", &path, message).help(free.hint(&path, address));
             problems.push(problem.also(inventory.span(&format!("{}.gateway", lan.path)), "the gateway"));
         }
-        let Some(first): Option<super::free::Static> = seen.insert(address, machine) else { continue };
-        let message = format!("{address} of {what} is already the address of {}", first.what);
-        let problem = inventory.problem("HAC-E020", &path, message).says("pick another one");
-        let note = format!("{} uses it here", first.what);
-        problems.push(problem.also(inventory.span(&first.path), note).help(free.next(&path, address)));
+        let Some(first): Option<MachineAddress> = seen.insert(address, machine) else { continue };
+        let message = format!("{address} of {description} is already the address of {}", first.description);
+        let problem = inventory.problem("HAC-E020", &path, message).says("choose another address");
+        let note = format!("{} uses it here", first.description);
+        problems.push(problem.also(inventory.span(&first.path), note).help(free.hint(&path, address)));
     }
     problems
 }
 
-pub(super) fn lan(inventory: &Inventory) -> Vec<Problem> {
-    let Some(first) = machines(inventory).into_iter().next().filter(|_| lan_is_wrong(inventory)) else {
+/// Reports the subnet, instead of every address, if no node is inside it.
+pub(super) fn wrong_subnet(inventory: &Inventory) -> Vec<Problem> {
+    let Some(first) = machines(inventory).into_iter().next().filter(|_| is_subnet_wrong(inventory)) else {
         return Vec::new();
     };
     let subnet = inventory.network.subnet;
-    let meant = Cidr::new(first.address, subnet.prefix().clamp(8, 30));
-    let message = format!("no host is in the LAN {subnet}");
+    let suggestion = Cidr::new(first.address, subnet.prefix().clamp(8, 30));
+    let message = format!("no node is in the subnet {subnet}");
     let problem = inventory.problem("HAC-E022", "network.subnet", message);
-    let problem = problem.also(inventory.span(&first.path), first.what);
-    vec![problem.help(format!("write subnet = \"{meant}\", the network of the hosts"))]
+    let problem = problem.also(inventory.span(&first.path), first.description);
+    vec![problem.help(format!("write subnet = \"{suggestion}\", the network of the nodes"))]
 }
 
-pub(super) fn in_subnet(inventory: &Inventory, free: &Free<'_>) -> Vec<Problem> {
-    if lan_is_wrong(inventory) {
+pub(super) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+    if is_subnet_wrong(inventory) {
         return Vec::new();
     }
     let mut problems = Vec::new();
-    for machine in machines(inventory).into_iter().filter(|machine| unusable(machine.address).is_none()) {
+    for machine in
+        machines(inventory).into_iter().filter(|machine| unusable_reason(machine.address).is_none())
+    {
         let address = machine.address;
         let Lan { path, subnet, .. } = inventory.lan_meant(address);
         let outside = !subnet.contains(address);
         let message = if outside {
-            format!("{address} of {} is outside the LAN {subnet}", machine.what)
+            format!("{address} of {} is outside the subnet {subnet}", machine.description)
         } else if address == subnet.network() || address == subnet.broadcast() {
             let kind = if address == subnet.network() { "network" } else { "broadcast" };
-            format!("{address} of {} is the {kind} address of {subnet}", machine.what)
+            format!("{address} of {} is the {kind} address of {subnet}", machine.description)
         } else {
             continue;
         };
         let problem = inventory.problem("HAC-E022", &machine.path, message);
-        let problem = problem.also(inventory.span(&format!("{path}.subnet")), "the LAN");
-        let help = "VIPs move by ARP, so all hosts share one LAN (layer 2)";
-        let site = if outside { "; a host elsewhere needs a [[site]]" } else { "" };
-        problems.push(problem.help(format!("{help}{site}; {}", free.next(&machine.path, address))));
+        let problem = problem.also(inventory.span(&format!("{path}.subnet")), "the subnet");
+        let help = "VIPs rely on ARP, so all nodes must share a LAN (layer 2)";
+        let site = if outside { "; a node on another LAN needs a [[site]]" } else { "" };
+        problems.push(problem.help(format!("{help}{site}; {}", free.hint(&machine.path, address))));
     }
-    problems.extend(gateways(inventory));
+    problems.extend(gateways_outside_subnet(inventory));
     problems
 }
 
-fn gateways(inventory: &Inventory) -> impl Iterator<Item = Problem> {
+fn gateways_outside_subnet(inventory: &Inventory) -> impl Iterator<Item = Problem> {
     inventory.lans().filter_map(|Lan { path, subnet, gateway, .. }| {
         let gateway = gateway.filter(|gateway| !subnet.contains(*gateway))?;
-        let message = format!("the gateway {gateway} is outside the LAN {subnet}");
+        let message = format!("the gateway {gateway} is outside the subnet {subnet}");
         let problem = inventory.problem("HAC-E022", &format!("{path}.gateway"), message);
         let first = Ipv4Addr::from(u32::from(subnet.network()).saturating_add(1));
-        let problem = problem.also(inventory.span(&format!("{path}.subnet")), "the LAN");
-        Some(problem.help(format!("it is often {first}; `ip route` on a host shows it")))
+        let problem = problem.also(inventory.span(&format!("{path}.subnet")), "the subnet");
+        Some(problem.help(format!("the gateway is often {first}; check with `ip route` on a node")))
     })
 }
 
 pub(super) fn in_dhcp_range(inventory: &Inventory) -> Vec<Problem> {
     let Some(range) = inventory.network.dhcp_range else { return Vec::new() };
     let inside = machines(inventory).into_iter().filter(|machine| range.contains(machine.address));
-    let problem = |machine: super::free::Static| {
-        let message = format!("{} of {} is in the DHCP range {range}", machine.address, machine.what);
+    let problem = |machine: MachineAddress| {
+        let message = format!("{} of {} is in the DHCP range {range}", machine.address, machine.description);
         let problem = inventory.problem("HAC-W025", &machine.path, message).warning();
-        let help = "reserve it in the DHCP server, or the server may hand it to another machine";
+        let help = "reserve the address in the DHCP server, or it may be leased to another machine";
         problem.also(inventory.span("network.dhcp_range"), "the DHCP range").help(help)
     };
     inside.map(problem).collect()

@@ -1,5 +1,4 @@
-//! Owns the rules about users and databases inside `PostgreSQL`.
-//! Must not know what is granted, nor who may connect from where.
+//! Rules for the PostgreSQL users and databases that the inventory declares.
 
 use std::collections::BTreeMap;
 
@@ -8,26 +7,26 @@ use crate::inventory::{Inventory, Of, PostgresDatabase, PostgresUser};
 use crate::problem::Problem;
 use crate::secrets::BUILTIN_SECRETS;
 
-/// Roles that hacluster and Patroni keep, and words that mean other things.
+/// Roles that hacluster and Patroni manage, and SQL or `pg_hba.conf` keywords, each with the reason.
 const RESERVED_USERS: &[(&str, &str)] = &[
-    ("postgres", "it is the superuser, which Patroni keeps"),
-    ("replicator", "replicas log in as it, and Patroni keeps it"),
-    ("rewind_user", "pg_rewind logs in as it, and Patroni keeps it"),
-    ("public", "in SQL it means everybody"),
-    ("none", "in SQL it means nobody"),
+    ("postgres", "it is the superuser, which Patroni manages"),
+    ("replicator", "it is the replication user, which Patroni manages"),
+    ("rewind_user", "it is the pg_rewind user, which Patroni manages"),
+    ("public", "in SQL it means all roles"),
+    ("none", "in SQL it means no role"),
     ("all", "in pg_hba rules it means every user"),
 ];
 const RESERVED_DATABASES: &[(&str, &str)] = &[
-    ("postgres", "every cluster has it, and hacluster logs in there"),
-    ("template0", "new databases are copies of it"),
-    ("template1", "new databases are copies of it"),
-    ("replication", "in pg_hba rules it means no database"),
+    ("postgres", "it always exists, and hacluster connects to it"),
+    ("template0", "it is a template for new databases"),
+    ("template1", "it is a template for new databases"),
+    ("replication", "in pg_hba rules it matches replication connections"),
     ("all", "in pg_hba rules it means every database"),
-    ("sameuser", "in pg_hba rules it means the user's own"),
-    ("samerole", "in pg_hba rules it means one of a role"),
+    ("sameuser", "in pg_hba rules it means the database named after the user"),
+    ("samerole", "in pg_hba rules it means a database named after one of the user's roles"),
 ];
-/// Roles that `PostgreSQL` has for members.
-const PREDEFINED: &[&str] = &[
+/// The predefined PostgreSQL roles that `member_of` accepts.
+const PREDEFINED_ROLES: &[&str] = &[
     "pg_checkpoint",
     "pg_create_subscription",
     "pg_execute_server_program",
@@ -44,50 +43,51 @@ const PREDEFINED: &[&str] = &[
     "pg_write_server_files",
 ];
 
-/// A name inside one `PostgreSQL`, and where it stands.
-struct Named {
+/// A user or database name, with its server and the key path that declares it.
+struct DeclaredName {
     of: Of,
     name: String,
     path: String,
 }
 
-fn users(inventory: &Inventory) -> Vec<Named> {
+fn users(inventory: &Inventory) -> Vec<DeclaredName> {
     let users = inventory.postgres.user.iter().enumerate();
-    let named = |(at, user): (usize, &PostgresUser)| Named {
+    let named = |(index, user): (usize, &PostgresUser)| DeclaredName {
         of: user.of,
         name: user.name.to_string(),
-        path: format!("postgres.user[{at}].name"),
+        path: format!("postgres.user[{index}].name"),
     };
-    brought(inventory, "timescaledb.owner").chain(users.map(named)).collect()
+    timescaledb_name(inventory, "timescaledb.owner").chain(users.map(named)).collect()
 }
 
-fn databases(inventory: &Inventory) -> Vec<Named> {
+fn databases(inventory: &Inventory) -> Vec<DeclaredName> {
     let databases = inventory.postgres.database.iter().enumerate();
-    let named = |(at, one): (usize, &PostgresDatabase)| Named {
+    let named = |(index, one): (usize, &PostgresDatabase)| DeclaredName {
         of: one.of,
         name: one.name.to_string(),
-        path: format!("postgres.database[{at}].name"),
+        path: format!("postgres.database[{index}].name"),
     };
-    brought(inventory, "timescaledb.database").chain(databases.map(named)).collect()
+    timescaledb_name(inventory, "timescaledb.database").chain(databases.map(named)).collect()
 }
 
-/// What `[timescaledb]` makes by itself.
-fn brought(inventory: &Inventory, path: &str) -> impl Iterator<Item = Named> {
+/// Returns the user or database that `[timescaledb]` creates through the key at `path`.
+fn timescaledb_name(inventory: &Inventory, path: &str) -> impl Iterator<Item = DeclaredName> {
     let name = inventory.setting(path).and_then(|name| name.as_str());
-    let named = name.map(|name| Named { of: Of::Timescaledb, name: name.to_owned(), path: path.to_owned() });
+    let named =
+        name.map(|name| DeclaredName { of: Of::Timescaledb, name: name.to_owned(), path: path.to_owned() });
     named.into_iter()
 }
 
 pub(super) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for (what, names) in [("user", users(inventory)), ("database", databases(inventory))] {
+    for (kind, names) in [("user", users(inventory)), ("database", databases(inventory))] {
         let mut seen: BTreeMap<(&str, String), String> = BTreeMap::new();
-        for Named { of, name, path } in names {
+        for DeclaredName { of, name, path } in names {
             let Some(first) = seen.insert((of.as_str(), name.clone()), path.clone()) else { continue };
-            let message = format!("the {what} \"{name}\" is declared twice");
-            let problem = inventory.problem("HAC-E032", &path, message).says("here again");
+            let message = format!("the {kind} \"{name}\" is declared twice");
+            let problem = inventory.problem("HAC-E032", &path, message).says("declared again here");
             let first = inventory.span(&first);
-            problems.push(problem.also(first, "first here").help("keep one of them"));
+            problems.push(problem.also(first, "first declared here").help("remove one of the declarations"));
         }
     }
     problems
@@ -96,15 +96,15 @@ pub(super) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
 pub(super) fn reserved(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     let kinds = [
-        ("a user's name", users(inventory), RESERVED_USERS),
-        ("a database's name", databases(inventory), RESERVED_DATABASES),
+        ("a user name", users(inventory), RESERVED_USERS),
+        ("a database name", databases(inventory), RESERVED_DATABASES),
     ];
-    for (what, names, reserved) in kinds {
-        for Named { name, path, .. } in names {
-            let system = name.starts_with("pg_").then_some("pg_ begins the names of PostgreSQL itself");
-            let known = reserved.iter().find(|(word, _)| *word == name).map(|(_, why)| *why);
-            let Some(why) = known.or(system) else { continue };
-            let message = format!("\"{name}\" cannot be {what}: {why}");
+    for (kind, names, reserved) in kinds {
+        for DeclaredName { name, path, .. } in names {
+            let system = name.starts_with("pg_").then_some("PostgreSQL reserves the prefix pg_");
+            let known = reserved.iter().find(|(word, _)| *word == name).map(|(_, reason)| *reason);
+            let Some(reason) = known.or(system) else { continue };
+            let message = format!("\"{name}\" cannot be {kind}: {reason}");
             let other = name.trim_start_matches("pg_");
             problems.push(
                 inventory
@@ -116,11 +116,11 @@ pub(super) fn reserved(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// What stands in for a name that nobody declared.
-pub(super) fn unknown(
+/// Returns a problem if `name` is not in `known`. `kind` is "user" or "database".
+pub(super) fn undeclared_name(
     inventory: &Inventory,
     path: &str,
-    what: &str,
+    kind: &str,
     (of, name): (Of, &str),
     known: &[String],
 ) -> Option<Problem> {
@@ -130,43 +130,46 @@ pub(super) fn unknown(
     let help = match nearest(name, known.iter().map(String::as_str)) {
         Some(near) => format!("did you mean \"{near}\"?"),
         None if of == Of::Cluster => {
-            format!("declare it: [[postgres.{what}]] with a line name = \"{name}\"")
+            format!("add a [[postgres.{kind}]] table with name = \"{name}\"")
         }
-        None => format!("declare it: [[postgres.{what}]] with name = \"{name}\" and of = \"{of}\""),
+        None => format!("add a [[postgres.{kind}]] table with name = \"{name}\" and of = \"{of}\""),
     };
     Some(
-        inventory.problem("HAC-E043", path, format!("there is no {what} \"{name}\" in this file")).help(help),
+        inventory
+            .problem("HAC-E043", path, format!("the {kind} \"{name}\" is not declared in the inventory"))
+            .help(help),
     )
 }
 
-fn names(list: Vec<Named>, of: Of) -> Vec<String> {
+fn names_on_server(list: Vec<DeclaredName>, of: Of) -> Vec<String> {
     list.into_iter().filter(|one| one.of == of).map(|one| one.name).collect()
 }
 
 pub(super) fn user_names(inventory: &Inventory, of: Of) -> Vec<String> {
-    names(users(inventory), of)
+    names_on_server(users(inventory), of)
 }
 
 pub(super) fn database_names(inventory: &Inventory, of: Of) -> Vec<String> {
-    names(databases(inventory), of)
+    names_on_server(databases(inventory), of)
 }
 
-pub(super) fn references(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
     let postgres = &inventory.postgres;
     let users = |of: Of| user_names(inventory, of);
     let with = |of: Of, more: &[&str]| -> Vec<String> {
         users(of).into_iter().chain(more.iter().map(|name| (*name).to_owned())).collect()
     };
     let mut problems = Vec::new();
-    for (at, user) in postgres.user.iter().enumerate() {
-        for (index, group) in user.member_of.iter().enumerate() {
-            let path = format!("postgres.user[{at}].member_of[{index}]");
-            problems.extend(unknown(inventory, &path, "user", (user.of, group), &with(user.of, PREDEFINED)));
+    for (index, user) in postgres.user.iter().enumerate() {
+        for (position, group) in user.member_of.iter().enumerate() {
+            let path = format!("postgres.user[{index}].member_of[{position}]");
+            let known = with(user.of, PREDEFINED_ROLES);
+            problems.extend(undeclared_name(inventory, &path, "user", (user.of, group), &known));
         }
     }
-    for (at, database) in postgres.database.iter().enumerate() {
-        let path = format!("postgres.database[{at}].owner");
-        problems.extend(unknown(
+    for (index, database) in postgres.database.iter().enumerate() {
+        let path = format!("postgres.database[{index}].owner");
+        problems.extend(undeclared_name(
             inventory,
             &path,
             "user",
@@ -174,12 +177,13 @@ pub(super) fn references(inventory: &Inventory) -> Vec<Problem> {
             &with(database.of, &["postgres"]),
         ));
     }
-    for (at, grant) in postgres.grant.iter().enumerate() {
-        let path = |key: &str| format!("postgres.grant[{at}].{key}");
-        problems.extend(unknown(inventory, &path("user"), "user", (grant.of, &grant.user), &users(grant.of)));
+    for (index, grant) in postgres.grant.iter().enumerate() {
+        let path = |key: &str| format!("postgres.grant[{index}].{key}");
+        let known = users(grant.of);
+        problems.extend(undeclared_name(inventory, &path("user"), "user", (grant.of, &grant.user), &known));
         let databases = database_names(inventory, grant.of);
         let database = (grant.of, &*grant.database);
-        problems.extend(unknown(inventory, &path("database"), "database", database, &databases));
+        problems.extend(undeclared_name(inventory, &path("database"), "database", database, &databases));
     }
     problems
 }
@@ -188,57 +192,64 @@ fn groups(user: &PostgresUser) -> impl Iterator<Item = &str> {
     user.member_of.iter().map(|group| &**group)
 }
 
-/// A role that would be a member of itself, by any way.
-pub(super) fn membership(inventory: &Inventory) -> Vec<Problem> {
+/// Reports roles that are directly or indirectly members of themselves.
+pub(super) fn membership_cycles(inventory: &Inventory) -> Vec<Problem> {
     let users = &inventory.postgres.user;
     let mut problems = Vec::new();
-    for (at, user) in users.iter().enumerate() {
-        let (mut open, mut seen): (Vec<&str>, Vec<&str>) = (vec![&user.name], Vec::new());
-        while let Some(name) = open.pop() {
+    for (index, user) in users.iter().enumerate() {
+        let (mut pending, mut seen): (Vec<&str>, Vec<&str>) = (vec![&user.name], Vec::new());
+        while let Some(name) = pending.pop() {
             let same = |other: &&PostgresUser| other.of == user.of && &*other.name == name;
             let groups = users.iter().filter(same).flat_map(groups);
             let new: Vec<&str> = groups.filter(|group| !seen.contains(group)).collect();
             seen.extend(&new);
-            open.extend(new);
+            pending.extend(new);
         }
         if seen.contains(&&*user.name) {
             let through: Vec<String> = groups(user).map(|group| format!("\"{group}\"")).collect();
             let message =
-                format!("\"{}\" is a member of {}, and so of itself", user.name, through.join(", "));
-            let path = format!("postgres.user[{at}].member_of");
-            problems
-                .push(inventory.problem("HAC-E043", &path, message).help("take one role out of the circle"));
+                format!("\"{}\" is a member of {}, and therefore of itself", user.name, through.join(", "));
+            let path = format!("postgres.user[{index}].member_of");
+            problems.push(
+                inventory
+                    .problem("HAC-E043", &path, message)
+                    .help("remove one membership to break the cycle"),
+            );
         }
     }
     problems
 }
 
-/// A password is one user's, and none that the cluster has for itself.
+/// Reports password secrets that are built in, shared by two users, or ruled out by another key.
 pub(super) fn passwords(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     let users = &inventory.postgres.user;
-    // One that is declared twice is told of already.
-    let twice =
+    // `duplicates` already reports a user that is declared twice.
+    let is_duplicate =
         |one: usize, other: usize| users[one].name == users[other].name && users[one].of == users[other].of;
-    for (at, user) in users.iter().enumerate() {
+    for (index, user) in users.iter().enumerate() {
         let Some(secret) = &user.password else { continue };
-        let path = format!("postgres.user[{at}].password");
-        let path = if inventory.is_written(&path) { path } else { format!("postgres.user[{at}].name") };
+        let path = format!("postgres.user[{index}].password");
+        let path = if inventory.is_written(&path) { path } else { format!("postgres.user[{index}].name") };
         let problem = |message: String| inventory.problem("HAC-E061", &path, message);
         if BUILTIN_SECRETS.contains(&secret.name()) {
-            let message = format!("{secret} is a password of the cluster itself");
-            problems.push(problem(message).help("leave the line out: the user then gets one of its own"));
+            let message = format!("{secret} is a built-in secret of the cluster");
+            problems.push(problem(message).help("omit `password` to give the user a separate secret"));
         } else if !user.set_password {
-            let message = format!("\"{}\" keeps the password that it has, and names one", user.name);
-            problems.push(problem(message).help("remove one of password and set_password = false"));
+            let message = format!("\"{}\" has a password, but set_password is false", user.name);
+            problems.push(problem(message).help("remove either `password` or set_password = false"));
         } else if !user.login {
-            let message = format!("\"{}\" may not log in, and has a password", user.name);
-            problems.push(problem(message).help("remove one of password and login = false"));
-        } else if let Some(first) = seen.insert(secret.to_string(), at).filter(|first| !twice(*first, at)) {
+            let message = format!("\"{}\" has a password, but login is false", user.name);
+            problems.push(problem(message).help("remove either `password` or login = false"));
+        } else if let Some(first) =
+            seen.insert(secret.to_string(), index).filter(|first| !is_duplicate(*first, index))
+        {
             let message = format!("{secret} is the password of two users");
             let first = inventory.span(&format!("postgres.user[{first}]"));
-            problems.push(problem(message).also(first, "the first one").help("name another secret"));
+            problems.push(
+                problem(message).also(first, "the first user").help("use a separate secret for each user"),
+            );
         }
     }
     problems

@@ -1,46 +1,45 @@
-//! Owns the parameters of PostgreSQL that must not be what they may be elsewhere,
-//! because a leader shall be replaced and come back. Must not know timing.
+//! Rejects PostgreSQL parameter values that would prevent failover, recovery or drift repair.
 
 use crate::inventory::{Inventory, Scalar};
 use crate::problem::Problem;
 
-/// A parameter, what it must not be, why, and what to do.
-type Against = (&'static str, fn(&Scalar) -> bool, &'static str, &'static str);
+/// Parameter name, a test for the forbidden value, message and hint.
+type ForbiddenValue = (&'static str, fn(&Scalar) -> bool, &'static str, &'static str);
 
-const AGAINST: &[Against] = &[
+const FORBIDDEN_VALUES: &[ForbiddenValue] = &[
     (
         "full_page_writes",
-        off,
-        "full_page_writes is off, and pg_rewind needs it to bring an old leader back",
-        "remove the line, also on ZFS",
+        is_off,
+        "full_page_writes is off, but pg_rewind requires it to rejoin a former primary",
+        "remove the line, even on ZFS",
     ),
     (
         "wal_log_hints",
-        off,
-        "wal_log_hints is off, and pg_rewind needs it to bring an old leader back",
+        is_off,
+        "wal_log_hints is off, but pg_rewind requires it to rejoin a former primary",
         "remove the line: Patroni sets it",
     ),
     (
         "fsync",
-        off,
-        "fsync is off, and after a power cut the database may be beyond repair",
-        "remove the line; synchronous_commit = \"off\" is fast too and loses the last moment only",
+        is_off,
+        "fsync is off, so a power failure can corrupt the database beyond repair",
+        "remove the line; synchronous_commit = \"off\" is also fast and risks only the latest commits",
     ),
     (
         "wal_level",
-        minimal,
-        "wal_level is minimal, and no replica can follow it",
-        "remove the line; it is replica, and may be logical",
+        is_minimal,
+        "wal_level is minimal, which does not support replication",
+        "remove the line; the default is replica, and logical is also allowed",
     ),
     (
         "allow_alter_system",
-        off,
-        "allow_alter_system is off, and hacluster takes back by ALTER SYSTEM what was set by hand",
+        is_off,
+        "allow_alter_system is off, but hacluster uses ALTER SYSTEM to revert manual changes",
         "remove the line",
     ),
 ];
 
-fn off(value: &Scalar) -> bool {
+fn is_off(value: &Scalar) -> bool {
     match value {
         Scalar::Flag(on) => !on,
         Scalar::Text(text) => ["off", "false", "no", "0"].contains(&text.to_lowercase().as_str()),
@@ -49,15 +48,15 @@ fn off(value: &Scalar) -> bool {
     }
 }
 
-fn minimal(value: &Scalar) -> bool {
+fn is_minimal(value: &Scalar) -> bool {
     matches!(value, Scalar::Text(text) if text.to_lowercase() == "minimal")
 }
 
-pub(super) fn parameters(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn forbidden_parameters(inventory: &Inventory) -> Vec<Problem> {
     let set = &inventory.postgres.parameters;
-    let wrong = AGAINST.iter().filter(|(name, is, ..)| set.get(*name).is_some_and(is));
-    let problem = |(name, _, message, help): &Against| {
+    let forbidden = FORBIDDEN_VALUES.iter().filter(|(name, is_bad, ..)| set.get(*name).is_some_and(is_bad));
+    let problem = |(name, _, message, help): &ForbiddenValue| {
         inventory.problem("HAC-E052", &format!("postgres.parameters.{name}"), *message).help(*help)
     };
-    wrong.map(problem).collect()
+    forbidden.map(problem).collect()
 }

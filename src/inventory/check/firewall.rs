@@ -1,54 +1,54 @@
-//! Owns the rules about the firewall: it must keep somebody out, and let us in.
-//! Must not know which ports there are.
+//! Rules for `[firewall]`: it must restrict access without locking hacluster out.
 
 use crate::inventory::{Cidr, FirewallAllow, Inventory};
 use crate::problem::Problem;
 
-/// Then there is no firewall.
-pub(super) fn trusts_everybody(inventory: &Inventory) -> Vec<Problem> {
+/// Rejects a trusted network of `0.0.0.0/0`, which would disable the firewall.
+pub(super) fn trusts_all_addresses(inventory: &Inventory) -> Vec<Problem> {
     let all = inventory.firewall.trust.iter().enumerate().filter(|(_, network)| network.prefix() == 0);
-    let problem = |(at, network): (usize, &Cidr)| {
-        let path = format!("firewall.trust[{at}]");
-        let message = format!("`{path}` is \"{network}\", so everybody would reach everything");
+    let problem = |(index, network): (usize, &Cidr)| {
+        let path = format!("firewall.trust[{index}]");
+        let message = format!("`{path}` is \"{network}\", which would open every port to every address");
         inventory.problem("HAC-E064", &path, message).help(format!(
-            "name the network that you mean, such as \"{}\", or write enabled = false",
+            "use a specific network, such as \"{}\", or write enabled = false",
             inventory.network.subnet
         ))
     };
     all.map(problem).collect()
 }
 
-/// A host behind another one is logged in to from there.
-pub(super) fn shuts_jump_hosts_out(inventory: &Inventory) -> Vec<Problem> {
+/// Reports a node that serves as a jump host but is not allowed to connect over SSH.
+pub(super) fn blocked_jump_host(inventory: &Inventory) -> Vec<Problem> {
     let firewall = &inventory.firewall;
     let hosts = inventory.hosts();
-    let let_in = |address| firewall.ssh_from.iter().chain(&firewall.trust).any(|net| net.contains(address));
-    let shut = hosts.iter().filter(|host| host.has("firewall")).find_map(|host| {
+    let is_allowed =
+        |address| firewall.ssh_from.iter().chain(&firewall.trust).any(|net| net.contains(address));
+    let blocked = hosts.iter().filter(|host| host.has("firewall")).find_map(|host| {
         let last = host.ssh_jump.last()?;
         let jump = hosts.iter().find(|other| other.address.to_string() == last.host)?;
-        (!let_in(jump.address)).then_some((host, jump))
+        (!is_allowed(jump.address)).then_some((host, jump))
     });
     let problem = |(host, jump): (&crate::inventory::Host, &crate::inventory::Host)| {
         let message = format!(
-            "`firewall.ssh_from` leaves {} ({}) out, and {} is reached through it",
+            "`firewall.ssh_from` does not include {} ({}), the jump host of {}",
             jump.name, jump.address, host.name
         );
-        let mine = Cidr::new(jump.address, 32);
+        let network = Cidr::new(jump.address, 32);
         inventory
             .problem("HAC-E064", "firewall.ssh_from", message)
-            .help(format!("add \"{mine}\" to the list"))
+            .help(format!("add \"{network}\" to the list"))
     };
-    shut.map(problem).into_iter().collect()
+    blocked.map(problem).into_iter().collect()
 }
 
-/// A rule that another one makes needless.
-pub(super) fn opens_twice(inventory: &Inventory) -> Vec<Problem> {
+/// Warns about rules that an earlier rule makes redundant.
+pub(super) fn redundant_rules(inventory: &Inventory) -> Vec<Problem> {
     let rules = &inventory.firewall.allow;
     let mut problems = Vec::new();
-    for (at, rule) in rules.iter().enumerate() {
-        let Some(first) = rules[..at].iter().position(|first| opens_as_much(first, rule)) else { continue };
-        let path = format!("firewall.allow[{at}]");
-        let message = format!("port {} is open to these by an earlier rule", rule.port);
+    for (index, rule) in rules.iter().enumerate() {
+        let Some(first) = rules[..index].iter().position(|first| covers(first, rule)) else { continue };
+        let path = format!("firewall.allow[{index}]");
+        let message = format!("port {} is already open to these sources in an earlier rule", rule.port);
         let problem = inventory.problem("HAC-W064", &path, message).warning().help("remove the rule");
         let earlier = inventory.span(&format!("firewall.allow[{first}]"));
         problems.push(problem.also(earlier, "the earlier rule"));
@@ -56,8 +56,9 @@ pub(super) fn opens_twice(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// To the same or more, on the same hosts or more.
-fn opens_as_much(first: &FirewallAllow, rule: &FirewallAllow) -> bool {
+/// Returns true if `first` opens the same port as `rule` to at least the same sources and on at least
+/// the same nodes.
+fn covers(first: &FirewallAllow, rule: &FirewallAllow) -> bool {
     let within =
         |outer: Cidr, inner: Cidr| outer.contains(inner.network()) && outer.prefix() <= inner.prefix();
     let from = match (first.from, rule.from) {
@@ -70,16 +71,16 @@ fn opens_as_much(first: &FirewallAllow, rule: &FirewallAllow) -> bool {
     from && hosts && (first.port, first.protocol) == (rule.port, rule.protocol)
 }
 
-/// An empty list is no host, and left out it is every host.
-pub(super) fn opens_nowhere(inventory: &Inventory) -> Vec<Problem> {
-    let path = |at: usize| format!("firewall.allow[{at}].hosts");
+/// Rejects `hosts = []`, which selects no node. Omitting the key selects every node.
+pub(super) fn empty_host_lists(inventory: &Inventory) -> Vec<Problem> {
+    let path = |index: usize| format!("firewall.allow[{index}].hosts");
     let empty = inventory.firewall.allow.iter().enumerate().filter(|(_, rule)| rule.hosts.is_empty());
-    let written = empty.map(|(at, _)| path(at)).filter(|path| inventory.is_written(path));
+    let written = empty.map(|(index, _)| path(index)).filter(|path| inventory.is_written(path));
     let problem = |path: String| {
-        let message = format!("`{path}` is empty, so the rule opens its port on no host");
+        let message = format!("`{path}` is empty, so the rule applies to no node");
         inventory
             .problem("HAC-E064", &path, message)
-            .help("name the hosts, or remove the line to open the port on every host")
+            .help("list the nodes, or remove the line to open the port on every node")
     };
     written.map(problem).collect()
 }

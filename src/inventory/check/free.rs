@@ -1,5 +1,4 @@
-//! Owns the addresses that are taken, and the next one that is not.
-//! Must not know why somebody asks.
+//! Tracks the addresses that the inventory uses, and suggests unused ones for hints.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,56 +7,62 @@ use std::net::Ipv4Addr;
 use crate::inventory::Inventory;
 use crate::problem::MOST;
 
-/// An address of one machine, and the key that sets it.
-pub(super) struct Static {
+/// The static address of a machine, with the path of the key that sets it.
+pub(super) struct MachineAddress {
     pub(super) address: Ipv4Addr,
     pub(super) path: String,
-    /// `node "node1"`, `the NAS "nas"`.
-    pub(super) what: String,
+    /// The machine as messages name it, such as `node "node1"` or `the NAS "nas"`.
+    pub(super) description: String,
 }
 
-/// The addresses of nodes and NAS.
-pub(super) fn machines(inventory: &Inventory) -> Vec<Static> {
-    let node = |(index, node): (usize, &crate::inventory::Node)| Static {
+/// Returns the addresses of the nodes, the NAS and the TrueNAS host.
+pub(super) fn machines(inventory: &Inventory) -> Vec<MachineAddress> {
+    let node = |(index, node): (usize, &crate::inventory::Node)| MachineAddress {
         address: node.address,
         path: format!("node[{index}].address"),
-        what: format!("node \"{}\"", node.name),
+        description: format!("node \"{}\"", node.name),
     };
-    let mut machines: Vec<Static> = inventory.node.iter().enumerate().map(node).collect();
+    let mut machines: Vec<MachineAddress> = inventory.node.iter().enumerate().map(node).collect();
     let nas = &inventory.truenas;
     if nas.enabled.on() {
-        let what = format!("the NAS \"{}\"", nas.name);
-        machines.push(Static { address: nas.address, path: "truenas.address".to_owned(), what });
-        machines.extend(nas.runs_on.map(|address| Static {
+        let description = format!("the NAS \"{}\"", nas.name);
+        machines.push(MachineAddress {
+            address: nas.address,
+            path: "truenas.address".to_owned(),
+            description,
+        });
+        machines.extend(nas.runs_on.map(|address| MachineAddress {
             address,
             path: "truenas.runs_on".to_owned(),
-            what: "TrueNAS".to_owned(),
+            description: "TrueNAS".to_owned(),
         }));
     }
     machines
 }
 
-/// No machine is in the LAN: then the LAN is what is wrong, and one problem says so.
-pub(super) fn lan_is_wrong(inventory: &Inventory) -> bool {
+/// Returns true if no machine is in `network.subnet`. The subnet is then the likely mistake, so it is
+/// reported once instead of every address.
+pub(super) fn is_subnet_wrong(inventory: &Inventory) -> bool {
     let machines = machines(inventory);
     let subnet = inventory.network.subnet;
     !machines.is_empty() && !machines.iter().any(|machine| subnet.contains(machine.address))
 }
 
-/// Longest search, so that a /8 costs no more than a /20.
-const TRIES: usize = 4096;
+/// The maximum number of addresses to try, so that searching a /8 costs no more than a /20.
+const MAX_CANDIDATES: usize = 4096;
 
-/// Addresses of the LAN that nobody has; each is offered for one key only.
-pub(super) struct Free<'i> {
+/// Suggests unused addresses. No address is suggested for two different keys.
+pub(super) struct FreeAddresses<'i> {
     inventory: &'i Inventory,
-    /// Those that a key has, whether it means them or not.
+    /// Addresses of machines, VIPs and gateways, and the first, second and last address of each subnet.
     taken: BTreeSet<Ipv4Addr>,
-    /// Lines with an address: also one in a broken line is taken.
+    /// Source lines that may contain an address. An address counts as used even if its line has an
+    /// error.
     written: Vec<&'i str>,
     offered: RefCell<BTreeMap<String, Ipv4Addr>>,
 }
 
-impl<'i> Free<'i> {
+impl<'i> FreeAddresses<'i> {
     pub(super) fn new(inventory: &'i Inventory) -> Self {
         let vip = &inventory.vip;
         let mut taken: BTreeSet<Ipv4Addr> =
@@ -73,12 +78,12 @@ impl<'i> Free<'i> {
         Self { inventory, taken, written, offered: RefCell::default() }
     }
 
-    /// "the next free address is ...", counted from `near` through the LAN and around.
-    /// Of a flood nobody reads more than the first.
-    pub(super) fn next(&self, key: &str, near: Ipv4Addr) -> String {
+    /// Returns a hint with the first free address from `near` on, wrapping around within the subnet.
+    /// After `MOST` suggestions the hint is generic, because further problems are not shown.
+    pub(super) fn hint(&self, key: &str, near: Ipv4Addr) -> String {
         let mut offered = self.offered.borrow_mut();
         if offered.len() >= MOST {
-            return "write an address that no machine has".to_owned();
+            return "choose an unused address".to_owned();
         }
         let found = offered.get(key).copied().or_else(|| {
             let others: BTreeSet<Ipv4Addr> = offered.values().copied().collect();
@@ -104,6 +109,6 @@ impl<'i> Free<'i> {
         };
         let start = if lan.contains(near) { u32::from(near) } else { u32::from(lan.first) };
         let after = (start..=u32::from(lan.last)).chain(u32::from(lan.first)..start);
-        after.take(TRIES).map(Ipv4Addr::from).find(|address| !taken(*address))
+        after.take(MAX_CANDIDATES).map(Ipv4Addr::from).find(|address| !taken(*address))
     }
 }

@@ -1,85 +1,102 @@
-//! Owns the rules about what users are granted inside `PostgreSQL`.
-//! Must not know who may connect from where.
+//! Rules for `[[postgres.grant]]`.
 
 use crate::inventory::{GrantOn, Inventory, PostgresGrant, Privilege};
 use crate::problem::Problem;
 
-pub(super) fn grants(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn errors(inventory: &Inventory) -> Vec<Problem> {
     let each = inventory.postgres.grant.iter().enumerate();
-    each.flat_map(|(at, grant)| {
-        let all = [privileges(grant), target(inventory, grant), again(inventory, at)].concat();
-        let path = move |key: &str| format!("postgres.grant[{at}]{key}");
-        let said =
-            move |one: Said| inventory.problem("HAC-E059", &path(&one.key), one.message).help(one.help);
-        all.into_iter().map(said).collect::<Vec<_>>()
+    each.flat_map(|(index, grant)| {
+        let all =
+            [privilege_errors(grant), target_errors(inventory, grant), duplicate_errors(inventory, index)]
+                .concat();
+        let path = move |key: &str| format!("postgres.grant[{index}]{key}");
+        let problem = move |error: GrantError| {
+            inventory.problem("HAC-E059", &path(&error.key), error.message).help(error.help)
+        };
+        all.into_iter().map(problem).collect::<Vec<_>>()
     })
     .collect()
 }
 
-/// What is wrong with a grant: at which key, what, and how to mend it.
+/// A problem with a grant. `key` is appended to the grant's path, and is empty for the whole grant.
 #[derive(Clone)]
-struct Said {
+struct GrantError {
     key: String,
     message: String,
     help: String,
 }
 
-fn said(key: &str, message: impl Into<String>, help: impl Into<String>) -> Said {
-    Said { key: key.to_owned(), message: message.into(), help: help.into() }
+fn grant_error(key: &str, message: impl Into<String>, help: impl Into<String>) -> GrantError {
+    GrantError { key: key.to_owned(), message: message.into(), help: help.into() }
 }
 
-fn privileges(grant: &PostgresGrant) -> Vec<Said> {
+fn privilege_errors(grant: &PostgresGrant) -> Vec<GrantError> {
     let on = grant.target();
     let known = on.privileges();
     if grant.privileges.is_empty() {
-        return vec![said("", "the grant has no privileges", format!("add privileges = [\"{}\"]", known[0]))];
+        return vec![grant_error(
+            "",
+            "the grant has no privileges",
+            format!("add privileges = [\"{}\"]", known[0]),
+        )];
     }
-    let strange = grant.privileges.iter().enumerate();
-    let strange = strange.filter(|(_, one)| **one != Privilege::All && !known.contains(&one.as_str()));
-    let say = |(index, one): (usize, &Privilege)| {
-        let message = format!("{one} is no privilege on a {}", singular(on));
-        said(
+    let unsupported = grant.privileges.iter().enumerate();
+    let unsupported =
+        unsupported.filter(|(_, item)| **item != Privilege::All && !known.contains(&item.as_str()));
+    let to_error = |(index, item): (usize, &Privilege)| {
+        let message = format!("{item} is not a privilege on a {}", singular(on));
+        grant_error(
             &format!(".privileges[{index}]"),
             message,
-            format!("there are {}, and ALL{}", known.join(", "), hint(on)),
+            format!("available privileges: {} and ALL{}", known.join(", "), table_hint(on)),
         )
     };
-    strange.map(say).collect()
+    unsupported.map(to_error).collect()
 }
 
-/// What the privileges are on, and whether the user has them anyway.
-fn target(inventory: &Inventory, grant: &PostgresGrant) -> Vec<Said> {
+/// Checks that `on` and `schema` agree, and that the user does not already own the database.
+fn target_errors(inventory: &Inventory, grant: &PostgresGrant) -> Vec<GrantError> {
     let on = grant.target();
     let mut all = Vec::new();
     match (&grant.schema, on) {
         (Some(_), GrantOn::Database) => {
-            all.push(said(".on", "on = \"database\" has no schema", "remove one of the two lines"));
+            all.push(grant_error(
+                ".on",
+                "on = \"database\" cannot be combined with `schema`",
+                "remove one of the two lines",
+            ));
         }
         (None, GrantOn::Schema | GrantOn::Tables | GrantOn::Sequences) => {
-            let message = format!("on = \"{on}\" needs a schema");
-            all.push(said(".on", message, "add a line schema = \"public\""));
+            let message = format!("on = \"{on}\" requires a schema");
+            all.push(grant_error(".on", message, "add a line schema = \"public\""));
         }
         _ => {}
     }
     let mut databases = inventory.postgres.database.iter();
     let owns =
-        databases.any(|one| one.of == grant.of && one.name == grant.database && one.owner == grant.user);
+        databases.any(|item| item.of == grant.of && item.name == grant.database && item.owner == grant.user);
     if owns && on != GrantOn::Schema {
-        let message = format!("\"{}\" owns \"{}\" and may do that already", grant.user, grant.database);
-        all.push(said(".user", message, "remove the grant"));
+        let message =
+            format!("\"{}\" owns \"{}\" and already has these privileges", grant.user, grant.database);
+        all.push(grant_error(".user", message, "remove the grant"));
     }
     all
 }
 
-/// Two grants on one thing would take from each other.
-fn again(inventory: &Inventory, at: usize) -> Vec<Said> {
+/// Reports a second grant to the same user on the same object, because each would revoke the privileges
+/// of the other.
+fn duplicate_errors(inventory: &Inventory, index: usize) -> Vec<GrantError> {
     let grants = &inventory.postgres.grant;
-    let key = |one: &PostgresGrant| {
-        (one.of, one.user.clone(), one.database.clone(), one.schema.clone(), one.target())
+    let key = |item: &PostgresGrant| {
+        (item.of, item.user.clone(), item.database.clone(), item.schema.clone(), item.target())
     };
-    let like = grants[..at].iter().any(|other| key(other) == key(&grants[at]));
-    let message = format!("\"{}\" is granted something there twice", grants[at].user);
-    if like { vec![said("", message, "write all privileges into one of the two")] } else { Vec::new() }
+    let is_duplicate = grants[..index].iter().any(|other| key(other) == key(&grants[index]));
+    let message = format!("\"{}\" has two grants on the same object", grants[index].user);
+    if is_duplicate {
+        vec![grant_error("", message, "merge the privileges into one grant")]
+    } else {
+        Vec::new()
+    }
 }
 
 fn singular(on: GrantOn) -> &'static str {
@@ -91,8 +108,8 @@ fn singular(on: GrantOn) -> &'static str {
     }
 }
 
-/// What people mean who name a table's privilege elsewhere.
-fn hint(on: GrantOn) -> &'static str {
+/// Returns a hint suffix for users who list a table privilege on a database or schema.
+fn table_hint(on: GrantOn) -> &'static str {
     match on {
         GrantOn::Database => "; for tables add schema and on = \"tables\"",
         GrantOn::Schema => "; for its tables add on = \"tables\"",

@@ -1,18 +1,17 @@
-//! Owns the rule about how much goes on at once.
-//! Must not know which steps have which limit.
+//! Rules for the concurrency limits in `[limits]`.
 
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-/// Of nothing at once nothing is ever done.
-pub(super) fn some(inventory: &Inventory) -> Vec<Problem> {
-    let none = inventory.limits.iter().filter(|(_, most)| **most == 0);
+/// Rejects a limit of 0.
+pub(super) fn zero_limits(inventory: &Inventory) -> Vec<Problem> {
+    let zero = inventory.limits.iter().filter(|(_, limit)| **limit == 0);
     let problem = |(name, _): (&String, &u32)| {
         let path = format!("limits.{name}");
-        let message = format!("`{path}` is 0, so nothing of it would ever start");
+        let message = format!("`{path}` is 0, so the steps that it limits would never start");
         inventory
             .problem("HAC-E057", &path, message)
-            .help("write 1 for one host at a time, or remove the line")
+            .help("write 1 for one node at a time, or remove the line")
     };
-    none.map(problem).collect()
+    zero.map(problem).collect()
 }

@@ -1,19 +1,29 @@
-//! Owns the list of rules an inventory must keep.
-//! Must not know how a file is read or a problem drawn.
+//! Validation rules for a parsed inventory.
+//!
+//! The reader checks each value against its type. The rules here check the values against each
+//! other, and against the requirements of PostgreSQL, Patroni, etcd and Kubernetes. Each submodule
+//! holds the rules for one subject, and [`all`] runs them.
+//!
+//! A [`Rule`] depends only on the inventory and never contacts a node. An [`AddressRule`] also
+//! receives [`FreeAddresses`], so that its hint can suggest an unused address. A new rule must be
+//! added to `RULES` or `ADDRESS_RULES`.
+//!
+//! Rules also run after the reader has rejected a value, so they must tolerate missing and default
+//! values. One mistake should produce one problem: a rule skips a case that the reader or another
+//! rule reports. Every problem has a stable code and a hint. The cases in `tests/cases/inventory`
+//! check the messages, and `tests/inventory/hints.rs` applies the hints to check that they work.
 
 mod acknowledged;
 mod addresses;
 mod components;
 mod declared;
+mod directories;
 mod edge;
-mod elsewhere;
 mod failover;
 mod firewall;
-mod folders;
 mod free;
 mod grants;
 mod hba;
-mod idle;
 mod jump;
 mod limits;
 mod names;
@@ -28,121 +38,123 @@ mod server_parameters;
 mod sites;
 mod slots;
 mod synchronous;
+mod target_server;
 mod timing;
+mod unused_keys;
 mod vip;
 mod votes;
 
 use crate::problem::Problem;
 
 use super::Inventory;
-use free::Free;
+use free::FreeAddresses;
 
-/// A rule: pure, and silent when all is well.
+/// A pure check that returns no problems if the inventory satisfies it.
 type Rule = fn(&Inventory) -> Vec<Problem>;
 
-/// One whose fix is an address that nobody has.
-type AddressRule = fn(&Inventory, &Free<'_>) -> Vec<Problem>;
+/// A rule whose hint suggests an unused address.
+type AddressRule = fn(&Inventory, &FreeAddresses<'_>) -> Vec<Problem>;
 
 const ADDRESS_RULES: &[AddressRule] = &[
     addresses::duplicates,
-    addresses::in_subnet,
-    vip::database_is_set,
-    vip::on_a_host,
-    vip::two_are_one,
-    vip::in_subnet,
+    addresses::outside_subnet,
+    vip::missing_database_vip,
+    vip::used_by_node,
+    vip::duplicates,
+    vip::outside_subnet,
     vip::in_dhcp_range,
-    vip::ends_in_an_id,
+    vip::kubernetes_router_id,
 ];
 
 const RULES: &[Rule] = &[
     names::duplicates,
     names::reserved,
-    addresses::usable,
-    addresses::lan,
+    addresses::unusable,
+    addresses::wrong_subnet,
     addresses::in_dhcp_range,
     vip::router_id,
-    sites::names,
-    sites::overlap,
-    sites::leaders_elsewhere,
-    pools::holds_a_host,
+    sites::duplicate_names,
+    sites::overlapping_subnets,
+    sites::candidates_outside_vip_lan,
+    pools::contains_used_address,
     pools::in_dhcp_range,
-    pools::in_subnet,
-    pools::holds_the_vip,
-    pools::cluster_networks,
-    votes::some_node,
-    votes::single_host,
-    votes::even_or_nas,
-    votes::many,
-    votes::k3s_servers,
-    votes::someone_may_lead,
-    references::hosts,
-    references::roles,
-    references::components,
-    references::roles_of_a_host,
-    components::tags,
-    components::needs,
-    components::refusals,
-    idle::keys,
-    edge::load_balancers,
-    edge::on_every_node,
-    edge::replicas,
-    edge::certificate_of_nothing,
-    ports::clashes,
-    ports::of_kubernetes,
-    ports::members_wrap,
+    pools::outside_subnet,
+    pools::missing_ingress_vip,
+    pools::overlapping_k3s_networks,
+    votes::no_nodes,
+    votes::single_node,
+    votes::etcd_layout,
+    votes::too_many_members,
+    votes::even_k3s_servers,
+    votes::no_failover_candidate,
+    references::unknown_nodes,
+    references::unknown_roles,
+    references::missing_components,
+    references::missing_roles,
+    components::unknown_tags,
+    components::missing_dependencies,
+    components::declared_validations,
+    unused_keys::warnings,
+    edge::servicelb_conflict,
+    edge::missing_kubernetes_roles,
+    edge::single_ingress_replica,
+    edge::certificate_without_hostnames,
+    ports::conflicts,
+    ports::in_node_port_range,
+    ports::etcd_port_overflow,
     ports::below_1024,
-    firewall::trusts_everybody,
-    firewall::shuts_jump_hosts_out,
-    firewall::opens_twice,
-    firewall::opens_nowhere,
+    firewall::trusts_all_addresses,
+    firewall::blocked_jump_host,
+    firewall::redundant_rules,
+    firewall::empty_host_lists,
     timing::patroni_minima,
-    timing::patroni_sum,
+    timing::patroni_ttl,
     timing::etcd,
     timing::ssh,
     jump::through_itself,
-    jump::twice,
-    limits::some,
-    postgres::schema,
+    jump::repeated_hops,
+    limits::zero_limits,
+    postgres::schema_version,
     postgres::synchronous_nas,
     synchronous::options_without_mode,
     synchronous::standby_count,
     synchronous::unused_nosync,
     synchronous::local_commits,
-    postgres::lag,
-    parameters::owned,
-    parameters::known,
-    parameters::values,
-    parameters::zones,
-    parameters::taken_by_patroni,
+    postgres::low_lag_limit,
+    parameters::managed,
+    parameters::unknown_names,
+    parameters::bad_values,
+    parameters::unknown_time_zones,
+    parameters::below_patroni_minimum,
     server_parameters::names_and_values,
-    parameter_words::lists,
-    parameter_words::date_style,
+    parameter_words::unknown_keywords,
+    parameter_words::conflicting_date_styles,
     relations::reserved_connections,
     relations::wal_size,
     declared::duplicates,
     declared::reserved,
-    declared::references,
-    declared::membership,
+    declared::unknown_references,
+    declared::membership_cycles,
     declared::passwords,
-    elsewhere::servers,
-    grants::grants,
+    target_server::disabled_servers,
+    grants::errors,
     slots::names,
-    slots::databases,
-    slots::written,
+    slots::unknown_databases,
+    slots::wal_level,
     hba::methods,
     hba::addresses,
-    hba::references,
-    hba::plain,
-    failover::parameters,
-    folders::apart,
-    folders::homes,
-    folders::user_homes,
+    hba::unknown_references,
+    hba::without_tls,
+    failover::forbidden_parameters,
+    directories::overlapping,
+    directories::package_homes,
+    directories::user_homes,
     acknowledged::known_codes,
 ];
 
-/// Every problem of every rule.
+/// Runs every rule and returns all errors and warnings.
 pub(super) fn all(inventory: &Inventory) -> Vec<Problem> {
-    let free = Free::new(inventory);
+    let free = FreeAddresses::new(inventory);
     let addresses = ADDRESS_RULES.iter().flat_map(|rule| rule(inventory, &free));
     addresses.chain(RULES.iter().flat_map(|rule| rule(inventory))).collect()
 }

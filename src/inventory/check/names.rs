@@ -1,23 +1,22 @@
-//! Owns the rules about host names as a set; a name's characters are its type's.
-//! Must not know addresses.
+//! Checks that node names are unique and not reserved. The name type checks their characters.
 
 use std::collections::BTreeMap;
 
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-/// Names that mean something else, and what.
+/// Reserved names, each with the reason.
 const RESERVED: &[(&str, &str)] = &[
-    ("localhost", "every machine calls itself so"),
-    ("all", "it means every host on the command line"),
-    ("any", "a step may run once on `any` host"),
-    ("first", "a step may run once on the `first` host"),
-    ("leader", "a step may run once on the `leader`"),
-    ("cluster", "resources of the whole cluster are listed under it"),
-    ("control", "it is the machine hacluster runs on"),
+    ("localhost", "it refers to the local machine"),
+    ("all", "it selects every node on the command line"),
+    ("any", "playbooks use it to run a step on any one node"),
+    ("first", "playbooks use it to run a step on the first node"),
+    ("leader", "playbooks use it to run a step on the leader"),
+    ("cluster", "cluster-wide resources are listed under that name"),
+    ("control", "it refers to the machine that runs hacluster"),
 ];
 
-/// Every name of a host or etcd member, with the key that sets it.
+/// Returns the name of each node and etcd member, with the path of the key that sets it.
 fn names(inventory: &Inventory) -> Vec<(String, String)> {
     let mut names = Vec::new();
     for host in inventory.hosts() {
@@ -39,10 +38,10 @@ pub(super) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
     names.sort_by_key(|(_, path)| inventory.span(path).start);
     for (name, path) in names {
         let Some(first) = seen.insert(name.clone(), path.clone()) else { continue };
-        let message = format!("the name \"{name}\" is taken twice");
-        let problem = inventory.problem("HAC-E032", &path, message).says("here again");
+        let message = format!("the name \"{name}\" is used twice");
+        let problem = inventory.problem("HAC-E032", &path, message).says("used again here");
         problems.push(
-            problem.also(inventory.span(&first), "first here").help("give each host a name of its own"),
+            problem.also(inventory.span(&first), "first used here").help("give each node a unique name"),
         );
     }
     problems
@@ -53,7 +52,7 @@ pub(super) fn reserved(inventory: &Inventory) -> Vec<Problem> {
     let problem = |(name, path): (String, String)| {
         let why = reason(&name)?;
         let problem =
-            inventory.problem("HAC-E033", &path, format!("\"{name}\" cannot be a host's name: {why}"));
+            inventory.problem("HAC-E033", &path, format!("\"{name}\" cannot be a node name: {why}"));
         Some(problem.help(format!("write for example \"{name}-1\"")))
     };
     names(inventory).into_iter().filter_map(problem).collect()

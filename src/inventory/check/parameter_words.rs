@@ -1,5 +1,4 @@
-//! Owns the rules about parameters that PostgreSQL lists as any text, and of which it
-//! takes certain words only. Must not know those with a type of their own.
+//! Rules for PostgreSQL parameters that have the type string but accept only certain keywords.
 
 use crate::inventory::Inventory;
 use crate::inventory::suggest::nearest;
@@ -7,8 +6,9 @@ use crate::problem::Problem;
 
 use super::parameters::parameters;
 
-/// Lists of words with commas between, from the `check_` functions of PostgreSQL 17.
-const LISTS: &[(&str, &[&str])] = &[
+/// The keywords that each parameter accepts in a comma-separated list, taken from the `check_`
+/// functions of PostgreSQL 17.
+const KEYWORD_LISTS: &[(&str, &[&str])] = &[
     ("log_destination", &["stderr", "csvlog", "jsonlog", "syslog"]),
     ("createrole_self_grant", &["set", "inherit"]),
     ("restrict_nonsystem_relation_kind", &["view", "foreign-table"]),
@@ -17,7 +17,7 @@ const LISTS: &[(&str, &[&str])] = &[
     ("datestyle", DATE_STYLES),
 ];
 
-/// `pg_encname_tbl`: capitals, - and _ do not count.
+/// The encoding names in `pg_encname_tbl`. PostgreSQL ignores case, `-` and `_` in them.
 const ENCODINGS: &[&str] = &[
     "abc",
     "alt",
@@ -102,7 +102,7 @@ const ENCODINGS: &[&str] = &[
     "windows950",
 ];
 
-const STYLES: [&str; 4] = ["iso", "sql", "postgres", "german"];
+const DATE_FORMATS: [&str; 4] = ["iso", "sql", "postgres", "german"];
 const DATE_STYLES: &[&str] = &[
     "iso",
     "sql",
@@ -119,24 +119,25 @@ const DATE_STYLES: &[&str] = &[
     "default",
 ];
 
+/// Splits a comma-separated value into normalized keywords.
 fn words(name: &str, value: &str) -> Vec<String> {
-    let plain = |word: &str| {
+    let normalize = |word: &str| {
         let word = word.trim().trim_matches('"').to_lowercase();
         if name == "client_encoding" { word.replace(['-', '_', ' '], "") } else { word }
     };
-    value.split(',').map(plain).filter(|word| !word.is_empty()).collect()
+    value.split(',').map(normalize).filter(|word| !word.is_empty()).collect()
 }
 
-pub(super) fn lists(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn unknown_keywords(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (name, value, path) in parameters(inventory) {
-        let Some((_, known)) = LISTS.iter().find(|(list, _)| list.eq_ignore_ascii_case(name)) else {
+        let Some((_, known)) = KEYWORD_LISTS.iter().find(|(list, _)| list.eq_ignore_ascii_case(name)) else {
             continue;
         };
         let value = value.to_string();
         let words = words(name, &value);
         let Some(wrong) = words.iter().find(|word| !known.contains(&word.as_str())) else { continue };
-        let message = format!("`{path}` is {value:?}, and PostgreSQL knows no {wrong:?} there");
+        let message = format!("`{path}` is {value:?}, but PostgreSQL does not accept {wrong:?} in it");
         let fixed = nearest(wrong, known.iter().copied()).unwrap_or(match name {
             "client_encoding" => "utf8",
             _ => known[0],
@@ -148,17 +149,19 @@ pub(super) fn lists(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// Two styles at once.
-pub(super) fn date_style(inventory: &Inventory) -> Vec<Problem> {
-    let both = parameters(inventory).find_map(|(name, value, path)| {
+/// Reports a `datestyle` with two different output formats.
+pub(super) fn conflicting_date_styles(inventory: &Inventory) -> Vec<Problem> {
+    let conflict = parameters(inventory).find_map(|(name, value, path)| {
         let words = words(name, &value.to_string());
-        let styles: Vec<String> = words.into_iter().filter(|word| STYLES.contains(&word.as_str())).collect();
-        let two = name.eq_ignore_ascii_case("datestyle") && styles.iter().any(|style| *style != styles[0]);
-        two.then_some((styles, path, name))
+        let styles: Vec<String> =
+            words.into_iter().filter(|word| DATE_FORMATS.contains(&word.as_str())).collect();
+        let has_conflict =
+            name.eq_ignore_ascii_case("datestyle") && styles.iter().any(|style| *style != styles[0]);
+        has_conflict.then_some((styles, path, name))
     });
     let problem = |(styles, path, name): (Vec<String>, String, &str)| {
-        let message = format!("`{path}` has two styles, {}; a date has one", styles.join(" and "));
+        let message = format!("`{path}` has conflicting output formats: {}", styles.join(" and "));
         inventory.problem("HAC-E051", &path, message).help(format!("write {name} = \"{}, ymd\"", styles[0]))
     };
-    both.map(problem).into_iter().collect()
+    conflict.map(problem).into_iter().collect()
 }

@@ -1,12 +1,11 @@
-//! Owns the rules about ranges: MetalLB pools, DHCP, and the networks of K3s.
-//! Must not know what is served at an address.
+//! Rules for address ranges: MetalLB pools, the DHCP range, and the K3s pod and service networks.
 
 use std::net::Ipv4Addr;
 
 use crate::inventory::{AddressRange, Cidr, Inventory};
 use crate::problem::Problem;
 
-use super::free::{lan_is_wrong, machines};
+use super::free::{is_subnet_wrong, machines};
 
 fn pools(inventory: &Inventory) -> Vec<(String, AddressRange)> {
     if !inventory.metallb.enabled.on() {
@@ -16,26 +15,26 @@ fn pools(inventory: &Inventory) -> Vec<(String, AddressRange)> {
     numbered.map(|(index, range)| (format!("metallb.pool[{index}]"), *range)).collect()
 }
 
-pub(super) fn holds_a_host(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn contains_used_address(inventory: &Inventory) -> Vec<Problem> {
     let mut taken: Vec<(Ipv4Addr, String, String)> = machines(inventory)
         .into_iter()
-        .map(|machine| (machine.address, machine.path, machine.what))
+        .map(|machine| (machine.address, machine.path, machine.description))
         .collect();
     let others = [
         ("network.gateway", "the gateway", inventory.network.gateway),
         ("vip.database", "the database VIP", inventory.vip.database),
-        ("vip.kubernetes", "the Kubernetes API's VIP", inventory.vip.kubernetes),
+        ("vip.kubernetes", "the Kubernetes API VIP", inventory.vip.kubernetes),
     ];
-    for (path, what, address) in others {
-        taken.extend(address.map(|address| (address, path.to_owned(), what.to_owned())));
+    for (path, description, address) in others {
+        taken.extend(address.map(|address| (address, path.to_owned(), description.to_owned())));
     }
     let mut problems = Vec::new();
     for (path, pool) in pools(inventory) {
-        for (address, other, what) in taken.iter().filter(|(address, ..)| pool.contains(*address)) {
-            let message = format!("the MetalLB pool {pool} holds {address}, the address of {what}");
+        for (address, other, description) in taken.iter().filter(|(address, ..)| pool.contains(*address)) {
+            let message = format!("the MetalLB pool {pool} contains {address}, the address of {description}");
             let problem = inventory.problem("HAC-E024", &path, message);
-            let help = "MetalLB would hand it to a service; leave it out of the pool";
-            problems.push(problem.also(inventory.span(other), what.clone()).help(help));
+            let help = "exclude the address from the pool, or MetalLB may assign it to a service";
+            problems.push(problem.also(inventory.span(other), description.clone()).help(help));
         }
     }
     problems
@@ -45,44 +44,47 @@ pub(super) fn in_dhcp_range(inventory: &Inventory) -> Vec<Problem> {
     let Some(range) = inventory.network.dhcp_range else { return Vec::new() };
     let mut problems = Vec::new();
     for (path, pool) in pools(inventory) {
-        // A pool that only follows the ingress VIP is reported there.
-        let Some(both) = pool.overlap(range).filter(|_| inventory.is_written(&path)) else { continue };
-        let count = both.count();
-        let message = format!("the MetalLB pool {pool} and the DHCP range {range} share {both} ({count})");
+        // The default pool is the ingress VIP, which `vip::in_dhcp_range` reports.
+        let Some(overlap) = pool.overlap(range).filter(|_| inventory.is_written(&path)) else { continue };
+        let count = overlap.count();
+        let message = format!("the MetalLB pool {pool} and the DHCP range {range} share {overlap} ({count})");
         let problem = inventory.problem("HAC-E025", &path, message);
-        let help = "shorten one of the two, so that no address is given twice";
+        let help = "shrink one of the ranges so that no address is assigned twice";
         problems.push(problem.also(inventory.span("network.dhcp_range"), "the DHCP range").help(help));
     }
     problems
 }
 
-pub(super) fn in_subnet(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn outside_subnet(inventory: &Inventory) -> Vec<Problem> {
     let subnet = inventory.network.subnet;
     let within =
         |subnet: Cidr, range: AddressRange| subnet.contains(range.first) && subnet.contains(range.last);
     let outside = |range: AddressRange| !inventory.lans().any(|lan| within(lan.subnet, range));
     let mut problems = Vec::new();
-    if lan_is_wrong(inventory) {
+    if is_subnet_wrong(inventory) {
         return problems;
     }
     for (path, pool) in
         pools(inventory).into_iter().filter(|(path, pool)| inventory.is_written(path) && outside(*pool))
     {
-        let message = format!("the MetalLB pool {pool} is not inside the LAN {subnet}");
-        let problem =
-            inventory.problem("HAC-E022", &path, message).also(inventory.span("network.subnet"), "the LAN");
-        problems.push(problem.help("MetalLB announces addresses by ARP, which stays on the LAN"));
+        let message = format!("the MetalLB pool {pool} is not inside the subnet {subnet}");
+        let problem = inventory
+            .problem("HAC-E022", &path, message)
+            .also(inventory.span("network.subnet"), "the subnet");
+        problems.push(
+            problem.help("use addresses in the subnet: MetalLB announces them by ARP, which is not routed"),
+        );
     }
     if let Some(range) = inventory.network.dhcp_range.filter(|range| outside(*range)) {
-        let message = format!("the DHCP range {range} is not inside the LAN {subnet}");
+        let message = format!("the DHCP range {range} is not inside the subnet {subnet}");
         let problem = inventory.problem("HAC-E022", "network.dhcp_range", message);
-        let problem = problem.also(inventory.span("network.subnet"), "the LAN");
-        problems.push(problem.help("write the range that the DHCP server of this LAN hands out"));
+        let problem = problem.also(inventory.span("network.subnet"), "the subnet");
+        problems.push(problem.help("use the range that the DHCP server of this LAN assigns"));
     }
     problems
 }
 
-pub(super) fn holds_the_vip(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn missing_ingress_vip(inventory: &Inventory) -> Vec<Problem> {
     let Some(vip) = inventory.vip.ingress.filter(|_| inventory.metallb.enabled.on()) else {
         return Vec::new();
     };
@@ -91,7 +93,7 @@ pub(super) fn holds_the_vip(inventory: &Inventory) -> Vec<Problem> {
         return Vec::new();
     }
     let shown: Vec<String> = pools.iter().map(|(_, pool)| pool.to_string()).collect();
-    let message = format!("no MetalLB pool ({}) holds the ingress VIP {vip}", shown.join(", "));
+    let message = format!("no MetalLB pool ({}) contains the ingress VIP {vip}", shown.join(", "));
     let problem = inventory.problem("HAC-E027", "metallb.pool", message);
     vec![
         problem
@@ -100,26 +102,29 @@ pub(super) fn holds_the_vip(inventory: &Inventory) -> Vec<Problem> {
     ]
 }
 
-pub(super) fn cluster_networks(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn overlapping_k3s_networks(inventory: &Inventory) -> Vec<Problem> {
     if !inventory.k3s.enabled.on() {
         return Vec::new();
     }
     let origin = |path: &str| if inventory.is_written(path) { "" } else { " (the default)" };
-    let lans = inventory.lans().map(|lan| (format!("{}.subnet", lan.path), "the LAN", lan.subnet));
+    let lans = inventory.lans().map(|lan| (format!("{}.subnet", lan.path), "the subnet", lan.subnet));
     let own = [
         ("k3s.pod_cidr".to_owned(), "the pod network", inventory.k3s.pod_cidr),
         ("k3s.service_cidr".to_owned(), "the service network", inventory.k3s.service_cidr),
     ];
     let networks: Vec<_> = lans.chain(own).collect();
     let mut problems = Vec::new();
-    // Of two LANs another rule says so.
-    for (at, (path, what, cidr)) in networks.iter().enumerate() {
-        for (other_path, other, earlier) in &networks[..at] {
+    // `sites::overlapping_subnets` reports an overlap between two LANs.
+    for (index, (path, description, cidr)) in networks.iter().enumerate() {
+        for (other_path, other, earlier) in &networks[..index] {
             if !path.starts_with("k3s.") || cidr.range().overlap(earlier.range()).is_none() {
                 continue;
             }
-            let message =
-                format!("{what} {cidr}{} overlaps {other} {earlier}{}", origin(path), origin(other_path));
+            let message = format!(
+                "{description} {cidr}{} overlaps {other} {earlier}{}",
+                origin(path),
+                origin(other_path)
+            );
             let problem = inventory.problem("HAC-E028", path, message);
             let key = path.trim_start_matches("k3s.");
             let free = if *path == "k3s.pod_cidr" { "10.52.0.0/16" } else { "10.53.0.0/16" };

@@ -1,5 +1,4 @@
-//! Owns the rule that a port of a host belongs to one service.
-//! Must not know which services there are.
+//! Rules for the ports that services listen on.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
@@ -10,10 +9,10 @@ use crate::inventory::component::wants;
 use crate::inventory::ports::{Port, ports};
 use crate::problem::Problem;
 
-/// Two services on one port, with the hosts where they meet.
+/// Pairs of services that use the same port, with the nodes that run both.
 type Clashes = BTreeMap<(&'static str, &'static str, u16), (Port, Port, Vec<String>)>;
 
-pub(super) fn clashes(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn conflicts(inventory: &Inventory) -> Vec<Problem> {
     let mut clashes = Clashes::new();
     for host in inventory.hosts() {
         let mut seen: BTreeMap<(u16, &str), Port> = BTreeMap::new();
@@ -32,21 +31,21 @@ pub(super) fn clashes(inventory: &Inventory) -> Vec<Problem> {
 }
 
 fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> Option<Problem> {
-    // The key to change is the one the file sets, and the later one if it sets both.
+    // Blame the key that the inventory sets, or the later key if it sets both.
     let rank =
         |port: &Port| (port.settable, inventory.is_written(&port.path), inventory.span(&port.path).start);
     let (blamed, kept) = if rank(&one) > rank(&other) { (one, other) } else { (other, one) };
-    if blamed.number < ROOTS
-        && inventory.catalog.ports().any(|row| row.name == blamed.name && unprivileged(row))
+    if blamed.number < FIRST_UNPRIVILEGED_PORT
+        && inventory.catalog.ports().any(|row| row.name == blamed.name && is_unprivileged(row))
     {
-        // Another rule says that it cannot have this port at all.
+        // `below_1024` already rejects this port.
         return None;
     }
     let Port { number, service, path, .. } = &blamed;
     let message =
-        format!("port {number} ({service}) is already taken by {} on {}", kept.service, shown(hosts));
-    let free = free(inventory, *number, path);
-    let fixed = if kept.settable { "" } else { ", which no option moves" };
+        format!("port {number} ({service}) is already used by {} on {}", kept.service, format_nodes(hosts));
+    let free = suggest_port(inventory, *number, path);
+    let fixed = if kept.settable { "" } else { " (fixed port)" };
     let key = path.rsplit('.').next().unwrap_or(path);
     let problem = inventory.problem("HAC-E049", path, message).help(format!("write {key} = {free}"));
     Some(match inventory.place_of(&kept.path) {
@@ -55,7 +54,8 @@ fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> O
     })
 }
 
-fn shown(hosts: &[String]) -> String {
+/// Lists the first three nodes and counts the rest.
+fn format_nodes(hosts: &[String]) -> String {
     let shown = hosts.iter().take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
     match hosts.len().saturating_sub(3) {
         0 => shown,
@@ -63,10 +63,11 @@ fn shown(hosts: &[String]) -> String {
     }
 }
 
-/// Kubernetes gives one of them to a service, and then takes what comes in there.
+/// The `NodePort` range. Kubernetes can assign any of these ports to a service, and then captures the
+/// traffic to that port.
 const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
 
-pub(super) fn of_kubernetes(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn in_node_port_range(inventory: &Inventory) -> Vec<Problem> {
     let mut taken: BTreeMap<String, (Port, Vec<String>)> = BTreeMap::new();
     for host in inventory.hosts().iter().filter(|host| host.has("k3s_node")) {
         for port in ports(inventory, host).into_iter().filter(|port| NODE_PORTS.contains(&port.number)) {
@@ -76,16 +77,16 @@ pub(super) fn of_kubernetes(inventory: &Inventory) -> Vec<Problem> {
     }
     let problem = |(path, (port, hosts)): (String, (Port, Vec<String>))| {
         let Port { number, service, .. } = port;
-        let hosts = shown(&hosts);
-        let message = format!("Kubernetes may give port {number} ({service}) to a service on {hosts}");
-        let (key, free) = (path.rsplit('.').next().unwrap_or(&path), free(inventory, number, &path));
+        let hosts = format_nodes(&hosts);
+        let message = format!("port {number} ({service}) on {hosts} is in the Kubernetes NodePort range");
+        let (key, free) = (path.rsplit('.').next().unwrap_or(&path), suggest_port(inventory, number, &path));
         inventory.problem("HAC-E049", &path, message).help(format!("write {key} = {free}"))
     };
     taken.into_iter().map(problem).collect()
 }
 
-/// A port that no host uses: the usual one, else a hundred further, as people choose.
-fn free(inventory: &Inventory, number: u16, path: &str) -> u16 {
+/// Suggests a port that no node uses: the key's default, or else `number` plus a multiple of 100.
+fn suggest_port(inventory: &Inventory, number: u16, path: &str) -> u16 {
     let taken: Vec<u16> = inventory
         .hosts()
         .iter()
@@ -93,61 +94,65 @@ fn free(inventory: &Inventory, number: u16, path: &str) -> u16 {
         .filter(|port| port.path != path)
         .map(|port| port.number)
         .collect();
-    // The NAS's second member takes ten more.
-    let fits =
+    // The second etcd member on the NAS listens 10 ports higher.
+    let is_free =
         |port: &u16| !NODE_PORTS.contains(port) && !taken.contains(port) && !taken.contains(&(port + 10));
-    let further = |step| number.checked_add(step * 100).filter(|port| (ROOTS..65_000).contains(port));
-    usual(inventory, path)
-        .filter(|port| *port >= ROOTS)
+    let offset =
+        |step| number.checked_add(step * 100).filter(|port| (FIRST_UNPRIVILEGED_PORT..65_000).contains(port));
+    default_port(inventory, path)
+        .filter(|port| *port >= FIRST_UNPRIVILEGED_PORT)
         .into_iter()
-        .chain((1u16..100).filter_map(further))
-        .find(fits)
+        .chain((1u16..100).filter_map(offset))
+        .find(is_free)
         .unwrap_or(number)
 }
 
-/// Roles whose services run as accounts of their own, without `CAP_NET_BIND_SERVICE`.
+/// Roles whose services run as non-root users without `CAP_NET_BIND_SERVICE`.
 const UNPRIVILEGED: [&str; 3] = ["etcd", "postgres", "patroni"];
 
-/// Ports below are root's.
-const ROOTS: u16 = 1024;
+/// Only root can bind ports below this number.
+const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
-fn unprivileged(row: &Row) -> bool {
+fn is_unprivileged(row: &Row) -> bool {
     UNPRIVILEGED.contains(&row.on)
 }
 
-/// The port of a key that nobody sets.
-fn usual(inventory: &Inventory, path: &str) -> Option<u16> {
+/// Returns the default of the port key at `path`.
+fn default_port(inventory: &Inventory, path: &str) -> Option<u16> {
     inventory.catalog.schema().default_of(path)?.parse().ok()
 }
 
 pub(super) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
-    let rows = inventory.catalog.ports().filter(|row| unprivileged(row) && wants(inventory, row.on));
+    let rows = inventory.catalog.ports().filter(|row| is_unprivileged(row) && wants(inventory, row.on));
     let problem = |row: &Row| {
-        let (number, path) = (inventory.number(row).filter(|number| *number < ROOTS)?, row.key()?);
-        let usual = usual(inventory, path)?;
+        let (number, path) =
+            (inventory.number(row).filter(|number| *number < FIRST_UNPRIVILEGED_PORT)?, row.key()?);
+        let default = default_port(inventory, path)?;
         let message = format!(
-            "`{path}` is {number}; only root opens ports below 1024, and {} is of another account",
+            "`{path}` is {number}; ports below 1024 require root, and {} runs as another user",
             row.service
         );
         let key = path.rsplit('.').next().unwrap_or(path);
-        Some(inventory.problem("HAC-E066", path, message).help(format!("write {key} = {usual}")))
+        Some(inventory.problem("HAC-E066", path, message).help(format!("write {key} = {default}")))
     };
     rows.filter_map(problem).collect()
 }
 
-pub(super) fn members_wrap(inventory: &Inventory) -> Vec<Problem> {
-    let most = inventory.hosts().iter().map(|host| host.etcd_members.len()).max().unwrap_or(0);
-    let further = u16::try_from(most.saturating_sub(1) * 10).unwrap_or(u16::MAX);
+/// Reports etcd ports that would exceed 65535 on a node with several members, whose ports are 10 apart.
+pub(super) fn etcd_port_overflow(inventory: &Inventory) -> Vec<Problem> {
+    let members = inventory.hosts().iter().map(|host| host.etcd_members.len()).max().unwrap_or(0);
+    let offset = u16::try_from(members.saturating_sub(1) * 10).unwrap_or(u16::MAX);
     let etcd = &inventory.etcd;
     let keys = [
         ("etcd.client_port", etcd.client_port),
         ("etcd.peer_port", etcd.peer_port),
         ("etcd.metrics_port", etcd.metrics_port),
     ];
-    let over = keys.into_iter().filter(|(_, port)| port.checked_add(further).is_none());
+    let over = keys.into_iter().filter(|(_, port)| port.checked_add(offset).is_none());
     let problem = |(path, port): (&str, u16)| {
-        let message = format!("`{path}` is {port}; {most} members of one host, ten apart, end above 65535");
-        inventory.problem("HAC-E049", path, message).help("write a port below 65000")
+        let message =
+            format!("`{path}` is {port}; {members} members on one node, 10 ports apart, exceed port 65535");
+        inventory.problem("HAC-E049", path, message).help("use a port below 65000")
     };
     over.map(problem).collect()
 }

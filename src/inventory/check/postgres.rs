@@ -1,49 +1,50 @@
-//! Owns the rules about the database itself.
-//! Must not know timing, votes or addresses.
+//! Rules for the inventory's schema version and for PostgreSQL failover to the NAS.
 
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-/// Version of the file's format that this program reads.
+/// The version of the inventory format that this program reads.
 const SCHEMA: u32 = 1;
 
-pub(super) fn schema(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn schema_version(inventory: &Inventory) -> Vec<Problem> {
     let schema = inventory.cluster.schema;
     if schema == SCHEMA {
         return Vec::new();
     }
-    let message = format!("`cluster.schema` is {schema}; this hacluster reads {SCHEMA}");
+    let message = format!("`cluster.schema` is {schema}; this version of hacluster supports schema {SCHEMA}");
     let help = if schema > SCHEMA { "use a newer hacluster" } else { "write schema = 1, or remove the line" };
     vec![inventory.problem("HAC-E016", "cluster.schema", message).help(help)]
 }
 
-/// A replica that is never synchronous is never promoted in synchronous mode.
+/// Rejects a NAS that is a failover candidate in synchronous mode, because Patroni never promotes an
+/// asynchronous replica in that mode.
 pub(super) fn synchronous_nas(inventory: &Inventory) -> Vec<Problem> {
     let nas = &inventory.truenas;
     if !(inventory.postgres.synchronous && nas.enabled.on() && nas.failover_priority > 0) {
         return Vec::new();
     }
     let message = format!(
-        "`postgres.synchronous` is true, and Patroni then never promotes the asynchronous NAS \"{}\"",
+        "`postgres.synchronous` is true, so Patroni never promotes the asynchronous NAS \"{}\"",
         nas.name
     );
     let problem = inventory.problem("HAC-E052", "postgres.synchronous", message);
-    let help = "write synchronous = false, or failover_priority = 0 in [truenas]: it then only keeps a copy";
-    vec![problem.also(inventory.span("truenas"), "shall take over when the nodes are gone").help(help)]
+    let help =
+        "write synchronous = false, or failover_priority = 0 in [truenas] to keep it as a replica only";
+    vec![problem.also(inventory.span("truenas"), "configured as a failover candidate").help(help)]
 }
 
-/// Below this a NAS that lags a little is refused as leader (knowledge/postgres.md, L12).
-const LAG: u64 = 4 * 1024 * 1024;
+/// With a lower `maximum_lag_on_failover`, even a slight lag prevents promotion of the NAS.
+const MIN_RECOMMENDED_LAG: u64 = 4 * 1024 * 1024;
 
-pub(super) fn lag(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn low_lag_limit(inventory: &Inventory) -> Vec<Problem> {
     let lag = inventory.postgres.maximum_lag_on_failover;
-    if lag >= LAG || !inventory.truenas.enabled.on() || !inventory.postgres.enabled.on() {
+    if lag >= MIN_RECOMMENDED_LAG || !inventory.truenas.enabled.on() || !inventory.postgres.enabled.on() {
         return Vec::new();
     }
     let message = format!(
-        "`postgres.maximum_lag_on_failover` is {lag} bytes; the NAS replicates asynchronously, and with more lag \
-         it may not take over"
+        "`postgres.maximum_lag_on_failover` is {lag} bytes; the NAS replicates asynchronously, and cannot be \
+         promoted if it lags by more than that"
     );
     let problem = inventory.problem("HAC-W052", "postgres.maximum_lag_on_failover", message).warning();
-    vec![problem.help("write 33554432 (32 MiB), or more where much is written")]
+    vec![problem.help("write 33554432 (32 MiB), or more for a write-heavy workload")]
 }

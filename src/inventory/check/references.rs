@@ -1,5 +1,4 @@
-//! Owns the rules about names that stand for something else in the file:
-//! hosts, roles, components. Must not know what those do.
+//! Checks references to nodes and roles, and the dependencies between roles and between components.
 
 use super::components;
 use crate::inventory::Inventory;
@@ -7,20 +6,22 @@ use crate::inventory::component::{component_of, wants};
 use crate::inventory::suggest::nearest;
 use crate::problem::Problem;
 
-pub(super) fn hosts(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     if hosts.iter().any(|host| host.name.is_empty()) {
-        // A host's name is missing or wrong, and already reported.
+        // A node name is missing or invalid, which the reader has already reported.
         return Vec::new();
     }
     let mut named: Vec<(String, &str)> = Vec::new();
     for component in inventory.wanted() {
-        let hosts = components::hosts(inventory, component).filter(|(_, word)| !word.starts_with('@'));
-        named.extend(hosts.chain(components::single(inventory, component)));
+        let hosts = components::hosts(inventory, component).filter(|(_, entry)| !entry.starts_with('@'));
+        named.extend(hosts.chain(components::single_host_settings(inventory, component)));
     }
-    for (at, rule) in inventory.firewall.allow.iter().enumerate() {
+    for (rule_index, rule) in inventory.firewall.allow.iter().enumerate() {
         let open_on = rule.hosts.iter().enumerate();
-        named.extend(open_on.map(|(index, host)| (format!("firewall.allow[{at}].hosts[{index}]"), &**host)));
+        named.extend(
+            open_on.map(|(index, host)| (format!("firewall.allow[{rule_index}].hosts[{index}]"), &**host)),
+        );
     }
     let unknown = named
         .into_iter()
@@ -28,16 +29,16 @@ pub(super) fn hosts(inventory: &Inventory) -> Vec<Problem> {
     let problem = |(path, name): (String, &str)| {
         let known = || hosts.iter().map(|host| host.name.as_str());
         let help = nearest(name, known()).map_or_else(
-            || format!("hosts of this file: {}", known().take(8).collect::<Vec<_>>().join(", ")),
+            || format!("nodes in the inventory: {}", known().take(8).collect::<Vec<_>>().join(", ")),
             |near| format!("did you mean \"{near}\"?"),
         );
-        let message = format!("`{path}` is \"{name}\", which is no host of this file");
+        let message = format!("`{path}` is \"{name}\", which is not a node in the inventory");
         inventory.problem("HAC-E043", &path, message).help(help)
     };
     unknown.map(problem).collect()
 }
 
-pub(super) fn roles(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn unknown_roles(inventory: &Inventory) -> Vec<Problem> {
     let nodes =
         inventory.node.iter().enumerate().map(|(index, node)| (format!("node[{index}]"), &node.roles));
     let nas = inventory.truenas.enabled.on().then(|| ("truenas".to_owned(), &inventory.truenas.roles));
@@ -50,12 +51,12 @@ pub(super) fn roles(inventory: &Inventory) -> Vec<Problem> {
             if !all().any(|known| known == role) {
                 let help = match nearest(role, all()) {
                     Some(near) => format!("did you mean \"{near}\"?"),
-                    None => format!("roles: {}", all().collect::<Vec<_>>().join(", ")),
+                    None => format!("available roles: {}", all().collect::<Vec<_>>().join(", ")),
                 };
-                let message = format!("\"{role}\" is no role");
+                let message = format!("\"{role}\" is not a role");
                 problems.push(inventory.problem("HAC-E043", &path, message).help(help));
             } else if !change.starts_with('-') && !wants(inventory, role) {
-                let message = format!("the role \"{role}\" is given, and the file does not ask for {role}");
+                let message = format!("the role \"{role}\" is assigned, but its component is not enabled");
                 let help = format!("add the table [{}], or remove the role", component_of(role));
                 problems.push(inventory.problem("HAC-E043", &path, message).help(help));
             }
@@ -64,59 +65,61 @@ pub(super) fn roles(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// What a role needs on the same host: the playbooks of one build upon the other's.
-const BESIDE: &[(&str, &str, &str)] = &[
-    ("etcd", "pki", "its certificates come from there"),
-    ("postgres", "pki", "its certificates come from there"),
-    ("patroni", "postgres", "it runs that server"),
-    ("postgres", "patroni", "nothing else starts it"),
-    ("keepalived", "patroni", "the address follows its leader"),
+/// A role, another role that it requires on the same node, and the reason.
+const ROLE_DEPENDENCIES: &[(&str, &str, &str)] = &[
+    ("etcd", "pki", "pki provides its certificates"),
+    ("postgres", "pki", "pki provides its certificates"),
+    ("patroni", "postgres", "Patroni manages the PostgreSQL server"),
+    ("postgres", "patroni", "only Patroni starts PostgreSQL"),
+    ("keepalived", "patroni", "the VIP follows the Patroni leader"),
 ];
 
-pub(super) fn roles_of_a_host(inventory: &Inventory) -> Vec<Problem> {
+pub(super) fn missing_roles(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     for host in inventory.hosts() {
-        let carries_another = host.has("k3s") && inventory.vip.kubernetes.is_some();
-        let lacks = |(one, other, _): &&(&str, &str, &str)| {
-            host.has(one) && !host.has(other) && !(*one == "keepalived" && carries_another)
+        let holds_api_vip = host.has("k3s") && inventory.vip.kubernetes.is_some();
+        let lacks = |(dependent, required, _): &&(&str, &str, &str)| {
+            host.has(dependent) && !host.has(required) && !(*dependent == "keepalived" && holds_api_vip)
         };
-        let Some((one, other, why)) = BESIDE.iter().find(lacks) else { continue };
-        let message = format!("{} has the role \"{one}\" without \"{other}\": {why}", host.name);
+        let Some((dependent, required, reason)) = ROLE_DEPENDENCIES.iter().find(lacks) else { continue };
+        let message = format!("{} has the role \"{dependent}\" without \"{required}\": {reason}", host.name);
         let problem = inventory.problem("HAC-E046", &format!("{}.roles", host.path), message);
-        problems.push(problem.help(format!("remove \"-{other}\" from the list, or add \"-{one}\"")));
+        problems.push(problem.help(format!("remove \"-{required}\" from the list, or add \"-{dependent}\"")));
     }
     problems
 }
 
-/// What needs what, and why.
-const NEEDS: &[(&str, &str, &str)] = &[
-    ("postgres", "etcd", "Patroni keeps the leader's lock there"),
-    ("etcd", "postgres", "Patroni is the only one who uses this etcd"),
+/// A component, another component that it requires, and the reason.
+const COMPONENT_DEPENDENCIES: &[(&str, &str, &str)] = &[
+    ("postgres", "etcd", "Patroni stores its leader lock in etcd"),
+    ("etcd", "postgres", "only Patroni uses this etcd cluster"),
     ("metallb", "k3s", "it runs in Kubernetes"),
     ("ingress", "k3s", "it runs in Kubernetes"),
     ("ingress", "metallb", "its VIP is announced by MetalLB"),
     ("cloudflare", "k3s", "the tunnel runs in Kubernetes"),
-    ("cloudflare", "ingress", "the tunnel ends there"),
+    ("cloudflare", "ingress", "the tunnel forwards to the ingress"),
 ];
 
-pub(super) fn components(inventory: &Inventory) -> Vec<Problem> {
-    let missing = NEEDS.iter().filter(|(one, other, _)| wants(inventory, one) && !wants(inventory, other));
-    let problem = |(one, other, why): &(&str, &str, &str)| {
-        let message = format!("[{one}] needs [{other}]: {why}");
-        let switch = format!("{other}.enabled");
+pub(super) fn missing_components(inventory: &Inventory) -> Vec<Problem> {
+    let missing = COMPONENT_DEPENDENCIES
+        .iter()
+        .filter(|(dependent, required, _)| wants(inventory, dependent) && !wants(inventory, required));
+    let problem = |(dependent, required, reason): &(&str, &str, &str)| {
+        let message = format!("[{dependent}] requires [{required}]: {reason}");
+        let switch = format!("{required}.enabled");
         if inventory.is_written(&switch) {
-            let message = format!("`{switch}` is false, and [{one}] needs it: {why}");
+            let message = format!("`{switch}` is false, but [{dependent}] requires it: {reason}");
             let problem = inventory.problem("HAC-E046", &switch, message);
-            return problem.help(format!("remove the line, or write enabled = false in [{one}] too"));
+            return problem.help(format!("remove the line, or write enabled = false in [{dependent}] too"));
         }
         inventory
-            .problem("HAC-E046", one, message)
-            .help(format!("add the table [{other}], or remove [{one}]"))
+            .problem("HAC-E046", dependent, message)
+            .help(format!("add the table [{required}], or remove [{dependent}]"))
     };
     let mut problems: Vec<Problem> = missing.map(problem).collect();
     if wants(inventory, "ingress") && inventory.vip.ingress.is_none() && !inventory.is_written("vip.ingress")
     {
-        let message = "[ingress] needs `vip.ingress`, the address HTTPS is served at";
+        let message = "[ingress] requires `vip.ingress`, the address on which it serves HTTPS";
         problems
             .push(inventory.problem("HAC-E046", "ingress", message).help("add ingress = \"...\" to [vip]"));
     }

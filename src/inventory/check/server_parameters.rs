@@ -4,7 +4,9 @@
 
 use serde_json::Value as Json;
 
-use super::parameters::{key, literal, meant, misnamed_at, spelled, unknown};
+use super::parameters::{
+    is_valid_name, key, literal, problem_at_key, unknown_parameter_hint, unknown_parameter_message,
+};
 use crate::inventory::Inventory;
 use crate::postgres_settings::{PostgresSetting, SettingType, find, names};
 use crate::problem::Problem;
@@ -41,17 +43,18 @@ pub(super) fn names_and_values(inventory: &Inventory) -> Vec<Problem> {
 
 fn check(inventory: &Inventory, path: &str, (name, value): (&str, &Json), major: u32) -> Option<Problem> {
     let lower = name.to_ascii_lowercase();
-    if !spelled(&lower) {
-        let message = format!("{name:?} is not a parameter name: allowed are letters, digits, . and _");
-        let problem = misnamed_at(inventory, "HAC-E030", path, name, message);
-        return Some(problem.help("write one word, or EXTENSION.WORD"));
+    if !is_valid_name(&lower) {
+        let message = format!("{name:?} is not a parameter name: only letters, digits, . and _ are allowed");
+        let problem = problem_at_key(inventory, "HAC-E030", path, name, message);
+        return Some(problem.help("use the form NAME or EXTENSION.NAME"));
     }
     if lower.contains('.') || UNLISTED_NAMES.contains(&lower.as_str()) || names(major).next().is_none() {
         return None;
     }
     let Some(setting) = find(&lower, major) else {
-        let problem = misnamed_at(inventory, "HAC-E051", path, name, unknown(&lower, major));
-        return Some(problem.help(meant(&lower, major)));
+        let problem =
+            problem_at_key(inventory, "HAC-E051", path, name, unknown_parameter_message(&lower, major));
+        return Some(problem.help(unknown_parameter_hint(&lower, major)));
     };
     let text = match value {
         Json::String(text) => text.clone(),

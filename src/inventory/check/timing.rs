@@ -1,34 +1,34 @@
-//! Owns the rules about times that must fit each other.
-//! Must not know what waits for them.
+//! Rules for the timeouts and intervals of Patroni, etcd and SSH.
 
 use std::time::Duration;
 
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-/// Patroni's own minima, in seconds.
+/// The minimums that Patroni enforces, in seconds.
 const MINIMA: [(&str, u32); 3] =
     [("postgres.ttl", 20), ("postgres.loop_wait", 1), ("postgres.retry_timeout", 3)];
 
-fn patroni(inventory: &Inventory) -> [u32; 3] {
+fn patroni_timings(inventory: &Inventory) -> [u32; 3] {
     let postgres = &inventory.postgres;
     [postgres.ttl, postgres.loop_wait, postgres.retry_timeout].map(Option::unwrap_or_default)
 }
 
 pub(super) fn patroni_minima(inventory: &Inventory) -> Vec<Problem> {
-    let low = MINIMA.into_iter().zip(patroni(inventory)).filter(|((_, least), value)| value < least);
-    let problem = |((path, least), value): ((&str, u32), u32)| {
+    let low =
+        MINIMA.into_iter().zip(patroni_timings(inventory)).filter(|((_, minimum), value)| value < minimum);
+    let problem = |((path, minimum), value): ((&str, u32), u32)| {
         let key = path.trim_start_matches("postgres.");
-        let message = format!("`{path}` is {value} s; Patroni takes no less than {least} s");
+        let message = format!("`{path}` is {value} s; Patroni requires at least {minimum} s");
         inventory
             .problem("HAC-E050", path, message)
-            .help(format!("write {key} = {least}, or leave timing to the preset"))
+            .help(format!("write {key} = {minimum}, or remove the line to use the preset"))
     };
     low.map(problem).collect()
 }
 
-pub(super) fn patroni_sum(inventory: &Inventory) -> Vec<Problem> {
-    let [ttl, wait, retry] = patroni(inventory);
+pub(super) fn patroni_ttl(inventory: &Inventory) -> Vec<Problem> {
+    let [ttl, wait, retry] = patroni_timings(inventory);
     let sum = wait.saturating_add(retry.saturating_mul(2));
     if sum <= ttl {
         return Vec::new();
@@ -50,11 +50,14 @@ pub(super) fn etcd(inventory: &Inventory) -> Vec<Problem> {
     let (beat, election) =
         (etcd.heartbeat_interval.unwrap_or_default(), etcd.election_timeout.unwrap_or_default());
     let (path, message) = if beat == 0 {
-        ("etcd.heartbeat_interval", "`etcd.heartbeat_interval` is 0 ms; etcd needs at least 1 ms".to_owned())
+        (
+            "etcd.heartbeat_interval",
+            "`etcd.heartbeat_interval` is 0 ms; etcd requires at least 1 ms".to_owned(),
+        )
     } else if election > 50_000 {
         (
             "etcd.election_timeout",
-            format!("`etcd.election_timeout` is {election} ms; etcd takes at most 50000 ms"),
+            format!("`etcd.election_timeout` is {election} ms; etcd allows at most 50000 ms"),
         )
     } else if u64::from(election) < u64::from(beat) * 5 {
         let election_set = inventory.is_written("etcd.election_timeout");
@@ -62,13 +65,13 @@ pub(super) fn etcd(inventory: &Inventory) -> Vec<Problem> {
         (
             path,
             format!(
-                "election_timeout {election} ms is less than five heartbeats of {beat} ms, which etcd refuses"
+                "election_timeout {election} ms is less than five heartbeats of {beat} ms, which etcd rejects"
             ),
         )
     } else {
         return Vec::new();
     };
-    let help = "ten heartbeats are usual: 100 and 1000 on a quiet LAN, 200 and 2000 else";
+    let help = "a timeout of ten heartbeats is typical: 100 and 1000 on a quiet LAN, otherwise 200 and 2000";
     vec![inventory.problem("HAC-E050", path, message).help(help)]
 }
 
@@ -82,15 +85,15 @@ pub(super) fn ssh(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (path, value, shorter) in order.into_iter().filter(|(path, ..)| inventory.is_written(path)) {
         let message = match shorter {
-            Some((name, least)) if value.length() < least.length() => {
-                format!("`{path}` is {value}, shorter than {name} ({least}), which is a part of it")
+            Some((name, minimum)) if value.length() < minimum.length() => {
+                format!("`{path}` is {value}, shorter than {name} ({minimum}), which it includes")
             }
             _ if value.length() < Duration::from_secs(1) => {
-                format!("`{path}` is {value}; less than 1s never works")
+                format!("`{path}` is {value}; the minimum is 1s")
             }
             _ => continue,
         };
-        let help = "10s, 10m and 2h are the defaults of connect, step and run";
+        let help = "the defaults are 10s to connect, 10m for a step and 2h for a run";
         problems.push(inventory.problem("HAC-E057", path, message).help(help));
     }
     problems

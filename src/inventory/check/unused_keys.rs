@@ -1,0 +1,48 @@
+//! Warns about keys that are set but have no effect.
+
+use crate::inventory::Inventory;
+use crate::problem::Problem;
+
+/// Key, warning code, the condition under which the key has no effect, message and hint.
+type UnusedKey = (&'static str, &'static str, fn(&Inventory) -> bool, &'static str, &'static str);
+
+const UNUSED_KEYS: &[UnusedKey] = &[
+    (
+        "cluster.ha",
+        "HAC-W010",
+        |i| !i.cluster.ha && i.votes().hosts.len() > 1,
+        "`cluster.ha` is false, but several nodes run etcd, so failover still happens",
+        "remove the line",
+    ),
+    (
+        "vip.ingress",
+        "HAC-W108",
+        |i| !["ingress", "metallb", "dns"].iter().any(|table| i.is_written(table)),
+        "`vip.ingress` has no effect because the inventory has no [ingress] table",
+        "add the table [ingress], or remove the line",
+    ),
+    (
+        "vip.kubernetes",
+        "HAC-W109",
+        |i| !i.is_written("k3s"),
+        "`vip.kubernetes` has no effect because the inventory has no [k3s] table",
+        "add the table [k3s], or remove the line",
+    ),
+    (
+        "truenas.dataset",
+        "HAC-W110",
+        |i| i.truenas.enabled.on() && i.truenas.runs_on.is_none(),
+        "`truenas.dataset` has no effect because hacluster creates no machine on TrueNAS without `runs_on`",
+        "add runs_on with the address of TrueNAS, or remove the line",
+    ),
+];
+
+pub(super) fn warnings(inventory: &Inventory) -> Vec<Problem> {
+    let unused = UNUSED_KEYS
+        .iter()
+        .filter(|(key, _, is_unused, ..)| inventory.is_written(key) && is_unused(inventory));
+    let problem = |(key, code, _, message, help): &UnusedKey| {
+        inventory.problem(code, key, *message).warning().help(*help)
+    };
+    unused.map(problem).collect()
+}
