@@ -1,8 +1,11 @@
-//! Inventories as data: every file of `cases/inventory` says itself which
-//! problems it must have, in lines `#! CODE LINE:COLUMN message`, `#? help`,
-//! `#& LINE:COLUMN second place`; a file without such lines must be fine.
+//! Tests for reading and validating inventories.
+//!
+//! Each file in `cases/inventory` lists the problems that it must produce in its leading comments:
+//! `#! CODE LINE:COLUMN message`, `#?   hint` and `#&   LINE:COLUMN secondary label`. A file without
+//! such lines must produce none. `HACLUSTER_CASES=update` rewrites these lines in place; add or
+//! remove lines by hand when their number changes.
 
-#![expect(clippy::unwrap_used, reason = "data that cannot be read is a failed test")]
+#![expect(clippy::unwrap_used, reason = "unreadable test data should fail the test")]
 
 mod damage;
 mod fix;
@@ -21,20 +24,23 @@ use hacluster::problem::{Problem, Problems};
 use proptest::prelude::*;
 
 pub(crate) fn cases() -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases/inventory");
-    let mut cases: Vec<PathBuf> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases/inventory");
+    let mut cases: Vec<PathBuf> = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     cases.sort();
     cases
 }
 
-fn expected(bytes: &[u8]) -> String {
+/// Returns the expectation lines in the leading comments of a case.
+fn expected_problems(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
-    let told = text.trim_start_matches('\u{feff}').lines().take_while(|line| line.starts_with('#'));
-    let told = told.filter(|line| line.starts_with("#!") || line.starts_with("#?") || line.starts_with("#&"));
-    told.flat_map(|line| [line, "\n"]).collect()
+    let lines = text.trim_start_matches('\u{feff}').lines().take_while(|line| line.starts_with('#'));
+    let lines =
+        lines.filter(|line| line.starts_with("#!") || line.starts_with("#?") || line.starts_with("#&"));
+    lines.flat_map(|line| [line, "\n"]).collect()
 }
 
-fn shown(problem: &Problem) -> String {
+/// Formats a problem as expectation lines.
+fn format_problem(problem: &Problem) -> String {
     let at = |offset| {
         let (line, column) = problem.source.line_column(offset);
         format!("{line}:{column}")
@@ -49,6 +55,28 @@ fn shown(problem: &Problem) -> String {
     text
 }
 
+/// Replaces the expectation lines of a case with `found`, and keeps all other bytes. Returns `None` if
+/// the number of lines differs, because every expected line number would then shift.
+fn with_expectations(bytes: &[u8], found: &str) -> Option<Vec<u8>> {
+    if found.lines().count() != expected_problems(bytes).lines().count() {
+        return None;
+    }
+    let body = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
+    let mut updated = bytes[..bytes.len() - body.len()].to_vec();
+    let mut replacements = found.lines();
+    for line in body.split_inclusive(|byte| *byte == b'\n') {
+        let is_expectation = matches!(line, [b'#', b'!' | b'?' | b'&', ..]);
+        let replacement = if is_expectation { replacements.next() } else { None };
+        if let Some(replacement) = replacement {
+            let ending = if line.ends_with(b"\r\n") { "\r\n" } else { "\n" };
+            updated.extend(replacement.bytes().chain(ending.bytes()));
+        } else {
+            updated.extend_from_slice(line);
+        }
+    }
+    Some(updated)
+}
+
 fn problems(result: &Result<Inventory, Problems>) -> &[Problem] {
     match result {
         Ok(inventory) => inventory.warnings(),
@@ -57,33 +85,41 @@ fn problems(result: &Result<Inventory, Problems>) -> &[Problem] {
 }
 
 #[test]
-fn every_case_has_the_problems_it_names() {
+fn every_case_produces_its_expected_problems() {
+    let should_update = std::env::var("HACLUSTER_CASES").as_deref() == Ok("update");
     let mut wrong = String::new();
     for case in cases() {
         let (name, bytes) =
             (case.file_name().unwrap().to_string_lossy().into_owned(), fs::read(&case).unwrap());
         let result = inventory::parse(&name, &bytes);
-        let found: String = problems(&result).iter().map(shown).collect();
-        if found != expected(&bytes) {
-            writeln!(wrong, "{name}: expected\n{}found\n{found}", expected(&bytes)).unwrap();
+        let found: String = problems(&result).iter().map(format_problem).collect();
+        if found == expected_problems(&bytes) {
+            continue;
+        }
+        if let Some(updated) = with_expectations(&bytes, &found).filter(|_| should_update) {
+            fs::write(&case, updated).unwrap();
+        } else {
+            writeln!(wrong, "{name}: expected\n{}found\n{found}", expected_problems(&bytes)).unwrap();
         }
     }
     assert!(wrong.is_empty(), "{wrong}");
 }
 
-/// The bar for every message: a stable code, a fix, one line, no words of ours.
+/// Every problem has a documented code, a hint and a one-line message, and reveals no internal terms or
+/// secrets.
 #[test]
-fn every_problem_helps() {
+fn every_problem_has_a_hint_and_a_clean_message() {
     let mut bad = 0;
     for case in cases() {
         let name = case.file_name().unwrap().to_string_lossy().into_owned();
         let result = inventory::parse(&name, &fs::read(&case).unwrap());
         bad += usize::from(!problems(&result).is_empty());
         for problem in problems(&result) {
-            let text = shown(problem);
-            let inner = ["struct", "enum", "Option", "expected", "DeValue", "serde", "hunter2", "\u{1b}"];
+            let text = format_problem(problem);
+            let internal_terms =
+                ["struct", "enum", "Option", "expected", "DeValue", "serde", "hunter2", "\u{1b}"];
             assert!(problem.help.as_deref().is_some_and(|help| !help.is_empty()), "{name}: no help: {text}");
-            assert!(!inner.iter().any(|word| text.contains(word)), "{name}: {text}");
+            assert!(!internal_terms.iter().any(|word| text.contains(word)), "{name}: {text}");
             assert!(
                 (!problem.message.ends_with('.') || problem.message.ends_with(".."))
                     && !problem.message.contains('\n'),
@@ -99,8 +135,8 @@ fn every_problem_helps() {
     assert!(bad >= 40, "only {bad} bad cases");
 }
 
-/// The corpus of knowledge/reliability.md §6.2: each of its cases is a file here,
-/// a test elsewhere, or of something that is not built yet.
+/// Every entry in `cases/inventory.md` names existing case files or a test, unless it is marked as not
+/// built.
 #[test]
 fn the_corpus_is_covered() {
     let list =
@@ -111,18 +147,18 @@ fn the_corpus_is_covered() {
         .map(|l| l.split('|').map(str::trim).collect())
         .collect();
     assert_eq!(rows.len(), 56);
-    let there: BTreeSet<String> =
+    let case_names: BTreeSet<String> =
         cases().iter().map(|path| path.file_stem().unwrap().to_string_lossy().into_owned()).collect();
     for row in rows.into_iter().filter(|row| !row[3].starts_with("not built")) {
         let words = row[3].split('`').skip(1).step_by(2);
         let missing: Vec<&str> =
-            words.filter(|word| !word.contains("::") && !there.contains(*word)).collect();
+            words.filter(|word| !word.contains("::") && !case_names.contains(*word)).collect();
         assert!(missing.is_empty(), "{}: {missing:?}", row[1]);
         assert!(row[3].contains('`'), "{row:?}");
     }
 }
 
-/// What would make large files in the repository.
+/// The inputs are generated because they are too large to keep in the repository.
 #[test]
 fn limits() {
     let first = |text: &str| problems(&inventory::parse("big.toml", text.as_bytes()))[0].clone();
@@ -139,19 +175,20 @@ fn limits() {
     assert_eq!(missing.0[0].code, "HAC-E004");
 }
 
-fn shipped(name: &str) -> String {
+fn example_inventory(name: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("inventories").join(name);
     fs::read_to_string(path).unwrap()
 }
 
 #[test]
-fn shipped_inventories_are_fine_and_cover_every_table() {
+fn example_inventories_are_valid_and_cover_every_table() {
     for name in ["lab.toml", "cold-storage.toml"] {
-        let text = shipped(name);
+        let text = example_inventory(name);
         let read = inventory::parse(name, text.as_bytes()).unwrap();
-        let errors: String = read.warnings().iter().filter(|p| p.code != "HAC-W101").map(shown).collect();
+        let errors: String =
+            read.warnings().iter().filter(|p| p.code != "HAC-W101").map(format_problem).collect();
         assert_eq!(errors, "", "{name}");
-        // Both are in one place.
+        // Both clusters have a single site.
         let tables = Catalog::built_in().schema().tables().map(|(table, _)| table);
         for table in tables.filter(|table| !["", "site"].contains(table)) {
             assert!(read.place_of(table).is_some(), "{name} has no [{table}]");
@@ -161,18 +198,18 @@ fn shipped_inventories_are_fine_and_cover_every_table() {
 }
 
 #[test]
-fn both_descriptions_of_seed_000_are_one_cluster() {
-    let read = |name| inventory::parse(name, shipped(name).as_bytes()).unwrap();
-    let (lab, seed) = (read("lab.toml"), read("cold-storage.toml"));
-    assert_eq!(lab.vip, seed.vip);
-    assert_eq!(lab.node.len(), seed.node.len());
-    // TrueNAS has the address there that its machine's stand-in has here.
+fn lab_and_cold_storage_describe_the_same_cluster() {
+    let read = |name| inventory::parse(name, example_inventory(name).as_bytes()).unwrap();
+    let (lab, example) = (read("lab.toml"), read("cold-storage.toml"));
+    assert_eq!(lab.vip, example.vip);
+    assert_eq!(lab.node.len(), example.node.len());
+    // The lab's NAS has the address that `cold-storage.toml` gives to the TrueNAS host.
     let members = |read: &Inventory| read.context()["computed"]["etcd_endpoints"].to_string();
-    assert_eq!(members(&lab).replace("192.168.15.50", "192.168.15.51"), members(&seed));
+    assert_eq!(members(&lab).replace("192.168.15.50", "192.168.15.51"), members(&example));
 }
 
-/// The tables of a file, each with its keys and the comments before it.
-fn blocks(text: &str) -> Vec<String> {
+/// Splits an inventory before each table header.
+fn split_tables(text: &str) -> Vec<String> {
     let mut blocks = vec![String::new()];
     for line in text.lines() {
         if line.starts_with('[') {
@@ -189,10 +226,12 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_order_of_tables_means_nothing(order in Just(blocks(&shipped("lab.toml"))).prop_shuffle()) {
-        let given = inventory::parse("lab.toml", shipped("lab.toml").as_bytes()).unwrap();
+    fn table_order_does_not_matter(
+        order in Just(split_tables(&example_inventory("lab.toml"))).prop_shuffle()
+    ) {
+        let given = inventory::parse("lab.toml", example_inventory("lab.toml").as_bytes()).unwrap();
         let mut order = order;
-        // Nodes are a list: their order is the hosts' order.
+        // The order of `[[node]]` tables is significant, so restore it.
         let nodes: Vec<usize> = (0..order.len()).filter(|at| order[*at].starts_with("[[node]]")).collect();
         let mut sorted: Vec<String> = nodes.iter().map(|at| order[*at].clone()).collect();
         sorted.sort();
@@ -206,8 +245,8 @@ proptest! {
 }
 
 #[test]
-fn places_follow_where_a_value_comes_from() {
-    let text = shipped("lab.toml");
+fn derived_values_are_located_at_their_source() {
+    let text = example_inventory("lab.toml");
     let read = inventory::parse("lab.toml", text.as_bytes()).unwrap();
     let at = |path: &str| read.place_of(path).map(|place| text[place.span].to_owned());
     assert_eq!(at("vip.database").as_deref(), Some("\"192.168.15.200\""));
@@ -219,8 +258,9 @@ fn places_follow_where_a_value_comes_from() {
 }
 
 #[test]
-fn components_are_those_that_the_file_asks_for() {
-    let read = inventory::parse("cold-storage.toml", shipped("cold-storage.toml").as_bytes()).unwrap();
+fn inventory_determines_the_enabled_components() {
+    let read =
+        inventory::parse("cold-storage.toml", example_inventory("cold-storage.toml").as_bytes()).unwrap();
     let found = inventory::components(&read).into_iter().filter(|component| component.enabled);
     let found: Vec<&str> = found.map(|component| component.name).collect();
     let all = "base firewall pki etcd postgres patroni databases keepalived k3s metallb ingress cloudflare \

@@ -1,5 +1,4 @@
-//! An inventory from a stranger: however much of what it holds, reading it ends soon
-//! and a screen holds what is said of it.
+//! Pathological inventories must parse in bounded time and produce a bounded amount of output.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -9,12 +8,12 @@ use hacluster::report::{problems::text, ui::OutputStyle};
 
 use super::problems;
 
-/// Processor time. An unoptimised build took 2 s at most, and 5 s on a busy CI machine.
-/// Work that grows with the square of the length takes minutes.
+/// The CPU time limit. A debug build needs up to 2 s, or 5 s on a busy CI machine. A quadratic
+/// algorithm would take minutes.
 const LIMIT: Duration = Duration::from_secs(20);
 
-/// What this thread has had of a processor: the first number there, in ns.
-fn busy() -> Duration {
+/// Returns the CPU time of this thread. The first field of `schedstat` holds it in nanoseconds.
+fn thread_cpu_time() -> Duration {
     let text = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();
     Duration::from_nanos(text.split(' ').next().unwrap().parse().unwrap())
 }
@@ -33,7 +32,7 @@ fn floods() -> Vec<(&'static str, String)> {
     vec![
         ("headers on one line", "[x]".repeat(200_000)),
         ("headers", "[x]\n".repeat(150_000)),
-        ("machines with one bracket", format!("{HEAD}{}", "[node]\n[x]\n".repeat(50_000))),
+        ("node headers with single brackets", format!("{HEAD}{}", "[node]\n[x]\n".repeat(50_000))),
         ("unknown keys", numbered(60_000, "k# = 1")),
         ("unknown keys of a table", in_table("postgres", "k# = 1")),
         ("unknown tables", numbered(60_000, "[t#]")),
@@ -45,28 +44,28 @@ fn floods() -> Vec<(&'static str, String)> {
         ("nodes", format!("{HEAD}{}", "[[node]]\n".repeat(1_000))),
         ("items", format!("{HEAD}ntp_servers = [\n{}]\n", "\"!\",\n".repeat(100_000))),
         ("one line", format!("a = \"{}\"", "x".repeat(1_000_000))),
-        ("one line without an end", format!("a = \"{}", "x".repeat(1_000_000))),
+        ("unterminated string", format!("a = \"{}", "x".repeat(1_000_000))),
         ("no values", "a = = 1\n".repeat(100_000)),
-        ("many on a line", "a=1;".repeat(200_000)),
+        ("many keys on a line", "a=1;".repeat(200_000)),
         ("brackets", format!("a = {}", "[".repeat(1_000_000))),
         ("brackets over lines", "a = [\n".repeat(100_000)),
         ("dots", format!("a{} = 1", ".a".repeat(8_000))),
         ("quotes", "\"\"\"\n".repeat(200_000)),
         ("conflicts", "<<<<<<< a\n".repeat(100_000)),
-        ("keys of people", "-----BEGIN PRIVATE KEY\n".repeat(40_000)),
+        ("private keys", "-----BEGIN PRIVATE KEY\n".repeat(40_000)),
         ("passwords", numbered(40_000, "password = \"p#\"")),
         ("passwords on a line", format!("a = \"{}\"\n", "password=x ".repeat(1_400)).repeat(64)),
     ]
 }
 
 #[test]
-fn a_flood_ends_soon_and_fits_on_a_screen() {
-    for (name, text_of) in floods() {
-        assert!(text_of.len() <= 1024 * 1024, "{name} is refused for its length alone");
-        let start = busy();
-        let result = inventory::parse("flood.toml", text_of.as_bytes());
+fn pathological_input_has_bounded_time_and_output() {
+    for (name, input) in floods() {
+        assert!(input.len() <= 1024 * 1024, "{name} would be rejected for its size alone");
+        let start = thread_cpu_time();
+        let result = inventory::parse("flood.toml", input.as_bytes());
         let shown = text(problems(&result), OutputStyle::default());
-        let took = busy().checked_sub(start).unwrap();
+        let took = thread_cpu_time().checked_sub(start).unwrap();
         assert!(took < LIMIT, "{name}: {took:?}");
         assert!(!problems(&result).is_empty(), "{name}");
         assert!(shown.len() < 20_000 && shown.lines().count() <= 262, "{name}: {} bytes", shown.len());

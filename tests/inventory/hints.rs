@@ -17,7 +17,8 @@ fn errors(bytes: &[u8]) -> Vec<Problem> {
     problems.into_iter().flatten().filter(|problem| problem.severity == Severity::Error).collect()
 }
 
-/// A case whose first mistakes hide another one says so in a comment.
+/// Returns true if a comment in the case announces this error, which appears only after the other
+/// errors are fixed.
 fn is_announced(error: &Problem) -> bool {
     error.source.text.contains(&format!("# After the hints: {}", error.code))
 }

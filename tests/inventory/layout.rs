@@ -1,4 +1,4 @@
-//! The one layout of inventories: ours have it, and what it does to others.
+//! Tests for the canonical layout of inventories and for `hacluster fmt`.
 
 use std::fs;
 use std::path::Path;
@@ -9,46 +9,46 @@ use toml::Table;
 use super::cases;
 use crate::cli::{TestProject, VALID_INVENTORY};
 
-/// Each comment, however far in it stands.
+/// Returns every comment, including those that follow a value.
 fn comments(text: &str) -> Vec<&str> {
     text.lines().filter_map(|line| line.find('#').map(|at| line[at..].trim_end())).collect()
 }
 
 #[test]
-fn shipped_inventories_are_laid_out() {
-    let mut all = 0;
-    for folder in ["inventories", "vagrant"] {
-        for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(folder)).unwrap() {
+fn example_inventories_are_formatted() {
+    let mut count = 0;
+    for dir in ["inventories", "vagrant"] {
+        for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join(dir)).unwrap() {
             let path = entry.unwrap().path();
-            if path.extension().is_some_and(|ending| ending == "toml") {
+            if path.extension().is_some_and(|extension| extension == "toml") {
                 let text = fs::read_to_string(&path).unwrap();
                 assert_eq!(format_inventory(&text), text, "{}", path.display());
-                all += 1;
+                count += 1;
             }
         }
     }
-    assert!(all >= 7, "{all}");
+    assert!(count >= 7, "{count}");
 }
 
 #[test]
-fn values_comments_and_order_stay() {
-    let mut all = 0;
+fn formatting_preserves_values_comments_and_order() {
+    let mut count = 0;
     for case in cases() {
         let Ok(text) = String::from_utf8(fs::read(&case).unwrap()) else { continue };
         let text = text.trim_start_matches('\u{feff}');
         let Ok(values) = toml::from_str::<Table>(text) else { continue };
         let new = format_inventory(text);
         let name = case.file_name().unwrap().display();
-        // Not a number is unlike itself.
-        let alike = toml::from_str::<Table>(&new).unwrap().to_string() == values.to_string();
-        assert!(alike, "{name}:\n{new}");
+        // Compare as text, because NaN is not equal to itself.
+        let is_equal = toml::from_str::<Table>(&new).unwrap().to_string() == values.to_string();
+        assert!(is_equal, "{name}:\n{new}");
         assert_eq!((comments(&new), &format_inventory(&new)), (comments(text), &new), "{name}");
-        all += 1;
+        count += 1;
     }
-    assert!(all >= 130, "{all}");
+    assert!(count >= 130, "{count}");
 }
 
-const ROUGH: &str = r#"
+const UNFORMATTED: &str = r#"
 
    # ours
 [cluster]
@@ -75,8 +75,8 @@ address = ''
 "#;
 
 #[test]
-fn a_rough_file_is_laid_out() {
-    insta::assert_snapshot!(format_inventory(ROUGH), @r#"
+fn an_unformatted_file_is_formatted() {
+    insta::assert_snapshot!(format_inventory(UNFORMATTED), @r#"
     # ours
     [cluster]
     name    = "cold"                  #the first
@@ -100,28 +100,28 @@ fn a_rough_file_is_laid_out() {
 
     address = ""
     "#);
-    assert_eq!(format_inventory(&ROUGH.replace('\n', "\r\n")).replace('\r', ""), format_inventory(ROUGH));
+    assert_eq!(format_inventory(&UNFORMATTED.replace('\n', "\r\n")).replace('\r', ""), format_inventory(UNFORMATTED));
 }
 
 #[test]
-fn fmt_writes_only_what_it_may() {
-    let rough = VALID_INVENTORY.replace(" = ", "=").replace("[network]", "[network]\nnonsense=1");
-    let place = TestProject::new(&rough);
-    let there = || fs::read_to_string(place.path().join("cluster.toml")).unwrap();
-    let check = || place.run(&["fmt", "--check"]);
-    let ended = check();
-    assert_eq!((ended.code, there()), (2, rough.clone()));
-    assert_eq!(ended.out, "cluster.toml is laid out otherwise: `hacluster fmt` mends that.\n");
-    let ended = place.run(&["fmt"]);
+fn fmt_does_not_write_with_check_or_a_syntax_error() {
+    let unformatted = VALID_INVENTORY.replace(" = ", "=").replace("[network]", "[network]\nnonsense=1");
+    let project = TestProject::new(&unformatted);
+    let contents = || fs::read_to_string(project.path().join("cluster.toml")).unwrap();
+    let check = || project.run(&["fmt", "--check"]);
+    let result = check();
+    assert_eq!((result.code, contents()), (2, unformatted.clone()));
+    assert_eq!(result.out, "cluster.toml is laid out otherwise: `hacluster fmt` mends that.\n");
+    let result = project.run(&["fmt"]);
     assert_eq!(
-        (ended.code, ended.out.as_str(), there()),
-        (0, "cluster.toml is laid out anew.\n", format_inventory(&rough))
+        (result.code, result.out.as_str(), contents()),
+        (0, "cluster.toml is laid out anew.\n", format_inventory(&unformatted))
     );
-    assert_eq!((check().code, place.run(&["-q", "fmt", "--check"]).out), (0, String::new()));
-    let broken = format!("{rough}[postgres\n");
-    fs::write(place.path().join("cluster.toml"), &broken).unwrap();
-    let ended = place.run(&["fmt"]);
-    assert_eq!((ended.code, there()), (1, broken));
-    assert!(ended.err.contains("HAC-E001") && !ended.err.contains("HAC-E010"), "{}", ended.err);
-    assert_eq!(fs::read_dir(place.path()).unwrap().count(), 1);
+    assert_eq!((check().code, project.run(&["-q", "fmt", "--check"]).out), (0, String::new()));
+    let broken = format!("{unformatted}[postgres\n");
+    fs::write(project.path().join("cluster.toml"), &broken).unwrap();
+    let result = project.run(&["fmt"]);
+    assert_eq!((result.code, contents()), (1, broken));
+    assert!(result.err.contains("HAC-E001") && !result.err.contains("HAC-E010"), "{}", result.err);
+    assert_eq!(fs::read_dir(project.path()).unwrap().count(), 1);
 }
