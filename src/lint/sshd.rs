@@ -86,17 +86,20 @@ fn check_cumulative(global: &[&Setting], target: &SshTarget) -> Vec<Finding> {
     let (user, port, address) = (&target.user, target.port, &target.address);
     require("allowusers", format!("AllowUsers does not include {user}"), &|p| matches(p, user));
     require("port", format!("Port does not include hacluster's SSH port {port}"), &|p| p == port.to_string());
-    let covers_address = |at: &str| {
-        at.contains(address.as_str())
-            || at.starts_with("0.0.0.0")
-            || at.starts_with("::")
-            || at.starts_with("[::]")
-            || at == "*"
-    };
+    let covers_address = |at: &str| ["0.0.0.0", "::", "*", address.as_str()].contains(&without_port(at));
     require(
         "listenaddress",
         format!("ListenAddress does not include the SSH address {address}"),
         &covers_address,
     );
     findings
+}
+
+/// Returns the address of a `ListenAddress` value: `a`, `a:22`, `[::1]:22` or `::1`.
+fn without_port(value: &str) -> &str {
+    match (value.strip_prefix('['), value.split_once(':')) {
+        (Some(rest), _) => rest.split(']').next().unwrap_or(rest),
+        (None, Some((address, port))) if !port.contains(':') => address,
+        _ => value,
+    }
 }
