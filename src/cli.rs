@@ -1,5 +1,8 @@
-//! Owns the command line: its words, their help, their environment variables.
-//! Must not know what a command does.
+//! The command line: commands, flags, help text and environment variables.
+//!
+//! [`upgrade_arguments`] first translates deprecated and Terraform-style spellings, and [`Cli::read`]
+//! then parses the result. The commands themselves are in `cmd`. Doc comments on the clap types are the
+//! help text.
 
 mod aliases;
 mod destroy;
@@ -9,8 +12,8 @@ mod leader;
 mod init;
 mod lock;
 mod node;
+mod parse;
 mod plan;
-mod refuse;
 mod remote;
 mod restore;
 mod secrets;
@@ -26,14 +29,14 @@ use clap_complete::Shell;
 
 pub use aliases::upgrade_arguments;
 pub use destroy::DestroyArgs;
-pub use drill::{Chosen, DrillArgs, Fault};
+pub use drill::{DrillArgs, Fault, FaultSelection};
 pub use hosts::{HostsCommand, TrustArgs};
 pub use init::InitArgs;
 pub use leader::{MaintenanceCommand, ReinitArgs, RestartArgs, SwitchoverArgs};
 pub use lock::LockCommand;
 pub use node::{AddArgs, HandOverArgs, NodeCommand, RemoveArgs};
+pub use parse::is_json_requested;
 pub use plan::{ApplyArgs, DriftCheckArgs, DriftCommand, PlanArgs, TimerArgs};
-pub use refuse::asks_for_json;
 pub use remote::{ExecArgs, SshArgs};
 pub use restore::{BackupCommand, RestoreArgs};
 pub use secrets::SecretsCommand;
@@ -41,9 +44,10 @@ pub use select::{AllowArgs, SelectArgs};
 pub use show::{BundleArgs, ExplainArgs, GraphArgs, GraphFormat, KubeconfigArgs, RenderArgs, Topic};
 pub use upgrade::UpgradeArgs;
 
-/// Turns one cluster.toml into a highly available cluster, over SSH.
+/// Provision and operate a highly available cluster over SSH.
 ///
-/// Edit cluster.toml, read the plan, say yes, put drift-check into cron.
+/// Describe the cluster in cluster.toml, review the changes with `plan`, make them with `apply`, and
+/// monitor the result with `drift-check`.
 #[derive(Debug, Parser)]
 #[command(
     name = "hacluster",
@@ -52,8 +56,8 @@ pub use upgrade::UpgradeArgs;
     subcommand_required = true,
     arg_required_else_help = false,
     after_help = "Exit codes: 0 nothing to report, 1 error, 2 changes, drift or an unhealthy cluster, \
-                  3 only unapplied configuration, 4 some host unreachable, 5 interrupted and resumable, \
-                  130 a second Ctrl-C."
+                  3 only unapplied configuration, 4 a node is unreachable, 5 interrupted and resumable, \
+                  130 aborted by a second Ctrl-C."
 )]
 pub struct Cli {
     #[command(flatten)]
@@ -62,31 +66,39 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// What every command takes.
+/// Options that every command accepts.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Global options")]
 pub struct Globals {
-    /// The inventory.
+    /// Read the inventory from this file.
     #[arg(short, long, global = true, value_name = "FILE", env = "HACLUSTER_FILE", hide_env_values = true)]
     #[arg(default_value = "cluster.toml")]
     pub file: PathBuf,
 
-    /// Your own templates; a file replaces the built-in one of its name
-    /// [default: templates/ beside the inventory].
+    /// Load custom templates from this directory.
+    ///
+    /// A file overrides the built-in template of the same name [default: templates/ next to the
+    /// inventory].
     #[arg(long, global = true, value_name = "DIR", env = "HACLUSTER_TEMPLATES", hide_env_values = true)]
     pub templates: Option<PathBuf>,
 
-    /// Your own playbooks; a file replaces the built-in one of its name
-    /// [default: playbooks/ beside the inventory].
+    /// Load custom playbooks from this directory.
+    ///
+    /// A file overrides the built-in playbook of the same name [default: playbooks/ next to the
+    /// inventory].
     #[arg(long, global = true, value_name = "DIR", env = "HACLUSTER_PLAYBOOKS", hide_env_values = true)]
     pub playbooks: Option<PathBuf>,
 
-    /// The private key that opens secrets.age: an age key file or an OpenSSH ed25519 key
-    /// [default: hacluster/age.txt in your configuration folder, then `~/.ssh/id_ed25519`].
+    /// Decrypt secrets.age with this private key.
+    ///
+    /// The file is an age key file or an OpenSSH ed25519 key [default: hacluster/age.txt in your
+    /// configuration directory, then `~/.ssh/id_ed25519`].
     #[arg(long, global = true, value_name = "FILE", env = "HACLUSTER_AGE_KEY_FILE", hide_env_values = true)]
     pub identity: Option<PathBuf>,
 
-    /// When to colour. `auto` obeys `NO_COLOR` and `CLICOLOR_FORCE`.
+    /// Choose when to use color.
+    ///
+    /// `auto` respects `NO_COLOR` and `CLICOLOR_FORCE`.
     #[arg(long, global = true, value_name = "WHEN", env = "HACLUSTER_COLOR", hide_env_values = true)]
     #[arg(default_value = "auto")]
     pub color: Color,
@@ -96,13 +108,15 @@ pub struct Globals {
     #[arg(value_parser = BoolishValueParser::new(), action = ArgAction::SetTrue)]
     pub json: bool,
 
-    /// Print more: new files in full, every output line of a step.
+    /// Show new files in full and all output of each step.
     #[arg(short, long, global = true, env = "HACLUSTER_VERBOSE", hide_env_values = true)]
     #[arg(value_parser = BoolishValueParser::new(), action = ArgAction::SetTrue, conflicts_with = "quiet")]
     pub verbose: bool,
 
-    /// Print less: no progress, no remarks, no word of what was done; nothing at all when
-    /// all is well. What was asked for is printed all the same: a graph, a template.
+    /// Suppress progress, notes and success messages.
+    ///
+    /// Nothing is printed if there is nothing to report. Requested output, such as a graph or a
+    /// template, is still printed.
     #[arg(short, long, global = true, env = "HACLUSTER_QUIET", hide_env_values = true)]
     #[arg(value_parser = BoolishValueParser::new(), action = ArgAction::SetTrue)]
     pub quiet: bool,
@@ -116,8 +130,8 @@ pub enum Color {
 }
 
 impl Color {
-    /// `None`: wherever there is a terminal. See <https://no-color.org> and
-    /// <https://bixense.com/clicolors/>.
+    /// Returns whether color is forced on or off, or `None` to use it only on a terminal. See
+    /// <https://no-color.org> and <https://bixense.com/clicolors/>.
     pub fn decide(self, variable: impl Fn(&str) -> Option<String>) -> Option<bool> {
         let set = |name: &str| variable(name).filter(|value| !value.is_empty());
         match self {
@@ -132,58 +146,64 @@ impl Color {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     Init(InitArgs),
-    /// Take over a Patroni cluster that somebody else set up, while PostgreSQL goes on.
+    /// Take over an existing Patroni cluster without downtime.
     ///
-    /// `init` describes it in cluster.toml. Then hacluster sets up its own etcd beside it, and its
-    /// own Patroni in place of the other one. Connections stay. After Ctrl-C run it again.
+    /// Run `init` first to describe the cluster in cluster.toml. This command then sets up a new etcd
+    /// cluster and replaces the existing Patroni with one that hacluster manages. PostgreSQL keeps
+    /// running and connections stay open. If the command is interrupted, run it again.
     Adopt {
-        /// The cluster's name, in place of the question for it.
+        /// Confirm with the cluster's name instead of a prompt.
         #[arg(long, value_name = "NAME")]
         confirm: Option<String>,
     },
-    /// Check the inventory, the playbooks and the templates. Contacts no host.
-    Validate,
-    /// Lay the inventory out anew: spaces, quotes, values below each other. Contacts no host.
+    /// Check the inventory, playbooks and templates.
     ///
-    /// Comments, order and values stay as they are.
+    /// Does not connect to any node.
+    Validate,
+    /// Format the inventory.
+    ///
+    /// Normalizes spacing, quotes and alignment, and preserves comments, order and values. Does not
+    /// connect to any node.
     Fmt {
-        /// Only say whether it would change; then the exit code is 2.
+        /// Write nothing, and exit with 2 if a file would change.
         #[arg(long)]
         check: bool,
-        /// Also replace deprecated names in the inventory and in your playbooks and templates.
+        /// Also replace deprecated names.
+        ///
+        /// This applies to the inventory and to your playbooks and templates.
         #[arg(long)]
         upgrade: bool,
     },
     Plan(PlanArgs),
     Apply(ApplyArgs),
     Destroy(DestroyArgs),
-    /// Say what moved away from what was last applied, and what is unhealthy. Writes to no host.
+    /// Report drift since the last apply, and unhealthy services.
     ///
-    /// Exit codes: 0 nothing, 2 drift or an unhealthy cluster, 3 only configuration that was not applied yet,
-    /// 4 some host did not answer or not whole (then the result is partial), 1 error.
-    /// Without secrets, what holds some is compared with what was last applied only.
+    /// Changes nothing on any node. If the secrets are not available, resources that contain secrets are
+    /// compared only with the last applied state.
+    ///
+    /// Exit codes: 0 nothing to report, 1 error, 2 drift or an unhealthy cluster, 3 only unapplied
+    /// configuration, 4 partial result because a node is unreachable or its response is incomplete.
     DriftCheck(DriftCheckArgs),
-    /// Show members, leaders, votes, and what they still owe.
+    /// Show cluster health, leaders, quorum and pending restarts.
     ///
-    /// Exit codes: 0 healthy, 2 unhealthy, 4 some host did not answer.
+    /// Exit codes: 0 healthy, 2 unhealthy, 4 a node is unreachable.
     Status {
-        /// Print how applications reach the declared databases instead. Contacts no host.
+        /// Print connection strings for the declared databases instead.
+        ///
+        /// Does not connect to any node.
         #[arg(long)]
         dsn: bool,
     },
-    /// Say who is at work on the hosts.
     #[command(subcommand)]
     Lock(LockCommand),
-    /// Say whose host keys are trusted.
     #[command(subcommand)]
     Hosts(HostsCommand),
-    /// Add a machine to the file, or take one out of service.
     #[command(subcommand)]
     Node(NodeCommand),
-    /// The cluster's passwords and keys: who may read them, new values.
     #[command(subcommand)]
     Secrets(SecretsCommand),
-    /// List the backups of PostgreSQL, or make one.
+    /// List, create, verify and expire PostgreSQL backups.
     #[command(subcommand)]
     Backup(BackupCommand),
     Restore(RestoreArgs),
@@ -201,26 +221,26 @@ pub enum Command {
     Graph(GraphArgs),
     Render(RenderArgs),
     Explain(ExplainArgs),
-    /// List earlier runs from this machine: what they changed, and what failed.
+    /// List this machine's past runs with their changes and failures.
     History,
-    /// Undo the last apply, or return to the inventory of an earlier run.
+    /// Undo the last apply, or return to an earlier run's inventory.
     ///
     /// Shows how cluster.toml changes, asks for confirmation, saves the current file as
-    /// cluster.toml.old, and applies. Your own playbooks and templates, secrets and data are not
-    /// rolled back.
+    /// cluster.toml.old, and applies. Custom playbooks and templates, secrets and data are not rolled
+    /// back.
     Rollback {
-        /// A run that `history` lists [default: the run before the last change of settings].
+        /// A run listed by `history` [default: the run before the last change of settings].
         #[arg(value_name = "RUN")]
         run: Option<String>,
-        /// Do not ask.
+        /// Do not ask for confirmation.
         #[arg(long)]
         auto_approve: bool,
     },
-    /// Print a JSON schema of cluster.toml, by which editors complete and check it.
+    /// Print the JSON Schema of cluster.toml for use in editors.
     Schema,
-    /// Print a completion script for a shell.
+    /// Print a shell completion script.
     Completions {
-        /// The shell.
+        /// The shell to generate the script for.
         shell: Shell,
     },
 }
@@ -236,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn colours() {
+    fn color_follows_the_flag_and_the_environment() {
         let decide = |color: Color, set: &[(&str, &str)]| {
             color.decide(|name| set.iter().find(|(n, _)| *n == name).map(|(_, v)| (*v).to_owned()))
         };

@@ -124,7 +124,7 @@ fn explain_describes_error_codes_without_an_inventory() {
     }
     assert!(run(&project, "explain", &["e035"], &[]).out.starts_with("HAC-E035: "));
     let wrong = run(&project, "explain", &["HAC-E999"], &[]);
-    assert!(wrong.code == 1 && wrong.err.contains("neither `faults` nor a code"), "{}", wrong.err);
+    assert!(wrong.code == 1 && wrong.err.contains("a known error code"), "{}", wrong.err);
 }
 
 /// The list contains every error code that appears in the sources, and no other.

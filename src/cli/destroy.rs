@@ -1,17 +1,17 @@
-//! Owns the words of `destroy`. Must not know what goes.
+//! Arguments of `destroy`.
 
 use clap::Args;
 
-/// Remove from all hosts what hacluster brought. Data and backups stay.
+/// Uninstall the cluster from all nodes, keeping data and backups.
 ///
-/// Services stop, and their settings and packages go. What was there before hacluster stays.
-/// A later `apply` sets the cluster up again, with its data.
+/// Stops the services and removes the configuration and packages that hacluster installed. Anything that
+/// existed before hacluster is kept. A later `apply` sets the cluster up again with its data.
 #[derive(Debug, Args)]
 pub struct DestroyArgs {
-    /// Remove the data too. It is gone for good.
+    /// Also delete the data. This cannot be undone.
     #[arg(long)]
     pub data: bool,
-    /// The cluster's name, in place of the question for it.
+    /// Confirm with the cluster's name instead of a prompt.
     #[arg(long, value_name = "NAME")]
     pub confirm: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! Owns the words of `drill`. Must not know how a fault is made.
+//! Arguments of `drill`, and the faults that it can inject.
 
 use std::path::PathBuf;
 use std::sync::LazyLock;
@@ -6,72 +6,73 @@ use std::sync::LazyLock;
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 
-/// Make a fault on purpose, and see whether the database comes back by itself.
+/// Inject a fault and check that the database recovers.
 ///
-/// It says what will stop, and asks for the cluster's name. Meanwhile each member writes rows
-/// through the database's address. In the end it tells how long nobody could write, and whether
-/// an acknowledged row is gone. Each fault ends by itself, whatever happens here.
+/// Shows the expected impact and prompts for the cluster name. During the drill, each member writes rows
+/// through the database address. The report shows the write downtime and whether an acknowledged row was
+/// lost. Every fault ends automatically, even if this command is interrupted.
 ///
-/// Exit codes: 0 as `explain faults` says, 2 not so, 1 error.
+/// Exit codes: 0 the result matches `explain faults`, 1 error, 2 the result does not match.
 #[derive(Debug, Args)]
 pub struct DrillArgs {
+    /// The fault to inject.
     #[arg(value_name = "FAULT")]
-    pub fault: Chosen,
-    /// The cluster's name, in place of the question for it.
+    pub fault: FaultSelection,
+    /// Confirm with the cluster's name instead of a prompt.
     #[arg(long, value_name = "NAME")]
     pub confirm: Option<String>,
-    /// Write how it went into this file, too, as a page for a browser. Only you may read it.
+    /// Also write the report to this HTML file, readable only by you.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Fault {
-    /// The leader's machine restarts at once, as after a power cut.
+    /// Reset the primary's node, as in a power failure.
     KillLeader,
-    /// The same for the leader's machine and another node.
+    /// Reset the primary's node and one other node.
     KillTwo,
-    /// The same for all machines.
+    /// Reset all nodes.
     PowerCut,
-    /// The leader's machine hears nobody, and nobody hears it.
+    /// Disconnect the primary's node from the network.
     IsolateLeader,
-    /// The same for the NAS.
+    /// Disconnect the NAS from the network.
     IsolateNas,
-    /// One node after another hears nobody, until the NAS is alone.
+    /// Disconnect one node after another until only the NAS is left.
     IsolateInTurn,
-    /// Patroni and PostgreSQL of the leader stand still, and go on later.
+    /// Suspend Patroni and PostgreSQL on the primary, then resume them.
     PauseLeader,
-    /// The same for the etcd that elects the leader, on all machines.
+    /// Suspend Patroni's etcd on all nodes, then resume it.
     PauseEtcd,
-    /// A standby loses its copy of the data.
+    /// Delete a replica's copy of the data.
     WipeStandby,
-    /// The disk with the leader's data is full.
+    /// Fill the primary's data disk.
     FillDisk,
-    /// No machine reaches anything outside of your networks.
+    /// Block traffic from all nodes to anything outside your networks.
     CutInternet,
-    /// The newest backup reads as if a file of it were spoiled. The file itself is not touched.
+    /// Simulate a corrupt file in the newest backup, without modifying it.
     CorruptBackup,
-    /// A moment of now comes back from the backups, beside the data of a standby.
+    /// Test point-in-time recovery into a temporary instance on a replica.
     RestorePitr,
 }
 
 impl Fault {
-    /// As on the command line.
+    /// Returns the name used on the command line.
     pub fn name(self) -> String {
         self.to_possible_value().map_or_else(String::new, |value| value.get_name().to_owned())
     }
 }
 
 #[derive(Debug, Clone, Copy)]
-pub enum Chosen {
+pub enum FaultSelection {
     One(Fault),
     All,
 }
 
-impl ValueEnum for Chosen {
+impl ValueEnum for FaultSelection {
     fn value_variants<'a>() -> &'a [Self] {
-        static ALL: LazyLock<Vec<Chosen>> = LazyLock::new(|| {
-            Fault::value_variants().iter().copied().map(Chosen::One).chain([Chosen::All]).collect()
+        static ALL: LazyLock<Vec<FaultSelection>> = LazyLock::new(|| {
+            Fault::value_variants().iter().copied().map(FaultSelection::One).chain([FaultSelection::All]).collect()
         });
         &ALL
     }
@@ -80,7 +81,7 @@ impl ValueEnum for Chosen {
         match self {
             Self::One(fault) => fault.to_possible_value(),
             Self::All => {
-                Some(PossibleValue::new("all").help("Each of them but fill-disk, one after the other"))
+                Some(PossibleValue::new("all").help("Run every applicable fault except fill-disk, one at a time"))
             }
         }
     }

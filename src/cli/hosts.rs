@@ -1,44 +1,44 @@
-//! Owns the words of `hosts`: whose keys are trusted.
-//! Must not know what a command does.
+//! Arguments of `hosts`.
 
 use clap::{Args, Subcommand};
 
-/// Whose host keys are trusted.
+/// Manage trusted SSH host keys.
 #[derive(Debug, Subcommand)]
 pub enum HostsCommand {
     Trust(TrustArgs),
 }
 
-/// Trust the keys that hosts show now: a new host, or one that was installed again.
+/// Trust the SSH host keys of new or reinstalled nodes.
 ///
-/// Shows the keys with their fingerprints and what was pinned before, asks, and
-/// replaces the pin in the `known_hosts` file of [ssh]; all its other lines stay as
-/// they are. Unless you compare the fingerprint with what the host itself says on
-/// its console (`ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub`), this is trust
-/// on first use: whoever is in between now would be trusted too.
+/// Shows the current and the previously pinned fingerprints, asks for confirmation, and updates the
+/// `known_hosts` file configured in [ssh]. Other lines of the file are preserved.
 ///
-/// Where nobody can be asked, a key is taken by its fingerprint. No flag takes
-/// whatever changed key a host may show.
+/// Compare each fingerprint with the output of `ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub` on the
+/// node's console. Otherwise this is trust on first use, which does not detect a man-in-the-middle
+/// attack.
+///
+/// Without a terminal, use --fingerprint. No flag accepts a changed key without its fingerprint.
 #[derive(Debug, Default, Args)]
 pub struct TrustArgs {
-    /// Names of hosts in the inventory.
+    /// Names of nodes in the inventory.
     #[arg(required = true, value_name = "NODE")]
     pub nodes: Vec<String>,
-    /// Take the key with this fingerprint without asking; give one for each host.
+    /// Accept the key with this fingerprint; repeat for each node.
     #[arg(long, value_name = "SHA256:...", value_parser = fingerprint)]
     pub fingerprint: Vec<String>,
-    /// Take the keys of hosts that were never trusted without asking (trust on
-    /// first use). Never takes a changed key.
+    /// Accept unknown host keys without a prompt (trust on first use).
+    ///
+    /// A changed key is never accepted.
     #[arg(long)]
     pub accept_new: bool,
 }
 
-/// As `ssh-keygen -l` prints it.
+/// Parses a fingerprint in the format of `ssh-keygen -l`.
 pub(super) fn fingerprint(text: &str) -> Result<String, String> {
     match text.strip_prefix("SHA256:").map(|hash| hash.trim_end_matches('=')) {
         Some(hash) if hash.len() == 43 => Ok(format!("SHA256:{hash}")),
         _ => {
-            Err("a fingerprint is SHA256: and 43 characters, as `ssh-keygen -lf KEY.pub` prints it"
+            Err("expected `SHA256:` and 43 characters, as printed by `ssh-keygen -lf KEY.pub`"
                 .to_owned())
         }
     }

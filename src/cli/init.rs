@@ -1,4 +1,4 @@
-//! Owns the words of `init`. Must not know how machines are looked at.
+//! Arguments of `init`.
 
 use std::net::Ipv4Addr;
 
@@ -7,35 +7,41 @@ use clap::Args;
 use super::hosts::{TrustArgs, fingerprint};
 use crate::age::check_recipient;
 
-/// Look at your machines, and write a first cluster.toml for them.
+/// Inspect your nodes and generate a cluster.toml.
 ///
-/// Shows their host keys and trusts those that you confirm. Then it reads what the
-/// machines are, looks for a free address, and writes the file. It changes nothing on
-/// any machine. `plan` then shows what `apply` would do.
+/// Shows the SSH host keys and trusts those that you confirm. It then gathers facts from the nodes,
+/// finds a free address for the VIP, and writes the inventory. Nothing changes on any node. Run `plan`
+/// next to see what `apply` would do.
 #[derive(Debug, Default, Args)]
 pub struct InitArgs {
-    /// IPv4 addresses of the machines; three are usual. Asked for where none is given.
+    /// IPv4 addresses of the nodes, usually three; prompted for if omitted.
     #[arg(value_name = "ADDRESS")]
     pub machines: Vec<Ipv4Addr>,
-    /// A small machine that has a vote and no data: two servers need one.
+    /// Add a witness, a node that votes but stores no data.
+    ///
+    /// A cluster of two servers needs a witness for quorum.
     #[arg(long, value_name = "ADDRESS")]
     pub witness: Option<Ipv4Addr>,
-    /// A NAS that runs Debian, as a further member.
+    /// Add a NAS that runs Debian as an additional member.
     #[arg(long, value_name = "ADDRESS", conflicts_with = "witness")]
     pub nas: Option<Ipv4Addr>,
-    /// The cluster's name [default: that of the folder].
+    /// Set the cluster name [default: the name of the directory].
     #[arg(long)]
     pub name: Option<String>,
-    /// Account to log in as: root, or one with sudo.
+    /// Log in as this user: root, or a user with sudo.
     #[arg(long, default_value = "root")]
     pub user: String,
-    /// Take the host key with this fingerprint without asking; give one for each machine.
+    /// Accept the host key with this fingerprint; repeat for each node.
     #[arg(long, value_name = "SHA256:...", value_parser = fingerprint)]
     pub fingerprint: Vec<String>,
-    /// Take host keys without asking (trust on first use). Never takes a changed one.
+    /// Accept unknown host keys without a prompt (trust on first use).
+    ///
+    /// A changed key is never accepted.
     #[arg(long)]
     pub accept_new: bool,
-    /// Encrypt the secrets to this public key too, instead of creating a recovery key.
+    /// Use this public key for recovery instead of creating a recovery key.
+    ///
+    /// The secrets are encrypted to this key in addition to yours.
     #[arg(long, value_name = "PUBLIC_KEY", value_parser = recipient)]
     pub recovery_recipient: Option<String>,
 }

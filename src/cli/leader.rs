@@ -1,5 +1,4 @@
-//! Owns the words about members of PostgreSQL: `switchover`, `restart`, `reinit`, `maintenance`.
-//! Must not know how that is done.
+//! Arguments of `switchover`, `restart`, `reinit` and `maintenance`.
 
 use clap::{Args, Subcommand};
 
@@ -16,11 +15,12 @@ pub struct SwitchoverArgs {
     pub auto_approve: bool,
 }
 
-/// Restart PostgreSQL of one member, such as after an update of an extension.
+/// Restart PostgreSQL on one node.
 ///
-/// Whoever is connected there has to connect again.
+/// Use this after updating an extension, for example. Clients of that node must reconnect.
 #[derive(Debug, Args)]
 pub struct RestartArgs {
+    /// The node on which to restart PostgreSQL.
     #[arg(value_name = "NODE")]
     pub name: String,
 }
@@ -39,17 +39,17 @@ pub struct ReinitArgs {
     pub auto_approve: bool,
 }
 
-/// Stop failovers for a while, or allow them again.
+/// Pause or resume automatic failover.
 ///
-/// While it is on, PostgreSQL may be stopped by hand, and nobody takes over.
+/// In maintenance mode you can stop PostgreSQL manually without causing a failover.
 #[derive(Debug, Clone, Copy, Subcommand)]
 pub enum MaintenanceCommand {
-    /// Nobody takes over until you say so.
+    /// Pause automatic failover.
     On {
-        /// Allow failovers again by itself after so many minutes, in case you forget.
+        /// Resume automatic failover after this many minutes.
         #[arg(long = "for", value_name = "MINUTES", value_parser = clap::value_parser!(u32).range(1..=10_080))]
         minutes: Option<u32>,
     },
-    /// Allow failovers again.
+    /// Resume automatic failover.
     Off,
 }

@@ -1,12 +1,13 @@
-//! Owns the words of `lock`: who is at work on the hosts.
-//! Must not know what a command does.
+//! Arguments of `lock`.
 
 use clap::Subcommand;
 
-/// Who is at work on the hosts. A lock needs no unlocking: it is free when its run
-/// ends, and 30 s after the machine it ran on vanished.
+/// Inspect the locks that runs hold on the nodes.
+///
+/// A lock never needs to be released manually. It is released when its run ends, or 30 s after the
+/// machine that started the run becomes unreachable.
 #[derive(Debug, Subcommand)]
 pub enum LockCommand {
-    /// Show who holds the lock of each host, and what a run that was cut left running.
+    /// Show each node's lock holder and steps left by interrupted runs.
     Status,
 }

@@ -1,5 +1,4 @@
-//! Owns the words of `node`: machines that come and go.
-//! Must not know what a command does.
+//! Arguments of `node`.
 
 use std::net::Ipv4Addr;
 
@@ -7,7 +6,7 @@ use clap::{Args, Subcommand};
 
 use super::TrustArgs;
 
-/// Machines that come and go.
+/// Add, drain or remove a node.
 #[derive(Debug, Subcommand)]
 pub enum NodeCommand {
     Add(AddArgs),
@@ -15,36 +14,35 @@ pub enum NodeCommand {
     HandOver(HandOverArgs),
 }
 
-/// Let others lead what a machine leads, before you restart it or switch it off.
+/// Move all leader roles off a node before a reboot or shutdown.
 ///
-/// It is refused where the others could not do without it now. Nothing stops, and nothing has to
-/// be undone. Pods of Kubernetes stay: `kubectl drain` moves them.
+/// Fails if the cluster cannot currently tolerate the loss of the node. No service is stopped, and there
+/// is nothing to undo afterwards. Kubernetes pods are not evicted; use `kubectl drain` for that.
 #[derive(Debug, Args)]
 pub struct HandOverArgs {
-    /// Its name.
+    /// The name of the node.
     pub name: String,
 }
 
-/// Write a machine into the file, and trust its host key.
+/// Add a node to the inventory and trust its SSH host key.
 ///
-/// Adds a [[node]] after the last one; comments and everything else in the file
-/// stay as they are. A file that would not be valid is not written. `apply` then
-/// makes the machine a member.
+/// Appends a [[node]] table after the last one, and preserves comments and the rest of the file. Nothing
+/// is written if the result would be invalid. Run `apply` afterwards to join the node to the cluster.
 #[derive(Debug, Args)]
 pub struct AddArgs {
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// Its IPv4 address on the LAN.
+    /// The node's IPv4 address on the LAN.
     pub address: Ipv4Addr,
-    /// A role to add, or with a leading - to leave out: `--role=-etcd` adds a
-    /// machine without a vote.
+    /// Add a role, or omit one with a leading `-`.
+    ///
+    /// For example, `--role=-etcd` adds a node without an etcd vote.
     #[arg(long, value_name = "ROLE", allow_hyphen_values = true)]
     pub role: Vec<String>,
-    /// Take the host key with this fingerprint without asking.
+    /// Accept the host key with this fingerprint without a prompt.
     #[arg(long, value_name = "SHA256:...", value_parser = super::hosts::fingerprint)]
     pub fingerprint: Option<String>,
-    /// Take the host key without asking (trust on first use). Never takes a
-    /// changed one.
+    /// Accept the host key with this fingerprint without a prompt.
     #[arg(long)]
     pub accept_new: bool,
 }
@@ -59,21 +57,20 @@ impl AddArgs {
     }
 }
 
-/// Take a machine out of service, and out of the file.
+/// Decommission a node and remove it from the inventory.
 ///
-/// If it answers, its database, its vote and its address are stopped there and do
-/// not start again; its data stays on its disk. Its [[node]] is taken out of the
-/// file unless you did that already, and `apply` shows and does the rest through
-/// the machines that stay. A dead machine needs nothing but that.
+/// If the node is reachable, its database, voting members and VIP are stopped and disabled. Its data
+/// stays on its disk. The [[node]] table is removed unless you already removed it, and `apply` then
+/// shows and makes the remaining changes on the other nodes. This also works for a dead node.
 ///
-/// One vote less is often one too few: then edit the file yourself, all of it in
-/// one go (another machine in its place, or one vote less elsewhere), and run
-/// this again for the machine.
+/// Removing a node often leaves an invalid number of votes. In that case, edit the inventory yourself to
+/// remove the node and, in the same edit, add a replacement or remove another vote. Then run this
+/// command again.
 #[derive(Debug, Args)]
 pub struct RemoveArgs {
-    /// Its name.
+    /// The name of the node.
     pub name: String,
-    /// Do not ask.
+    /// Do not ask for confirmation.
     #[arg(long)]
     pub auto_approve: bool,
 }

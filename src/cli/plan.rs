@@ -1,4 +1,4 @@
-//! Owns the words of `plan`, `apply` and `drift-check`. Must not know what they do.
+//! Arguments of `plan`, `apply` and `drift-check`.
 
 use std::path::PathBuf;
 
@@ -6,26 +6,28 @@ use clap::{Args, Subcommand};
 
 use super::{AllowArgs, SelectArgs};
 
-/// Show what `apply` would do, and why. Changes nothing on any host.
+/// Show the changes that `apply` would make, and why.
+///
+/// Changes nothing on any node.
 #[derive(Debug, Args)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "each bool is an independent flag")]
 pub struct PlanArgs {
-    /// Exit with 2 when there are changes.
+    /// Exit with 2 if there are changes.
     #[arg(long)]
     pub detailed_exitcode: bool,
-    /// Only a line for each component and its hosts: how much changes, and what is interrupted.
+    /// Print one line per component: nodes, changes and interruptions.
     #[arg(long)]
     pub summary: bool,
-    /// Leave out how the content of files would change.
+    /// Do not show file diffs.
     #[arg(long)]
     pub no_diff: bool,
-    /// Also read files whose inode, size and times are as `apply` left them.
+    /// Also hash files whose inode, size and timestamps are unchanged.
     #[arg(long)]
     pub full: bool,
-    /// Write the plan into this file, too, as a page for a browser. Only you may read it.
+    /// Also write the plan to this HTML file, readable only by you.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Keep the plan in this file, for `apply FILE`. It holds no secrets.
+    /// Save the plan for `apply FILE`. The file contains no secrets.
     #[arg(short, long, value_name = "FILE")]
     pub out: Option<PathBuf>,
     #[command(flatten)]
@@ -34,29 +36,30 @@ pub struct PlanArgs {
     pub select: SelectArgs,
 }
 
-/// Show the plan, ask, carry it out. A second run has nothing to do.
+/// Show the plan, ask for confirmation and make the changes.
 ///
-/// With FILE, a plan that `plan --out FILE` kept: it was reviewed, so nobody is
-/// asked. It is refused when the configuration changed or when one of its
-/// resources is otherwise than it was; changes elsewhere do not matter. What
-/// `plan` was allowed is kept with it.
+/// Applying is idempotent: a second run changes nothing.
+///
+/// With FILE, applies a plan saved by `plan --out FILE` without asking for confirmation. The plan is
+/// rejected if the configuration or one of the plan's resources has changed since; changes to other
+/// resources are ignored. The --allow-destroy and --adopt options are saved with the plan.
 #[derive(Debug, Default, Args)]
 pub struct ApplyArgs {
-    /// A saved plan.
+    /// A plan saved by `plan --out`.
     #[arg(value_name = "FILE", conflicts_with_all = ["target", "exclude", "on", "allow_destroy", "adopt"])]
     pub plan: Option<PathBuf>,
-    /// Do not ask.
+    /// Do not ask for confirmation.
     #[arg(long)]
     pub auto_approve: bool,
-    /// Begin nothing more, on no host, once a step failed; what runs is waited for.
+    /// Start no new steps after a failure; running steps finish.
     #[arg(long)]
     pub fail_fast: bool,
     #[command(flatten)]
     pub allow: AllowArgs,
-    /// Leave out how the content of files would change.
+    /// Do not show file diffs.
     #[arg(long)]
     pub no_diff: bool,
-    /// Hosts worked on at once [default: hosts in [limits], else 64].
+    /// Work on at most N nodes at once [default: `limits.hosts`, or 64].
     #[arg(long, value_name = "N", env = "HACLUSTER_PARALLELISM", hide_env_values = true)]
     #[arg(value_parser = clap::value_parser!(u32).range(1..))]
     pub parallelism: Option<u32>,
@@ -67,9 +70,11 @@ pub struct ApplyArgs {
 #[derive(Debug, Args)]
 #[command(args_conflicts_with_subcommands = true)]
 pub struct DriftCheckArgs {
-    /// Run all guards of playbooks (`unless` of a command, `run` of a wait) as root
-    /// and unconfined. Without it they have no capability, network, socket or device,
-    /// and those that need one are left out; only built-in ones that say so have them.
+    /// Run all playbook guards as root, without a sandbox.
+    ///
+    /// A guard is the `unless` of a command or the `run` of a wait. By default, guards run without
+    /// capabilities, network, sockets or devices, and guards that need them are skipped. Only built-in
+    /// guards can opt out of the sandbox.
     #[arg(long)]
     pub trust_guards: bool,
     /// Run this shell command to send an alert when the problems change.
@@ -79,7 +84,7 @@ pub struct DriftCheckArgs {
     /// next check runs it again.
     #[arg(long, value_name = "COMMAND")]
     pub notify: Option<String>,
-    /// Write metrics for the textfile collector of Prometheus' `node_exporter`.
+    /// Write metrics for the textfile collector of `node_exporter`.
     #[arg(long, value_name = "FILE")]
     pub metrics: Option<PathBuf>,
     #[command(flatten)]
@@ -99,7 +104,7 @@ pub enum DriftCommand {
 /// With --notify it sends a test message, and exits with 1 if the command fails.
 #[derive(Debug, Args)]
 pub struct TimerArgs {
-    /// Minutes between checks, from 1 to 1440.
+    /// Check at this interval in minutes, from 1 to 1440.
     #[arg(long, value_name = "MINUTES", default_value = "15")]
     #[arg(value_parser = clap::value_parser!(u32).range(1..=1440))]
     pub every: u32,
@@ -112,7 +117,7 @@ pub struct TimerArgs {
     /// Do not send a test message.
     #[arg(long, requires = "notify")]
     pub skip_test: bool,
-    /// Write metrics for the textfile collector of Prometheus' `node_exporter`.
+    /// Write metrics for the textfile collector of `node_exporter`.
     #[arg(long, value_name = "FILE")]
     pub metrics: Option<PathBuf>,
 }

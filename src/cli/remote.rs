@@ -1,32 +1,32 @@
-//! Owns the words of `exec` and `ssh`. Must not know how a host is reached.
+//! Arguments of `exec` and `ssh`.
 
 use clap::Args;
 
-/// Run a command as root on hosts, on all at once.
+/// Run a command as root on all nodes in parallel.
 ///
-/// One word is read by a shell, as in `exec "df -h / | tail -n1"`. Several words are a
-/// program and its arguments. It ends with 1 where the command failed on some host.
+/// A single argument is run by a shell, as in `exec "df -h / | tail -n1"`. Several arguments are run as
+/// a program and its arguments. Exits with 1 if the command fails on any node.
 #[derive(Debug, Args)]
 pub struct ExecArgs {
-    /// Only on these hosts: a name, a pattern, or @ROLE.
+    /// Run only on these nodes: a name, a pattern, or @ROLE.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     pub on: Vec<String>,
-    /// Seconds that it may take on a host.
+    /// Time out after this many seconds on each node.
     #[arg(long, value_name = "SECONDS", default_value = "600")]
     pub limit: u32,
-    /// The command.
+    /// The command to run.
     #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
     pub command: Vec<String>,
 }
 
-/// Log in to a host, as the inventory says it is reached.
+/// Open an SSH session on a node.
 ///
-/// It starts the program `ssh` with that host's address, port, account, key and jump hosts.
+/// Runs `ssh` with the node's address, port, user, key and jump hosts from the inventory.
 #[derive(Debug, Args)]
 pub struct SshArgs {
-    /// Its name, or `leader` for the one that leads PostgreSQL.
+    /// The name of the node, or `leader` for the PostgreSQL primary.
     pub node: String,
-    /// A command instead of a shell.
+    /// A command to run instead of a login shell.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     pub command: Vec<String>,
 }

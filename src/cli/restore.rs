@@ -8,16 +8,19 @@ use crate::component::pgbackrest::Target;
 pub enum BackupCommand {
     /// List the backups and the recoverable ranges by timeline.
     List,
-    /// Make one now. After Ctrl-C it goes on, and `backup list` shows how far it is.
+    /// Take a backup now.
+    ///
+    /// After Ctrl-C the backup continues, and `backup list` shows its progress.
     Now {
-        /// A whole copy, which takes longest; then all backups are read back.
+        /// Take a full backup, which is slower, and then verify all backups.
         #[arg(long)]
         full: bool,
     },
-    /// Read all of them back, and name what is not as it was written.
+    /// Verify all backups and list corrupt files.
     Verify,
-    /// Remove what `verify` names, and what is too old. The newest good copy of all data
-    /// stays, with every change since.
+    /// Delete corrupt backups and those past their retention.
+    ///
+    /// The newest intact full backup and all WAL since then are always kept.
     Expire,
 }
 
@@ -29,19 +32,21 @@ pub enum BackupCommand {
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("action").required(true).args(["to", "undo", "discard"])))]
 pub struct RestoreArgs {
-    /// "latest", a time such as 2026-12-20T09:08:43+01:00 or "10 minutes ago", a backup label, an
+    /// The recovery target.
+    ///
+    /// One of "latest", a time such as 2026-12-20T09:08:43+01:00 or "10 minutes ago", a backup label, an
     /// LSN such as 0/B0412B0, a transaction such as xid:748, or the name of a restore point.
     ///
     /// A time without a zone is in cluster.timezone, or in UTC if that is not set.
     #[arg(value_name = "TARGET")]
     pub to: Option<Target>,
-    /// Follow the history of this timeline, if the target exists in several histories.
+    /// Follow this timeline if the target exists on several.
     #[arg(long, value_name = "NUMBER", conflicts_with_all = ["undo", "discard"])]
     pub timeline: Option<u32>,
-    /// Restore a component's own instance, such as timescaledb, instead of the cluster.
+    /// Restore a component, such as timescaledb, instead of the cluster.
     #[arg(long, value_name = "COMPONENT")]
     pub of: Option<String>,
-    /// Restore into a temporary instance on one node, and leave the cluster as it is.
+    /// Restore into a temporary instance, leaving the cluster unchanged.
     #[arg(long, conflicts_with_all = ["confirm", "undo", "discard"])]
     pub beside: bool,
     /// Recover on this node. The default is the primary, or a replica with --beside.

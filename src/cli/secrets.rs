@@ -1,48 +1,53 @@
-//! Owns the words of `secrets`: the cluster's passwords and keys.
-//! Must not know what a command does.
+//! Arguments of `secrets`.
 
 use clap::Subcommand;
 
-/// The cluster's passwords and keys: who may read them, new values.
+/// Manage the cluster's passwords and keys.
 #[derive(Debug, Subcommand)]
 pub enum SecretsCommand {
-    /// Make the secrets, or encrypt those that are there.
+    /// Generate the secrets, or encrypt the existing ones.
     ///
-    /// With recipients in [secrets] of the inventory, secrets.toml becomes secrets.age;
-    /// the plain file goes only when the other one was read back. New ones are made only
-    /// where no host was set up with others, so hosts are asked.
+    /// If [secrets] in the inventory lists recipients, secrets.toml is encrypted to secrets.age. The
+    /// plaintext file is deleted only after the encrypted file has been read back. Before generating
+    /// secrets, this command connects to the nodes to check that none was set up with other secrets.
     Init,
-    /// Names, kinds and where each is used. Never a value.
+    /// List the name, kind and uses of each secret, without its value.
     List,
-    /// Print one value, and nothing else: `PGPASSWORD=$(hacluster secrets get postgres-shop)`.
+    /// Print the value of a secret.
+    ///
+    /// Nothing else is printed, so scripts can use `PGPASSWORD=$(hacluster secrets get postgres-shop)`.
     Get {
-        /// Its name, as `list` prints it.
+        /// The name of the secret, as shown by `secrets list`.
         name: String,
     },
-    /// Keep a value of your own. It is read from the terminal without echo, or from
-    /// standard input; never from an argument.
+    /// Set the value of a secret.
+    ///
+    /// The value is read from the terminal without echo, or from standard input. It cannot be passed as
+    /// an argument.
     Set {
-        /// Its name: `shop` is `secret://shop` in the inventory.
+        /// The name of the secret; the inventory refers to `shop` as `secret://shop`.
         name: String,
     },
-    /// Change values in $EDITOR, in a file in memory that goes when the editor ends.
-    /// Without a terminal the editor must be named, and gets no input or output.
+    /// Edit the secrets in $EDITOR.
+    ///
+    /// The temporary file is kept in memory and deleted when the editor exits. Without a terminal, the
+    /// editor must be set explicitly, and it runs without standard input and output.
     Edit,
-    /// Make new values. The next `apply` rolls them out.
+    /// Generate new values for the next `apply` to roll out.
     Rotate {
-        /// Names, as `list` prints them.
+        /// The names of the secrets, as shown by `secrets list`.
         #[arg(required = true, value_name = "NAME")]
         names: Vec<String>,
     },
-    /// Encrypt again, to the recipients as they stand in the inventory now.
+    /// Re-encrypt the secrets to the recipients in the inventory.
     Rekey,
-    /// Rebuild a lost or unreadable secrets file from the hosts.
+    /// Rebuild a lost or unreadable secrets file from the nodes.
     ///
-    /// Reads passwords and the backup passphrase back from the hosts' configuration files, and
-    /// reissues the CA and passwords that hosts store only as hashes. An existing file is saved
-    /// in secrets.replaced/. No host changes until the next `apply`.
+    /// Reads passwords and the backup passphrase back from the nodes' configuration files, and reissues
+    /// the CA and passwords that nodes store only as hashes. An existing file is saved in
+    /// secrets.replaced/. No node changes until the next `apply`.
     Recover {
-        /// Continue if a secret is stored only on an unreachable host.
+        /// Continue if a secret is stored only on an unreachable node.
         #[arg(long)]
         allow_missing: bool,
     },

@@ -1,35 +1,40 @@
-//! Owns the words that say which part of a plan is meant, and what it may do.
-//! Must not know what they mean.
+//! Flags that select part of a plan or permit destructive changes.
 
 use clap::Args;
 
-/// Lists may be given with commas, or by giving the flag again.
+/// Flags that select resources. Each takes a comma-separated list and can be repeated.
 #[derive(Debug, Clone, Default, Args)]
 #[command(next_help_heading = "Selection")]
 pub struct SelectArgs {
-    /// Only this and what it stands on: an id as plan prints it, KIND:NAME, a
-    /// playbook, PLAYBOOK/STEP. * and ? stand for any text.
+    /// Select only these resources and their dependencies.
+    ///
+    /// PATTERN is a resource id as shown by `plan`, KIND:NAME, PLAYBOOK or PLAYBOOK/STEP, and may
+    /// contain the wildcards * and ?. Separate several patterns with commas, or repeat the flag.
     #[arg(long, value_name = "PATTERN", env = "HACLUSTER_TARGET", hide_env_values = true)]
     #[arg(value_delimiter = ',')]
     pub target: Vec<String>,
-    /// Not this, nor what stands on it; named like a target.
+    /// Skip these resources and everything that depends on them.
+    ///
+    /// PATTERN has the same form as for --target.
     #[arg(long, value_name = "PATTERN", env = "HACLUSTER_EXCLUDE", hide_env_values = true)]
     #[arg(value_delimiter = ',')]
     pub exclude: Vec<String>,
-    /// Only on these hosts: a name, a pattern, or @ROLE.
+    /// Select only these nodes: a name, a pattern, or @ROLE.
     #[arg(long, value_name = "NODE", env = "HACLUSTER_ON", hide_env_values = true)]
     #[arg(value_delimiter = ',')]
     pub on: Vec<String>,
 }
 
-/// What a plan does only where it is told to. A plan that is kept remembers it.
+/// Changes that require explicit permission. A saved plan records these flags.
 #[derive(Debug, Clone, Default, Args)]
 pub struct AllowArgs {
-    /// Remove also data that nothing asks for any more. It is gone for good.
+    /// Also delete the data of orphaned resources. This cannot be undone.
     #[arg(long)]
     pub allow_destroy: bool,
-    /// Take over this file, or `all` files, that are there and are not hacluster's; or take
-    /// from this role of PostgreSQL the power that nobody declared.
+    /// Take over an unmanaged file or PostgreSQL role.
+    ///
+    /// With a path, hacluster overwrites and manages the existing file; `all` does so for every such
+    /// file. With a role, it revokes the privileges that the inventory does not declare.
     #[arg(long, value_name = "PATH|ROLE")]
     pub adopt: Vec<String>,
 }

@@ -1,5 +1,4 @@
-//! Owns the words of what only shows: `graph`, `render`, `explain`.
-//! Must not know what a command does.
+//! Arguments of `kubeconfig`, `bundle`, `graph`, `render` and `explain`.
 
 use std::path::PathBuf;
 
@@ -8,38 +7,48 @@ use clap::{Args, ValueEnum};
 use super::SelectArgs;
 use crate::inventory::{codes, nearest};
 
-/// Print what kubectl needs to reach this cluster. Whoever has it may do anything there.
+/// Print an admin kubeconfig for the Kubernetes cluster.
+///
+/// The credentials grant full access to the cluster.
 #[derive(Debug, Args)]
 pub struct KubeconfigArgs {
-    /// Write it to this file instead, which only you may read.
+    /// Write to this file instead, readable only by you.
     #[arg(short, long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// Add it to the file that kubectl reads: $KUBECONFIG or ~/.kube/config.
+    /// Merge into $KUBECONFIG or ~/.kube/config.
     #[arg(long, conflicts_with = "out")]
     pub merge: bool,
-    /// What the cluster is called there [default: its name in the inventory].
+    /// Set the context name [default: the cluster name].
     #[arg(long, value_name = "NAME")]
     pub context: Option<String>,
 }
 
-/// Fetch what hosts without Internet need: pinned files, and images of containers. Contacts no host.
+/// Download files and container images for air-gapped nodes.
+///
+/// Downloads the pinned versions. Does not connect to any node.
 #[derive(Debug, Args)]
 pub struct BundleArgs {
-    /// Where they are kept; `apply` takes those in the folder `bundle` beside the inventory.
+    /// The output directory; `apply` reads `bundle` next to the inventory.
     #[arg(value_name = "DIR")]
-    pub folder: Option<PathBuf>,
-    /// Only what hosts of one architecture need, as `uname -m` prints it.
+    pub dir: Option<PathBuf>,
+    /// Download only for this architecture, as printed by `uname -m`.
     #[arg(long, value_name = "ARCH", value_parser = ["x86_64", "aarch64"])]
     pub arch: Option<String>,
 }
 
-/// Print a picture of the components, each with what it builds upon. Contacts no host.
+/// Print the dependency graph of the components.
+///
+/// Does not connect to any node.
 #[derive(Debug, Args)]
 pub struct GraphArgs {
-    /// The language of the picture; with --json it is components, and nodes and edges of steps.
+    /// Choose the output format.
+    ///
+    /// With --json, the output lists the components and the vertices and edges of the step graph.
     #[arg(long, value_name = "FORMAT", default_value = "dot")]
     pub format: GraphFormat,
-    /// All steps instead, each edge with its reason: hundreds of them.
+    /// Show all steps instead, with the reason for each dependency.
+    ///
+    /// A typical cluster has hundreds of steps.
     #[arg(long)]
     pub steps: bool,
     #[command(flatten)]
@@ -50,69 +59,73 @@ pub struct GraphArgs {
 pub enum GraphFormat {
     /// Graphviz: `hacluster graph | dot -Tsvg`.
     Dot,
-    /// For Markdown.
+    /// Mermaid, for embedding in Markdown.
     Mermaid,
-    /// For any browser.
+    /// An SVG image.
     Svg,
 }
 
-/// Print one template as one host would get it, secrets masked.
+/// Render a template for one node, with secrets redacted.
 ///
-/// The host is contacted only if the template reads what is true on it.
+/// Connects to the node only if the template uses its facts.
 #[derive(Debug, Args)]
 pub struct RenderArgs {
     /// Name of the template, such as `etcd/member.env.j2`.
     #[arg(required_unless_present = "probe")]
     pub template: Option<String>,
-    /// Print the script that reads the host instead: what `plan` asks it.
+    /// Print the script that `plan` uses to probe this node instead.
     #[arg(long, value_name = "NODE", conflicts_with_all = ["template", "host"])]
     pub probe: Option<String>,
-    /// The host.
+    /// Render the template for this node.
     #[arg(long, value_name = "NODE", required_unless_present = "probe")]
     pub host: Option<String>,
 }
 
-/// Explain what follows from the inventory, or what a code stands for. Contacts no host.
+/// Explain fault tolerance, an error code or an inventory key.
+///
+/// Does not connect to any node.
 #[derive(Debug, Args)]
 pub struct ExplainArgs {
-    /// `faults`: which losses the cluster survives, how, and in what time. A code such
-    /// as `HAC-E035`: the rule behind a problem. A table or key of the inventory, such as
-    /// `postgres.port`: what it is for, what it takes, and its default.
-    #[arg(value_parser = topic)]
+    /// `faults`, an error code, or a table or key of the inventory.
+    ///
+    /// `faults` shows which failures the cluster survives, how it recovers and how long that takes. A
+    /// code such as `HAC-E035` shows the rule behind an error or warning. A table or key such as
+    /// `postgres.port` shows its purpose, type and default.
+    #[arg(value_parser = parse_topic)]
     pub topic: Topic,
-    /// With `faults`: what becomes of everything while these hosts are away, such as node1,nas.
+    /// With `faults`: show the effect of losing these nodes, such as node1,nas.
     #[arg(long, value_name = "NODES", value_delimiter = ',')]
     pub without: Vec<String>,
-    /// Write the faults into this file, too, as a page for a browser. Only you may read it.
+    /// With `faults`: also write this HTML file, readable only by you.
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Topic {
-    /// Which losses the cluster survives.
+    /// The failures that the cluster survives.
     Faults,
-    /// A code of a problem, and what it stands for.
+    /// An error or warning code, and its description.
     Code(&'static str, &'static str),
-    /// A table or key of an inventory; which there are, its playbooks say too.
-    Word(String),
+    /// A table or key of the inventory. It is validated later, because playbooks can add tables.
+    Key(String),
 }
 
-fn topic(text: &str) -> Result<Topic, String> {
+fn parse_topic(text: &str) -> Result<Topic, String> {
     if text == "faults" {
         return Ok(Topic::Faults);
     }
     let upper = text.to_ascii_uppercase();
-    let whole = upper.starts_with("HAC-");
-    let code = if whole { upper } else { format!("HAC-{upper}") };
+    let has_prefix = upper.starts_with("HAC-");
+    let code = if has_prefix { upper } else { format!("HAC-{upper}") };
     let known = || codes().map(|(code, _)| code);
     if let Some((code, rule)) = codes().find(|(known, _)| *known == code) {
         return Ok(Topic::Code(code, rule));
     }
     let number = code.trim_start_matches("HAC-").trim_start_matches(['E', 'W']);
-    if !whole && number.parse::<u32>().is_err() {
-        return Ok(Topic::Word(text.to_owned()));
+    if !has_prefix && number.parse::<u32>().is_err() {
+        return Ok(Topic::Key(text.to_owned()));
     }
     let near = nearest(&code, known()).unwrap_or("HAC-E001");
-    Err(format!("it is neither `faults` nor a code that a problem has, such as {near}"))
+    Err(format!("expected `faults` or a known error code, such as {near}"))
 }

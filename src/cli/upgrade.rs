@@ -1,18 +1,18 @@
-//! Owns the words of `upgrade`. Must not know how data is taken over.
+//! Arguments of `upgrade`.
 
 use clap::Args;
 
-/// Take PostgreSQL's data over to the major version that cluster.toml asks for.
+/// Upgrade PostgreSQL to the major version set in cluster.toml.
 ///
-/// First it installs the new version beside the old one, and tries whether the data fits,
-/// while all goes on. Then it asks. All members stop, the leader's data is copied over, and
-/// `apply` starts the new version. The old data stays on every host.
+/// Installs the new version alongside the old one and checks that the data is compatible, while the
+/// cluster keeps serving. After confirmation, it stops all members, upgrades a copy of the primary's
+/// data, and runs `apply` to start the new version. The old data is kept on every node.
 #[derive(Debug, Args)]
 pub struct UpgradeArgs {
-    /// Only try it. Nobody is disturbed.
+    /// Install the new version and check compatibility, without downtime.
     #[arg(long)]
     pub check: bool,
-    /// The cluster's name, in place of the question for it.
+    /// Confirm with the cluster's name instead of a prompt.
     #[arg(long, value_name = "NAME", conflicts_with = "check")]
     pub confirm: Option<String>,
 }

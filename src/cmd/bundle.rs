@@ -69,7 +69,7 @@ impl BundleArtifact {
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &BundleArgs) -> Result<Exit, Failure> {
     let world = World::load(globals, SecretsAccess::Skip)?;
-    let dir = args.folder.clone().unwrap_or_else(|| globals.file.with_file_name(BUNDLE_DIR));
+    let dir = args.dir.clone().unwrap_or_else(|| globals.file.with_file_name(BUNDLE_DIR));
     let failed =
         |error: std::io::Error| Failure::new(Reason::Internal, format!("{}: {error}", dir.display()));
     fs::create_dir_all(&dir).map_err(failed)?;

@@ -11,7 +11,7 @@ use super::scenario::DrillScenario;
 use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, consent, drill_backups, dsn, html_file, possible_faults, reach, status};
-use crate::cli::{Chosen, DrillArgs, Fault, Globals};
+use crate::cli::{FaultSelection, DrillArgs, Fault, Globals};
 use crate::component::patroni::drill;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::Listener;
@@ -32,8 +32,8 @@ const RECOVERY_TIMEOUT_SECONDS: f64 = 1200.0;
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DrillArgs) -> Result<Exit, Failure> {
     let world = World::load(globals, SecretsAccess::IfReadable)?;
     let faults = match args.fault {
-        Chosen::One(fault) => vec![fault],
-        Chosen::All => possible_faults::applicable_faults(&world),
+        FaultSelection::One(fault) => vec![fault],
+        FaultSelection::All => possible_faults::applicable_faults(&world),
     };
     let mut drills = Vec::new();
     for fault in faults {

@@ -18,7 +18,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit
         let failure = Failure::new(Reason::Usage, "--html and --without require `explain faults`");
         return Err(failure.hint("omit these options, or run `hacluster explain faults`"));
     }
-    if let Topic::Word(word) = &args.topic {
+    if let Topic::Key(word) = &args.topic {
         return explain_keys::explain_key_or_table(ui, globals, word);
     }
     if let Topic::Code(code, rule) = args.topic {

@@ -107,7 +107,7 @@ use std::mem::ManuallyDrop;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::alias::Aliases;
-use crate::cli::{Cli, Command, Globals, NodeCommand, asks_for_json, upgrade_arguments};
+use crate::cli::{Cli, Command, Globals, NodeCommand, is_json_requested, upgrade_arguments};
 use crate::error::{Exit, Failure, Reason};
 use crate::report::ui::{Ui, UiOptions};
 
@@ -117,7 +117,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let deprecated = upgrade_arguments(&mut arguments, Aliases::built_in());
     let cli = match Cli::read(arguments.iter().cloned()) {
         Ok(cli) => cli,
-        Err(error) if error.use_stderr() && asks_for_json(&arguments) => {
+        Err(error) if error.use_stderr() && is_json_requested(&arguments) => {
             let failure = Failure::from(error);
             show(&Ui::new(UiOptions { json: true, ..UiOptions::default() }), &failure);
             return failure.exit();
