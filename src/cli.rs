@@ -7,6 +7,7 @@
 mod aliases;
 mod destroy;
 mod drill;
+mod help;
 mod hosts;
 mod leader;
 mod init;
@@ -34,7 +35,7 @@ pub use hosts::{HostsCommand, TrustArgs};
 pub use init::InitArgs;
 pub use leader::{MaintenanceCommand, ReinitArgs, RestartArgs, SwitchoverArgs};
 pub use lock::LockCommand;
-pub use node::{AddArgs, HandOverArgs, NodeCommand, RemoveArgs};
+pub use node::{AddArgs, DrainArgs, NodeCommand, RemoveArgs};
 pub use parse::is_json_requested;
 pub use plan::{ApplyArgs, DriftCheckArgs, DriftCommand, PlanArgs, TimerArgs};
 pub use remote::{ExecArgs, SshArgs};

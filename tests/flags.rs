@@ -23,7 +23,7 @@ const OFFLINE: [(&str, &[&str]); 7] = [
 /// Returns the arguments that a command requires after its name.
 fn required_arguments(command: &str) -> &'static [&'static str] {
     match command {
-        "hosts trust" | "node remove" | "node hand-over" | "ssh" => &["node1"],
+        "hosts trust" | "node remove" | "node drain" | "ssh" => &["node1"],
         "drill" => &["kill-leader"],
         "exec" => &["true"],
         "restore" => &["latest"],
@@ -210,6 +210,16 @@ fn every_command_rejects_a_missing_identity_file() {
             output.err
         );
     }
+}
+
+#[test]
+fn terraform_style_flags_behave_like_long_flags() {
+    let project = TestProject::new(VALID_INVENTORY);
+    let single = project.run(&["graph", "-steps", "-target=etcd"]);
+    let double = project.run(&["graph", "--steps", "--target=etcd"]);
+    assert_eq!((single.code, &single.out), (0, &double.out), "{}", single.err);
+    let rejected = project.run(&["validate", "-auto-approve"]);
+    assert!(rejected.code == 1 && rejected.err.contains("'--auto-approve'"), "{}", rejected.err);
 }
 
 #[test]

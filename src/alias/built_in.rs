@@ -9,6 +9,11 @@ use super::Scope::{self, Argument, Variable};
 pub(super) const ALIASES: &[(Scope, &str, &str)] = &[
     (Argument, "drift-check --tell", "--notify"),
     (Argument, "drift-check timer --tell", "--notify"),
+    (Argument, "restore --beside", "--clone"),
+    (Argument, "restore --of", "--component"),
+    (Argument, "node hand-over", "drain"),
+    (Argument, "drill isolate-in-turn", "isolate-sequentially"),
+    (Argument, "exec --limit", "--timeout"),
     (Variable, "computed.keepalived_hosts", "computed.with.keepalived"),
     (Variable, "computed.postgres_hosts", "computed.with.postgres"),
 ];

@@ -1,4 +1,7 @@
-//! Translation of deprecated flags, subcommands and keywords, before the command line is parsed.
+//! Translation of alternative spellings, before the command line is parsed.
+//!
+//! Deprecated flags, subcommands and keywords are replaced with a warning. A Terraform-style flag such
+//! as `-out=x` silently gets its second dash; clap would otherwise read it as `-o ut=x`.
 
 use std::ffi::OsString;
 
@@ -7,18 +10,25 @@ use clap::{Arg, Command, CommandFactory as _};
 use super::Cli;
 use crate::alias::{Aliases, Scope, deprecation_message};
 
-/// Replaces the deprecated words in `arguments`, and returns a warning for each.
+/// Rewrites `arguments` to the current spellings, and returns a warning for each deprecated word.
 pub fn upgrade_arguments(arguments: &mut [OsString], aliases: &Aliases) -> Vec<String> {
     let is_deprecated = |word: &str| {
         aliases.in_scope(Scope::Argument).any(|alias| alias.old.rsplit(' ').next() == Some(word))
     };
-    if !arguments.iter().filter_map(|word| word.to_str()?.split('=').next()).any(is_deprecated) {
+    let may_change = |word: &str| is_deprecated(word) || single_dash_name(word).is_some();
+    if !arguments.iter().filter_map(|word| word.to_str()?.split('=').next()).any(may_change) {
         return Vec::new();
     }
     let mut root = Cli::command();
     root.build();
-    let mut walk =
-        Walk { command: &root, path: String::new(), positionals: 0, aliases, warnings: Vec::new() };
+    let mut walk = Walk {
+        root: &root,
+        command: &root,
+        path: String::new(),
+        positionals: 0,
+        aliases,
+        warnings: Vec::new(),
+    };
     let mut words = arguments.iter_mut().skip(1);
     while let Some(word) = words.next() {
         match walk.visit(word) {
@@ -30,6 +40,22 @@ pub fn upgrade_arguments(arguments: &mut [OsString], aliases: &Aliases) -> Vec<S
     walk.warnings
 }
 
+/// Returns `out` for `-out` and `-out=x`, and `None` for `-o`, `--out` and positional arguments.
+fn single_dash_name(word: &str) -> Option<&str> {
+    let name = word.strip_prefix('-')?.split('=').next()?;
+    (name.len() > 1 && !name.starts_with('-')).then_some(name)
+}
+
+/// Returns true if `command` or any command below it has the flag `--name`.
+///
+/// Flags of other commands count, so that clap reports the whole flag as unexpected instead of its
+/// first letter.
+fn has_long_flag(command: &Command, name: &str) -> bool {
+    let mut flags = command.get_arguments().filter_map(Arg::get_long_and_visible_aliases);
+    flags.any(|names| names.contains(&name))
+        || command.get_subcommands().any(|subcommand| has_long_flag(subcommand, name))
+}
+
 /// The role of the word that follows.
 enum Next {
     Word,
@@ -39,6 +65,7 @@ enum Next {
 }
 
 struct Walk<'a> {
+    root: &'a Command,
     command: &'a Command,
     /// The subcommands so far, each followed by a space.
     path: String,
@@ -49,9 +76,16 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     fn visit(&mut self, word: &mut OsString) -> Next {
-        let text = word.to_string_lossy().into_owned();
+        let mut text = word.to_string_lossy().into_owned();
         if text == "--" {
             return Next::End;
+        }
+        if single_dash_name(&text).is_some_and(|name| has_long_flag(self.root, name)) {
+            text.insert(0, '-');
+            // Not built from `text`, because the value may be a path that is not UTF-8.
+            let mut long_flag = OsString::from("-");
+            long_flag.push(word.as_os_str());
+            *word = long_flag;
         }
         let (old, value) =
             text.split_at(text.find('=').filter(|_| text.starts_with("--")).unwrap_or(text.len()));
@@ -96,12 +130,16 @@ mod tests {
         let aliases = Aliases::new(&[
             (Scope::Argument, "drift-check --tell", "--notify"),
             (Scope::Argument, "machine", "node"),
-            (Scope::Argument, "node evacuate", "hand-over"),
+            (Scope::Argument, "node evacuate", "drain"),
             (Scope::Argument, "drill blackout", "power-cut"),
             (Scope::Argument, "--silent", "--quiet"),
         ]);
+        upgraded_with(line, &aliases)
+    }
+
+    fn upgraded_with(line: &str, aliases: &Aliases) -> (String, usize) {
         let mut arguments: Vec<OsString> = format!("hacluster {line}").split(' ').map(Into::into).collect();
-        let warnings = upgrade_arguments(&mut arguments, &aliases);
+        let warnings = upgrade_arguments(&mut arguments, aliases);
         assert!(Cli::read(arguments.clone()).is_ok(), "{arguments:?}");
         (arguments[1..].join(" ".as_ref()).into_string().unwrap(), warnings.len())
     }
@@ -110,10 +148,43 @@ mod tests {
     fn flags_subcommands_and_keywords_are_replaced() {
         for (old, new, warnings) in [
             ("-qf a.toml drift-check --tell=mail", "-qf a.toml drift-check --notify=mail", 1),
-            ("machine evacuate node1 --silent", "node hand-over node1 --quiet", 3),
+            ("machine evacuate node1 --silent", "node drain node1 --quiet", 3),
             ("drill blackout", "drill power-cut", 1),
         ] {
             assert_eq!(upgraded(old), (new.to_owned(), warnings));
+        }
+    }
+
+    #[test]
+    fn released_spellings_still_parse() {
+        for (old, new, warnings) in [
+            ("restore latest --beside --of=timescaledb", "restore latest --clone --component=timescaledb", 2),
+            ("node hand-over node1", "node drain node1", 1),
+            ("drill isolate-in-turn", "drill isolate-sequentially", 1),
+            ("exec --limit 5 ls --limit", "exec --timeout 5 ls --limit", 1),
+        ] {
+            assert_eq!(upgraded_with(old, Aliases::built_in()), (new.to_owned(), warnings));
+        }
+    }
+
+    #[test]
+    fn terraform_style_flags_get_a_second_dash() {
+        for (old, new) in [
+            ("plan -out=x -target=etcd", "plan --out=x --target=etcd"),
+            ("plan -out x -detailed-exitcode", "plan --out x --detailed-exitcode"),
+            ("apply -auto-approve -json", "apply --auto-approve --json"),
+            ("switchover -force", "switchover --force"),
+        ] {
+            assert_eq!(upgraded(old), (new.to_owned(), 0));
+        }
+    }
+
+    #[test]
+    fn short_flags_are_left_alone() {
+        for line in
+            ["plan -oplan.json", "-qf a.toml plan -o=x", "exec find / -name x", "ssh node1 ip -json a"]
+        {
+            assert_eq!(upgraded(line), (line.to_owned(), 0));
         }
     }
 

@@ -39,7 +39,7 @@ pub enum Fault {
     /// Disconnect the NAS from the network.
     IsolateNas,
     /// Disconnect one node after another until only the NAS is left.
-    IsolateInTurn,
+    IsolateSequentially,
     /// Suspend Patroni and PostgreSQL on the primary, then resume them.
     PauseLeader,
     /// Suspend Patroni's etcd on all nodes, then resume it.
@@ -72,7 +72,12 @@ pub enum FaultSelection {
 impl ValueEnum for FaultSelection {
     fn value_variants<'a>() -> &'a [Self] {
         static ALL: LazyLock<Vec<FaultSelection>> = LazyLock::new(|| {
-            Fault::value_variants().iter().copied().map(FaultSelection::One).chain([FaultSelection::All]).collect()
+            Fault::value_variants()
+                .iter()
+                .copied()
+                .map(FaultSelection::One)
+                .chain([FaultSelection::All])
+                .collect()
         });
         &ALL
     }
@@ -80,9 +85,9 @@ impl ValueEnum for FaultSelection {
     fn to_possible_value(&self) -> Option<PossibleValue> {
         match self {
             Self::One(fault) => fault.to_possible_value(),
-            Self::All => {
-                Some(PossibleValue::new("all").help("Run every applicable fault except fill-disk, one at a time"))
-            }
+            Self::All => Some(
+                PossibleValue::new("all").help("Run every applicable fault except fill-disk, one at a time"),
+            ),
         }
     }
 }

@@ -37,9 +37,6 @@ pub struct TrustArgs {
 pub(super) fn fingerprint(text: &str) -> Result<String, String> {
     match text.strip_prefix("SHA256:").map(|hash| hash.trim_end_matches('=')) {
         Some(hash) if hash.len() == 43 => Ok(format!("SHA256:{hash}")),
-        _ => {
-            Err("expected `SHA256:` and 43 characters, as printed by `ssh-keygen -lf KEY.pub`"
-                .to_owned())
-        }
+        _ => Err("expected `SHA256:` and 43 characters, as printed by `ssh-keygen -lf KEY.pub`".to_owned()),
     }
 }

@@ -11,7 +11,7 @@ use super::TrustArgs;
 pub enum NodeCommand {
     Add(AddArgs),
     Remove(RemoveArgs),
-    HandOver(HandOverArgs),
+    Drain(DrainArgs),
 }
 
 /// Move all leader roles off a node before a reboot or shutdown.
@@ -19,7 +19,7 @@ pub enum NodeCommand {
 /// Fails if the cluster cannot currently tolerate the loss of the node. No service is stopped, and there
 /// is nothing to undo afterwards. Kubernetes pods are not evicted; use `kubectl drain` for that.
 #[derive(Debug, Args)]
-pub struct HandOverArgs {
+pub struct DrainArgs {
     /// The name of the node.
     pub name: String,
 }
@@ -42,7 +42,9 @@ pub struct AddArgs {
     /// Accept the host key with this fingerprint without a prompt.
     #[arg(long, value_name = "SHA256:...", value_parser = super::hosts::fingerprint)]
     pub fingerprint: Option<String>,
-    /// Accept the host key with this fingerprint without a prompt.
+    /// Accept an unknown host key without a prompt (trust on first use).
+    ///
+    /// A changed key is never accepted.
     #[arg(long)]
     pub accept_new: bool,
 }

@@ -7,22 +7,25 @@ use clap::parser::ValueSource;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
 
 use super::Cli;
+use super::help::with_grouped_commands;
 
 /// The global flags that `completions` rejects: it reads no files and has one output format.
-const REJECTED_BY_COMPLETIONS: [&str; 8] = ["file", "templates", "playbooks", "identity", "color", "json", "verbose", "quiet"];
+const REJECTED_BY_COMPLETIONS: [&str; 8] =
+    ["file", "templates", "playbooks", "identity", "color", "json", "verbose", "quiet"];
 
 impl Cli {
     /// Parses the arguments, and rejects global flags that do not apply to the command.
     pub fn read(arguments: impl IntoIterator<Item = OsString>) -> Result<Self, clap::Error> {
-        let mut command = Self::command();
+        let mut command = with_grouped_commands(Self::command());
         let matches = command.try_get_matches_from_mut(arguments)?;
         let is_given =
             |matches: &ArgMatches, name: &str| matches.value_source(name) == Some(ValueSource::CommandLine);
         if let Some(("completions", subcommand)) = matches.subcommand()
-            && let Some(name) = REJECTED_BY_COMPLETIONS.iter().find(|name| is_given(subcommand, name) || is_given(&matches, name))
+            && let Some(name) = REJECTED_BY_COMPLETIONS
+                .iter()
+                .find(|name| is_given(subcommand, name) || is_given(&matches, name))
         {
-            let message =
-                format!("`completions` prints a script, so it does not accept --{name}");
+            let message = format!("`completions` prints a script, so it does not accept --{name}");
             return Err(command.error(ErrorKind::ArgumentConflict, message));
         }
         Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))

@@ -13,7 +13,7 @@ pub struct ExecArgs {
     pub on: Vec<String>,
     /// Time out after this many seconds on each node.
     #[arg(long, value_name = "SECONDS", default_value = "600")]
-    pub limit: u32,
+    pub timeout: u32,
     /// The command to run.
     #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
     pub command: Vec<String>,

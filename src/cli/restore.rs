@@ -45,15 +45,15 @@ pub struct RestoreArgs {
     pub timeline: Option<u32>,
     /// Restore a component, such as timescaledb, instead of the cluster.
     #[arg(long, value_name = "COMPONENT")]
-    pub of: Option<String>,
+    pub component: Option<String>,
     /// Restore into a temporary instance, leaving the cluster unchanged.
-    #[arg(long, conflicts_with_all = ["confirm", "undo", "discard"])]
-    pub beside: bool,
-    /// Recover on this node. The default is the primary, or a replica with --beside.
+    #[arg(long = "clone", conflicts_with_all = ["confirm", "undo", "discard"])]
+    pub as_clone: bool,
+    /// Recover on this node. The default is the primary, or a replica with --clone.
     #[arg(long, value_name = "NODE", conflicts_with_all = ["undo", "discard"])]
     pub on: Option<String>,
     /// Port of the temporary instance. The default is the usual port plus 10.
-    #[arg(long, requires = "beside", value_parser = clap::value_parser!(u16).range(1024..))]
+    #[arg(long, requires = "as_clone", value_parser = clap::value_parser!(u16).range(1024..))]
     pub port: Option<u16>,
     /// Switch back to the data directory that the last restore replaced.
     #[arg(long)]

@@ -25,7 +25,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
         [text] => text.clone(),
         several => words(several.iter().map(String::as_str)),
     };
-    let timeout = Duration::from_secs(args.limit.into());
+    let timeout = Duration::from_secs(args.timeout.into());
     let reporter = Reporter::for_read_only(ui);
     let results = block_on(async {
         let reached = reach::connect_hosts(&world, &names, &reporter).await?;

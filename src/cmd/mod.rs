@@ -56,7 +56,7 @@ mod lock;
 mod discovery;
 mod no_host;
 mod node;
-mod node_hand_over;
+mod node_drain;
 mod node_remove;
 mod local_files;
 mod overrides;
@@ -175,7 +175,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Hosts(command) => hosts::run(ui, globals, command),
         Command::Node(NodeCommand::Add(args)) => node::add(ui, globals, args),
         Command::Node(NodeCommand::Remove(args)) => node_remove::run(ui, globals, args),
-        Command::Node(NodeCommand::HandOver(args)) => node_hand_over::run(ui, globals, &args.name),
+        Command::Node(NodeCommand::Drain(args)) => node_drain::run(ui, globals, &args.name),
         Command::Secrets(command) => secrets::run(ui, globals, command),
         Command::Backup(command) => backup::run(ui, globals, command),
         Command::Restore(args) => restore::run(ui, globals, args),

@@ -15,7 +15,7 @@ pub(super) fn applicable_faults(world: &World) -> Vec<Fault> {
     let in_turn = world.inventory.etcd.last_man_standing;
     let is_applicable = |fault: &Fault| match fault {
         Fault::FillDisk => false,
-        Fault::IsolateInTurn if !in_turn => false,
+        Fault::IsolateSequentially if !in_turn => false,
         fault => !fault_targets(world, member, *fault).is_empty(),
     };
     let mut faults: Vec<Fault> = Fault::value_variants().iter().copied().filter(is_applicable).collect();
@@ -36,8 +36,8 @@ pub(super) fn fault_targets<'w>(world: &'w World, leader: &'w Host, fault: Fault
         Fault::PauseEtcd => with("etcd").collect(),
         Fault::WipeStandby => standbys().min_by_key(|host| host.is_nas).into_iter().collect(),
         Fault::IsolateNas => nas(true).collect(),
-        Fault::IsolateInTurn if nas(true).next().is_some() => nas(false).collect(),
-        Fault::IsolateInTurn => Vec::new(),
+        Fault::IsolateSequentially if nas(true).next().is_some() => nas(false).collect(),
+        Fault::IsolateSequentially => Vec::new(),
         Fault::CorruptBackup => {
             let backup_host = &world.inventory.context()["backup"]["host"];
             with("backup").filter(|host| backup_host == &host.name).collect()
@@ -76,7 +76,7 @@ mod tests {
     fn only_faults_that_apply_to_the_cluster_are_listed() {
         let two = applicable_faults(&world(include_str!("../../inventories/lab.toml")));
         assert!(two.contains(&Fault::IsolateNas) && two.contains(&Fault::WipeStandby));
-        assert!(!two.contains(&Fault::IsolateInTurn) && !two.contains(&Fault::FillDisk), "{two:?}");
+        assert!(!two.contains(&Fault::IsolateSequentially) && !two.contains(&Fault::FillDisk), "{two:?}");
         assert!(!two.contains(&Fault::RestorePitr), "it has no backups: {two:?}");
         let backed = include_str!("../../inventories/lab.toml")
             .replace("[backup]\nenabled = false", "[backup]\nhost = \"nas\"");

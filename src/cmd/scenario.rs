@@ -46,14 +46,14 @@ impl<'w> DrillScenario<'w> {
             return Err(Failure::new(Reason::Usage, message));
         }
         let worst = losses::max_downtime_seconds(&world.inventory);
-        let stagger = if fault == Fault::IsolateInTurn { STAGGER_SECONDS } else { 0 };
+        let stagger = if fault == Fault::IsolateSequentially { STAGGER_SECONDS } else { 0 };
         let max_downtime = match fault {
             Fault::PauseEtcd
             | Fault::WipeStandby
             | Fault::CutInternet
             | Fault::CorruptBackup
             | Fault::RestorePitr => Some(NO_FAILOVER_DOWNTIME_SECONDS),
-            Fault::IsolateInTurn => world.inventory.etcd.last_man_standing.then_some(worst),
+            Fault::IsolateSequentially => world.inventory.etcd.last_man_standing.then_some(worst),
             // PostgreSQL stops only when it needs a new WAL segment.
             Fault::FillDisk => Some(2 * worst),
             _ => stays_writable(world, leader, &targets).then_some(worst),
@@ -73,7 +73,7 @@ impl<'w> DrillScenario<'w> {
                 "will reboot immediately, as after a power cut, which stops all services there".to_owned()
             }
             Fault::IsolateLeader | Fault::IsolateNas => format!("will be cut off from the network, except for SSH, for {duration} s"),
-            Fault::IsolateInTurn => {
+            Fault::IsolateSequentially => {
                 format!(
                     "will be cut off from the network, except for SSH, one every {STAGGER_SECONDS} s. All are reconnected after {} s",
                     self.isolation_seconds(0)
@@ -111,7 +111,7 @@ impl<'w> DrillScenario<'w> {
         let (host, inventory) = (self.targets[index], &self.world.inventory);
         Some(match self.fault {
             Fault::KillLeader | Fault::KillTwo | Fault::PowerCut => drill::POWER_CUT_COMMAND.to_owned(),
-            Fault::IsolateLeader | Fault::IsolateNas | Fault::IsolateInTurn => {
+            Fault::IsolateLeader | Fault::IsolateNas | Fault::IsolateSequentially => {
                 drill::isolate_script(host.ssh_port, self.isolation_seconds(index), &[])
             }
             Fault::PauseLeader => drill::freeze_script("patroni.service", self.duration),

@@ -38,7 +38,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit
     block_on(async {
         let mut session = Session::open(ui, &world, instance).await?;
         let outcome = match &request {
-            Some(request) if args.beside => temporary_instance::restore(&mut session, request, args).await,
+            Some(request) if args.as_clone => temporary_instance::restore(&mut session, request, args).await,
             Some(request) => replace::restore(&mut session, request, args).await,
             None if args.undo => kept::undo(&mut session, args).await,
             None => kept::discard(&mut session, args).await,
@@ -48,11 +48,11 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit
 }
 
 fn instance(world: &World, args: &RestoreArgs) -> Result<Instance, Failure> {
-    let of = args.of.as_deref();
+    let of = args.component.as_deref();
     let instance = Instance::all(&world.inventory).into_iter().find(|instance| instance.component() == of);
     let instance = instance.ok_or_else(|| {
         let message = format!("{} does not have a PostgreSQL instance with backups", of.unwrap_or_default());
-        Failure::new(Reason::Usage, message).hint("omit --of to restore the cluster")
+        Failure::new(Reason::Usage, message).hint("omit --component to restore the cluster")
     })?;
     let hosts = world.hosts.iter().filter(|host| instance.runs_on(host));
     let names: Vec<&str> = hosts.map(|host| host.name.as_str()).collect();

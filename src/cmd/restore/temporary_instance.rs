@@ -1,4 +1,4 @@
-//! `restore TARGET --beside`: a temporary instance with the data of the target.
+//! `restore TARGET --clone`: a temporary instance with the data of the target.
 
 use serde_json::json;
 
@@ -24,7 +24,7 @@ pub(super) async fn restore(
         .note(&format!("restoring {target} on timeline {} from {}", plan.target_timeline, plan.backup.label));
     resolved.warnings.iter().for_each(|warning| session.ui.note(&format!("warning: {warning}")));
 
-    let mut stops = session.begin(&format!("{} --beside", resolved.argument)).await?;
+    let mut stops = session.begin(&format!("{} --clone", resolved.argument)).await?;
     let mut fields = plan.request();
     fields["mode"] = "beside".into();
     let unchanged = |failure: Failure| failure.hint("nothing was changed");

@@ -53,14 +53,14 @@ impl Instance {
         std::iter::once(cluster).chain(timescaledb).collect()
     }
 
-    /// Returns the value of `--of`, which is `None` for the cluster.
+    /// Returns the value of `--component`, which is `None` for the cluster.
     pub(crate) fn component(&self) -> Option<&'static str> {
         (self.unit == TIMESCALEDB).then_some(TIMESCALEDB)
     }
 
-    /// Returns ` --of COMPONENT` for a command line, or nothing for the cluster.
+    /// Returns ` --component COMPONENT` for a command line, or nothing for the cluster.
     pub(crate) fn flag(&self) -> String {
-        self.component().map(|component| format!(" --of {component}")).unwrap_or_default()
+        self.component().map(|component| format!(" --component {component}")).unwrap_or_default()
     }
 
     pub(crate) fn title(&self) -> &'static str {

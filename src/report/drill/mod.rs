@@ -54,6 +54,11 @@ pub struct DrillReport {
 }
 
 impl DrillReport {
+    /// Returns the fault's name in JSON output, which stays the same when the fault is renamed.
+    fn fault_id(&self) -> &str {
+        if self.fault == "isolate-sequentially" { "isolate-in-turn" } else { &self.fault }
+    }
+
     /// Returns the longest time without an acknowledged write, in seconds, or `None` if writes
     /// never resumed.
     pub fn downtime(&self) -> Option<f64> {
@@ -84,7 +89,7 @@ impl DrillReport {
     pub fn json(&self) -> Vec<Value> {
         let change = |(at, host, state): (f64, &str, timeline::DrillState)| json!({ "type": "change", "seconds": round_to_tenth(at - self.fault_time), "host": host, "state": state });
         let summary = json!({
-            "type": "drill", "cluster": self.cluster, "fault": self.fault, "hit": self.affected_hosts,
+            "type": "drill", "cluster": self.cluster, "fault": self.fault_id(), "hit": self.affected_hosts,
             "without_a_write_seconds": self.downtime().map(round_to_tenth), "expected_seconds": self.expected_downtime,
             "acknowledged": self.timeline.acknowledged_count(), "lost": self.lost_rows(),
             "two_leaders_seconds": round_to_tenth(self.timeline.split_brain_seconds()), "whole": self.has_recovered, "passed": self.has_passed(),

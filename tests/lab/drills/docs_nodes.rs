@@ -26,7 +26,7 @@ fn changing_nodes(stage: &mut Stage) -> Result<String> {
     add_and_remove(stage, &mut page)?;
     let cluster = stage.cluster()?;
     super::members::make_primary(stage, &cluster, "node2", &HOSTS)?;
-    page.run(stage, "hacluster node hand-over")?;
+    page.run(stage, "hacluster node drain")?;
     ensure!(cluster.wait_healthy(&HOSTS, seconds(60))? != "node2", "node2 is still the primary");
     stage.expect_converged()?;
     page.finish()

@@ -24,7 +24,7 @@ pub const DRILLS: &[Drill] = &[
     drill("drill-in-turn", Tier::Full, |stage| {
         stage.workdir.edit("[etcd]", "[etcd]\nlast_man_standing = true")?;
         stage.expect(0, &["apply", "--auto-approve"])?;
-        run_builtin_drills(stage, &["isolate-in-turn"])
+        run_builtin_drills(stage, &["isolate-sequentially"])
     }),
     drill("drill-backups", Tier::Full, |stage| {
         stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;

@@ -1,5 +1,5 @@
 //! Tests the operator commands for PostgreSQL members: `switchover`, `restart`, `reinit`, `node
-//! hand-over` and `maintenance`.
+//! drain` and `maintenance`.
 
 use super::members::ensure_writes_continued;
 use crate::cluster::ClusterClient;
@@ -42,7 +42,7 @@ fn member_commands_work(stage: &mut Stage) -> Result<String> {
     let reinit = stage.expect(0, &["reinit", &old])?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
 
-    check_hand_over(stage, &cluster)?;
+    check_drain(stage, &cluster)?;
     stage.expect(0, &["maintenance", "on", "--for", "1"])?;
     let since = std::time::Instant::now();
     let list = "patronictl -c /etc/patroni/config.yml list";
@@ -59,12 +59,12 @@ fn member_commands_work(stage: &mut Stage) -> Result<String> {
     Ok(format!("gap {gap:.1} s; {old} anew in {:.0} s; paused for {paused_for} s", reinit.took.as_secs_f64()))
 }
 
-/// Checks that `node hand-over` moves the PostgreSQL and etcd leadership off a host, as is needed
+/// Checks that `node drain` moves the PostgreSQL and etcd leadership off a host, as is needed
 /// before a reboot.
-fn check_hand_over(stage: &mut Stage, cluster: &ClusterClient) -> Result {
+fn check_drain(stage: &mut Stage, cluster: &ClusterClient) -> Result {
     let host = cluster.leader("node1")?;
     cluster.move_etcd_leader(|voter| voter.name == host)?;
-    let output = stage.expect(0, &["node", "hand-over", &host])?;
+    let output = stage.expect(0, &["node", "drain", &host])?;
     ensure!(output.stdout.contains(&format!("{host} has no leader role")), "{}", output.describe());
     cluster.wait_healthy(&HOSTS, seconds(60))?;
     let (_, etcd) = cluster.etcd_health("node1")?;

@@ -26,13 +26,13 @@ const BACKUP_SETTINGS: &str =
 
 const PGBACKREST: &str = "cd / && runuser -u postgres -- pgbackrest --stanza=cold";
 
-/// Checks that `restore --beside` recovers deleted rows in a separate instance and leaves the live
+/// Checks that `restore --clone` recovers deleted rows in a separate instance and leaves the live
 /// data unchanged.
 fn check_restore_beside(stage: &mut Stage) -> Result {
     let target_time = stage.lab.sh("node1", "sleep 1; date -u '+%F %T.%6N+00'; sleep 1")?;
     query_primary(stage, "delete from kept")?;
     query_primary(stage, "select pg_switch_wal()")?;
-    let output = stage.expect(0, &["restore", target_time.trim(), "--beside"])?.stdout;
+    let output = stage.expect(0, &["restore", target_time.trim(), "--clone"])?.stdout;
     let host = output.split_whitespace().next().unwrap_or_default().to_owned();
     let copy = "cd / && runuser -u postgres -- pg_dump -p 5442 --data-only -t kept postgres";
     let rows = stage.lab.sh(&host, copy)?.lines().filter(|line| line.parse::<u32>().is_ok()).count();
@@ -89,7 +89,7 @@ fn recover_from_offsite_copy(stage: &mut Stage) -> Result<String> {
     let refusal = stage.expect(1, &["apply", "--auto-approve"])?.combined();
     ensure!(refusal.contains("These are backups of data that was here before"), "{refusal}");
     let restore = stage.expect(0, &["restore", "latest", "--confirm", "cold"])?;
-    stage.expect(0, &["restore", "latest", "--of", "timescaledb", "--confirm", "cold"])?;
+    stage.expect(0, &["restore", "latest", "--component", "timescaledb", "--confirm", "cold"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     let total_secs = start.elapsed().as_secs_f64();
     ensure!(query_primary(stage, COUNT_ROWS)? == "2000", "{}", restore.describe());

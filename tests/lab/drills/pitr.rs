@@ -63,7 +63,7 @@ fn restore_random_points(stage: &mut Stage) -> Result<String> {
         let (point, targets) = line.trim().split_once('\t').ok_or(line)?;
         let target = targets.split('|').nth(index % 4).ok_or(line)?;
         let start = Instant::now();
-        let output = stage.expect(0, &["restore", target, "--beside"])?.stdout;
+        let output = stage.expect(0, &["restore", target, "--clone"])?.stdout;
         durations.push(start.elapsed().as_secs_f64());
         let host = output.split_whitespace().next().unwrap_or_default();
         let script =

@@ -52,7 +52,7 @@ fn restores_after_losing_all_hosts(stage: &mut Stage) -> Result<String> {
     let restored = stage.expect(0, &["restore", "latest", "--confirm", "cold"])?;
     let megabytes: f64 =
         query_primary(stage, SIZE_QUERY)?.split('.').next().and_then(|n| n.parse().ok()).ok_or("no size")?;
-    stage.expect(0, &["restore", "latest", "--of", "timescaledb", "--confirm", "cold"])?;
+    stage.expect(0, &["restore", "latest", "--component", "timescaledb", "--confirm", "cold"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     let (rows, lost) = inserter.finish()?.lost(failed_at);
     ensure!(lost <= MAX_LOSS_SECONDS, "{rows} rows are lost, the first of them {lost:.0} s before the end");

@@ -66,7 +66,7 @@ fn check_pooled_clients(stage: &mut Stage) -> Result<String> {
         switch_without_errors(stage, &pool, &["switchover"])?,
     ];
     let leader = stage.cluster()?.leader("node1")?;
-    waits.push(switch_without_errors(stage, &pool, &["node", "hand-over", &leader])?);
+    waits.push(switch_without_errors(stage, &pool, &["node", "drain", &leader])?);
     stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     make_primary(stage, &stage.cluster()?, "node3", &HOSTS)?;
     stage.workdir.edit(&node_table("node3"), "")?;

@@ -190,7 +190,7 @@ pub fn restore_dropped_hypertable(stage: &mut Stage) -> Result<f64> {
     let target_time = stage.lab.sh(HOST, "sleep 1; date -u '+%F %T.%6N+00'")?;
     sleep(seconds(1));
     owner_client(stage)?.run("drop table heat")?;
-    let copy = ["restore", target_time.trim(), "--of", "timescaledb", "--beside", "--port", "5500"];
+    let copy = ["restore", target_time.trim(), "--component", "timescaledb", "--clone", "--port", "5500"];
     stage.expect(0, &copy)?;
     let row_count = stage.lab.sh(
         HOST,
@@ -199,7 +199,7 @@ pub fn restore_dropped_hypertable(stage: &mut Stage) -> Result<f64> {
     ensure!(row_count.trim() == "1000", "{row_count} rows are beside the data");
     stage.lab.sh(HOST, "systemctl stop postgres-beside")?;
     let restore =
-        stage.expect(0, &["restore", target_time.trim(), "--of", "timescaledb", "--confirm", "cold"])?;
+        stage.expect(0, &["restore", target_time.trim(), "--component", "timescaledb", "--confirm", "cold"])?;
     let row_count = owner_client(stage)?.run(COUNT_ROWS)?;
     ensure!(row_count == "1000", "{row_count} rows are back: {}", restore.describe());
     stage.expect_converged()?;

@@ -136,7 +136,7 @@ impl Backups {
         };
         let table =
             format_table(&["TIMELINE", "FROM", "TO", "STATE"], &ranges.iter().map(row).collect::<Vec<_>>());
-        let of = self.of.as_ref().map(|of| format!(" --of {of}")).unwrap_or_default();
+        let of = self.of.as_ref().map(|of| format!(" --component {of}")).unwrap_or_default();
         format!("\n{table}\n`hacluster restore TIME{of}` recovers to any time in these ranges.\n")
     }
 }

@@ -78,7 +78,7 @@ fn restore(stage: &mut Stage) -> Result<String> {
     page.run_typing(stage, "hacluster restore --discard", NAME)?;
     page.run(stage, "hacluster restore 2026")?;
     page.run_typing(stage, "hacluster restore 2026", NAME)?;
-    page.run_typing(stage, "hacluster restore latest --of", NAME)?;
+    page.run_typing(stage, "hacluster restore latest --component", NAME)?;
     wait_healthy(stage)?;
     let status = stage.expect(0, &["status"])?.stdout;
     ensure!(

@@ -64,7 +64,7 @@ fn tablespaces(stage: &mut Stage) -> Result {
     let replica =
         NODES.into_iter().rfind(|node| stage.cluster().and_then(|it| it.leader(node)).as_deref() != Ok(node));
     let replica = replica.ok_or("no replica")?;
-    stage.expect(0, &["restore", &time, "--beside", "--on", replica])?;
+    stage.expect(0, &["restore", &time, "--clone", "--on", replica])?;
     let psql = |port, statement: &str| {
         format!("cd / && runuser -u postgres -- psql -p {port} -XqAtc \"{statement}\"")
     };

@@ -64,7 +64,7 @@ fn rebuilt_timescaledb_host(stage: &mut Stage) -> Result {
         refused.describe()
     );
     stage.lab.sh("node1", "! test -e /var/lib/postgresql/17/timescaledb/PG_VERSION")?;
-    stage.expect(0, &["restore", "latest", "--of", "timescaledb", "--confirm", "cold"])?;
+    stage.expect(0, &["restore", "latest", "--component", "timescaledb", "--confirm", "cold"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
     let count = metrics(stage)?.run("select count(*) from heat")?;
     ensure!(count == "1000", "{count} rows came back");

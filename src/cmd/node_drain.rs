@@ -1,4 +1,4 @@
-//! `node hand-over`: moves all leader roles off a node, so that it can be restarted or shut down.
+//! `node drain`: moves all leader roles off a node, so that it can be restarted or shut down.
 
 use super::tolerant_load;
 use super::unlock::SecretsAccess;
@@ -13,19 +13,19 @@ use crate::report::ui::Ui;
 pub(super) fn run(ui: &Ui, globals: &Globals, name: &str) -> Result<Exit, Failure> {
     let world = tolerant_load::world(ui, globals, SecretsAccess::Required)?;
     world.check_hosts([&name.to_owned()])?;
-    block_on(hand_over(ui, &world, name))??;
+    block_on(drain(ui, &world, name))??;
     Ok(Exit::Clean)
 }
 
-async fn hand_over(ui: &Ui, world: &World, name: &str) -> Result<(), Failure> {
+async fn drain(ui: &Ui, world: &World, name: &str) -> Result<(), Failure> {
     let reporter = Reporter::for_read_only(ui);
     let leaving = node_remove::inspect_leaving_node(world, name, &reporter).await;
     reporter.finish();
     let mut leaving = leaving?;
     leaving.check_can_stop()?;
     let unreachable =
-        || Failure::new(Reason::Unreachable, format!("cannot hand over: {name} is unreachable"));
-    let retirement = Retirement::begin(&leaving.reached.ok, name, "node hand-over").await;
+        || Failure::new(Reason::Unreachable, format!("cannot drain {name}: the node is unreachable"));
+    let retirement = Retirement::begin(&leaving.reached.ok, name, "node drain").await;
     let retirement = retirement.map_err(apply::failure)?.ok_or_else(unreachable)?;
     ui.print(&leaving.describe_handovers())?;
     leaving.hand_over(ui, world, &retirement).await?;
