@@ -1,21 +1,20 @@
-//! Owns long texts that are seldom read: they wait in memory compressed. Must not know what
-//! they say.
+//! In-memory compression of long strings that are rarely read.
 
 use std::fmt;
 
-/// A text as one LZ4 block.
+/// A string stored as one LZ4 block.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Compressed(Box<[u8]>);
 
 impl Compressed {
     pub fn new(text: impl AsRef<str>) -> Self {
-        // A copy: the compressor's own buffer is as large as the text.
+        // Copy the result, because the compressor's buffer is as large as the input.
         Self(lz4_flex::compress_prepend_size(text.as_ref().as_bytes()).as_slice().into())
     }
 
-    /// The text that `new` was given.
+    /// Returns the decompressed string.
     pub fn text(&self) -> String {
-        // Only `new` makes these bytes, so neither call fails.
+        // Neither call can fail, because only `new` produces these bytes.
         let bytes = lz4_flex::decompress_size_prepended(&self.0).unwrap_or_default();
         String::from_utf8(bytes).unwrap_or_default()
     }
@@ -32,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_comes_back_from_less_memory() {
+    fn round_trips_and_saves_memory() {
         let text = "{\"owner\":\"jürgen\"}\n".repeat(1000);
         let compressed = Compressed::new(&text);
         assert_eq!(compressed.text(), text);

@@ -162,7 +162,7 @@ impl From<Problems> for Failure {
         let errors = problems.iter().filter(|p| p.severity == problem::Severity::Error).count();
         let message = match errors {
             1 => "1 problem".to_owned(),
-            problem::MOST.. => format!("at least {errors} problems"),
+            problem::MAX_PROBLEMS.. => format!("at least {errors} problems"),
             _ => format!("{errors} problems"),
         };
         Self { problems, ..Self::new(Reason::Configuration, message) }

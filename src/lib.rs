@@ -1,9 +1,12 @@
-//! `hacluster`: one `cluster.toml` becomes a dependency graph of idempotent
-//! steps that run over SSH.
+//! The implementation of `hacluster`, which turns one `cluster.toml` into a dependency graph of
+//! idempotent steps and runs them over SSH.
 //!
-//! Modules are listed in the order of who may know whom: each may use only
-//! those above it (`tests/house.rs` keeps it so). `component` has a room for each product,
-//! whose files belong to other modules' floors.
+//! This library exists for the `hacluster` binary and its tests. It is not a public API, and any item
+//! may change in any release.
+//!
+//! The modules are listed in layer order: each may use only those listed before it, which
+//! `tests/house.rs` enforces. The exception is `component`, which has one directory per product, with
+//! files that belong to the layers of other modules.
 
 pub mod plain_file;
 pub mod format_version;

@@ -1,5 +1,6 @@
-//! Owns what is wrong with a text the user wrote: place, rule, fix.
-//! Must not know how a problem is drawn; `error.rs` does that at the edge.
+//! Errors and warnings about the user's files, each with a code, a location and a suggested fix.
+//!
+//! `report::problems` renders them.
 
 use std::fmt;
 use std::ops::Range;
@@ -7,13 +8,13 @@ use std::sync::Arc;
 
 use crate::span::{Source, SourceLocation};
 
-/// Most problems of one run; a flood of them is not counted.
-pub const MOST: usize = 50;
-/// Most characters of a sentence, however long the text is that it repeats.
-const LONGEST: usize = 400;
+/// The maximum number of problems reported in one run. Further problems are not counted.
+pub const MAX_PROBLEMS: usize = 50;
+/// The maximum length of a message or hint in characters. Both may quote arbitrarily long input.
+const MAX_MESSAGE_CHARS: usize = 400;
 
-fn cut(text: String) -> String {
-    match text.char_indices().nth(LONGEST) {
+fn truncate_message(text: String) -> String {
+    match text.char_indices().nth(MAX_MESSAGE_CHARS) {
         Some((at, _)) => format!("{}…", &text[..at]),
         None => text,
     }
@@ -25,15 +26,15 @@ pub enum Severity {
     Warning,
 }
 
-/// One problem. The first label is the primary place.
+/// An error or warning in a file. The first label is the primary location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
     /// Stable code, such as `HAC-E021`.
     pub code: &'static str,
     pub severity: Severity,
-    /// What is wrong, with the offending value in it. No period at the end.
+    /// The description, including the offending value, without a final period.
     pub message: String,
-    /// What to do about it: a literal or a command.
+    /// The suggested fix, such as a value to write or a command to run.
     pub help: Option<String>,
     pub labels: Vec<(Range<usize>, String)>,
     pub source: Arc<Source>,
@@ -49,18 +50,18 @@ impl Problem {
         Self {
             code,
             severity: Severity::Error,
-            message: cut(message.into()),
+            message: truncate_message(message.into()),
             help: None,
             labels: vec![(span, String::new())],
             source: Arc::clone(source),
         }
     }
 
-    /// A file that cannot be read, so it has no place.
+    /// Returns the error for a file that cannot be read. Its span is empty.
     pub fn unread(name: String, why: &std::io::Error) -> Self {
         let message = format!("cannot read {name}: {why}");
         Self::error(&Source::new(name, ""), "HAC-E004", 0..0, message)
-            .help("make it a file that this user can read, or move it away")
+            .help("make it a regular file that the current user can read, or remove it")
     }
 
     #[must_use]
@@ -69,16 +70,16 @@ impl Problem {
         self
     }
 
-    /// Text under the primary place.
+    /// Sets the text of the primary label.
     #[must_use]
-    pub fn says(mut self, text: impl Into<String>) -> Self {
+    pub fn label(mut self, text: impl Into<String>) -> Self {
         if let Some(first) = self.labels.first_mut() {
             first.1 = text.into();
         }
         self
     }
 
-    /// A second place, where two values conflict.
+    /// Adds a secondary label, such as the other of two conflicting values.
     #[must_use]
     pub fn also(mut self, span: Range<usize>, text: impl Into<String>) -> Self {
         self.labels.push((span, text.into()));
@@ -87,7 +88,7 @@ impl Problem {
 
     #[must_use]
     pub fn help(mut self, text: impl Into<String>) -> Self {
-        self.help = Some(cut(text.into()));
+        self.help = Some(truncate_message(text.into()));
         self
     }
 
@@ -108,7 +109,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// All problems of one run, never empty, sorted by place; the first [`MOST`] of a flood.
+/// The problems of one run, sorted by location. There are between 1 and [`MAX_PROBLEMS`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
 pub struct Problems(pub Vec<Problem>);
@@ -120,16 +121,16 @@ impl From<Problem> for Problems {
 }
 
 impl Problems {
-    /// `Err` if any of `problems` is an error; else the warnings.
+    /// Returns `Err` if any of `problems` is an error, and the warnings otherwise.
     pub fn check(mut problems: Vec<Problem>) -> Result<Vec<Problem>, Self> {
         let start = |p: &Problem| p.labels.first().map_or(0, |(span, _)| span.start);
         problems.sort_by(|a, b| (&a.source.name, start(a), a.code).cmp(&(&b.source.name, start(b), b.code)));
         if problems.iter().any(|p| p.severity == Severity::Error) {
-            // Warnings can wait where there is a flood.
-            if problems.len() > MOST {
+            // Drop the warnings first, so that they do not displace errors.
+            if problems.len() > MAX_PROBLEMS {
                 problems.retain(|p| p.severity == Severity::Error);
             }
-            problems.truncate(MOST);
+            problems.truncate(MAX_PROBLEMS);
             Err(Self(problems))
         } else {
             Ok(problems)

@@ -1,10 +1,9 @@
-//! Owns the making of POSIX shell text from values: the only quoting there is.
-//! Must not know what a script is for, nor where it runs.
+//! Quoting of values for POSIX shell scripts. All shell quoting goes through this module.
 
-/// Quotes any value so that a POSIX shell reads back exactly these bytes.
+/// Quotes a value so that a POSIX shell reads back exactly these bytes.
 ///
-/// NUL cannot be carried by a shell; inventory checks refuse control characters
-/// before a value gets here, so NUL is dropped.
+/// NUL is dropped, because a shell cannot represent it. Inventory validation rejects control characters
+/// before a value gets here.
 pub fn quote(value: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
     if !value.is_empty() && value.chars().all(plain) {

@@ -1,33 +1,32 @@
-//! Owns the making of SQL and psql text from values: the only quoting there is.
-//! Must not know what a statement is for, nor where it runs.
+//! Quoting of values for SQL and psql. All SQL quoting goes through this module.
 
-/// A name as `PostgreSQL` reads it back unchanged, whatever it holds.
+/// Quotes `name` as an SQL identifier.
 ///
-/// NUL cannot be in a name or a text; it is dropped, as in [`crate::shell`].
+/// NUL is dropped, as in [`crate::shell`], because identifiers and literals cannot contain it.
 pub fn identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('\0', "").replace('"', "\"\""))
 }
 
-/// A text as a constant. One with a backslash is written with `E`, so that it
-/// reads the same whatever `standard_conforming_strings` says.
+/// Quotes `text` as an SQL string literal. Text with a backslash uses the `E'...'` syntax, so that the
+/// result does not depend on `standard_conforming_strings`.
 pub fn literal(text: &str) -> String {
     let quoted = text.replace('\0', "").replace('\'', "''");
     if quoted.contains('\\') { format!("E'{}'", quoted.replace('\\', r"\\")) } else { format!("'{quoted}'") }
 }
 
-/// Each text as a constant, with commas between; for `IN (...)`, so never empty.
+/// Returns comma-separated literals for `IN (...)`, or `NULL` if there are none.
 pub fn literals<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     let list: Vec<String> = texts.into_iter().map(literal).collect();
     if list.is_empty() { "NULL".to_owned() } else { list.join(", ") }
 }
 
-/// A connection string that names a database, also one with spaces or `=`.
+/// Returns a connection string for `database`, whose name may contain spaces or `=`.
 pub fn conninfo(database: &str) -> String {
     format!("dbname='{}'", database.replace('\0', "").replace('\\', r"\\").replace('\'', r"\'"))
 }
 
-/// One argument of psql's `\connect`, which takes double quotes off what stands
-/// in single quotes too.
+/// Quotes an argument of psql's `\connect`. It uses double quotes, because `\connect` strips them even
+/// from a single-quoted argument.
 pub fn argument(text: &str) -> String {
     format!("\"{}\"", text.replace('\0', "").replace('"', "\"\""))
 }
@@ -37,7 +36,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_and_texts_are_quoted_whole() {
+    fn identifiers_and_literals_are_quoted() {
         let cases = [
             ("app", r#""app""#, "'app'"),
             ("App", r#""App""#, "'App'"),
@@ -58,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    fn a_database_is_named_through_both_layers() {
+    fn database_names_are_quoted_for_libpq_and_psql() {
         assert_eq!(conninfo("shop"), "dbname='shop'");
         assert_eq!(conninfo(r"it's a\b"), r"dbname='it\'s a\\b'");
         assert_eq!(argument(&conninfo("it's")), r#""dbname='it\'s'""#);

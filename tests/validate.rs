@@ -76,7 +76,7 @@ fn a_playbook_is_told_of_as_an_inventory_is() {
             changed("on =", "needs = [\"etdc\"]\non ="),
             "HAC-E043 mine.toml:4 no playbook is named \"etdc\" | did you mean \"etcd\"?",
         ),
-        (changed("\"etcd\"", "\"redis\""), "HAC-W043 mine.toml:4 no host has the role \"redis\""),
+        (changed("\"etcd\"", "\"redis\""), "HAC-W043 mine.toml:4 no node has the role \"redis\""),
     ];
     for (said, expected) in cases {
         assert!(said.contains(expected) && said.lines().count() == 1, "{said}\n{expected}");

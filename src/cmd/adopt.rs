@@ -1,5 +1,7 @@
-//! Owns `adopt`: a Patroni that somebody else set up makes room for hacluster's, and `PostgreSQL`
-//! goes on. Must not know how a host does its part.
+//! The `adopt` command, which replaces an unmanaged Patroni while PostgreSQL keeps running.
+//!
+//! It applies everything that can coexist with the old Patroni, seeds the new etcd, stops the old
+//! Patroni, starts the new one, resumes failover, and ends with a full apply.
 
 use std::time::Duration;
 
@@ -22,89 +24,102 @@ use crate::scram;
 use crate::secret::Secret;
 use crate::secrets::Secrets;
 
-/// What the former Patroni stands on, or is told of.
+/// The resources that conflict with the old Patroni or affect its etcd, and so wait until it is gone.
 /// A copy of the playbook from an earlier release has the assertion under its former name.
-const LATER: [&str; 3] = ["assert:no-unmanaged-patroni", "assert:no other Patroni", "unit:etcd.service"];
-/// The step that replaces its settings.
-const SETTINGS: &str = "patroni/settings";
-/// The step that starts ours.
-const SERVICE: &str = "patroni/service";
-const SHORT: Duration = Duration::from_mins(2);
+const DEFERRED_RESOURCES: [&str; 3] = ["assert:no-unmanaged-patroni", "assert:no other Patroni", "unit:etcd.service"];
+/// The step that overwrites the old Patroni's configuration.
+const SETTINGS_STEP: &str = "patroni/settings";
+/// The step that starts the new Patroni.
+const SERVICE_STEP: &str = "patroni/service";
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
     let mut world = World::load(globals, SecretsAccess::Required)?;
     super::overrides::check(&world)?;
-    let former = block_on(ExistingCluster::inspect(ui, &world))??;
-    ui.print(&former.describe_adoption())?;
+    let existing = block_on(ExistingCluster::inspect(ui, &world))??;
+    ui.print(&existing.describe_adoption())?;
     consent::confirm_cluster_name(ui, world.name(), confirm)?;
-    // All that can be there beside the former one.
-    world.resources.retain(|resource| !LATER.iter().any(|id| resource.id.ends_with(id)));
+    // First apply everything that can coexist with the old Patroni.
+    world.resources.retain(|resource| !DEFERRED_RESOURCES.iter().any(|id| resource.id.ends_with(id)));
     world.graph = Graph::build(&world.resources, &world.playbooks)?;
-    let beside = SelectArgs { exclude: vec![SETTINGS.to_owned()], ..SelectArgs::default() };
-    let exit = part(ui, &mut world, beside)?;
+    let coexisting = SelectArgs { exclude: vec![SETTINGS_STEP.to_owned()], ..SelectArgs::default() };
+    let exit = apply_selected(ui, &mut world, coexisting)?;
     if exit != Exit::Clean {
         return Ok(exit);
     }
     let mut world = World::load(globals, SecretsAccess::Required)?;
-    block_on(replace(ui, &world, &former))??;
-    // It may have kept a password for us.
+    block_on(replace_patroni(ui, &world, &existing))??;
+    // Reload, because the superuser password may have been added to the secrets.
     world = World::load(globals, SecretsAccess::Required)?;
-    let exit =
-        part(ui, &mut world, SelectArgs { target: vec![SERVICE.to_owned()], ..SelectArgs::default() })?;
+    let exit = apply_selected(
+        ui,
+        &mut world,
+        SelectArgs { target: vec![SERVICE_STEP.to_owned()], ..SelectArgs::default() },
+    )?;
     if exit != Exit::Clean {
         return Ok(exit);
     }
-    block_on(resume(ui, &world, &former.leader))??;
-    ui.print_success("hacluster's Patroni looks after PostgreSQL now.\n")?;
-    apply::run(ui, globals, &arguments(SelectArgs::default()))
+    block_on(resume_failover(ui, &world, &existing.leader))??;
+    ui.print_success("PostgreSQL now runs under the Patroni that hacluster manages.\n")?;
+    apply::run(ui, globals, &apply_args(SelectArgs::default()))
 }
 
-fn arguments(select: SelectArgs) -> ApplyArgs {
+fn apply_args(select: SelectArgs) -> ApplyArgs {
     let allow = AllowArgs { adopt: vec!["all".to_owned()], ..AllowArgs::default() };
     ApplyArgs { auto_approve: true, no_diff: true, allow, select, ..ApplyArgs::default() }
 }
 
-/// Carries out a part of the plan, over what the former one left there.
-fn part(ui: &Ui, world: &mut World, select: SelectArgs) -> Result<Exit, Failure> {
-    let args = arguments(select);
+/// Applies the selected resources, overwriting files of the old installation.
+fn apply_selected(ui: &Ui, world: &mut World, select: SelectArgs) -> Result<Exit, Failure> {
+    let args = apply_args(select);
     let allowed = ownership::plan_permissions(&args.allow);
     ownership::mark_adopted(world, &allowed.adopt)?;
-    let asked = SnapshotOptions {
+    let options = SnapshotOptions {
         diff: false,
         trusted: HashCachePolicy::Downloads,
         allowed,
         selection: world.select(&args.select)?,
     };
-    block_on(apply::whole(ui, world, &args, asked, None, &|_| Ok(())))?
+    block_on(apply::plan_and_apply(ui, world, &args, options, None, &|_| Ok(())))?
 }
 
-/// The new etcd learns of the data, and the former Patroni leaves.
-async fn replace(ui: &Ui, world: &World, former: &ExistingCluster) -> Result<(), Failure> {
-    let lacking = || Failure::new(Reason::Secrets, "the cluster's secrets are not there");
-    let secrets = world.secrets.as_deref().ok_or_else(lacking)?;
-    let (leader, port) = (&former.leader, world.inventory.postgres.port);
+/// Registers the existing data in the new etcd, and stops the old Patroni.
+async fn replace_patroni(ui: &Ui, world: &World, existing: &ExistingCluster) -> Result<(), Failure> {
+    let missing = || Failure::new(Reason::Secrets, "the cluster's secrets are not available");
+    let secrets = world.secrets.as_deref().ok_or_else(missing)?;
+    let (leader, port) = (&existing.leader, world.inventory.postgres.port);
     let hosts = connect_for_adoption(ui, world).await?;
-    let kept = hosts.run(leader, &adopt::password_script(), SHORT).await?;
-    keep(world, kept.trim_end_matches('\n'))?;
-    hosts.run(leader, adopt::create_roles_script(&server(world), &roles(secrets)?).expose(), SHORT).await?;
+    let kept = hosts.run(leader, &adopt::password_script(), COMMAND_TIMEOUT).await?;
+    store_superuser_password(world, kept.trim_end_matches('\n'))?;
     hosts
-        .run(leader, &adopt::seed_script(port, &dcs(world, secrets, leader), &config(world)?), SHORT)
+        .run(
+            leader,
+            adopt::create_roles_script(&server(world), &replication_roles(secrets)?).expose(),
+            COMMAND_TIMEOUT,
+        )
         .await?;
-    former.stop_patroni(&hosts, port).await
+    hosts
+        .run(
+            leader,
+            &adopt::seed_script(port, &dcs_config(world, secrets, leader), &dynamic_config(world)?),
+            COMMAND_TIMEOUT,
+        )
+        .await?;
+    existing.stop_patroni(&hosts, port).await
 }
 
-/// Others may take over again.
-async fn resume(ui: &Ui, world: &World, leader: &str) -> Result<(), Failure> {
+/// Resumes automatic failover.
+async fn resume_failover(ui: &Ui, world: &World, leader: &str) -> Result<(), Failure> {
     let resume = "patronictl -c /etc/patroni/config.yml resume --wait";
-    connect_for_adoption(ui, world).await?.run(leader, resume, SHORT).await.map(drop)
+    connect_for_adoption(ui, world).await?.run(leader, resume, COMMAND_TIMEOUT).await.map(drop)
 }
 
-/// Applications may log in as the superuser: its password stays.
-fn keep(world: &World, password: &str) -> Result<(), Failure> {
+/// Stores the existing superuser password, because applications may log in with it.
+fn store_superuser_password(world: &World, password: &str) -> Result<(), Failure> {
     if scram::check_password(password).is_err() {
         return Ok(());
     }
-    let _held = world.store.lock()?;
+    let _lock = world.store.lock()?;
     let secrets = world.store.load()?;
     let kept = secrets.map(|secrets| secrets.set("postgres.superuser", Secret::new(password)));
     Ok(kept.map_or(Ok(()), |kept| world.store.replace(&kept))?)
@@ -116,21 +131,21 @@ fn server(world: &World) -> PostgresServer {
     PostgresServer { psql, port: postgres.port.to_string() }
 }
 
-/// Those that standbys log in as, with their verifiers.
-fn roles(secrets: &Secrets) -> Result<Vec<(&'static str, String)>, Failure> {
+/// Returns the roles that replicas connect as, with their SCRAM verifiers.
+fn replication_roles(secrets: &Secrets) -> Result<Vec<(&'static str, String)>, Failure> {
     let role = |(name, secret): (&'static str, &str)| {
         let password = secrets.get(secret)?;
         let verifier = scram::desired_verifier(password, name, &secrets.authority.key_pem, None).ok()?;
         Some((name, verifier.expose().to_owned()))
     };
     let all = [("replicator", "postgres.replication"), ("rewind_user", "postgres.rewind")].map(role);
-    all.into_iter()
-        .collect::<Option<_>>()
-        .ok_or_else(|| Failure::new(Reason::Secrets, "its passwords cannot be used"))
+    all.into_iter().collect::<Option<_>>().ok_or_else(|| {
+        Failure::new(Reason::Secrets, "the replication or rewind password is missing or invalid")
+    })
 }
 
-/// How Patroni reaches etcd.
-fn dcs(world: &World, secrets: &Secrets, leader: &str) -> Value {
+/// Returns the Patroni configuration for connecting to etcd.
+fn dcs_config(world: &World, secrets: &Secrets, leader: &str) -> Value {
     json!({
         "scope": world.name(), "namespace": "/hac/", "name": leader, "ttl": 30, "loop_wait": 10, "retry_timeout": 10,
         "etcd3": {
@@ -142,8 +157,8 @@ fn dcs(world: &World, secrets: &Secrets, leader: &str) -> Value {
     })
 }
 
-/// What it keeps there.
-fn config(world: &World) -> Result<Value, Failure> {
+/// Renders Patroni's dynamic configuration, which is stored in etcd.
+fn dynamic_config(world: &World) -> Result<Value, Failure> {
     let text = world.resources.iter().find_map(|resource| match &resource.kind {
         Kind::PatroniConfig(config) => {
             resource.render(&world.renderer, &config.template, &Facts::default()).ok()
@@ -151,5 +166,5 @@ fn config(world: &World) -> Result<Value, Failure> {
         _ => None,
     });
     let config = text.and_then(|text| serde_json::from_str(&text).ok());
-    config.ok_or_else(|| Failure::new(Reason::Internal, "the settings of the cluster cannot be rendered"))
+    config.ok_or_else(|| Failure::new(Reason::Internal, "cannot render Patroni's dynamic configuration"))
 }

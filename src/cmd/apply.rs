@@ -1,5 +1,4 @@
-//! Owns `apply`: show the plan, ask, hand it over, say how it ended.
-//! Must not know how a plan is carried out.
+//! The `apply` command: shows the plan, asks for confirmation, executes it and reports the result.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +24,7 @@ use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
 use crate::transport::Connection;
 
-/// Asks before anything is changed; it gets words about data that would be lost.
+/// Asks for confirmation before any change. The argument describes the data that would be destroyed.
 pub(super) type Consent<'a> = &'a dyn Fn(&str) -> Result<(), Failure>;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, Failure> {
@@ -44,49 +43,50 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         .as_ref()
         .map_or_else(|| ownership::plan_permissions(&args.allow), |saved| saved.allowed.clone());
     ownership::mark_adopted(&mut world, &allowed.adopt)?;
-    let asked =
+    let options =
         SnapshotOptions { diff: !args.no_diff, trusted: HashCachePolicy::Downloads, allowed, selection };
-    let everything = asked.selection.is_everything();
-    // A saved plan was read before.
+    let is_full_apply = options.selection.is_everything();
+    // A saved plan has already been reviewed.
     let approved = args.auto_approve || saved.is_some();
     let confirm: Consent<'_> = &|lost| {
         let question = format!("{lost}\nDo you want to perform these actions?");
         if approved { Ok(()) } else { consent::confirm_yes(ui, &question) }
     };
-    // Anything may need it.
-    let missing = if everything { block_on(MissingNasMachine::detect(&world))?? } else { None };
+    // Create a missing NAS machine first, because any other step may depend on it.
+    let missing = if is_full_apply { block_on(MissingNasMachine::detect(&world))?? } else { None };
     if let Some(missing) = missing {
-        let asked = SnapshotOptions {
-            diff: asked.diff,
+        let options = SnapshotOptions {
+            diff: options.diff,
             trusted: HashCachePolicy::Downloads,
-            allowed: asked.allowed.clone(),
+            allowed: options.allowed.clone(),
             selection: missing.creation_steps(&world)?,
         };
-        let exit = block_on(whole(ui, &mut world, args, asked, None, confirm))??;
+        let exit = block_on(plan_and_apply(ui, &mut world, args, options, None, confirm))??;
         if exit != Exit::Clean {
             return Ok(exit);
         }
         missing.trust(ui, &world)?;
     }
-    let exit = block_on(whole(ui, &mut world, args, asked, saved.as_ref(), confirm))??;
-    if everything && exit == Exit::Clean {
+    let exit = block_on(plan_and_apply(ui, &mut world, args, options, saved.as_ref(), confirm))??;
+    if is_full_apply && exit == Exit::Clean {
         world.advance_secrets_rotation(ui)?;
     }
     Ok(exit)
 }
 
-pub(super) async fn whole(
+pub(super) async fn plan_and_apply(
     ui: &Ui,
     world: &mut World,
     args: &ApplyArgs,
-    asked: SnapshotOptions,
+    options: SnapshotOptions,
     saved: Option<&SavedPlan>,
     confirm: Consent<'_>,
 ) -> Result<Exit, Failure> {
     let start = Instant::now();
     let reporter = Arc::new(Reporter::new(ui));
     let reached = reach::connect_hosts(world, &reading::managed_host_names(world), &*reporter).await?;
-    let reading = reading::take_snapshot(world, ui, &reach::probers_for(&reached), &asked, &*reporter).await;
+    let reading =
+        reading::take_snapshot(world, ui, &reach::probers_for(&reached), &options, &*reporter).await;
     reporter.finish();
     let reading = reading?;
     if let Some(saved) = saved {
@@ -95,13 +95,13 @@ pub(super) async fn whole(
     plan::show(ui, &PlanReportBuilder::new(world, &reading, ui.is_verbose()).report(start.elapsed()))?;
     ownership::check_no_conflicts(reading.selected_changes())?;
     preflight::check_no_refusals(&reading.refusals)?;
-    let partial = reading.selection_exit(world, &asked.selection);
+    let partial = reading.selection_exit(world, &options.selection);
     if reading.selected_changes().next().is_none() {
         return Ok(partial);
     }
-    confirm(&lost(&ownership::describe_destroyed_data(reading.selected_changes())))?;
+    confirm(&data_loss_warning(&ownership::describe_destroyed_data(reading.selected_changes())))?;
     reporter.start_heartbeat();
-    let apply = apply(world, reading, reached.ok, asked.selection, args, Arc::clone(&reporter));
+    let apply = build_apply(world, reading, reached.ok, options.selection, args, Arc::clone(&reporter));
     let summary = apply.run().await.map_err(failure);
     reporter.finish();
     let mut summary = summary?;
@@ -112,7 +112,7 @@ pub(super) async fn whole(
     Ok(exit(&summary).max(partial))
 }
 
-fn apply<'a>(
+fn build_apply<'a>(
     world: &'a World,
     reading: PlanSnapshot,
     connections: BTreeMap<String, Arc<Connection>>,
@@ -156,9 +156,9 @@ pub(super) fn failure(error: ApplyError) -> Failure {
     }
 }
 
-fn lost(data: &[String]) -> String {
+fn data_loss_warning(data: &[String]) -> String {
     let lines: String = data.iter().map(|data| format!("  - {data}\n")).collect();
-    if lines.is_empty() { lines } else { format!("\nThis data is destroyed for good:\n{lines}") }
+    if lines.is_empty() { lines } else { format!("\nThis data will be permanently deleted:\n{lines}") }
 }
 
 fn exit(summary: &RunSummary) -> Exit {
@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn how_a_run_ends() {
+    fn exit_code_reflects_the_run_summary() {
         let pair = vec![("n1/unit:a".to_owned(), "no".to_owned())];
         let failed = || RunSummary { failed: pair.clone(), ..RunSummary::default() };
         assert_eq!(exit(&RunSummary::default()), Exit::Clean);

@@ -37,7 +37,7 @@ impl<'a> PlanReportBuilder<'a> {
 
     pub(super) fn report(&self, elapsed: Duration) -> PlanReport {
         let systems = self.world.systems(&self.snapshot.observed).warnings();
-        let remarks = self.world.own_playbooks().into_iter().chain(systems);
+        let remarks = self.world.custom_playbook_notes().into_iter().chain(systems);
         let remarks = remarks
             .chain(describe_kept_orphans(&self.snapshot.plan))
             .chain(describe_foreign_hosts(self.world.name(), &self.snapshot.observed));

@@ -14,7 +14,7 @@ use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit, Failure> {
     let mut world = World::load(globals, SecretsAccess::Required)?;
-    world.ask_for_nothing()?;
+    world.prepare_destroy()?;
     let allowed = PlanPermissions { destroy: args.data, adopt: Vec::new() };
     let options = SnapshotOptions {
         diff: false,
@@ -29,5 +29,5 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit
         ui.print(if lost.is_empty() { data_kept_notice } else { lost })?;
         consent::confirm_cluster_name(ui, &name, args.confirm.as_deref())
     };
-    block_on(apply::whole(ui, &mut world, &ApplyArgs::default(), options, None, confirm))?
+    block_on(apply::plan_and_apply(ui, &mut world, &ApplyArgs::default(), options, None, confirm))?
 }

@@ -124,7 +124,8 @@ fn load(ui: &Ui, globals: &Globals, vault: SecretsAccess) -> Result<World, Failu
     if let Some(name) = world.missing_component_secret() {
         world.renderer = world.renderer_with(None);
         world.secrets = None;
-        world.blind = Some(format!("the secret {name} does not exist yet; run `hacluster plan`"));
+        world.secrets_unavailable =
+            Some(format!("the secret {name} does not exist yet; run `hacluster plan`"));
     }
     Ok(world)
 }
@@ -289,7 +290,7 @@ fn remarks(world: &World, plan: &Plan, observed: &ObservedState) -> Vec<String> 
     let mut remarks = describe_kept_orphans(plan);
     let without_secrets = plan.assessments.iter().filter(|assessment| assessment.lacks_secrets).count();
     if without_secrets > 0 {
-        let why = world.blind.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
+        let why = world.secrets_unavailable.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
         remarks.push(format!(
             "Without {}{why}, {} could only be compared with the last apply, so configuration changes may be missed",
             world.secrets_path().display(),

@@ -11,7 +11,7 @@ use super::scenario::DrillScenario;
 use super::unlock::SecretsAccess;
 use super::world::World;
 use super::{block_on, consent, drill_backups, dsn, html_file, possible_faults, reach, status};
-use crate::cli::{FaultSelection, DrillArgs, Fault, Globals};
+use crate::cli::{DrillArgs, Fault, FaultSelection, Globals};
 use crate::component::patroni::drill;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::Listener;

@@ -45,7 +45,7 @@ fn fault_tolerance(world: &World) -> FaultsReport {
     FaultsReport {
         cluster: world.name().to_owned(),
         components: LOSSES.iter().filter_map(|losses| losses(&world.inventory)).collect(),
-        services: services::places(world),
+        services: services::placements(world),
     }
 }
 

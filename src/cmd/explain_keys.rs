@@ -5,8 +5,8 @@ use std::sync::Arc;
 use minijinja::value::{Serde, Value};
 use serde_json::json;
 
-use super::beside;
 use super::unlock::SecretsAccess;
+use super::user_files;
 use super::world::World;
 use crate::alias::deprecation_message;
 use crate::cli::Globals;
@@ -17,7 +17,7 @@ use crate::span::SourceLocation;
 
 /// Prints the documentation of one inventory key, or of all keys in a table.
 pub(super) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> Result<Exit, Failure> {
-    let catalog = beside::read(globals)?.1;
+    let catalog = user_files::read_playbooks(globals)?.1;
     let (schema, topic) = (catalog.schema(), &*current_key(ui, catalog, topic));
     let table = schema.tables().find(|(table, _)| *table == topic && !table.is_empty());
     let single_key = || {
@@ -80,7 +80,7 @@ fn print_manual_steps(ui: &Ui, world: &World, table: &str) -> Result<(), Failure
 
 /// Prints the JSON Schema of the inventory.
 pub(super) fn print_schema(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
-    let schema = beside::read(globals)?.1.schema().json_schema();
+    let schema = user_files::read_playbooks(globals)?.1.schema().json_schema();
     ui.json(&schema)?;
     ui.print(&serde_json::to_string_pretty(&schema).unwrap_or_default())?;
     Ok(Exit::Clean)

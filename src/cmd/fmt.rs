@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::beside;
 use super::deprecations::{self, playbook_upgrade, variable_uses, variable_warnings};
+use super::user_files;
 use crate::alias::{Aliases, replay};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure, Reason};
@@ -18,23 +18,23 @@ use crate::replace::replace_file;
 use crate::report::ui::Ui;
 use crate::span::Source;
 
-/// Prefix of the codes of a file that is not TOML. Other errors do not prevent formatting.
-const UNREAD: &str = "HAC-E00";
+/// The prefix of the error codes for invalid TOML. Other errors do not prevent formatting.
+const SYNTAX_ERROR_PREFIX: &str = "HAC-E00";
 
 pub(super) fn run(ui: &Ui, globals: &Globals, check: bool, upgrade: bool) -> Result<Exit, Failure> {
     let file = &globals.file;
     let (_, mut problems) = examine(file, Catalog::built_in());
-    problems.retain(|problem| problem.code.starts_with(UNREAD));
+    problems.retain(|problem| problem.code.starts_with(SYNTAX_ERROR_PREFIX));
     Problems::check(problems)?;
     let old = read(file)?;
-    let inventory = upgrade.then(|| beside::inventory(globals)).transpose()?;
+    let inventory = upgrade.then(|| user_files::inventory(globals)).transpose()?;
     let upgraded =
         inventory.as_ref().map(|inventory| upgraded_inventory(inventory, &old, file)).transpose()?;
     let text = upgraded.as_ref().unwrap_or(&old);
     let new = format_inventory(text);
     let values = |text: &str| toml::from_str::<toml::Table>(text.trim_start_matches('\u{feff}')).ok();
     if values(text) != values(&new) {
-        return Err(failure(file, "would get other values: nothing was written"));
+        return Err(failure(file, "cannot be formatted without changing its values: nothing was written"));
     }
     let mut exit = Exit::Clean;
     if let Some(inventory) = &inventory {
@@ -52,15 +52,15 @@ fn write_formatted(ui: &Ui, file: &Path, old: &str, new: &str, check: bool) -> R
     let changes = old != new;
     ui.json(&json!({ "type": "layout", "file": file, "changes": changes }))?;
     if !changes {
-        ui.print_success(&format!("{} is laid out well.\n", file.display()))?;
+        ui.print_success(&format!("{} is already formatted.\n", file.display()))?;
         return Ok(Exit::Clean);
     }
     if check {
-        ui.print(&format!("{} is laid out otherwise: `hacluster fmt` mends that.", file.display()))?;
+        ui.print(&format!("{} is not formatted; run `hacluster fmt`.", file.display()))?;
         return Ok(Exit::Differs);
     }
     write(file, new)?;
-    ui.print_success(&format!("{} is laid out anew.\n", file.display()))?;
+    ui.print_success(&format!("Formatted {}.\n", file.display()))?;
     Ok(Exit::Clean)
 }
 
@@ -92,8 +92,8 @@ fn upgraded_overrides(
     globals: &Globals,
     aliases: &Aliases,
 ) -> Result<Vec<(String, String)>, Failure> {
-    let (playbooks, ..) = beside::read(globals)?;
-    let templates = beside::folder(globals.templates.as_deref(), &globals.file, "templates")?;
+    let (playbooks, ..) = user_files::read_playbooks(globals)?;
+    let templates = user_files::resolve_dir(globals.templates.as_deref(), &globals.file, "templates")?;
     let renderer = Renderer::new(templates.as_deref(), None);
     let playbooks = playbooks.values().filter(|source| !source.is_built_in);
     let playbooks = playbooks.map(|source| (source.name.clone(), playbook_upgrade(source)));

@@ -1,5 +1,7 @@
-//! Owns how `drift-check` asks the playbooks' guards, which are free text and may
-//! do anything: most where they can change nothing. Must not judge their answers.
+//! Runs playbook guards for `drift-check`.
+//!
+//! A guard is arbitrary shell code, so most guards run in a sandbox in which they cannot change the
+//! node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +15,8 @@ use crate::plan::ObservedState;
 use crate::resource::Kind;
 use crate::transport::Prober;
 
-/// Everything but guards first; those run only where the host proved that it keeps
-/// a probe from writing, or where they are trusted.
+/// Probes the nodes, and then runs the guards. Unless `trusted` is set, guards run only on nodes where
+/// the first probe confirmed that write protection works.
 pub(super) async fn observe(
     world: &World,
     reached: &HostResults<Prober>,
@@ -22,43 +24,43 @@ pub(super) async fn observe(
     sink: &dyn EventSink,
 ) -> Result<ObservedState, Failure> {
     let mut first = needs(&world.resources);
-    let strangers = strangers(world);
+    let untrusted = custom_queries(world);
     for (host, needs) in &mut first {
         needs.checks.clear();
-        needs.queries.retain(|ask| trusted || !strangers.contains(&ask.as_str()));
-        services::ask(world, host, needs, &|resource| trusted || resource.place.source.is_built_in);
+        needs.queries.retain(|ask| trusted || !untrusted.contains(&ask.as_str()));
+        services::add_status_needs(world, host, needs, &|resource| trusted || resource.place.source.is_built_in);
     }
     let mut observed = reach::observe(world, reached, &first, sink).await?;
     let mut guards = guards(world, trusted);
     guards.retain(|host, _| observed.facts.get(host).is_some_and(|facts| trusted || facts.is_protected));
-    let more = probe_all(&reached.ok, &guards, sink).await;
-    observed.unreachable.extend(more.failed);
-    observed.update(more.ok, now());
+    let guard_results = probe_all(&reached.ok, &guards, sink).await;
+    observed.unreachable.extend(guard_results.failed);
+    observed.update(guard_results.ok, now());
     Ok(observed)
 }
 
-/// Questions to services that did not come with the program: they may do anything, and
-/// confined they could ask nobody.
-fn strangers(world: &World) -> BTreeSet<&str> {
-    let mut asks = BTreeSet::new();
+/// Returns the live queries of custom playbooks. They are not trusted to be read-only, and in the
+/// sandbox they could not reach their service.
+fn custom_queries(world: &World) -> BTreeSet<&str> {
+    let mut queries = BTreeSet::new();
     for resource in world.resources.iter().filter(|resource| !resource.place.source.is_built_in) {
         if let Kind::Unit(unit) = &resource.kind {
-            asks.extend(unit.live.iter().map(|live| &*live.ask));
+            queries.extend(unit.live.iter().map(|live| &*live.ask));
         }
     }
-    asks
+    queries
 }
 
-/// Of each host: those that may ask anybody, and those that are confined. One that
-/// must ask the host is believed to change nothing where it came with the program.
+/// Returns the sandboxed and unsandboxed guards of each node. A guard that opts out of the sandbox is
+/// skipped unless it is built-in or `trusted` is set.
 fn guards(world: &World, trusted: bool) -> BTreeMap<String, Needs> {
     let mut guards: BTreeMap<String, Needs> = BTreeMap::new();
     for resource in &world.resources {
         let Some((text, confined)) = resource.kind.manage().guard() else { continue };
-        let free = trusted || (confined == Some(false) && resource.place.source.is_built_in);
+        let is_unsandboxed = trusted || (confined == Some(false) && resource.place.source.is_built_in);
         for host in &resource.hosts {
             let needs = guards.entry(host.clone()).or_default();
-            if free {
+            if is_unsandboxed {
                 needs.checks.insert(text.to_owned());
             } else if confined != Some(false) {
                 let counts = needs.confined.entry(text.to_owned()).or_default();

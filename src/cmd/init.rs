@@ -37,7 +37,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     check_addresses(&machines, args)?;
     let mut draft = initial_draft(file, args, &machines);
     check_recovery_recipient(&draft)?;
-    let world = World::sketched(globals, &draft)?;
+    let world = World::from_draft(globals, &draft)?;
     let names = draft.all().map(|machine| machine.name.clone()).collect();
     if hosts::trust(ui, &world, &crate::cli::TrustArgs { nodes: names, ..args.trust() })? != Exit::Clean {
         let message = "some nodes are unreachable: the inventory was not written";

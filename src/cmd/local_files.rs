@@ -1,7 +1,7 @@
 //! Checks the local files named by the inventory and the command line: private keys and
 //! `known_hosts`.
 //!
-//! Only the file type and permissions are checked. No file is parsed and no host is contacted.
+//! Only the file type and permissions are checked. No file is parsed and no node is contacted.
 
 use std::fs::File;
 use std::io::{Error, ErrorKind};
@@ -49,11 +49,11 @@ type FileProblem = (String, String);
 
 fn private_key_problem(path: &Path) -> Option<FileProblem> {
     let file_name = path.display();
-    let default_fix = || "use a private key that the hosts accept".to_owned();
+    let default_fix = || "use a private key that the nodes accept".to_owned();
     match check_readable_file(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let fix = format!(
-                "use a key that the hosts accept, or create one with `ssh-keygen -t ed25519 -f {file_name}`"
+                "use a key that the nodes accept, or create one with `ssh-keygen -t ed25519 -f {file_name}`"
             );
             return Some((format!("{file_name} does not exist"), fix));
         }

@@ -1,10 +1,13 @@
-//! Owns the commands: one file each, and how a failure is shown.
-//! Must not hold what a command does.
+//! The commands, and the code that they share.
+//!
+//! [`main`] parses the command line and dispatches to the command's module. A typical command loads a
+//! `World` from the local files, connects to the nodes inside `block_on`, and prints through `Ui`. It
+//! returns an [`Exit`] code or a [`Failure`]; failures are printed here, as text or JSON.
 
 mod apply;
 mod backup;
 mod backup_care;
-mod beside;
+mod user_files;
 mod blame;
 mod bundle;
 mod bundle_folder;
@@ -61,7 +64,7 @@ mod node_remove;
 mod local_files;
 mod overrides;
 mod own_key;
-mod own_playbooks;
+mod user_playbooks;
 mod ownership;
 mod package_trial;
 mod pins;
@@ -119,16 +122,16 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() && is_json_requested(&arguments) => {
             let failure = Failure::from(error);
-            show(&Ui::new(UiOptions { json: true, ..UiOptions::default() }), &failure);
+            print_failure(&Ui::new(UiOptions { json: true, ..UiOptions::default() }), &failure);
             return failure.exit();
         }
         Err(error) => {
-            // A reader that went away is no error of ours.
+            // A closed pipe is not an error.
             let _ = error.print();
             return if error.use_stderr() { Exit::Error } else { Exit::Clean };
         }
     };
-    let ui = Ui::new(wishes(&cli.globals));
+    let ui = Ui::new(ui_options(&cli.globals));
     for message in &deprecated {
         deprecations::print_for_argument(&ui, message);
     }
@@ -144,13 +147,13 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     match result {
         Ok(exit) => exit,
         Err(failure) => {
-            show(&ui, &failure);
+            print_failure(&ui, &failure);
             failure.exit()
         }
     }
 }
 
-fn wishes(globals: &Globals) -> UiOptions {
+fn ui_options(globals: &Globals) -> UiOptions {
     UiOptions {
         color: globals.color.decide(|name| std::env::var(name).ok()),
         json: globals.json,
@@ -201,13 +204,13 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
     }
 }
 
-fn show(ui: &Ui, failure: &Failure) {
+fn print_failure(ui: &Ui, failure: &Failure) {
     if failure.reason == Reason::BrokenPipe {
         return;
     }
     if ui.is_json() {
         for line in failure.json() {
-            // With nobody to read it there is nobody to tell.
+            // If standard output is closed, there is nowhere to report the error.
             let _ = ui.json(&line);
         }
         return;
@@ -215,19 +218,20 @@ fn show(ui: &Ui, failure: &Failure) {
     ui.print_error(&failure.text(ui.error_paint()));
 }
 
-/// Runs what contacts hosts.
+/// Runs `future` on a multi-threaded runtime.
 fn block_on<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
     Ok(runtime(Builder::new_multi_thread())?.block_on(future))
 }
 
-/// For a command that waits for no person while it is connected, and then only reports. Each further
-/// thread keeps the memory that answers took on their way.
+/// Runs `future` on the current thread, which saves the memory that each worker thread would retain.
+/// Only for commands that do not prompt while connected, and that exit after printing a report.
 fn block_on_this_thread<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    // Its connections end with the process: the report comes before the goodbyes.
+    // Leak the runtime, so that the report does not wait for the connections to close.
     Ok(ManuallyDrop::new(runtime(Builder::new_current_thread())?).block_on(future))
 }
 
 fn runtime(mut builder: Builder) -> Result<Runtime, Failure> {
     let runtime = builder.enable_all().build();
-    runtime.map_err(|error| Failure::new(Reason::Internal, format!("cannot start: {error}")))
+    runtime
+        .map_err(|error| Failure::new(Reason::Internal, format!("cannot start the async runtime: {error}")))
 }

@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{beside, hosts};
+use super::{hosts, user_files};
 use crate::cli::{AddArgs, Globals, HostsCommand};
 use crate::error::{Exit, Failure, Reason};
 use crate::inventory::{Inventory, node_block};
@@ -16,7 +16,7 @@ use crate::span::Source;
 pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Failure> {
     let (file, name) = (&globals.file, &args.name);
     let file_name = file.display();
-    let inventory = beside::inventory(globals)?;
+    let inventory = user_files::inventory(globals)?;
     if inventory.hosts().iter().any(|host| host.name == *name) {
         let failure = Failure::new(Reason::Usage, format!("{name} is already in {file_name}"));
         return Err(failure.hint(format!("to trust its host key, run `hacluster hosts trust {name}`")));

@@ -33,7 +33,7 @@ impl World {
             resources: &self.resources,
             playbooks: &self.playbooks,
             inventory: &inventory,
-            is_destroying_cluster: self.goes,
+            is_destroying_cluster: self.is_destroying,
         };
         let orphans = orphaned_resources(&wanted, observed.ledgers(), destroy);
         let needs = needs(&orphans);

@@ -7,7 +7,7 @@ use super::world::World;
 use crate::expand::Resource;
 use crate::facts::{Facts, HostIdentity, Interface};
 use crate::inventory::Host;
-use crate::problem::{MOST, Problem, Problems};
+use crate::problem::{MAX_PROBLEMS, Problem, Problems};
 use crate::render::{RenderError, Renderer};
 use crate::span::SourceLocation;
 
@@ -75,7 +75,10 @@ pub(super) fn template_problems(world: &World) -> Vec<Problem> {
             // take quadratic time. One host per combination of roles covers their branches.
             let roles = preview.host(resource).map(|host| &host.roles);
             let is_new = own.contains(template) || seen.insert((template, roles, &resource.item));
-            if !is_new || !world.renderer.has(template) || failed.contains(template) || problems.len() > MOST
+            if !is_new
+                || !world.renderer.has(template)
+                || failed.contains(template)
+                || problems.len() > MAX_PROBLEMS
             {
                 continue;
             }

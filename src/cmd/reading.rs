@@ -156,7 +156,7 @@ pub(super) async fn add_and_probe_orphans(
 /// destroyed.
 pub(super) fn managed_host_names(world: &World) -> Vec<&str> {
     let holders: HashSet<&String> = world.resources.iter().flat_map(|resource| &resource.hosts).collect();
-    let hosts = world.hosts.iter().filter(|host| world.goes || holders.contains(&host.name));
+    let hosts = world.hosts.iter().filter(|host| world.is_destroying || holders.contains(&host.name));
     hosts.map(|host| host.name.as_str()).collect()
 }
 

@@ -1,7 +1,7 @@
 //! `rollback`: restores the inventory of an earlier run and applies it.
 
 use super::state::recorded_runs;
-use super::{apply, beside, consent, node};
+use super::{apply, consent, node, user_files};
 use crate::cli::{ApplyArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::PastRun;
@@ -10,7 +10,7 @@ use crate::report::diff::unified;
 use crate::report::ui::Ui;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> Result<Exit, Failure> {
-    let inventory = beside::inventory(globals)?;
+    let inventory = user_files::inventory(globals)?;
     let (file, current) = (&globals.file, &inventory.source().text);
     let mut past = recorded_runs(file, &inventory.cluster.name)?;
     past.retain(|past| !past.text.is_empty());

@@ -1,5 +1,4 @@
-//! Owns how the services of components with a table of their own are, as `status`
-//! shows them. Must not know any component by name.
+//! The health and placement of components that playbooks declare, for `status` and `explain faults`.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +11,7 @@ use crate::report::faults::ServicePlacement;
 use crate::report::status::ServiceStatus;
 use crate::resource::{Kind, Manifest, ResourceKind as _, Unit, UnitState};
 
-/// Component, host, and a unit that must run there.
+/// Returns each unit that must be running, with its component and node.
 fn units(world: &World) -> impl Iterator<Item = (&str, &str, &Unit)> {
     unit_resources(world).map(|(resource, host, unit)| (resource.playbook.as_str(), host, unit))
 }
@@ -27,7 +26,7 @@ fn unit_resources(world: &World) -> impl Iterator<Item = (&Resource, &str, &Unit
     })
 }
 
-/// Component, hosts that may be asked, and objects that it has in Kubernetes.
+/// Returns each Kubernetes manifest, with its component and the nodes that can query it.
 fn manifests(world: &World) -> impl Iterator<Item = (&str, &[String], &Manifest)> {
     world.resources.iter().filter_map(|resource| match &resource.kind {
         Kind::Manifest(manifest) => {
@@ -37,11 +36,11 @@ fn manifests(world: &World) -> impl Iterator<Item = (&str, &[String], &Manifest)
     })
 }
 
-/// Where pods run.
+/// The label shown instead of a node name for components that run in pods.
 const KUBERNETES: &str = "Kubernetes";
 
-/// Each component, the hosts that serve it, and what follows when one of them is lost.
-pub(super) fn places(world: &World) -> Vec<ServicePlacement> {
+/// Returns each component with its nodes and the effect of losing one of them.
+pub(super) fn placements(world: &World) -> Vec<ServicePlacement> {
     let pods = manifests(world).map(|(component, ..)| (component, KUBERNETES));
     let mut places = BTreeMap::<_, Vec<_>>::new();
     for (component, host) in units(world).map(|(component, host, _)| (component, host)).chain(pods) {
@@ -54,8 +53,8 @@ pub(super) fn places(world: &World) -> Vec<ServicePlacement> {
     let place = |(component, hosts): (&str, Vec<&str>)| {
         let then = match &*hosts {
             [KUBERNETES] => "starts on another node",
-            [_] => "away until it returns",
-            _ => "the others go on",
+            [_] => "unavailable until the node returns",
+            _ => "the other instances keep serving",
         };
         let specific = outcomes.iter().find(|outcome| outcome.component == component);
         let then = specific.map_or_else(|| then.to_owned(), |outcome| outcome.description.clone());
@@ -66,8 +65,14 @@ pub(super) fn places(world: &World) -> Vec<ServicePlacement> {
     places.into_iter().map(place).collect()
 }
 
-/// What is asked of a host: whether its units run, and pass those checks that are `trusted`.
-pub(super) fn ask(world: &World, host: &str, needs: &mut Needs, trusted: &dyn Fn(&Resource) -> bool) {
+/// Adds the probes for the services on `host`: unit states, manifests, and the health checks of
+/// `trusted` resources.
+pub(super) fn add_status_needs(
+    world: &World,
+    host: &str,
+    needs: &mut Needs,
+    trusted: &dyn Fn(&Resource) -> bool,
+) {
     for (resource, _, unit) in unit_resources(world).filter(|(_, on, _)| *on == host) {
         needs.units.insert(unit.full_name());
         needs.checks.extend(unit.healthy.clone().filter(|_| trusted(resource)));
@@ -87,8 +92,8 @@ pub(super) fn services(world: &World, observed: &ObservedState) -> Vec<ServiceSt
         ServiceStatus { component, host, unit: unit.full_name(), health, state }
     };
     let objects = |(component, hosts, manifest): (&str, &[String], &Manifest)| {
-        let said = hosts.iter().filter_map(|host| Some(manifest.health(observed.facts.get(host)?)));
-        let known = said.clone().find(|(health, _)| *health != Health::Unknown);
+        let results = hosts.iter().filter_map(|host| Some(manifest.health(observed.facts.get(host)?)));
+        let known = results.clone().find(|(health, _)| *health != Health::Unknown);
         let (health, state) = known.unwrap_or_else(unknown);
         let (component, unit) = (component.to_owned(), manifest.name.clone());
         ServiceStatus { component, host: KUBERNETES.to_owned(), unit, health, state }
@@ -97,10 +102,10 @@ pub(super) fn services(world: &World, observed: &ObservedState) -> Vec<ServiceSt
 }
 
 fn unknown() -> (Health, String) {
-    (Health::Unknown, "could not be looked at".to_owned())
+    (Health::Unknown, "could not be checked".to_owned())
 }
 
-/// What follows its name in a sentence.
+/// Returns the health of `unit`, and a description to print after its name.
 fn state(unit: &Unit, facts: &Facts) -> (Health, String) {
     let check = unit.healthy.as_ref().map(|check| facts.checks.get(check));
     let (health, state) = match (facts.units.get(&unit.full_name()), check) {

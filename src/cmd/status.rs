@@ -62,7 +62,7 @@ pub(super) fn group_needs(world: &World) -> BTreeMap<String, Needs> {
     let group = |(host, all): (String, Needs)| {
         let mut needs = all.only_group_health();
         packaged_services(world, &host).for_each(|server| server.kind.manage().add_needs(&mut needs));
-        services::ask(world, &host, &mut needs, &|_| true);
+        services::add_status_needs(world, &host, &mut needs, &|_| true);
         (host, needs)
     };
     needs(&world.resources).into_iter().map(group).collect()

@@ -4,9 +4,9 @@
 //! error in such a setting stops `plan` and `apply`, but must not stop an operator during an
 //! outage. These commands skip the setting with a warning.
 
-use super::beside;
 use super::deprecations;
 use super::unlock::SecretsAccess;
+use super::user_files;
 use super::world::World;
 use crate::cli::Globals;
 use crate::error::Failure;
@@ -25,11 +25,11 @@ pub(super) fn world(ui: &Ui, globals: &Globals, vault: SecretsAccess) -> Result<
 }
 
 pub(super) fn inventory(ui: &Ui, globals: &Globals) -> Result<Inventory, Failure> {
-    let (_, catalog, problems) = beside::read(globals)?;
+    let (_, catalog, problems) = user_files::read_playbooks(globals)?;
     Problems::check(problems)?;
     let loaded =
         load(ui, globals, |skipped| Ok(inventory::examine_skipping(&globals.file, catalog, skipped)))?;
-    loaded.map_or_else(|| beside::inventory(globals), Ok)
+    loaded.map_or_else(|| user_files::inventory(globals), Ok)
 }
 
 /// Calls `examine` with more and more settings skipped until no error is left. Returns `None` if an

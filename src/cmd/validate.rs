@@ -1,4 +1,4 @@
-//! Owns `validate`. Must not contact a host, nor open what is encrypted.
+//! The `validate` command. It does not connect to any node or decrypt the secrets.
 
 use serde_json::json;
 
@@ -36,15 +36,19 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     if ui.is_quiet() {
         return Ok(Exit::Clean);
     }
-    for line in world.own_playbooks() {
+    for line in world.custom_playbook_notes() {
         ui.print(&format!("{line}."))?;
     }
     let valid = ui.paint().green("valid");
-    ui.print(&format!("{}: {valid}. {hosts} hosts, {resources} resources{}.", world.name(), words(&votes)))?;
+    ui.print(&format!(
+        "{}: {valid}. {hosts} nodes, {resources} resources{}.",
+        world.name(),
+        describe_votes(&votes)
+    ))?;
     Ok(Exit::Clean)
 }
 
-/// What is worth a word and no error.
+/// Prints the warnings about the inventory and the playbooks.
 pub(super) fn warn(ui: &Ui, world: &World) -> Result<(), Failure> {
     show_warnings(ui, world, &world.warnings())
 }
@@ -63,14 +67,14 @@ fn show_warnings(ui: &Ui, world: &World, warnings: &[Problem]) -> Result<(), Fai
     tolerance_warning::warn_if_reduced(ui, world)
 }
 
-/// `, votes 1,1,1,2 (quorum 3): can lose any 2 nodes, or nas`
-pub(super) fn words(votes: &Votes) -> String {
+/// Returns a suffix such as `, votes 1,1,1,2 (quorum 3): can lose any 2 nodes, or nas`.
+pub(super) fn describe_votes(votes: &Votes) -> String {
     if votes.total() == 0 {
         return String::new();
     }
     let tolerated = votes.tolerated();
     let lose = if tolerated.is_empty() {
-        "cannot lose any host".to_owned()
+        "cannot lose any node".to_owned()
     } else {
         format!("can lose {}", tolerated.join(", or "))
     };

@@ -1,5 +1,4 @@
-//! Owns what every command begins with: the inventory, the playbooks, the
-//! resources and their graph, the secrets. Must not contact a host.
+//! Loads the local state that commands start from, without connecting to any node.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -7,7 +6,7 @@ use std::sync::Arc;
 
 use super::moved::flatten_inventory;
 use super::unlock::{self, SecretsAccess};
-use super::{beside, limits, pins};
+use super::{limits, pins, user_files};
 use crate::builtin::SourceFiles;
 use crate::cli::{Globals, SelectArgs};
 use crate::error::{Failure, Reason};
@@ -20,7 +19,7 @@ use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::secrets::{SecretMask, Secrets, SecretsStore};
 
-/// Everything that follows from the files.
+/// The inventory, playbooks, templates and secrets, and the resource graph built from them.
 #[derive(Debug)]
 pub(super) struct World {
     pub(super) inventory: Inventory,
@@ -33,11 +32,11 @@ pub(super) struct World {
     pub(super) secrets: Option<Arc<Secrets>>,
     pub(super) mask: SecretMask,
     pub(super) store: SecretsStore,
-    /// Why secrets that are there were not read.
-    pub(super) blind: Option<String>,
+    /// The reason why existing secrets were not loaded.
+    pub(super) secrets_unavailable: Option<String>,
     pub(super) file: PathBuf,
-    /// The cluster itself goes from its hosts.
-    pub(super) goes: bool,
+    /// True during `destroy`.
+    pub(super) is_destroying: bool,
     templates: Option<PathBuf>,
 }
 
@@ -51,8 +50,8 @@ impl World {
         Ok(world)
     }
 
-    /// What the files come to, and every error in them: one that a file has hides none
-    /// of another. Where something is wrong, nothing is unlocked and no step is made.
+    /// Loads the files and collects the errors of all of them. If a file has an error, the secrets are
+    /// not decrypted and the playbooks are not expanded.
     pub(super) fn examine(globals: &Globals, vault: SecretsAccess) -> Result<(Self, Vec<Problem>), Failure> {
         Self::examine_skipping(globals, vault, &[])
     }
@@ -63,25 +62,26 @@ impl World {
         vault: SecretsAccess,
         skipped: &[&str],
     ) -> Result<(Self, Vec<Problem>), Failure> {
-        let (files, catalog, mut problems) = beside::read(globals)?;
-        let (inventory, wrong) = inventory::examine_skipping(&globals.file, catalog, skipped);
-        problems.extend(wrong);
-        let templates = beside::folder(globals.templates.as_deref(), &globals.file, "templates")?;
-        let playbooks = kept(playbook::read(&files), &mut problems);
-        let Some(inventory) = inventory else { return Err(all(problems).into()) };
+        let (files, catalog, mut problems) = user_files::read_playbooks(globals)?;
+        let (inventory, inventory_problems) = inventory::examine_skipping(&globals.file, catalog, skipped);
+        problems.extend(inventory_problems);
+        let templates = user_files::resolve_dir(globals.templates.as_deref(), &globals.file, "templates")?;
+        let playbooks = ok_or_record(playbook::read(&files), &mut problems);
+        let Some(inventory) = inventory else { return Err(sorted_problems(problems).into()) };
         problems.extend(
             playbooks.iter().flat_map(|playbooks| limits::check_unused_limits(&inventory, playbooks)),
         );
         let store = unlock::secrets_store(globals, &inventory);
-        let sound = problems.is_empty();
-        let (secrets, blind) = unlock::load_secrets(&store, if sound { vault } else { SecretsAccess::Skip })?;
+        let access = if problems.is_empty() { vault } else { SecretsAccess::Skip };
+        let (secrets, secrets_unavailable) = unlock::load_secrets(&store, access)?;
         let secrets = secrets.map(Arc::new);
         let renderer = Renderer::new(templates.as_deref(), secrets.clone());
         problems.extend(renderer.read_errors.iter().cloned());
         let playbooks = playbooks.filter(|_| problems.is_empty()).unwrap_or_default();
         let context = unlock::template_context(&inventory, secrets.as_deref());
-        let mut resources = kept(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();
-        beside::tell(&mut resources, &globals.file, &files, &renderer);
+        let mut resources =
+            ok_or_record(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();
+        user_files::attach_local_files(&mut resources, &globals.file, &files, &renderer);
         if problems.is_empty() {
             problems.extend(pins::unused_version_pins(&inventory, &resources));
             problems.extend(pins::unpinned_downloads(&inventory, &resources));
@@ -98,16 +98,17 @@ impl World {
             mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
             secrets,
             store,
-            blind,
-            goes: false,
+            secrets_unavailable,
+            is_destroying: false,
             templates,
         };
         problems.extend(world.missing_templates());
         Ok((world, problems))
     }
 
-    /// Only the ways to the machines of a file that is still to be written.
-    pub(super) fn sketched(globals: &Globals, sketch: &InventoryDraft) -> Result<Self, Failure> {
+    /// Returns a world with only the connection settings of an inventory that `init` has not written
+    /// yet.
+    pub(super) fn from_draft(globals: &Globals, sketch: &InventoryDraft) -> Result<Self, Failure> {
         let inventory = sketch.connection_inventory()?;
         Ok(Self {
             hosts: inventory.hosts(),
@@ -120,30 +121,30 @@ impl World {
             secrets: None,
             mask: SecretMask::default(),
             store: unlock::secrets_store(globals, &inventory),
-            blind: None,
-            goes: false,
+            secrets_unavailable: None,
+            is_destroying: false,
             templates: None,
             inventory,
         })
     }
 
-    /// As if the file named no component: all that hosts have of it is one to remove.
-    pub(super) fn ask_for_nothing(&mut self) -> Result<(), Failure> {
-        self.goes = true;
+    /// Removes all resources, so that a plan treats everything on the nodes as orphaned.
+    pub(super) fn prepare_destroy(&mut self) -> Result<(), Failure> {
+        self.is_destroying = true;
         self.resources.clear();
         self.graph = Graph::build(&self.resources, &self.playbooks)?;
         Ok(())
     }
 
-    /// Steps that name a template nobody has.
+    /// Returns an error for each step that refers to a template that does not exist.
     fn missing_templates(&self) -> Vec<Problem> {
         let missing = self.resources.iter().filter_map(|resource| {
             let mut names = resource.kind.manage().templates().into_iter();
             let name = names.find(|name| !self.renderer.has(name))?;
             let place = &resource.place;
-            let message = format!("there is no template {name}");
+            let message = format!("template {name} does not exist");
             let problem = Problem::error(&place.source, "HAC-E089", place.span.clone(), message);
-            Some(problem.help("put it into templates/ beside the inventory, or name another"))
+            Some(problem.help("create it in templates/ next to the inventory, or correct the name"))
         });
         let mut problems: Vec<Problem> = missing.collect();
         problems.dedup();
@@ -159,12 +160,12 @@ impl World {
         }
     }
 
-    /// What the hosts that answered run.
+    /// Returns the compatibility check for the systems of the reachable nodes.
     pub(super) fn systems<'a>(&'a self, observed: &'a ObservedState) -> SystemCompatibility<'a> {
         SystemCompatibility { inventory: &self.inventory, hosts: &self.hosts, facts: &observed.facts }
     }
 
-    /// The same templates with other secrets.
+    /// Returns a renderer with the same templates and different secrets.
     pub(super) fn renderer_with(&self, secrets: Option<Arc<Secrets>>) -> Renderer {
         Renderer::new(self.templates.as_deref(), secrets)
     }
@@ -177,68 +178,71 @@ impl World {
         self.store.path().to_owned()
     }
 
-    /// The address that follows the leader, where some host may carry it.
+    /// Returns the database VIP, if any node runs keepalived.
     pub(super) fn vip(&self) -> Option<String> {
         let routers = self.virtual_routers();
         routers.iter().find(|router| router.name == "database").map(|router| router.address.to_string())
     }
 
-    /// Addresses that some host may carry.
+    /// Returns the VIPs, or an empty list if no node runs keepalived.
     pub(super) fn virtual_routers(&self) -> Vec<VirtualRouter> {
-        let carried = self.hosts.iter().any(|host| host.has("keepalived"));
-        self.inventory.virtual_routers().into_iter().filter(|_| carried).collect()
+        let has_keepalived = self.hosts.iter().any(|host| host.has("keepalived"));
+        self.inventory.virtual_routers().into_iter().filter(|_| has_keepalived).collect()
     }
 
-    /// Flat inventory values, as ledgers keep them.
+    /// Returns the inventory as flat keys and values, the form stored in ledgers.
     pub(super) fn flat_inventory(&self) -> BTreeMap<String, String> {
         flatten_inventory(&self.inventory)
     }
 
-    /// Names of hosts must be known.
+    /// Fails if any of `names` is not a node of the inventory.
     pub(super) fn check_hosts<'n>(&self, names: impl IntoIterator<Item = &'n String>) -> Result<(), Failure> {
         for name in names {
             if !self.hosts.iter().any(|host| &host.name == name) {
                 let known: Vec<&str> = self.hosts.iter().map(|host| host.name.as_str()).collect();
-                let message = format!("there is no host {name} in {}", self.file.display());
-                return Err(Failure::new(Reason::Usage, message).hint(format!("it has {}", known.join(", "))));
+                let message = format!("node {name} is not in {}", self.file.display());
+                return Err(
+                    Failure::new(Reason::Usage, message).hint(format!("known nodes: {}", known.join(", ")))
+                );
             }
         }
         Ok(())
     }
 
-    /// What the flags select; every host must be known. What else they name may be
-    /// known to a host's ledger alone: see `check_selection`.
+    /// Builds the selection from the flags, and fails on an unknown node. Resource patterns are checked
+    /// later by `check_selection`, because they may match only a ledger entry.
     pub(super) fn select(&self, args: &SelectArgs) -> Result<Selection, Failure> {
-        // An empty variable is none.
+        // Treat an empty environment variable as unset.
         let words = |list: &[String]| list.iter().filter(|word| !word.is_empty()).cloned().collect();
-        let wish =
+        let selector =
             Selector { target: words(&args.target), exclude: words(&args.exclude), on: words(&args.on) };
-        Selection::new(wish, &self.hosts).map_err(Failure::from)
+        Selection::new(selector, &self.hosts).map_err(Failure::from)
     }
 
-    /// Every word of a selection must mean something. `silent`: hosts whose ledgers
-    /// were not read.
+    /// Fails if a pattern of `selection` matches nothing. `unreachable` lists the nodes whose ledgers
+    /// could not be read.
     pub(super) fn check_selection<'h>(
         &self,
         selection: &Selection,
-        silent: impl IntoIterator<Item = &'h String>,
+        unreachable: impl IntoIterator<Item = &'h String>,
     ) -> Result<(), Failure> {
-        let silent = silent.into_iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-        selection.check(&self.resources).map_err(|unknown| match &*silent {
+        let unreachable = unreachable.into_iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        selection.check(&self.resources).map_err(|unknown| match &*unreachable {
             "" => Failure::from(unknown),
-            silent => Failure::from(unknown)
-                .hint(format!("what only the ledger of {silent} holds is not known: no answer from there")),
+            unreachable => Failure::from(unknown).hint(format!(
+                "the pattern may match an orphaned resource on an unreachable node: {unreachable}"
+            )),
         })
     }
 
-    /// Secrets taken out of a text that people will read.
+    /// Returns `text` with all secrets redacted.
     pub(super) fn masked(&self, text: &str) -> String {
         self.mask.redact(text)
     }
 
-    /// What the cluster is made of, in the order in which it builds upon each other; the
-    /// user's own come last. `asked`: by the resource's number.
-    pub(super) fn components(&self, asked: impl Fn(usize) -> bool) -> Vec<ComponentSummary> {
+    /// Summarizes the components in dependency order, with custom playbooks last. `is_selected` filters
+    /// the resources by index.
+    pub(super) fn components(&self, is_selected: impl Fn(usize) -> bool) -> Vec<ComponentSummary> {
         let known = inventory::components(&self.inventory);
         let mut playbooks: Vec<&Playbook> = self.playbooks.iter().collect();
         let place = |name: &str| known.iter().position(|component| component.name == name);
@@ -246,17 +250,17 @@ impl World {
         let resources = self.resources.iter().enumerate();
         ComponentSummary::all(
             &playbooks,
-            resources.filter(|(index, _)| asked(*index)).map(|(_, resource)| resource),
+            resources.filter(|(index, _)| is_selected(*index)).map(|(_, resource)| resource),
         )
     }
 }
 
-/// What was read, or its problems among the others.
-fn kept<T>(read: Result<T, Problems>, problems: &mut Vec<Problem>) -> Option<T> {
+/// Returns the value of `read`, or appends its errors to `problems`.
+fn ok_or_record<T>(read: Result<T, Problems>, problems: &mut Vec<Problem>) -> Option<T> {
     read.map_err(|Problems(more)| problems.extend(more)).ok()
 }
 
-/// In the order of their places.
-fn all(problems: Vec<Problem>) -> Problems {
+/// Sorts `problems` by location.
+fn sorted_problems(problems: Vec<Problem>) -> Problems {
     Problems::check(problems).map_or_else(|problems| problems, Problems)
 }

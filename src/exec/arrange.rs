@@ -1,5 +1,7 @@
-//! Owns what makes a batch cheap for its host: files before units, and one process for a row of
-//! like steps. Pure. Must not change what a batch does, nor an order that the graph asks for.
+//! Batch optimization: writes files before starting units, and runs consecutive similar steps in one
+//! process.
+//!
+//! Neither changes the effect of a batch or an order that the graph requires.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
@@ -11,43 +13,47 @@ use crate::graph::Graph;
 use crate::plan::{Assessment, Planner};
 use crate::resource::{BulkOp, Kind};
 
-/// A resource, and those of its batch that it requires.
-type Ordered = (usize, Vec<usize>);
+/// The index of a resource, and the indices of its dependencies within the batch.
+type StepWithDependencies = (usize, Vec<usize>);
 
-/// The batch of `steps`. What must be confirmed under `guard` takes no shortcut: each step of it
-/// sets the timer first.
-pub(super) fn arranged(
+/// Composes an optimized batch from `steps`. A batch that must be confirmed under `guard` is not
+/// optimized, because each of its steps has to arm the rollback timer first.
+pub(super) fn optimized_batch(
     planner: &Planner<'_>,
-    judged: &BTreeMap<usize, Assessment>,
-    steps: &[Ordered],
+    assessments: &BTreeMap<usize, Assessment>,
+    steps: &[StepWithDependencies],
     guard: Option<&str>,
 ) -> ComposedBatch {
     let Planner { graph, resources, .. } = planner;
     if guard.is_some() {
-        return compose_batch(resources, judged, steps, guard);
+        return compose_batch(resources, assessments, steps, guard);
     }
     let (mut steps, positions) =
-        compose_batch(resources, judged, &files_first(graph, resources, steps), None);
-    join(graph, judged, &positions, &mut steps);
+        compose_batch(resources, assessments, &files_first(graph, resources, steps), None);
+    attach_fast_paths(graph, assessments, &positions, &mut steps);
     (steps, positions)
 }
 
-/// What only lies on the disk goes before units that it does not wait for. systemd then reads its
-/// files once for all of them, which takes 0.15 s each time.
-fn files_first(graph: &Graph, resources: &[Resource], steps: &[Ordered]) -> Vec<Ordered> {
-    let (mut arranged, mut units, mut behind) = (Vec::new(), Vec::new(), BTreeSet::new());
+/// Moves files, directories, certificates, users and groups ahead of units that they do not depend on.
+/// systemd then reloads once for all units; each reload takes 0.15 s.
+fn files_first(
+    graph: &Graph,
+    resources: &[Resource],
+    steps: &[StepWithDependencies],
+) -> Vec<StepWithDependencies> {
+    let (mut arranged, mut units, mut dependents) = (Vec::new(), Vec::new(), BTreeSet::new());
     for step @ (index, _) in steps {
         match &resources[*index].kind {
             Kind::Unit(_) => {
-                behind.extend(graph.descendants(*index));
+                dependents.extend(graph.descendants(*index));
                 units.push(step.clone());
                 continue;
             }
             Kind::File(_) | Kind::Directory(_) | Kind::Certificate(_) | Kind::User(_) | Kind::Group(_)
-                if !behind.contains(index) => {}
+                if !dependents.contains(index) => {}
             _ => {
                 arranged.append(&mut units);
-                behind.clear();
+                dependents.clear();
             }
         }
         arranged.push(step.clone());
@@ -56,49 +62,51 @@ fn files_first(graph: &Graph, resources: &[Resource], steps: &[Ordered]) -> Vec<
     arranged
 }
 
-/// Steps that follow each other, and that one process can do.
+/// Consecutive steps that one process can perform.
 #[derive(Default)]
-struct Row<'a> {
+struct BulkGroup<'a> {
     first: usize,
     changes: Vec<BulkOp<'a>>,
-    /// Resources that wait for a unit of it.
-    behind: BTreeSet<usize>,
+    /// The resources that depend on a unit in this group.
+    dependents: BTreeSet<usize>,
 }
 
-impl Row<'_> {
-    fn takes(&self, index: usize, position: usize, change: &BulkOp<'_>) -> bool {
-        let alike = self.changes.first().is_some_and(|first| discriminant(first) == discriminant(change));
-        alike && position == self.first + self.changes.len() && !self.behind.contains(&index)
+impl BulkGroup<'_> {
+    fn can_append(&self, index: usize, position: usize, change: &BulkOp<'_>) -> bool {
+        let is_same_kind =
+            self.changes.first().is_some_and(|first| discriminant(first) == discriminant(change));
+        is_same_kind && position == self.first + self.changes.len() && !self.dependents.contains(&index)
     }
 
     fn close(self, steps: &mut [BatchStep]) {
         if self.changes.len() > 1 {
-            let shortcut = FastPath { script: BulkOp::script(&self.changes), steps: self.changes.len() };
-            steps[self.first].fast_path = Some(shortcut);
+            let fast_path = FastPath { script: BulkOp::script(&self.changes), steps: self.changes.len() };
+            steps[self.first].fast_path = Some(fast_path);
         }
     }
 }
 
-/// Gives each row of `steps` its shortcut. `positions` says which step each resource is.
-fn join(
+/// Attaches a fast path to each group of similar steps. `positions` maps resources to steps.
+fn attach_fast_paths(
     graph: &Graph,
-    judged: &BTreeMap<usize, Assessment>,
+    assessments: &BTreeMap<usize, Assessment>,
     positions: &BTreeMap<usize, usize>,
     steps: &mut [BatchStep],
 ) {
     let resources: BTreeMap<usize, usize> = positions.iter().map(|(index, at)| (*at, *index)).collect();
-    let mut row = Row::default();
+    let mut group = BulkGroup::default();
     for (position, index) in resources {
-        // A debt is written down before its file changes, and the way back with it.
-        let plain = judged.get(&index).filter(|_| steps[position].pending_restarts.is_empty());
+        // A step with pending restarts runs alone, because it must record them and its rollback data
+        // before it changes the file.
+        let plain = assessments.get(&index).filter(|_| steps[position].pending_restarts.is_empty());
         let Some(change) = plain.and_then(|a| a.kind.manage().bulk_op(&a.change)) else { continue };
-        if !row.takes(index, position, &change) {
-            std::mem::replace(&mut row, Row { first: position, ..Row::default() }).close(steps);
+        if !group.can_append(index, position, &change) {
+            std::mem::replace(&mut group, BulkGroup { first: position, ..BulkGroup::default() }).close(steps);
         }
         if matches!(change, BulkOp::Start { .. }) {
-            row.behind.extend(graph.descendants(index));
+            group.dependents.extend(graph.descendants(index));
         }
-        row.changes.push(change);
+        group.changes.push(change);
     }
-    row.close(steps);
+    group.close(steps);
 }

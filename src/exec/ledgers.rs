@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 
 use super::event::Event;
 use super::mutex::lock;
-use super::remember::remember;
+use super::remember::hash_cache_script;
 use super::worker::Worker;
 use crate::facts::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE};
 use crate::ledger::{Ledger, LedgerHeader, OwnedResource, VERSION};
@@ -59,7 +59,7 @@ impl Worker<'_> {
                 ledger.inventory.clone_from(&self.inventory);
             }
         });
-        self.store_ledgers(ledgers, |host| remember(host, self.planner.resources)).await;
+        self.store_ledgers(ledgers, |host| hash_cache_script(host, self.planner.resources)).await;
     }
 
     /// Returns whether the resource is recorded in the ledger of `host`. A run-once resource is

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use data_encoding::HEXLOWER;
 
-use super::arrange::arranged;
+use super::arrange::optimized_batch;
 use super::batch::BatchStep;
 use super::connections::RunConnections;
 use super::event::{Event, EventSink, Outcome};
@@ -165,7 +165,8 @@ impl Worker<'_> {
     async fn apply_and_verify(&self, host: &str, steps: &[(usize, Vec<usize>)]) -> Vec<(usize, Outcome)> {
         let guard = steps.iter().any(|(index, _)| self.planner.resources[*index].confirm);
         let guard = guard.then(|| HEXLOWER.encode(&rand::random::<[u8; 8]>()));
-        let (script, positions) = arranged(&self.planner, &lock(&self.assessments), steps, guard.as_deref());
+        let (script, positions) =
+            optimized_batch(&self.planner, &lock(&self.assessments), steps, guard.as_deref());
         let armed_at = Instant::now();
         let results = match self.upload_and_send(host, steps, &script).await {
             Ok(results) => results,

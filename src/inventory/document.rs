@@ -10,7 +10,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::plain_file::MAX_FILE_BYTES;
-use crate::problem::{MOST, Problem};
+use crate::problem::{MAX_PROBLEMS, Problem};
 use crate::span::Source;
 
 use super::catalog::Catalog;
@@ -48,7 +48,7 @@ pub(super) fn read(
     let (text, found) = redact::redact(mended.as_ref().map_or(text, |(text, _)| text));
     let source = Source::new(name, text);
     let mut early: Vec<Problem> = mended.map(|(_, at)| line_end::problem(&source, at)).into_iter().collect();
-    for secret in found.into_iter().take(MOST) {
+    for secret in found.into_iter().take(MAX_PROBLEMS) {
         let message = format!("`{}` contains a literal secret", secret.key);
         early.push(
             Problem::error(&source, "HAC-E060", secret.span.clone(), message)

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::DeValue;
 
-use crate::problem::{MOST, Problem};
+use crate::problem::{MAX_PROBLEMS, Problem};
 use crate::span::Source;
 
 use super::mismatch;
@@ -57,7 +57,7 @@ impl Reader {
 
     /// Returns true if further problems would not be shown, so that building them can be skipped.
     pub(super) fn is_full(&self) -> bool {
-        self.problems.len() >= MOST || self.is_test_only
+        self.problems.len() >= MAX_PROBLEMS || self.is_test_only
     }
 
     pub(super) fn place(&mut self, path: &str, span: Range<usize>) {
@@ -75,7 +75,7 @@ impl Reader {
     }
 
     pub(super) fn wrong(&mut self, wrong: Wrong, span: Range<usize>, path: &str) {
-        if self.problems.len() >= MOST {
+        if self.problems.len() >= MAX_PROBLEMS {
             return;
         }
         let message = format!("`{path}` {}", wrong.message);

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Error};
 
-use crate::problem::{MOST, Problem, Problems};
+use crate::problem::{MAX_PROBLEMS, Problem, Problems};
 use crate::span::Source;
 
 use super::single::lists_as_tables;
@@ -56,7 +56,7 @@ pub(super) fn diagnose(
             span = opening_quotes(&source.text, span.start);
         }
         let line = line_of(&source.text, span.start);
-        if report.problems.len() >= MOST {
+        if report.problems.len() >= MAX_PROBLEMS {
             report.unreliable.push(line.start..source.text.len());
             report.structure = true;
             break;
@@ -97,8 +97,8 @@ fn multi_line_errors(source: &Arc<Source>, lists: &[&'static str]) -> SyntaxRepo
             header.start..next_header(&source.text, line_of(&source.text, header.start).end)
         };
         // Beyond the problem limit, skip the rest of the file.
-        let rest = headers.get(MOST).map(|header| header.start..source.text.len() + 1);
-        report.unreliable.extend(headers.iter().take(MOST).map(whole).chain(rest));
+        let rest = headers.get(MAX_PROBLEMS).map(|header| header.start..source.text.len() + 1);
+        report.unreliable.extend(headers.iter().take(MAX_PROBLEMS).map(whole).chain(rest));
         report.structure = true;
     }
     report

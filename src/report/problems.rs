@@ -30,7 +30,7 @@ pub fn text(problems: &[Problem], paint: OutputStyle) -> String {
         previous = Some((source, shown));
     }
     if problems.len() > MAX_SHOWN_PROBLEMS {
-        let least = if problems.len() >= problem::MOST { "at least " } else { "" };
+        let least = if problems.len() >= problem::MAX_PROBLEMS { "at least " } else { "" };
         let _ = writeln!(text, "and {least}{} more\n", problems.len() - MAX_SHOWN_PROBLEMS);
     }
     text
@@ -108,7 +108,7 @@ mod tests {
     fn two_labels_share_one_snippet() {
         let source = Source::new("cluster.toml", "a = 1\nb = \"\u{1b}[31m\"\n");
         let problem = Problem::error(&source, "HAC-E010", 0..5, "a and b differ")
-            .says("one")
+            .label("one")
             .also(6..15, "the other")
             .help("make them equal");
         insta::assert_snapshot!(text(std::slice::from_ref(&problem), OutputStyle::default()), @r#"

@@ -1,14 +1,13 @@
-//! Owns the forms in which a value may stand in a text: as it is, quoted for some
-//! format, or encoded. Must not know names.
+//! The literal, escaped and encoded forms in which a secret can appear in output.
 
 use data_encoding::{BASE64, BASE64URL, HEXLOWER, HEXUPPER};
 
 use crate::escape::FILTERS;
 
-/// A form of fewer characters is found everywhere.
-const SHORTEST: usize = 6;
+/// The minimum length of a derived form. Shorter strings would match unrelated text.
+const MIN_FORM_CHARS: usize = 6;
 
-/// All forms of one value, each once; never an empty one.
+/// Returns the distinct, non-empty forms of `value`, longest first.
 pub(super) fn forms(value: &str) -> Vec<String> {
     let json = serde_json::Value::from(value).to_string();
     let json = json[1..json.len() - 1].to_owned();
@@ -21,27 +20,28 @@ pub(super) fn forms(value: &str) -> Vec<String> {
         value.replace('\\', r"\\").replace('\'', "''"),
         value.replace('\'', r"'\''"),
         value.replace('$', "$$"),
-        xml(value),
-        percent(value, "-._~").replace("%20", "+"),
+        xml_escape(value),
+        percent_encode(value, "-._~").replace("%20", "+"),
         HEXLOWER.encode(value.as_bytes()),
         HEXUPPER.encode(value.as_bytes()),
     ];
-    // What one may leave as it is: nothing, what the `url` filter does, what RFC 3986 does, a path's, JavaScript's,
-    // all that a URL may hold.
+    // The characters that common URL encoders leave unescaped: none, the `url` filter, RFC 3986, path
+    // encoding, JavaScript, and everything that is valid in a URL.
     for safe in ["", "-._", "-._~", "-._~/", "-._~!'()*", "-._~!$&'()*+,;=:@/?"] {
-        let upper = percent(value, safe);
-        forms.extend([lower(&upper), upper]);
+        let upper = percent_encode(value, safe);
+        forms.extend([lowercase_escapes(&upper), upper]);
     }
     for escaped in FILTERS.iter().filter_map(|(_, filter)| filter(value).ok()) {
         let unquoted = escaped.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
         forms.extend(unquoted.map(str::to_owned));
     }
     for before in 0..3 {
-        forms.extend([inside(&BASE64, before, value), inside(&BASE64URL, before, value)]);
+        forms.extend([base64_fragment(&BASE64, before, value), base64_fragment(&BASE64URL, before, value)]);
     }
-    forms.retain(|form| form.chars().count() >= SHORTEST && form != value);
-    // A value of several lines is printed line by line.
-    let lines = value.lines().map(str::trim).filter(|line| value.contains('\n') && line.len() >= SHORTEST);
+    forms.retain(|form| form.chars().count() >= MIN_FORM_CHARS && form != value);
+    // A multi-line value may be printed one line at a time.
+    let lines =
+        value.lines().map(str::trim).filter(|line| value.contains('\n') && line.len() >= MIN_FORM_CHARS);
     forms.extend(lines.map(str::to_owned));
     forms.push(value.to_owned());
     forms.retain(|form| !form.is_empty());
@@ -50,20 +50,21 @@ pub(super) fn forms(value: &str) -> Vec<String> {
     forms
 }
 
-fn xml(value: &str) -> String {
+fn xml_escape(value: &str) -> String {
     let pairs = [('&', "&amp;"), ('<', "&lt;"), ('>', "&gt;"), ('"', "&quot;"), ('\'', "&#39;")];
     pairs.iter().fold(value.to_owned(), |text, (c, entity)| text.replace(*c, entity))
 }
 
-/// As in a URL, where what is `safe` stays.
-fn percent(value: &str, safe: &str) -> String {
+/// Percent-encodes every byte except ASCII letters, digits and the characters in `safe`.
+fn percent_encode(value: &str, safe: &str) -> String {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || safe.as_bytes().contains(&byte);
-    let one = |byte: &u8| if plain(*byte) { char::from(*byte).to_string() } else { format!("%{byte:02X}") };
-    value.as_bytes().iter().map(one).collect()
+    let encode =
+        |byte: &u8| if plain(*byte) { char::from(*byte).to_string() } else { format!("%{byte:02X}") };
+    value.as_bytes().iter().map(encode).collect()
 }
 
-/// The digits behind each `%` in lower case.
-fn lower(text: &str) -> String {
+/// Converts the two hex digits after each `%` to lower case.
+fn lowercase_escapes(text: &str) -> String {
     let mut parts = text.split('%');
     let first = parts.next().unwrap_or_default().to_owned();
     parts.fold(first, |text, part| {
@@ -72,9 +73,10 @@ fn lower(text: &str) -> String {
     })
 }
 
-/// What is the same whatever stands around it, where `before` bytes (of three) stand
-/// before it: `user:password` is encoded as one.
-fn inside(encoding: &data_encoding::Encoding, before: usize, value: &str) -> String {
+/// Returns the part of the Base64 encoding of `value` that does not depend on the surrounding bytes, if
+/// `value` starts `before` bytes into a three-byte group. This finds a password in an encoded
+/// `user:password`.
+fn base64_fragment(encoding: &data_encoding::Encoding, before: usize, value: &str) -> String {
     let bytes = [&vec![0; before][..], value.as_bytes()].concat();
     let text = encoding.encode(&bytes);
     let (from, to) = ((before * 8).div_ceil(6), bytes.len() * 8 / 6);
@@ -86,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_usual_form_is_known() {
+    fn common_escapes_and_encodings_are_covered() {
         let value = "p/w \"o'r$d\\<1>\u{e9}";
         let known = forms(value);
         let basic = BASE64.encode(format!("patroni:{value}").as_bytes());
@@ -107,7 +109,7 @@ mod tests {
             assert!(known.iter().any(|form| text.contains(form.as_str())), "{text}: {known:?}");
         }
         assert_eq!(forms(""), [""; 0]);
-        assert_eq!(forms("a/"), ["a/"], "a short form is found everywhere");
+        assert_eq!(forms("a/"), ["a/"], "short derived forms are omitted");
         assert!(!forms(" of one line ").contains(&"of one line".to_owned()));
         assert!(!forms("one line of it\nor").contains(&"or".to_owned()));
         assert!(forms("one line of it\nanother line").contains(&"another line".to_owned()));

@@ -111,11 +111,11 @@ fn fmt_does_not_write_with_check_or_a_syntax_error() {
     let check = || project.run(&["fmt", "--check"]);
     let result = check();
     assert_eq!((result.code, contents()), (2, unformatted.clone()));
-    assert_eq!(result.out, "cluster.toml is laid out otherwise: `hacluster fmt` mends that.\n");
+    assert_eq!(result.out, "cluster.toml is not formatted; run `hacluster fmt`.\n");
     let result = project.run(&["fmt"]);
     assert_eq!(
         (result.code, result.out.as_str(), contents()),
-        (0, "cluster.toml is laid out anew.\n", format_inventory(&unformatted))
+        (0, "Formatted cluster.toml.\n", format_inventory(&unformatted))
     );
     assert_eq!((check().code, project.run(&["-q", "fmt", "--check"]).out), (0, String::new()));
     let broken = format!("{unformatted}[postgres\n");

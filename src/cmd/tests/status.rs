@@ -215,7 +215,7 @@ fn service_is_healthy_if_it_runs_and_passes_its_check() {
     let redis_status = |active: &str, check: i32| {
         let found = observed(|all, unreachable| {
             let mut needs = crate::facts::Needs::default();
-            crate::cmd::services::ask(&world, "n1", &mut needs, &|_| true);
+            crate::cmd::services::add_status_needs(&world, "n1", &mut needs, &|_| true);
             let unit = UnitFact { active: active.to_owned(), ..UnitFact::default() };
             let facts = all.get_mut("n1").unwrap();
             facts.units.extend(needs.units.into_iter().map(|name| (name, Fact::Present(unit.clone()))));

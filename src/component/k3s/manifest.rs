@@ -83,7 +83,7 @@ impl Manifest {
     /// sentence about the manifest.
     pub fn health(&self, host: &Facts) -> (Health, String) {
         match self.observed_state(host) {
-            None => (Health::Unknown, "could not be looked at".to_owned()),
+            None => (Health::Unknown, "could not be checked".to_owned()),
             Some(state) if state.digest.is_empty() => (Health::Broken, "is not there".to_owned()),
             Some(state) if state.unready.is_empty() => (Health::Well, "runs".to_owned()),
             Some(state) => {

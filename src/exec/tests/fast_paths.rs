@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use super::applies::ids;
 use super::test_cluster::TestCluster;
-use crate::exec::arrange::arranged;
+use crate::exec::arrange::optimized_batch;
 use crate::exec::mutex::lock;
 
 const STEPS: &str = r#"
@@ -54,7 +54,7 @@ async fn describe_batch(order: &[&str], guard: Option<&str>) -> String {
         (all.position(|r| r.step == **step && r.host() == Some("n1")).unwrap(), Vec::new())
     };
     let order: Vec<_> = order.iter().map(find).collect();
-    let (steps, _) = arranged(&worker.planner, &lock(&worker.assessments), &order, guard);
+    let (steps, _) = optimized_batch(&worker.planner, &lock(&worker.assessments), &order, guard);
     steps.iter().fold(String::new(), |mut text, step| {
         let more = step.fast_path.as_ref().map(|one| format!("+{}", one.steps)).unwrap_or_default();
         let _ = write!(text, "{}{more} ", name(lab.model.find(&step.ids[0])));

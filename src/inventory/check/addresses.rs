@@ -46,7 +46,7 @@ pub(super) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec
         }
         let Some(first): Option<MachineAddress> = seen.insert(address, machine) else { continue };
         let message = format!("{address} of {description} is already the address of {}", first.description);
-        let problem = inventory.problem("HAC-E020", &path, message).says("choose another address");
+        let problem = inventory.problem("HAC-E020", &path, message).label("choose another address");
         let note = format!("{} uses it here", first.description);
         problems.push(problem.also(inventory.span(&first.path), note).help(free.hint(&path, address)));
     }

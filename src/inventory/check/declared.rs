@@ -85,7 +85,7 @@ pub(super) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
         for DeclaredName { of, name, path } in names {
             let Some(first) = seen.insert((of.as_str(), name.clone()), path.clone()) else { continue };
             let message = format!("the {kind} \"{name}\" is declared twice");
-            let problem = inventory.problem("HAC-E032", &path, message).says("declared again here");
+            let problem = inventory.problem("HAC-E032", &path, message).label("declared again here");
             let first = inventory.span(&first);
             problems.push(problem.also(first, "first declared here").help("remove one of the declarations"));
         }

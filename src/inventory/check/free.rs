@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use crate::inventory::Inventory;
-use crate::problem::MOST;
+use crate::problem::MAX_PROBLEMS;
 
 /// The static address of a machine, with the path of the key that sets it.
 pub(super) struct MachineAddress {
@@ -82,7 +82,7 @@ impl<'i> FreeAddresses<'i> {
     /// After `MOST` suggestions the hint is generic, because further problems are not shown.
     pub(super) fn hint(&self, key: &str, near: Ipv4Addr) -> String {
         let mut offered = self.offered.borrow_mut();
-        if offered.len() >= MOST {
+        if offered.len() >= MAX_PROBLEMS {
             return "choose an unused address".to_owned();
         }
         let found = offered.get(key).copied().or_else(|| {

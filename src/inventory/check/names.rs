@@ -39,7 +39,7 @@ pub(super) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
     for (name, path) in names {
         let Some(first) = seen.insert(name.clone(), path.clone()) else { continue };
         let message = format!("the name \"{name}\" is used twice");
-        let problem = inventory.problem("HAC-E032", &path, message).says("used again here");
+        let problem = inventory.problem("HAC-E032", &path, message).label("used again here");
         problems.push(
             problem.also(inventory.span(&first), "first used here").help("give each node a unique name"),
         );

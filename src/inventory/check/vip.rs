@@ -35,7 +35,7 @@ pub(super) fn used_by_node(inventory: &Inventory, free: &FreeAddresses<'_>) -> V
         let Some(machine) = machines.iter().find(|machine| machine.address == vip) else { continue };
         let message = format!("VIP {vip} is already the address of {}", machine.description);
         let problem = inventory.problem("HAC-E021", path, message);
-        let problem = problem.says(format!("choose a free address in {}", inventory.network.subnet));
+        let problem = problem.label(format!("choose a free address in {}", inventory.network.subnet));
         let note = format!("{} uses it here", machine.description);
         problems.push(problem.also(inventory.span(&machine.path), note).help(free.hint(path, vip)));
     }

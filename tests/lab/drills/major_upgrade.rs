@@ -86,7 +86,7 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     let leader = stage.cluster()?.leader("node1")?;
     stage.lab.sh(&leader, BREAK_PG_UPGRADE)?;
     let failed = stage.expect(1, &["upgrade", "--confirm", "cold"])?;
-    ensure!(failed.combined().contains("the old version runs again"), "{}", failed.describe());
+    ensure!(failed.combined().contains("the old version was restarted"), "{}", failed.describe());
     ensure!(
         row_totals_and_version(stage)? == "100000|5000050000|15",
         "after a failure: {}",
