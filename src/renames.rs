@@ -215,7 +215,7 @@ sysctl = { "vm.swappiness" = "1" }
             resources: &resources,
             playbooks: &[],
             inventory: &inventory,
-            is_complete: false,
+            is_destroying_cluster: false,
         };
         let removed =
             orphaned_resources(&wanted, [("n1", renames().upgrade_ledger(old_ledger()))].into_iter(), false);

@@ -105,10 +105,7 @@ fn a_step_can_be_disabled_only_if_no_file_needs_it() {
     let refused = disable("pre-promote-hook", "");
     assert!(refused.len() == 1 && refused[0].starts_with("HAC-E152 playbooks/mine.toml:3 "), "{refused:?}");
     let hinted = &refused[0][refused[0].find("assert = ").unwrap()..];
-    assert_eq!(
-        disable("pre-promote-hook", &format!("[[step]]\nname = \"own\"\n{hinted}\n")),
-        [""; 0]
-    );
+    assert_eq!(disable("pre-promote-hook", &format!("[[step]]\nname = \"own\"\n{hinted}\n")), [""; 0]);
 }
 
 #[test]

@@ -26,7 +26,8 @@ use crate::secrets::Secrets;
 
 /// The resources that conflict with the old Patroni or affect its etcd, and so wait until it is gone.
 /// A copy of the playbook from an earlier release has the assertion under its former name.
-const DEFERRED_RESOURCES: [&str; 3] = ["assert:no-unmanaged-patroni", "assert:no other Patroni", "unit:etcd.service"];
+const DEFERRED_RESOURCES: [&str; 3] =
+    ["assert:no-unmanaged-patroni", "assert:no other Patroni", "unit:etcd.service"];
 /// The step that overwrites the old Patroni's configuration.
 const SETTINGS_STEP: &str = "patroni/settings";
 /// The step that starts the new Patroni.

@@ -19,7 +19,7 @@ use super::{
     block_on, drift_metrics, drift_timer, guards, known_drift, lock, ownership,
     ownership::describe_kept_orphans,
 };
-use super::{reach, show, status};
+use super::{print_failure, reach, status};
 use crate::cli::{DriftCheckArgs, DriftCommand, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
@@ -37,7 +37,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<E
     }
     let notifier = notifier(globals, args);
     if let Some(Err(failure)) = notifier.as_ref().map(Notifier::check_started) {
-        show(ui, &failure);
+        print_failure(ui, &failure);
     }
     let mut failures = Vec::new();
     let mut checked = check(ui, globals, args, SecretsAccess::IfReadable);
@@ -94,7 +94,7 @@ fn conclude(
     }
     let Some(exit) = failures.iter().map(Failure::exit).max() else { return printed };
     for failure in &failures {
-        show(ui, failure);
+        print_failure(ui, failure);
     }
     Ok(exit)
 }

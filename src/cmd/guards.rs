@@ -28,7 +28,9 @@ pub(super) async fn observe(
     for (host, needs) in &mut first {
         needs.checks.clear();
         needs.queries.retain(|ask| trusted || !untrusted.contains(&ask.as_str()));
-        services::add_status_needs(world, host, needs, &|resource| trusted || resource.place.source.is_built_in);
+        services::add_status_needs(world, host, needs, &|resource| {
+            trusted || resource.place.source.is_built_in
+        });
     }
     let mut observed = reach::observe(world, reached, &first, sink).await?;
     let mut guards = guards(world, trusted);

@@ -113,8 +113,8 @@ fn rejection_reason(path: &str) -> Option<String> {
     let is_data_dir = DATA_ROOTS.iter().any(|dir| within(path, dir))
         || in_var.is_some_and(|name| !SYSTEM_VAR_DIRS.contains(&name));
     let system = SYSTEM_DIRS.iter().find(inside).filter(|_| !is_data_dir).map(|dir| (dir, "the system"));
-    let owned = || PACKAGE_DIRS.iter().find(inside).map(|dir| (dir, "the system or another package"));
-    let (dir, owner) = system.or_else(owned)?;
+    let packaged = || PACKAGE_DIRS.iter().find(inside).map(|dir| (dir, "the system or another package"));
+    let (dir, owner) = system.or_else(packaged)?;
     let location = if path == *dir { String::new() } else { format!(" which is inside {dir},") };
     Some(format!(",{location} a directory that belongs to {owner}"))
 }

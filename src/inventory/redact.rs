@@ -141,10 +141,10 @@ fn find_assignments(
         if value < scan.scanned_until && text[value..].starts_with(['"', '\'']) {
             continue;
         }
-        let span = value_span(text, value, line.end);
-        let content = &text[span.clone()];
+        let range = value_span(text, value, line.end);
+        let content = &text[range.clone()];
         if !content.is_empty() && !content.starts_with("secret://") && !["true", "false"].contains(&content) {
-            found.push(Found { key: key.to_owned(), span, table: table.to_owned() });
+            found.push(Found { key: key.to_owned(), span: range, table: table.to_owned() });
         }
     }
 }

@@ -100,7 +100,10 @@ fn an_unformatted_file_is_formatted() {
 
     address = ""
     "#);
-    assert_eq!(format_inventory(&UNFORMATTED.replace('\n', "\r\n")).replace('\r', ""), format_inventory(UNFORMATTED));
+    assert_eq!(
+        format_inventory(&UNFORMATTED.replace('\n', "\r\n")).replace('\r', ""),
+        format_inventory(UNFORMATTED)
+    );
 }
 
 #[test]

@@ -54,8 +54,9 @@ pub(super) fn unknown_databases(inventory: &Inventory) -> Vec<Problem> {
 /// Reports a `wal_level` that rules out logical slots. If the parameter is omitted, hacluster sets it.
 pub(super) fn wal_level(inventory: &Inventory) -> Vec<Problem> {
     let level = inventory.postgres.parameters.get("wal_level").map(Scalar::to_string);
-    let level =
-        level.filter(|level| !inventory.postgres.slot.is_empty() && !level.trim_matches('"').eq_ignore_ascii_case("logical"));
+    let level = level.filter(|level| {
+        !inventory.postgres.slot.is_empty() && !level.trim_matches('"').eq_ignore_ascii_case("logical")
+    });
     let problem = |level: String| {
         let message = format!("`wal_level` is {level}, but logical replication slots require \"logical\"");
         inventory.problem(CODE, "postgres.parameters.wal_level", message).help("remove the line")

@@ -37,7 +37,7 @@ pub(in crate::inventory) fn read_aliases(
         }
     }
     let mut aliases: Vec<Alias> = aliases.into_iter().map(|(alias, _)| alias).collect();
-    if let Some(table) = table.filter(|_| !source.built_in) {
+    if let Some(table) = table.filter(|_| !source.is_built_in) {
         let inherited: Vec<Alias> =
             inherited_aliases(table).filter(|alias| !aliases.contains(alias)).collect();
         aliases.extend(inherited);

@@ -152,7 +152,7 @@ impl Reading<'_> {
         let mut ports = ports.into_iter().filter_map(|port| self.port(port, &settings)).collect::<Vec<_>>();
         let mut refusals: Vec<Refusal> =
             refusals.into_iter().filter_map(|one| self.refusal(one, &settings)).collect();
-        if !self.source.built_in {
+        if !self.source.is_built_in {
             rename_settings(self.name, &mut settings, &mut ports, &mut refusals);
         }
         Declaration {

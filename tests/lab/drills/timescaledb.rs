@@ -198,8 +198,8 @@ pub fn restore_dropped_hypertable(stage: &mut Stage) -> Result<f64> {
     )?;
     ensure!(row_count.trim() == "1000", "{row_count} rows are beside the data");
     stage.lab.sh(HOST, "systemctl stop postgres-beside")?;
-    let restore =
-        stage.expect(0, &["restore", target_time.trim(), "--component", "timescaledb", "--confirm", "cold"])?;
+    let restore = stage
+        .expect(0, &["restore", target_time.trim(), "--component", "timescaledb", "--confirm", "cold"])?;
     let row_count = owner_client(stage)?.run(COUNT_ROWS)?;
     ensure!(row_count == "1000", "{row_count} rows are back: {}", restore.describe());
     stage.expect_converged()?;
