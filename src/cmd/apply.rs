@@ -55,12 +55,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     // Create a missing NAS machine first, because any other step may depend on it.
     let missing = if is_full_apply { block_on(MissingNasMachine::detect(&world))?? } else { None };
     if let Some(missing) = missing {
-        let options = SnapshotOptions {
-            diff: options.diff,
-            trusted: HashCachePolicy::Downloads,
-            allowed: options.allowed.clone(),
-            selection: missing.creation_steps(&world)?,
-        };
+        let options = options_with_selection(&options, missing.creation_steps(&world)?);
         let exit = block_on(plan_and_apply(ui, &mut world, args, options, None, confirm))??;
         if exit != Exit::Clean {
             return Ok(exit);
@@ -72,6 +67,16 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         world.advance_secrets_rotation(ui)?;
     }
     Ok(exit)
+}
+
+/// Returns the options for applying `selection`, with the diff setting and permissions of `options`.
+fn options_with_selection(options: &SnapshotOptions, selection: Selection) -> SnapshotOptions {
+    SnapshotOptions {
+        diff: options.diff,
+        trusted: HashCachePolicy::Downloads,
+        allowed: options.allowed.clone(),
+        selection,
+    }
 }
 
 pub(super) async fn plan_and_apply(

@@ -184,17 +184,8 @@ pub(super) fn assess_drift(
     selection: &Selection,
 ) -> DriftReport {
     let covers = |a: &&Assessment| selection.covers(&world.resources[a.index], &a.host);
-    let unreachable_hosts = observed.unreachable.clone().into_iter();
-    let mut report = DriftReport {
-        cluster: world.name().to_owned(),
-        unreachable: unreachable_hosts
-            .filter(|(host, _)| selection.affects_host(host, &world.resources))
-            .collect(),
-        hosts: observed.facts.len(),
-        resources: plan.assessments.iter().filter(covers).count(),
-        remarks: remarks(world, plan, observed),
-        ..DriftReport::default()
-    };
+    let resources = plan.assessments.iter().filter(covers).count();
+    let mut report = DriftReport { resources, ..report_without_findings(world, plan, observed, selection) };
     let explainer = ChangeExplainer::new(world, observed);
     // Skip unchanged resources, so that the large ledgers are only parsed if necessary.
     let is_unchanged = |a: &&Assessment| a.change.is_none() && !a.lacks_secrets;
@@ -224,6 +215,25 @@ pub(super) fn assess_drift(
     let today = Date::at(observed.view.now);
     known_drift::separate_known_drift(&mut report, &world.inventory, &observed.renames, &today, is_complete);
     report
+}
+
+/// Returns a report that has only the cluster name, the host count, the unreachable hosts and the remarks.
+fn report_without_findings(
+    world: &World,
+    plan: &Plan,
+    observed: &ObservedState,
+    selection: &Selection,
+) -> DriftReport {
+    let unreachable_hosts = observed.unreachable.clone().into_iter();
+    DriftReport {
+        cluster: world.name().to_owned(),
+        unreachable: unreachable_hosts
+            .filter(|(host, _)| selection.affects_host(host, &world.resources))
+            .collect(),
+        hosts: observed.facts.len(),
+        remarks: remarks(world, plan, observed),
+        ..DriftReport::default()
+    }
 }
 
 fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> DriftFinding {

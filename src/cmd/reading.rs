@@ -109,6 +109,17 @@ pub(super) async fn take_snapshot(
     let reading =
         PlanSnapshot { observed, started_at, plan, left_out, effects, selection_text, contents, refusals };
     let mut reading = reading.select(world, &options.selection);
+    run_preflight_checks(world, &mut reading, reached, sink).await;
+    Ok(reading)
+}
+
+/// Runs the preflight checks on the selected changes, and stores the refusals and remarks in `reading`.
+async fn run_preflight_checks(
+    world: &World,
+    reading: &mut PlanSnapshot,
+    reached: &HostResults<Prober>,
+    sink: &dyn EventSink,
+) {
     let (conflicts, first_run_refusals) = tokio::join!(
         address_conflicts::find_conflicts(
             world,
@@ -134,7 +145,6 @@ pub(super) async fn take_snapshot(
         reading.selected_changes(),
     ));
     reading.effects.extend(conflicts.remarks);
-    Ok(reading)
 }
 
 /// Adds the orphaned resources to the graph and probes their current state.

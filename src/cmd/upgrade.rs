@@ -74,8 +74,8 @@ async fn upgrade_data(ui: &Ui, world: &World, args: &UpgradeArgs) -> Result<bool
     }
     let hosts = LockedHosts::lock(&reached.ok, "upgrade").await.map_err(apply::failure)?;
     let replicas = members.iter().filter(|name| **name != primary).map(|name| (*name).to_owned()).collect();
-    let members =
-        PostgresMembers { ui, hosts, primary, replicas, rest_port: world.inventory.postgres.rest_port };
+    let rest_port = world.inventory.postgres.rest_port;
+    let members = PostgresMembers { ui, hosts, primary, replicas, rest_port };
     let from_to = format!("PostgreSQL {current} -> {wanted}");
     Upgrade { world, members, from_to, context: world.inventory.context() }.run(args).await
 }

@@ -82,10 +82,7 @@ impl World {
         let mut resources =
             ok_or_record(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();
         user_files::attach_local_files(&mut resources, &globals.file, &files, &renderer);
-        if problems.is_empty() {
-            problems.extend(pins::unused_version_pins(&inventory, &resources));
-            problems.extend(pins::unpinned_downloads(&inventory, &resources));
-        }
+        check_pins(&inventory, &resources, &mut problems);
         let world = Self {
             hosts: inventory.hosts(),
             file: globals.file.clone(),
@@ -252,6 +249,14 @@ impl World {
             &playbooks,
             resources.filter(|(index, _)| is_selected(*index)).map(|(_, resource)| resource),
         )
+    }
+}
+
+/// Reports unused version pins and unpinned downloads, unless there are other problems already.
+fn check_pins(inventory: &Inventory, resources: &[Resource], problems: &mut Vec<Problem>) {
+    if problems.is_empty() {
+        problems.extend(pins::unused_version_pins(inventory, resources));
+        problems.extend(pins::unpinned_downloads(inventory, resources));
     }
 }
 

@@ -57,17 +57,8 @@ pub(crate) fn peer_probes(
         host_needs.services.patroni.is_some() || !host_needs.services.etcd.is_empty()
     });
     let probing_hosts = members.map(|(host, _)| host).filter(is_reachable).take(PROBING_HOSTS);
-    probing_hosts
-        .map(|host| {
-            (
-                host.clone(),
-                Needs {
-                    services: ServiceNeeds { peers: peer_needs.clone(), ..ServiceNeeds::default() },
-                    ..Needs::default()
-                },
-            )
-        })
-        .collect()
+    let services = || ServiceNeeds { peers: peer_needs.clone(), ..ServiceNeeds::default() };
+    probing_hosts.map(|host| (host.clone(), Needs { services: services(), ..Needs::default() })).collect()
 }
 
 /// Returns the endpoints of the members on `host` whose health is unknown.

@@ -133,7 +133,7 @@ impl Worker<'_> {
                 }
                 VerificationStatus::Pending => {}
                 VerificationStatus::Starting | VerificationStatus::Failed => {
-                    any_rolled_back |= self.roll_back(&task).await
+                    any_rolled_back |= self.roll_back(&task).await;
                 }
             }
         }
@@ -206,6 +206,11 @@ impl Worker<'_> {
         {
             self.sink.event(Event::Note { text: format!("{host}: {why}") });
         }
+        self.wait_for_group_recovery(group).await;
+    }
+
+    /// Waits up to `RECOVERY_SECONDS` for the group to become healthy, and reports the result.
+    async fn wait_for_group_recovery(&self, group: GroupId) {
         let started = Instant::now();
         while started.elapsed() < Duration::from_secs(RECOVERY_SECONDS) {
             let poll_started = Instant::now();

@@ -125,13 +125,17 @@ impl Worker<'_> {
             // Use the shorter of the last two polls: a slow host is slow every time, whereas a
             // single slow poll only hit a service that was starting.
             let previous = std::mem::replace(&mut took, poll_started.elapsed());
-            // The interval between two healthy polls is measured from start to start.
-            let pause = if passed > 0 {
-                POLL_INTERVAL.saturating_sub(polled_at.elapsed())
-            } else {
-                took.min(previous).max(POLL_INTERVAL)
-            };
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(next_poll_delay(passed > 0, polled_at, took.min(previous))).await;
         }
+    }
+}
+
+/// Returns the delay before the next health poll.
+fn next_poll_delay(is_healthy: bool, polled_at: Instant, poll_duration: Duration) -> Duration {
+    if is_healthy {
+        // The interval between two healthy polls is measured from start to start.
+        POLL_INTERVAL.saturating_sub(polled_at.elapsed())
+    } else {
+        poll_duration.max(POLL_INTERVAL)
     }
 }

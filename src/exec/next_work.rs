@@ -208,11 +208,7 @@ impl Schedule<'_> {
             .into_iter()
             .filter(|group| group.is_formed(view) && !self.is_group_stopped(*group, view))
             .find_map(|group| {
-                let pending: Vec<(NodeIndex, usize)> = self
-                    .resource_nodes()
-                    .filter(|(node, _)| !self.state(*node).has_ended() && !self.needs_no_work(*node))
-                    .filter(|(_, index)| self.rolling_group(*index, view) == Some(group))
-                    .collect();
+                let pending = self.pending_rolling_steps(group, view);
                 // Steps that create members run before steps that only restart them.
                 let creates_member = |index: usize| self.resources[index].makes_member();
                 let is_creating = pending.iter().any(|(_, index)| creates_member(*index));
@@ -246,5 +242,13 @@ impl Schedule<'_> {
                 let step = *ready.iter().find(|index| *host(index) == first)?;
                 Some(Work::Roll { group, step })
             })
+    }
+
+    /// Returns the unfinished steps in the rolling update of `group`, as graph node and resource index.
+    fn pending_rolling_steps(&self, group: GroupId, view: &View) -> Vec<(NodeIndex, usize)> {
+        self.resource_nodes()
+            .filter(|(node, _)| !self.state(*node).has_ended() && !self.needs_no_work(*node))
+            .filter(|(_, index)| self.rolling_group(*index, view) == Some(group))
+            .collect()
     }
 }

@@ -142,11 +142,8 @@ impl Worker<'_> {
             (Some(0), _) => Outcome::Changed,
             (status, result) => Outcome::Failed { why: failure_message(result, status) },
         };
-        self.record(&JournalRecord::StepEnded {
-            id,
-            outcome: journal::outcome_name(&outcome).to_owned(),
-            time: now(),
-        });
+        let outcome_name = journal::outcome_name(&outcome).to_owned();
+        self.record(&JournalRecord::StepEnded { id, outcome: outcome_name, time: now() });
         if let Outcome::Failed { why } = outcome {
             return Err(format!("the {word} from {from} to {to} failed: {why}"));
         }

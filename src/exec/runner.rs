@@ -73,11 +73,8 @@ impl BatchRunner<'_> {
         }
         if !parser.stray_lines.is_empty() {
             let stray = std::mem::take(&mut parser.stray_lines);
-            parser
-                .results
-                .iter_mut()
-                .filter(|r| r.status.is_none())
-                .for_each(|r| r.lines.extend(stray.clone()));
+            let unfinished = parser.results.iter_mut().filter(|r| r.status.is_none());
+            unfinished.for_each(|r| r.lines.extend(stray.clone()));
         }
         Ok(parser.results)
     }
@@ -113,10 +110,10 @@ impl BatchRunner<'_> {
             BatchLine::Output(line) => sink.event(Event::Output { host: host.to_owned(), line }),
             BatchLine::Waiting(what, seen) => sink.event(Event::waiting(format!("{what} on {host}"), seen)),
             BatchLine::Released(what, millis) => {
-                sink.event(Event::Free { what: format!("{what} on {host}"), millis })
+                sink.event(Event::Free { what: format!("{what} on {host}"), millis });
             }
             BatchLine::Progress(what) => {
-                sink.event(Event::Progress { host: host.to_owned(), what: self.redact(&what) })
+                sink.event(Event::Progress { host: host.to_owned(), what: self.redact(&what) });
             }
             BatchLine::Began(_) | BatchLine::Ended(_) | BatchLine::Nothing => {}
         };

@@ -63,22 +63,12 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
         identity: lines::parse_identity(identity.rows()),
         pending_restarts: pending.rows().filter_map(lines::parse_key_value).collect(),
         ledger: Some(ledger).filter(|text| !text.trim().is_empty()).map(Compressed::new),
-        paths: parse_keyed_section(&needs.paths, get("paths"), &LOOKUP_STATUSES, path).into(),
-        hashes: parse_keyed_section(&needs.hashes, get("hashes"), &LOOKUP_STATUSES, lines::parse_hash_row),
-        packages: parse_keyed_section(
-            &needs.packages,
-            get("packages"),
-            &LOOKUP_STATUSES,
-            lines::parse_package_row,
-        ),
+        paths: parse_lookup_section(&needs.paths, get("paths"), path).into(),
+        hashes: parse_lookup_section(&needs.hashes, get("hashes"), lines::parse_hash_row),
+        packages: parse_lookup_section(&needs.packages, get("packages"), lines::parse_package_row),
         users: parse_keyed_section(&needs.users, get("users"), &GETENT_STATUSES, lines::parse_user_row),
         groups: parse_keyed_section(&needs.groups, get("groups"), &GETENT_STATUSES, lines::parse_group_row),
-        sysctls: parse_keyed_section(
-            &needs.sysctls,
-            get("sysctls"),
-            &LOOKUP_STATUSES,
-            lines::parse_sysctl_row,
-        ),
+        sysctls: parse_lookup_section(&needs.sysctls, get("sysctls"), lines::parse_sysctl_row),
         units: parse_units(&needs.units, get("units")),
         ..Facts::default()
     };
@@ -86,25 +76,18 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
     let first_column = |text: &str| text.split_whitespace().next().map(str::to_owned);
     facts.public_keys = parse_items(&needs.public_keys, get("public_keys"), nonce, first_column);
     facts.entries = parse_items(&needs.entries, get("entries"), nonce, |text| Some(text.to_owned()));
-    facts.removals =
-        parse_keyed_section(&needs.removals, get("removals"), &LOOKUP_STATUSES, lines::parse_removal_row);
-    facts.package_defaults = parse_keyed_section(
-        &needs.package_defaults,
-        get("shipped"),
-        &LOOKUP_STATUSES,
-        lines::parse_package_default_row,
-    );
+    facts.removals = parse_lookup_section(&needs.removals, get("removals"), lines::parse_removal_row);
+    facts.package_defaults =
+        parse_lookup_section(&needs.package_defaults, get("shipped"), lines::parse_package_default_row);
     facts.query_outputs = parse_items(&needs.queries, get("asks"), nonce, |text| Some(text.to_owned()));
     let changed = |line: &str| lines::parse_change_time_row(line, &needs.change_times);
-    facts.change_times = parse_keyed_section(&needs.change_times, get("changed"), &LOOKUP_STATUSES, changed);
+    facts.change_times = parse_lookup_section(&needs.change_times, get("changed"), changed);
     facts.checks = parse_checks(&needs.checks, get("checks"), nonce);
     facts.checks.extend(parse_confined_checks(&needs.confined, get("confined"), nonce));
     facts.services =
         needs.services.parse_facts(|name| get(name).map(|section| (section.body, section.status)));
-    facts.lan = needs
-        .lan
-        .as_ref()
-        .map(|_| get("lan").map_or_else(unanswered_fact, |s| lan::parse_scan(s.body, s.status)));
+    let scan = || get("lan").map_or_else(unanswered_fact, |s| lan::parse_scan(s.body, s.status));
+    facts.lan = needs.lan.as_ref().map(|_| scan());
     Ok(facts)
 }
 
@@ -152,6 +135,15 @@ fn parse_keyed_section<K: Ord + for<'k> From<&'k String>, T: RowPreference>(
     let error_for = |key: &String| section.read_error(key, ok_statuses, &errors);
     let absent = |key: &String| error_for(key).map_or(Fact::Absent, Fact::Unreadable);
     keys.iter().map(|k| (k.into(), rows.remove(k).map_or_else(|| absent(k), Fact::Present))).collect()
+}
+
+/// Parses a keyed section whose command exits with one of [`LOOKUP_STATUSES`] when it completes.
+fn parse_lookup_section<K: Ord + for<'k> From<&'k String>, T: RowPreference>(
+    keys: &BTreeSet<String>,
+    section: Option<&OutputSection<'_>>,
+    parse_row: impl Fn(&str) -> Option<(String, T)>,
+) -> BTreeMap<K, Fact<T>> {
+    parse_keyed_section(keys, section, &LOOKUP_STATUSES, parse_row)
 }
 
 /// Parses `systemctl show` output, which has one block per unit.

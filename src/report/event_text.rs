@@ -20,10 +20,11 @@ pub(super) fn format_event(event: &Event, verbosity: Verbosity, paint: OutputSty
     let line = match event {
         // The command prints the summary itself.
         Event::Connecting { .. } | Event::Progress { .. } | Event::RunEnded { .. } => return None,
-        Event::Connected { host, millis } | Event::Probed { host, millis } => {
-            let what = if matches!(event, Event::Connected { .. }) { "connected" } else { "gathered facts" };
-            return verbosity.verbose.then(|| format!("{}: {what} in {millis} ms", sanitize_line(host)));
-        }
+        Event::Connected { .. }
+        | Event::Probed { .. }
+        | Event::BatchStarted { .. }
+        | Event::Output { .. }
+        | Event::Waiting { .. } => return format_verbose_event(event, verbosity, paint),
         Event::Unreachable { host, kind, .. } => {
             format!("{} {}", sanitize_line(host), paint.yellow(kind.singular_phrase()))
         }
@@ -38,22 +39,9 @@ pub(super) fn format_event(event: &Event, verbosity: Verbosity, paint: OutputSty
             )
         }
         Event::Locked { hosts } => format!("Locked {}", sanitize_line(&hosts.join(", "))),
-        Event::BatchStarted { host, steps } => {
-            return verbosity.verbose.then(|| format!("{}: {}...", sanitize_line(host), format_batch(steps)));
-        }
-        Event::Output { host, line } => {
-            return verbosity
-                .verbose
-                .then(|| format!("{}: {}", sanitize_line(host), paint.dim(&sanitize_line(line))));
-        }
         Event::StepEnded { id, outcome, deed, millis, .. } => {
             let action_name = deed.map_or("changed", StepAction::as_str);
             return format_step_result(id, (outcome, action_name), *millis, verbosity, paint);
-        }
-        Event::Waiting { what, seen, .. } => {
-            return verbosity
-                .verbose
-                .then(|| format!("waiting for {}: {}", sanitize_line(what), sanitize_line(seen)));
         }
         Event::Healthy { what, millis } => {
             format!("{}: {} after {}", sanitize_line(what), paint.green("healthy"), format_duration(*millis))
@@ -62,6 +50,26 @@ pub(super) fn format_event(event: &Event, verbosity: Verbosity, paint: OutputSty
             format!("{}: available after {}", sanitize_line(what), format_duration(*millis))
         }
         Event::Note { text } => sanitize_line(text),
+    };
+    Some(line)
+}
+
+/// Returns the log line for an event that is only logged in verbose mode.
+fn format_verbose_event(event: &Event, verbosity: Verbosity, paint: OutputStyle) -> Option<String> {
+    if !verbosity.verbose {
+        return None;
+    }
+    let line = match event {
+        Event::Connected { host, millis } => format!("{}: connected in {millis} ms", sanitize_line(host)),
+        Event::Probed { host, millis } => format!("{}: gathered facts in {millis} ms", sanitize_line(host)),
+        Event::BatchStarted { host, steps } => format!("{}: {}...", sanitize_line(host), format_batch(steps)),
+        Event::Output { host, line } => {
+            format!("{}: {}", sanitize_line(host), paint.dim(&sanitize_line(line)))
+        }
+        Event::Waiting { what, seen, .. } => {
+            format!("waiting for {}: {}", sanitize_line(what), sanitize_line(seen))
+        }
+        _ => return None,
     };
     Some(line)
 }

@@ -80,11 +80,11 @@ impl HeartbeatState {
             }
             // A wait that is still in progress will be reported again.
             Event::StepEnded { id, .. } => {
-                (self.last_completed, self.current_wait) = (format!("{id} finished"), None)
+                (self.last_completed, self.current_wait) = (format!("{id} finished"), None);
             }
             Event::RunEnded { .. } => self.is_running = false,
             Event::Waiting { what, seen, .. } => {
-                self.current_wait = Some(format!("waiting for {what} ({seen})"))
+                self.current_wait = Some(format!("waiting for {what} ({seen})"));
             }
             Event::Healthy { .. } | Event::Free { .. } => self.current_wait = None,
             _ => {}

@@ -73,7 +73,7 @@ impl LiveQueryFormat {
                 ));
             }
             Self::Pairs | Self::Lines => {
-                setting_lines(text).for_each(|line| self.parse_line(line, &mut found))
+                setting_lines(text).for_each(|line| self.parse_line(line, &mut found));
             }
         }
         found
@@ -106,7 +106,7 @@ fn flatten_json(prefix: &str, json: &Value, found: &mut LiveSettings) {
         |name: &str| if prefix.is_empty() { name.to_owned() } else { format!("{prefix}.{name}") };
     match json {
         Value::Object(map) => {
-            map.iter().for_each(|(name, value)| flatten_json(&child_name(name), value, found))
+            map.iter().for_each(|(name, value)| flatten_json(&child_name(name), value, found));
         }
         Value::Array(list) => {
             list.iter()

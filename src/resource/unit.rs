@@ -108,6 +108,26 @@ impl Unit {
             change,
         }
     }
+
+    /// Returns the actual value of the `configuration` field: a pending action, or `current`.
+    fn describe_configuration(
+        &self,
+        unit: &UnitFact,
+        host: &Facts,
+        live: &Fields,
+        update_reason: Option<&str>,
+    ) -> String {
+        match host.pending_restarts.get(&self.full_name()) {
+            _ if update_reason.is_some() => format_pending_action("restart", update_reason),
+            Some(action) => format_pending_action(action, None),
+            None if *live != self.desired_live_fields() => self
+                .on_change
+                .action_name()
+                .map_or_else(String::new, |pending| format_pending_action(pending, None)),
+            None if unit.need_reload => "unit file changed on disk".to_owned(),
+            None => "current".to_owned(),
+        }
+    }
 }
 
 impl ResourceKind for Unit {
@@ -166,16 +186,7 @@ impl ResourceKind for Unit {
         };
         let (live, unknown) =
             live.map_or_else(|why| (self.desired_live_fields(), Some(why)), |live| (live, None));
-        let configuration = match host.pending_restarts.get(&self.full_name()) {
-            _ if update_reason.is_some() => format_pending_action("restart", update_reason.as_deref()),
-            Some(action) => format_pending_action(action, None),
-            None if live != self.desired_live_fields() => self
-                .on_change
-                .action_name()
-                .map_or_else(String::new, |pending| format_pending_action(pending, None)),
-            None if unit.need_reload => "unit file changed on disk".to_owned(),
-            None => "current".to_owned(),
-        };
+        let configuration = self.describe_configuration(unit, host, &live, update_reason.as_deref());
         let mut have = fields([
             ("masked", yes_no(unit.load == "masked")),
             ("enabled", yes_no(enabled)),

@@ -116,12 +116,7 @@ fn run_lane(mut stage: Stage, drills: &[Drill], tier: Tier) -> Vec<DrillResult> 
 }
 
 fn run_drill(stage: &mut Stage, drill: Drill, tier: Tier) -> DrillResult {
-    let skip_reason = match drill.tier {
-        Tier::Full if tier == Tier::Quick => Some("full tier only"),
-        Tier::Artifacts if artifacts::directory().is_none() => Some("no HACLUSTER_LAB_ARTIFACTS"),
-        _ => None,
-    };
-    if let Some(summary) = skip_reason.map(str::to_owned) {
+    if let Some(summary) = skip_reason(&drill, tier).map(str::to_owned) {
         return DrillResult {
             drill,
             summary,
@@ -158,6 +153,15 @@ fn run_drill(stage: &mut Stage, drill: Drill, tier: Tier) -> DrillResult {
         DrillResult { drill, summary, took, verdict, measurements: std::mem::take(&mut stage.measurements) };
     measurements::record(&row).unwrap_or_else(|error| eprintln!("not recorded: {error}"));
     row
+}
+
+/// Returns the reason why `drill` is skipped in a run of `tier`, or `None` if it runs.
+fn skip_reason(drill: &Drill, tier: Tier) -> Option<&'static str> {
+    match drill.tier {
+        Tier::Full if tier == Tier::Quick => Some("full tier only"),
+        Tier::Artifacts if artifacts::directory().is_none() => Some("no HACLUSTER_LAB_ARTIFACTS"),
+        _ => None,
+    }
 }
 
 /// Returns the verdict and summary of a drill that ended with an error, and prints diagnostics for

@@ -39,7 +39,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Resul
     )?;
     match command {
         SecretsCommand::Init | SecretsCommand::Recover { .. } | SecretsCommand::List => {
-            list::run(ui, &loaded)?
+            list::run(ui, &loaded)?;
         }
         SecretsCommand::Get { name } => get::run(ui, &loaded, name)?,
         SecretsCommand::Set { name } => change::set(ui, &loaded, name)?,

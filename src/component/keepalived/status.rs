@@ -60,7 +60,7 @@ impl VipStatus {
             }
             ([_], _) => {}
             (many, _) => {
-                problems.problems.push(format!("the VIP {address} is on {} at once", many.join(" and ")))
+                problems.problems.push(format!("the VIP {address} is on {} at once", many.join(" and ")));
             }
         }
         problems

@@ -58,28 +58,21 @@ fn add_member_condition(problems: &mut HealthFindings, host: &Host, cluster: &St
         }
         return;
     };
+    let source = source_suffix(&known);
     match (known.health, patroni.status_of(name)) {
         (Health::Well, _) if leader_timeline.is_some() && timeline(name) != leader_timeline => {
-            problems
-                .problems
-                .push(format!("{name} is not on the primary's timeline{}", source_suffix(&known)));
+            problems.problems.push(format!("{name} is not on the primary's timeline{source}"));
         }
         (Health::Broken, Some(status)) if status["state"] == "running" && held_lock.is_none() => {
-            problems
-                .problems
-                .push(format!("PostgreSQL on {name} is running but not streaming{}", source_suffix(&known)));
+            problems.problems.push(format!("PostgreSQL on {name} is running but not streaming{source}"));
         }
         (Health::Broken, Some(status)) if status["state"] == "running" => {
-            problems.problems.push(format!(
-                "{name} holds the leader lock but is not running as primary{}",
-                source_suffix(&known)
-            ));
+            let problem = format!("{name} holds the leader lock but is not running as primary{source}");
+            problems.problems.push(problem);
         }
         (Health::Broken, Some(status)) => {
             let state = status["state"].as_str().unwrap_or("unknown");
-            problems
-                .problems
-                .push(format!("PostgreSQL on {name} is in state {state:?}{}", source_suffix(&known)));
+            problems.problems.push(format!("PostgreSQL on {name} is in state {state:?}{source}"));
         }
         (Health::Broken, None) => {
             let observer = known.reported_by.map(|by| format!(" to {by}")).unwrap_or_default();

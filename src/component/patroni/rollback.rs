@@ -69,7 +69,7 @@ fn collect_settings(prefix: &str, body: &Map<String, Value>, lines: &mut Vec<Str
     for (key, value) in body {
         match value {
             Value::Object(map) if key == "postgresql" || key == "parameters" => {
-                collect_settings("", map, lines)
+                collect_settings("", map, lines);
             }
             Value::Object(map) => collect_settings(&format!("{prefix}{key}."), map, lines),
             Value::Null => lines.push(format!("{prefix}{key} (its default)")),

@@ -176,6 +176,13 @@ fn check_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Result<f64> {
     let after = stage.lab.on_all(&HOSTS, bad.list_processes)?;
     let touched = before.iter().zip(&after).filter(|(before, after)| before != after).count();
     ensure!(touched <= 1, "{touched} hosts have other processes: {before:?} {after:?}");
+    check_state_after_rollback(stage, bad)?;
+    check_harmless_override(stage, &override_path, &text)?;
+    Ok(outage)
+}
+
+/// Checks that no pending restart or failed unit remains, and that the edit is planned again.
+fn check_state_after_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Result {
     let pending_restarts =
         stage.lab.on_all(&HOSTS, "ls /var/lib/hacluster/debt /var/lib/hacluster/undo 2>/dev/null || :")?;
     ensure!(
@@ -192,8 +199,7 @@ fn check_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Result<f64> {
         again.is_some_and(|[add, change, remove]| change >= 4 && add + remove == 0),
         "{again:?} is planned again"
     );
-    check_harmless_override(stage, &override_path, &text)?;
-    Ok(outage)
+    Ok(())
 }
 
 /// Checks that a harmless template override is still applied normally, and then removes it.

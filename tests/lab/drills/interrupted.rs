@@ -205,12 +205,7 @@ fn fill_journal_disk(stage: &mut Stage) -> Result<String> {
     let steps_when_full = {
         let mount = StateDirMount::new(stage, "64k")?;
         mount.fill_leaving(0)?;
-        let output = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).run()?;
-        ensure!(
-            output.status == 1 && output.combined().contains("cannot write the journal"),
-            "{}",
-            output.describe()
-        );
+        expect_journal_write_failure(stage)?;
         count_started_steps(stage)?
     };
     ensure!(
@@ -223,12 +218,7 @@ fn fill_journal_disk(stage: &mut Stage) -> Result<String> {
         // Directories use no pages on a tmpfs, so the free page holds the journal's first few
         // steps.
         mount.fill_leaving(1)?;
-        let output = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).run()?;
-        ensure!(
-            output.status == 1 && output.combined().contains("cannot write the journal"),
-            "{}",
-            output.describe()
-        );
+        expect_journal_write_failure(stage)?;
         (count_started_steps(stage)?, read_all_journals(stage)?)
     };
     for (host, steps) in HOSTS.iter().zip(&steps_until_full) {
@@ -244,6 +234,17 @@ fn fill_journal_disk(stage: &mut Stage) -> Result<String> {
     ensure!(step_logs.iter().all(|lines| *lines == once), "not each step once: {step_logs:?}");
     ensure_nothing_left(stage)?;
     Ok(format!("full before: 0 steps; full in the middle: {steps_until_full:?} of {STEPS}; then each once"))
+}
+
+/// Runs `apply` and checks that it fails because the journal cannot be written.
+fn expect_journal_write_failure(stage: &Stage) -> Result {
+    let output = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).run()?;
+    ensure!(
+        output.status == 1 && output.combined().contains("cannot write the journal"),
+        "{}",
+        output.describe()
+    );
+    Ok(())
 }
 
 /// Returns the concatenated text of all journals.

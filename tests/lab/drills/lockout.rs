@@ -89,12 +89,8 @@ fn check_reconnect(stage: &mut Stage) -> Result<f64> {
     stage.lab.on_all(&HOSTS, &install_drop_in)?;
     let restart =
         login_playbook(SSHD_CONFIG, "0644", "ClientAliveInterval 34").replace("\"reload\"", "\"restart\"");
-    write_playbook(
-        stage,
-        &format!(
-            "{restart}\n[[step]]\nname = \"next\"\nafter = [\"ssh\"]\nfile = {{ path = \"/etc/drill-next\", content = \"next\\n\" }}\n"
-        ),
-    )?;
+    let next_step = "\n[[step]]\nname = \"next\"\nafter = [\"ssh\"]\nfile = { path = \"/etc/drill-next\", content = \"next\\n\" }\n";
+    write_playbook(stage, &format!("{restart}{next_step}"))?;
     let before = sshd_pids_and_logins(stage)?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     let after = sshd_pids_and_logins(stage)?;

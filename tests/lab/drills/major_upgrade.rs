@@ -87,11 +87,7 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     stage.lab.sh(&leader, BREAK_PG_UPGRADE)?;
     let failed = stage.expect(1, &["upgrade", "--confirm", "cold"])?;
     ensure!(failed.combined().contains("the old version was restarted"), "{}", failed.describe());
-    ensure!(
-        row_totals_and_version(stage)? == "100000|5000050000|15",
-        "after a failure: {}",
-        row_totals_and_version(stage)?
-    );
+    ensure_rows_and_version(stage, "100000|5000050000|15", "after a failure")?;
     stage.lab.sh(&leader, "cd /usr/lib/postgresql/17/bin && mv pg_upgrade.real pg_upgrade")?;
 
     stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
@@ -101,11 +97,7 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     let log = inserter.finish()?;
     let (lost, gap) = (log.lost(started_at).0, log.longest_gap(started_at)?);
     ensure!(lost == 0, "{lost} acknowledged rows are lost");
-    ensure!(
-        row_totals_and_version(stage)? == "100000|5000050000|17",
-        "after the upgrade: {}",
-        row_totals_and_version(stage)?
-    );
+    ensure_rows_and_version(stage, "100000|5000050000|17", "after the upgrade")?;
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     stage.expect_converged()?;
     stage.expect(0, &["status"])?;
@@ -114,4 +106,10 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     ensure!(backups.contains("(17)") && backups.matches("full backup").count() > 1, "{backups}");
     stage.figure("without a write", gap);
     Ok(format!("{:.0} s, nobody wrote for {gap:.0} s", upgraded.took.as_secs_f64()))
+}
+
+/// Checks the row totals and the server version. `phase` is the prefix of the error message.
+fn ensure_rows_and_version(stage: &Stage, expected: &str, phase: &str) -> Result {
+    ensure!(row_totals_and_version(stage)? == expected, "{phase}: {}", row_totals_and_version(stage)?);
+    Ok(())
 }

@@ -22,17 +22,7 @@ fn check_split_brain(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let host = if cluster.leader("node1")? == "node3" { "node2" } else { "node3" };
     let original_id = cluster.identifiers("node1")?.0;
-    let bootstrap = format!(
-        "set -e
-        systemctl stop patroni etcd-patroni@{host}
-        mv /var/lib/etcd-patroni/{host}/member /var/tmp/member
-        mkdir -p /run/hacluster
-        printf '%s\\n' ETCD_INITIAL_CLUSTER={host}=https://{peer}:2480 ETCD_INITIAL_CLUSTER_STATE=new \\
-            ETCD_INITIAL_CLUSTER_TOKEN=foreign ETCD_INITIAL_ADVERTISE_PEER_URLS=https://{peer}:2480 >/run/hacluster/etcd-{host}.initial
-        systemctl start etcd-patroni@{host}",
-        peer = address(host)
-    );
-    stage.lab.sh(host, &bootstrap)?;
+    stage.lab.sh(host, &separate_cluster_script(host))?;
     let query_cluster_id =
         "curl -sf --cacert /etc/hacluster/pki/ca.crt --cert /etc/hacluster/pki/client.crt \\
         --key /etc/hacluster/pki/client.key https://127.0.0.1:2479/v3/maintenance/status -d '{}' |
@@ -66,4 +56,18 @@ fn check_split_brain(stage: &mut Stage) -> Result<String> {
     Ok(format!(
         "{host} in {foreign_id:x}, the others in {original_id:x}: said by plan, apply and drift-check"
     ))
+}
+
+/// Returns the script that stops Patroni on `host` and bootstraps its etcd member as a separate cluster.
+fn separate_cluster_script(host: &str) -> String {
+    format!(
+        "set -e
+        systemctl stop patroni etcd-patroni@{host}
+        mv /var/lib/etcd-patroni/{host}/member /var/tmp/member
+        mkdir -p /run/hacluster
+        printf '%s\\n' ETCD_INITIAL_CLUSTER={host}=https://{peer}:2480 ETCD_INITIAL_CLUSTER_STATE=new \\
+            ETCD_INITIAL_CLUSTER_TOKEN=foreign ETCD_INITIAL_ADVERTISE_PEER_URLS=https://{peer}:2480 >/run/hacluster/etcd-{host}.initial
+        systemctl start etcd-patroni@{host}",
+        peer = address(host)
+    )
 }

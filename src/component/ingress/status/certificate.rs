@@ -70,11 +70,11 @@ impl CertificateExpiry {
                 Some(Fact::Present(text)) => match pki::parse_certificate(text) {
                     Some(certificate) => ends.push(certificate.not_after),
                     None => {
-                        condition.problems.push(format!("{CERTIFICATE_PATH} on {name} is not a certificate"))
+                        condition.problems.push(format!("{CERTIFICATE_PATH} on {name} is not a certificate"));
                     }
                 },
                 Some(Fact::Absent) => {
-                    condition.problems.push(format!("the ingress has no certificate on {name}"))
+                    condition.problems.push(format!("the ingress has no certificate on {name}"));
                 }
                 _ => condition.unknown.push(format!("{CERTIFICATE_PATH} on {name} could not be read")),
             }

@@ -1,7 +1,7 @@
 //! Parses the output of the PostgreSQL probe: one JSON document per line, mixed with error
 //! messages.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -18,39 +18,19 @@ pub(crate) fn parse_facts(needs: &PostgresNeeds, result: Option<(&str, i32)>) ->
     let reason = failure_reason(body, status, result.is_some());
     let error_if_incomplete = || if is_complete { None } else { Some(reason.clone()) };
     let row = |kind: &str, name: &Value| rows.iter().find(|row| row.get(kind) == Some(name));
-    let server_role = rows.iter().find_map(|row| row.get("server").and_then(Value::as_str));
     let extension = |key: &(String, String)| {
         let is_in_database = |row: &&Value| row.get("database").and_then(Value::as_str) == Some(&key.0);
         let mut rows = rows.iter().filter(|row| row.get("extension").and_then(Value::as_str) == Some(&key.1));
         rows.find(is_in_database)
     };
-    let keyed = |names: &BTreeSet<String>| -> Vec<(String, Value)> {
-        names.iter().map(|name| (name.clone(), Value::from(name.as_str()))).collect()
-    };
+    let database = |name: &Value| row("database", name).filter(|r| r.get("owner").is_some());
     let numbered = needs.grants.iter().enumerate().map(|(index, key)| (key.clone(), Value::from(index)));
     PostgresFacts {
-        server_role: match server_role {
-            Some("absent") => Fact::Absent,
-            Some("leads") => Fact::Present(ServerRole::Primary),
-            Some("follows") => Fact::Present(ServerRole::Standby),
-            _ => Fact::Unreadable(reason.clone()),
-        },
-        roles: keyed(&needs.roles)
-            .into_iter()
-            .map(|(k, v)| (k, deserialize_fact(row("role", &v), error_if_incomplete())))
-            .collect(),
-        databases: keyed(&needs.databases)
-            .into_iter()
-            .map(|(k, v)| {
-                (
-                    k,
-                    deserialize_fact(
-                        row("database", &v).filter(|r| r.get("owner").is_some()),
-                        error_if_incomplete(),
-                    ),
-                )
-            })
-            .collect(),
+        server_role: parse_server_role(&rows, &reason),
+        roles: facts_by_name(&needs.roles, |name| deserialize_fact(row("role", name), error_if_incomplete())),
+        databases: facts_by_name(&needs.databases, |name| {
+            deserialize_fact(database(name), error_if_incomplete())
+        }),
         extensions: needs
             .extensions
             .iter()
@@ -59,12 +39,26 @@ pub(crate) fn parse_facts(needs: &PostgresNeeds, result: Option<(&str, i32)>) ->
         grants: numbered
             .map(|(k, v)| (k, deserialize_fact(row("grant", &v), error_if_incomplete())))
             .collect(),
-        ownership: keyed(&needs.ownership)
-            .into_iter()
-            .map(|(k, v)| (k, deserialize_fact(row("holder", &v), error_if_incomplete())))
-            .collect(),
+        ownership: facts_by_name(&needs.ownership, |name| {
+            deserialize_fact(row("holder", name), error_if_incomplete())
+        }),
         runtime_config: needs.runtime_config.as_ref().map(|_| server_wide_fact(&rows, "in_force", &reason)),
         elevated_privileges: needs.elevated_privileges.then(|| server_wide_fact(&rows, "powers", &reason)),
+    }
+}
+
+/// Returns the fact for each name. `fact` receives the name as a JSON string.
+fn facts_by_name<T>(names: &BTreeSet<String>, fact: impl Fn(&Value) -> Fact<T>) -> BTreeMap<String, Fact<T>> {
+    names.iter().map(|name| (name.clone(), fact(&Value::from(name.as_str())))).collect()
+}
+
+fn parse_server_role(rows: &[Value], reason: &str) -> Fact<ServerRole> {
+    let server_role = rows.iter().find_map(|row| row.get("server").and_then(Value::as_str));
+    match server_role {
+        Some("absent") => Fact::Absent,
+        Some("leads") => Fact::Present(ServerRole::Primary),
+        Some("follows") => Fact::Present(ServerRole::Standby),
+        _ => Fact::Unreadable(reason.to_owned()),
     }
 }
 
