@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use hmac::{Hmac, KeyInit as _, Mac as _};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::Sha256;
 
 use crate::expand::Resource;
@@ -60,6 +60,7 @@ impl LedgerHeader {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnedResource {
     /// The resource kind, reduced to the fields that its removal needs.
+    #[serde(serialize_with = "serialize_kind", deserialize_with = "deserialize_kind")]
     pub kind: serde_json::Value,
     pub playbook: String,
     /// Whether the resource existed before hacluster managed it. If so, it is never removed.
@@ -76,6 +77,57 @@ pub struct OwnedResource {
     /// The units to restart or reload when the resource changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notifies: Vec<(String, OnChange)>,
+}
+
+/// The step keys that a ledger stores under another name: the table, the stored name and the name in
+/// playbooks. Keeping the stored names lets earlier releases read the ledger.
+const STORED_KEYS: [(&[&str], &str, &str); 8] = [
+    (&["certificate"], "renew", "renew_before_days"),
+    (&["download"], "replaces", "overwrite"),
+    (&["link"], "replaces", "overwrite"),
+    (&["unit"], "patience", "health_timeout"),
+    (&["unit"], "reads", "config_files"),
+    (&["unit", "live"], "ask", "command"),
+    (&["unit", "live"], "form", "format"),
+    (&["unit", "live"], "holds", "expect"),
+];
+
+fn serialize_kind<S: Serializer>(kind: &serde_json::Value, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut kind = kind.clone();
+    for (table, stored, current) in STORED_KEYS {
+        rename_key(&mut kind, table, current, stored);
+    }
+    kind.serialize(serializer)
+}
+
+fn deserialize_kind<'de, D: Deserializer<'de>>(deserializer: D) -> Result<serde_json::Value, D::Error> {
+    let mut kind = serde_json::Value::deserialize(deserializer)?;
+    for (table, stored, current) in STORED_KEYS {
+        rename_key(&mut kind, table, stored, current);
+    }
+    Ok(kind)
+}
+
+/// Renames a key of the table at `path`, or of each table in the list at `path`.
+fn rename_key(value: &mut serde_json::Value, path: &[&str], from: &str, to: &str) {
+    match (value, path.split_first()) {
+        (serde_json::Value::Array(items), _) => {
+            for item in items {
+                rename_key(item, path, from, to);
+            }
+        }
+        (serde_json::Value::Object(table), Some((name, rest))) => {
+            if let Some(inner) = table.get_mut(*name) {
+                rename_key(inner, rest, from, to);
+            }
+        }
+        (serde_json::Value::Object(table), None) => {
+            if let Some(moved) = table.remove(from) {
+                table.insert(to.to_owned(), moved);
+            }
+        }
+        _ => {}
+    }
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde's form")]
@@ -224,6 +276,17 @@ mod tests {
         assert_eq!(Ledger::parse(Some(&old)), Some(ledger));
         let lost = Ledger::parse(Some(&text)).unwrap();
         assert_eq!(lost.resources["n/file:/x"].keys().collect::<Vec<_>>(), ["mode"]);
+    }
+
+    #[test]
+    fn renamed_step_keys_keep_their_stored_names() {
+        let live = serde_json::json!([{ "ask": "true", "form": "json", "holds": { "command": "a" } }]);
+        let unit = serde_json::json!({ "name": "a", "patience": 5, "reads": ["/a"], "live": live });
+        let stored = serde_json::json!({ "kind": { "unit": unit }, "playbook": "base" });
+        let owned: OwnedResource = serde_json::from_value(stored.clone()).unwrap();
+        let kind: Kind = serde_json::from_value(owned.kind.clone()).unwrap();
+        assert!(matches!(kind, Kind::Unit(unit) if unit.health_timeout == 5));
+        assert_eq!(serde_json::to_value(&owned).unwrap(), stored);
     }
 
     #[test]

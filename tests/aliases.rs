@@ -17,11 +17,11 @@ keys.procs           = "workers"
 values.level.norm    = "normal"
 steps."how it is set" = "config"
 
-[[refuse]]
+[[validation]]
 when    = "shop.workers < 2"
 warning = true
 code    = "shop-1"
-says    = "one worker blocks on every request"
+message = "one worker blocks on every request"
 help    = "write workers = 2"
 
 [[step]]
@@ -125,7 +125,7 @@ fn each_built_in_warning_has_its_own_code() {
     let mut codes: Vec<String> = Vec::new();
     for (name, source) in hacluster::builtin::playbooks() {
         let playbook: toml::Table = source.text.parse().unwrap();
-        let rules = playbook.get("refuse").and_then(toml::Value::as_array).into_iter().flatten();
+        let rules = playbook.get("validation").and_then(toml::Value::as_array).into_iter().flatten();
         for rule in rules.filter(|rule| rule.get("warning").is_some()) {
             let code =
                 rule.get("code").and_then(toml::Value::as_str).unwrap_or_else(|| panic!("{name}: no code"));

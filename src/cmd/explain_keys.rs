@@ -68,7 +68,7 @@ fn print_manual_steps(ui: &Ui, world: &World, table: &str) -> Result<(), Failure
     let Some(playbook) = world.playbooks.iter().find(|playbook| playbook.name == table) else {
         return Ok(());
     };
-    let Some((text, span)) = &playbook.by_hand else { return Ok(()) };
+    let Some((text, span)) = &playbook.manual_steps else { return Ok(()) };
     let location = SourceLocation { source: Arc::clone(&playbook.source), span: span.clone() };
     let text = world.renderer.line(text, &location, &Value::from(Serde(world.inventory.context())))?;
     if !text.trim().is_empty() {

@@ -47,7 +47,7 @@ fn custom_queries(world: &World) -> BTreeSet<&str> {
     let mut queries = BTreeSet::new();
     for resource in world.resources.iter().filter(|resource| !resource.place.source.is_built_in) {
         if let Kind::Unit(unit) = &resource.kind {
-            queries.extend(unit.live.iter().map(|live| &*live.ask));
+            queries.extend(unit.live.iter().map(|live| &*live.command));
         }
     }
     queries

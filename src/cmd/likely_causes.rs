@@ -5,27 +5,28 @@ use std::cmp::Reverse;
 
 use super::world::World;
 use crate::exec::RunSummary;
-use crate::playbook::{Cause, Playbook};
+use crate::playbook::{Diagnosis, Playbook};
 
 /// The maximum number of causes shown for one step.
 const MAX_CAUSES: usize = 2;
 
 /// Appends the likely causes to the error text of each failed step.
 pub(super) fn append_likely_causes(world: &World, summary: &mut RunSummary) {
-    let known: Vec<&Cause> = world.playbooks.iter().flat_map(Playbook::causes).collect();
+    let known: Vec<&Diagnosis> = world.playbooks.iter().flat_map(Playbook::diagnoses).collect();
     for (_, why) in &mut summary.failed {
-        for cause in matching_causes(&known, why) {
-            *why = format!("{}\nlikely cause: {}", why.trim_end(), cause.means);
+        for diagnosis in matching_causes(&known, why) {
+            *why = format!("{}\nlikely cause: {}", why.trim_end(), diagnosis.cause);
         }
     }
 }
 
 /// Returns the causes that match `why`, latest match first, because a program's last message
 /// usually explains its exit.
-fn matching_causes<'c>(known: &[&'c Cause], why: &str) -> Vec<&'c Cause> {
+fn matching_causes<'c>(known: &[&'c Diagnosis], why: &str) -> Vec<&'c Diagnosis> {
     let why = why.to_lowercase();
-    let last_match = |cause: &&'c Cause| Some((Reverse(why.rfind(&cause.said.to_lowercase())?), *cause));
-    let mut matches: Vec<(Reverse<usize>, &Cause)> = known.iter().filter_map(last_match).collect();
+    let last_match =
+        |cause: &&'c Diagnosis| Some((Reverse(why.rfind(&cause.pattern.to_lowercase())?), *cause));
+    let mut matches: Vec<(Reverse<usize>, &Diagnosis)> = known.iter().filter_map(last_match).collect();
     matches.sort_by_key(|(at, _)| *at);
     matches.into_iter().take(MAX_CAUSES).map(|(_, cause)| cause).collect()
 }

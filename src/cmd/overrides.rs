@@ -147,7 +147,7 @@ fn missing_file_error(world: &World, user: &Resource, path: &str, original: &Res
     );
     let hint = format!(
         "restore that step, or change the template that refers to the file; if you install the file in \
-         another way, add a step with assert = {{ check = \"test -e {path}\", says = \"file is missing\" }}"
+         another way, add a step with assert = {{ check = \"test -e {path}\", message = \"file is missing\" }}"
     );
     let overriding = world.playbooks.iter().find(|one| one.name == *playbook);
     let names_step = |file: &&Arc<Source>| file.text.contains(step.as_str());

@@ -50,7 +50,7 @@ pub(super) fn plan_permissions(args: &AllowArgs) -> PlanPermissions {
     PlanPermissions { destroy: args.allow_destroy, adopt: args.adopt.clone() }
 }
 
-/// Applies `--adopt`: lets the matching steps take over existing files, as `replaces = true` would.
+/// Applies `--adopt`: lets the matching steps take over existing files, as `overwrite = true` would.
 /// Fails if an argument matches nothing.
 pub(super) fn mark_adopted(world: &mut World, paths: &[String]) -> Result<(), Failure> {
     for path in paths {
@@ -72,9 +72,9 @@ pub(super) fn mark_adopted(world: &mut World, paths: &[String]) -> Result<(), Fa
             }
             let is_selected = |own: &String| path == "all" || own == path;
             match &mut resource.kind {
-                Kind::File(file) if is_selected(&file.path) => file.replaces = true,
-                Kind::Download(download) if is_selected(&download.path) => download.replaces = true,
-                Kind::Link(link) if is_selected(&link.path) => link.replaces = true,
+                Kind::File(file) if is_selected(&file.path) => file.overwrite = true,
+                Kind::Download(download) if is_selected(&download.path) => download.overwrite = true,
+                Kind::Link(link) if is_selected(&link.path) => link.overwrite = true,
                 Kind::Directory(dir) if dir.data && is_selected(&dir.path) => dir.adopted = true,
                 _ => continue,
             }

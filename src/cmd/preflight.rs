@@ -41,7 +41,7 @@ pub(super) fn failed_assertions<'a>(changes: impl Iterator<Item = &'a Assessment
     let mut hosts: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for assessment in changes {
         if let (Kind::Assert(assert), Change::Refused(why)) = (&assessment.kind, &assessment.change)
-            && assert.stops_all
+            && assert.fatal
         {
             hosts.entry(why).or_default().push(&assessment.host);
         }

@@ -237,4 +237,4 @@ fn parse_confined_checks(
 const CANNOT_CONFINE: &str = "this host cannot run the guard in a sandbox (requires unshare, setpriv and \
      lsns); pass --trust-guards to run it without the sandbox";
 const MAY_NEED_MORE: &str = "the guard failed in the sandbox, where it cannot reach any service; pass \
-     --trust-guards if it needs one, or set `confined = true` in the step if it does not";
+     --trust-guards if it needs one, or set `sandboxed = true` in the step if it does not";

@@ -168,7 +168,7 @@ impl<'a> GraphBuilder<'a> {
     }
 
     /// Returns the nodes that mark a playbook as complete across the cluster: its group's gate, its
-    /// run-once steps and, if it sets `everywhere`, its completion on each host.
+    /// run-once steps and, if it sets `barrier`, its completion on each host.
     fn completion_edges(&mut self, needed: &Playbook) -> Vec<(NodeIndex, Edge)> {
         let mut edges = Vec::new();
         let present = self.resources.iter().any(|r| r.playbook == needed.name && r.rolling);
@@ -182,7 +182,7 @@ impl<'a> GraphBuilder<'a> {
         for (index, other) in self.desired_resources().filter(|(_, other)| other.playbook == needed.name) {
             if other.once.is_some() {
                 edges.push((self.nodes[index], Edge { why: "playbook dependency", is_soft: false }));
-            } else if needed.everywhere {
+            } else if needed.barrier {
                 // The edge is soft so that an unreachable host does not block the others.
                 for host in other.hosts.iter().filter(|host| hosts.insert(*host)) {
                     let done =

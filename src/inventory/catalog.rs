@@ -107,7 +107,7 @@ fn with_built_in_settings(mut component: Declaration) -> Declaration {
 fn schema(components: &[Declaration]) -> Schema {
     let table = |component: &Declaration| Key {
         name: component.name,
-        expects: if component.several { "a list" } else { "a table" },
+        expects: if component.repeatable { "a list" } else { "a table" },
         doc: component.title,
         required: false,
         accepts: |_| false,

@@ -13,13 +13,14 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use toml::Value;
 
+use crate::alias::{Aliases, Scope};
 use crate::problem::Problem;
 use crate::span::Source;
 
 /// One line per release and file: the release, the path and the hashes.
 const RELEASED: &str = include_str!("released.txt");
 const MARKER: &str = "based_on";
-/// Playbook keys that have no effect on a host.
+/// Playbook keys that have no effect on a host, under their original names.
 const IGNORED_KEYS: [&str; 8] = [MARKER, "title", "doc", "says", "help", "why", "cause", "by_hand"];
 /// The number of changed parts that a warning names.
 const MAX_NAMED: usize = 4;
@@ -118,7 +119,9 @@ fn items(path: &str, text: &str) -> Vec<Item> {
     }
     let mut items = Vec::new();
     // Syntax errors are reported when the playbook is read.
-    for (key, value) in &text.parse::<toml::Table>().unwrap_or_default() {
+    let mut playbook = text.parse::<toml::Table>().unwrap_or_default();
+    restore_original_names("", &mut playbook);
+    for (key, value) in &playbook {
         match value.as_array().filter(|_| key == "step") {
             Some(steps) => steps.iter().for_each(|step| {
                 let name = step.get("name").and_then(Value::as_str).unwrap_or_default();
@@ -129,6 +132,37 @@ fn items(path: &str, text: &str) -> Vec<Item> {
         }
     }
     items
+}
+
+/// Gives renamed keys and setting types their original names, so that a rename does not change a
+/// fingerprint. `prefix` is the dotted path of `table` with a trailing dot, or empty for the root.
+fn restore_original_names(prefix: &str, table: &mut toml::Table) {
+    for (key, mut value) in std::mem::take(table) {
+        let path = format!("{prefix}{key}");
+        restore_in_value(&path, &mut value);
+        let mut aliases = Aliases::built_in().in_scope(Scope::PlaybookKey);
+        let alias = aliases.find(|alias| alias.new == key && alias.new_path() == path);
+        let original = alias.and_then(|alias| alias.old.rsplit('.').next());
+        table.insert(original.map_or(key, str::to_owned), value);
+    }
+}
+
+fn restore_in_value(path: &str, value: &mut Value) {
+    match value {
+        Value::Table(table) => restore_original_names(&format!("{path}."), table),
+        Value::Array(list) => {
+            for item in list {
+                restore_in_value(path, item);
+            }
+        }
+        Value::String(text) if path.starts_with("settings.") && path.split('.').nth(2) == Some("type") => {
+            let names = Aliases::built_in().former_names(Scope::PlaybookValue, "settings.*.type=", text);
+            if let Some(original) = names.first() {
+                (*original).clone_into(text);
+            }
+        }
+        _ => {}
+    }
 }
 
 fn collect_values(part: &str, path: &str, value: &Value, items: &mut Vec<Item>) {

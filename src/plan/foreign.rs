@@ -39,9 +39,9 @@ pub(super) fn foreign_status<'a>(
 /// Returns the path that `kind` writes and whether it may replace an unmanaged file at that path.
 pub(super) fn written_path(kind: &Kind) -> Option<(&str, bool)> {
     match kind {
-        Kind::File(file) if !file.absent => Some((&file.path, file.replaces)),
-        Kind::Download(download) => Some((&download.path, download.replaces)),
-        Kind::Link(link) => Some((&link.path, link.replaces)),
+        Kind::File(file) if !file.absent => Some((&file.path, file.overwrite)),
+        Kind::Download(download) => Some((&download.path, download.overwrite)),
+        Kind::Link(link) => Some((&link.path, link.overwrite)),
         _ => None,
     }
 }
@@ -60,7 +60,7 @@ mod tests {
         };
         let at = |replaces| Some(("/a".to_owned(), replaces));
         assert_eq!(target(json!({ "file": { "path": "/a", "content": "" } })), at(false));
-        assert_eq!(target(json!({ "link": { "path": "/a", "target": "/b", "replaces": true } })), at(true));
+        assert_eq!(target(json!({ "link": { "path": "/a", "target": "/b", "overwrite": true } })), at(true));
         assert_eq!(target(json!({ "download": { "path": "/a", "files": [] } })), at(false));
         assert_eq!(target(json!({ "file": { "path": "/a", "absent": true } })), None);
         assert_eq!(target(json!({ "directory": { "path": "/a" } })), None);

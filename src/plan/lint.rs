@@ -31,7 +31,7 @@ pub(super) fn lint_content(
     };
     let mut found = lint.check(text, &ssh_target);
     if let Kind::File(file) = kind {
-        found.extend(lint.compare(text, &file.holds));
+        found.extend(lint.compare(text, &file.expect));
     }
     let source = (text, template.as_deref());
     let problem = |finding: &Finding| finding_to_problem(resource, source, finding, renderer, secrets);

@@ -1,5 +1,4 @@
-//! Owns the rules that steps keep among each other, and playbooks too.
-//! Must not know how they are read.
+//! Checks of the references between steps, and of the roles and playbooks that a playbook names.
 
 use std::ops::Range;
 
@@ -8,14 +7,15 @@ use crate::inventory::{Catalog, nearest};
 use crate::problem::Problem;
 use crate::resource::Kind;
 
-/// Most steps of one playbook.
-const STEPS: usize = 500;
+/// The maximum number of steps in one playbook.
+const MAX_STEPS: usize = 500;
 
-/// Names are unique; `after`, `needs` and `notify` name steps of the same playbook.
+/// Checks that step names are unique, and that `after`, `needs` and `notify` name steps of the same
+/// playbook.
 pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
     let mut problems = Vec::new();
-    if let Some(step) = steps.get(STEPS) {
-        return vec![too_many(step)];
+    if let Some(step) = steps.get(MAX_STEPS) {
+        return vec![too_many_steps(step)];
     }
     for (index, step) in steps.iter().enumerate() {
         let source = &step.place.source;
@@ -27,8 +27,8 @@ pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
                     step.place.span.clone(),
                     format!("two steps are named {:?}", step.name),
                 )
-                .also(first.place.span.clone(), "the first one")
-                .help("name each step of a playbook differently"),
+                .also(first.place.span.clone(), "first defined here")
+                .help("give each step of a playbook a unique name"),
             );
         }
         for (name, span) in step.after.iter().chain(&step.needs).chain(&step.notify) {
@@ -36,7 +36,7 @@ pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
             if !steps.iter().any(|s| &s.name == name) {
                 let help = match nearest(name, steps.iter().map(|s| s.name.as_str())) {
                     Some(near) => format!("did you mean \"{near}\"?"),
-                    None => format!("the steps here are: {}", names()),
+                    None => format!("available steps: {}", names()),
                 };
                 let message = format!("no step is named {name:?}");
                 problems.push(Problem::error(source, "HAC-E043", span.clone(), message).help(help));
@@ -44,66 +44,67 @@ pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
         }
         for (name, span) in &step.notify {
             if steps.iter().any(|s| &s.name == name && !matches!(s.kind, StepKind::One(Kind::Unit(_)))) {
-                problems.push(
-                    Problem::error(source, "HAC-E086", span.clone(), format!("step {name:?} is no unit"))
-                        .help("only a unit can be notified: it says with `on_change` what it does then"),
-                );
+                let message = format!("cannot notify step {name:?}: it is not a unit");
+                let help = "notify a `unit` step; its `on_change` selects a restart or a reload";
+                problems.push(Problem::error(source, "HAC-E086", span.clone(), message).help(help));
             }
         }
     }
-    problems.extend(steps.iter().filter(|step| step.rolling && step.limit.is_some()).map(limited_twice));
+    problems.extend(steps.iter().filter(|step| step.rolling && step.limit.is_some()).map(rolling_with_limit));
     problems
 }
 
-fn too_many(step: &Step) -> Problem {
-    let message = format!("the playbook has more than {STEPS} steps, the limit");
+fn too_many_steps(step: &Step) -> Problem {
+    let message = format!("the playbook exceeds the limit of {MAX_STEPS} steps");
     let problem = Problem::error(&step.place.source, "HAC-E005", step.place.span.clone(), message);
     problem.help("split it into several playbooks")
 }
 
-/// Without a host of that role no step would ever run. A playbook may bring a role itself.
-pub(super) fn roles(playbooks: &[Playbook]) -> Vec<Problem> {
-    let own = playbooks.iter().filter(|playbook| playbook.on == playbook.name);
-    let own = own.map(|playbook| playbook.on.as_str());
-    // The catalog takes a millisecond to read.
-    let at_hand = |role: &str| Catalog::is_fixed_role(role) || own.clone().any(|own| own == role);
-    if playbooks.iter().all(|playbook| at_hand(&playbook.on)) {
+/// Checks that each playbook runs on a known role, because its steps would otherwise never run. A
+/// playbook without `on` defines a role with its own name.
+pub(super) fn check_roles(playbooks: &[Playbook]) -> Vec<Problem> {
+    let declared = playbooks.iter().filter(|playbook| playbook.on == playbook.name);
+    let declared = declared.map(|playbook| playbook.on.as_str());
+    // Avoid loading the catalog if possible, because that takes a millisecond.
+    let is_known = |role: &str| Catalog::is_fixed_role(role) || declared.clone().any(|name| name == role);
+    if playbooks.iter().all(|playbook| is_known(&playbook.on)) {
         return Vec::new();
     }
     let mut known: Vec<&str> = Catalog::built_in().roles().collect();
-    known.extend(own);
+    known.extend(declared);
     let unknown = playbooks.iter().filter(|playbook| !known.contains(&playbook.on.as_str()));
     let problem = |playbook: &Playbook| {
-        let message = format!("the playbook runs on {:?}, which is no role", playbook.on);
-        let problem = Problem::error(&playbook.source, "HAC-E043", playbook.on_place.clone(), message);
+        let message = format!("the playbook runs on the unknown role {:?}", playbook.on);
+        let problem = Problem::error(&playbook.source, "HAC-E043", playbook.on_span.clone(), message);
         problem.help(match nearest(&playbook.on, known.iter().copied()) {
             Some(near) => format!("did you mean \"{near}\"?"),
-            None => format!("roles: {}", known.join(", ")),
+            None => format!("available roles: {}", known.join(", ")),
         })
     };
     unknown.map(problem).collect()
 }
 
-/// A group already changes one member at a time, and starts the first together.
-fn limited_twice(step: &Step) -> Problem {
-    let message = format!("step {:?} is `rolling` and has a `limit`", step.name);
+/// Reports a `limit` on a rolling step. A group already changes one member at a time, and must start
+/// its initial members together.
+fn rolling_with_limit(step: &Step) -> Problem {
+    let message = format!("step {:?} cannot have both `rolling` and `limit`", step.name);
     Problem::error(&step.place.source, "HAC-E095", step.place.span.clone(), message)
         .help("remove the limit: the group changes one member at a time")
 }
 
-/// `needs` names playbooks that exist.
-pub(super) fn references(playbooks: &[Playbook]) -> Vec<Problem> {
+/// Checks that the playbooks named in `needs` and `after` exist.
+pub(super) fn check_references(playbooks: &[Playbook]) -> Vec<Problem> {
     let names = || playbooks.iter().map(|playbook| playbook.name.as_str());
-    let unknown = |(of, name, span): (&Playbook, &String, &Range<usize>)| {
-        let problem =
-            Problem::error(&of.source, "HAC-E043", span.clone(), format!("no playbook is named {name:?}"));
+    let unknown = |(playbook, name, span): (&Playbook, &String, &Range<usize>)| {
+        let message = format!("no playbook is named {name:?}");
+        let problem = Problem::error(&playbook.source, "HAC-E043", span.clone(), message);
         problem.help(match nearest(name, names()) {
             Some(near) => format!("did you mean \"{near}\"?"),
-            None => format!("there are {}", names().collect::<Vec<_>>().join(", ")),
+            None => format!("available playbooks: {}", names().collect::<Vec<_>>().join(", ")),
         })
     };
-    let needs = playbooks
-        .iter()
-        .flat_map(|of| of.needs.iter().zip(&of.need_places).map(move |(name, place)| (of, name, place)));
+    let needs = playbooks.iter().flat_map(|playbook| {
+        playbook.needs.iter().zip(&playbook.need_spans).map(move |(name, span)| (playbook, name, span))
+    });
     needs.filter(|(_, name, _)| !names().any(|known| known == *name)).map(unknown).collect()
 }

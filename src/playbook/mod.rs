@@ -1,5 +1,14 @@
-//! Owns playbooks: the built-in ones, the user's own, and how they are read.
-//! Must not know hosts.
+//! Loading and validation of playbooks.
+//!
+//! A [`Playbook`] lists the [`Step`]s of one component, with its templates and expressions still
+//! unrendered. The `expand` module later turns the steps into resources for each node. The settings,
+//! ports and validation rules in the same file are read by `inventory::declaration`.
+//!
+//! [`files`] collects the built-in playbooks and the user's files. [`read()`] translates deprecated names,
+//! parses each file, applies the patches, and checks the references between playbooks. In the result,
+//! step names are unique within a playbook, and every reference to a step, playbook or role is valid.
+//!
+//! The steps of a built-in playbook are parsed on first use, to shorten the start-up time.
 
 mod check;
 mod model;
@@ -7,7 +16,7 @@ mod patch;
 mod read;
 mod step_aliases;
 
-pub use model::{Cause, Once, PackageList, Phase, Playbook, Step, StepKind};
+pub use model::{Diagnosis, Once, PackageList, Phase, Playbook, Step, StepKind};
 
 use std::path::Path;
 
@@ -23,25 +32,25 @@ use crate::span::Source;
 /// A playbook in `overrides` replaces the built-in file of the same name. A patch never does.
 pub fn files(overrides: Option<&Path>) -> (SourceFiles, Vec<Problem>) {
     let (mut files, mut problems) = (builtin::playbooks(), Vec::new());
-    let own = overrides.and_then(|dir| dir.read_dir().ok()).into_iter().flatten().flatten();
-    for path in own.map(|entry| entry.path()) {
+    let user_files = overrides.and_then(|dir| dir.read_dir().ok()).into_iter().flatten().flatten();
+    for path in user_files.map(|entry| entry.path()) {
         let name = path.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
-        let shown = path.display().to_string();
-        if path.extension().is_none_or(|ending| ending != "toml") {
+        let display_path = path.display().to_string();
+        if path.extension().is_none_or(|extension| extension != "toml") {
             continue;
         }
         let text = plain_file::read_limited(&path, MAX_FILE_BYTES)
-            .map_err(|why| Problem::unread(shown.clone(), &why));
-        match text.and_then(|bytes| decode(&shown, &bytes).map(str::to_owned)) {
+            .map_err(|why| Problem::unread(display_path.clone(), &why));
+        match text.and_then(|bytes| decode(&display_path, &bytes).map(str::to_owned)) {
             Ok(text) => {
-                let source = Source::normalized(shown, &text);
+                let source = Source::normalized(display_path, &text);
                 let is_patch = patch::is_patch(&source);
                 let name = if is_patch { name } else { current_file_name(name) };
                 if let Some(built_in) = files.insert(name.clone(), source).filter(|_| is_patch) {
                     files.insert(format!("{name} (built-in)"), built_in);
                 }
             }
-            // Editors keep locks and half-written files there.
+            // Editors keep their locks and temporary files under hidden names.
             Err(_) if name.starts_with('.') => {}
             Err(problem) => problems.push(problem),
         }
@@ -49,20 +58,20 @@ pub fn files(overrides: Option<&Path>) -> (SourceFiles, Vec<Problem>) {
     (files, problems)
 }
 
-/// A copy of a built-in playbook still replaces it after the built-in one is renamed.
+/// Translates the former file name of a built-in playbook, so that a copy still replaces it.
 fn current_file_name(name: String) -> String {
     let new = Aliases::built_in().replacement(Scope::Playbook, name.trim_end_matches(".toml"));
     new.map_or(name, |new| format!("{new}.toml"))
 }
 
-/// The steps of all playbooks.
+/// Parses and checks all playbooks in `files`, and applies the patches among them.
 pub fn read(files: &SourceFiles) -> Result<Vec<Playbook>, Problems> {
     let mut playbooks = Vec::new();
     let mut problems = Vec::new();
     let (patches, sources): (Vec<_>, Vec<_>) = files.values().partition(|source| patch::is_patch(source));
     for source in sources {
-        let lazy = source.is_built_in.then(|| read::lazily(source)).flatten();
-        match lazy.map_or_else(|| read::playbook(source), Ok) {
+        let lazy = source.is_built_in.then(|| read::read_playbook_lazily(source)).flatten();
+        match lazy.map_or_else(|| read::read_playbook(source), Ok) {
             Ok(playbook) => playbooks.push(playbook),
             Err(Problems(mut more)) => problems.append(&mut more),
         }
@@ -72,21 +81,21 @@ pub fn read(files: &SourceFiles) -> Result<Vec<Playbook>, Problems> {
         let failed = patches.into_iter().filter_map(|source| patch::apply(source, &mut playbooks).err());
         problems.extend(failed.flat_map(|Problems(more)| more));
     }
-    problems.extend(check::roles(&playbooks));
-    problems.extend(check::references(&playbooks));
+    problems.extend(check::check_roles(&playbooks));
+    problems.extend(check::check_references(&playbooks));
     Problems::check(problems)?;
     Ok(playbooks)
 }
 
-/// Those that come with the program.
+/// Returns the built-in playbooks.
 pub fn built_in() -> Result<Vec<Playbook>, Problems> {
     read(&builtin::playbooks())
 }
 
-/// Reads one playbook from text, for tests and `validate`.
+/// Parses a single playbook, without checking its references to other playbooks.
 pub fn parse(source: &std::sync::Arc<Source>) -> Result<Playbook, Problems> {
-    let playbook = read::playbook(source)?;
-    Problems::check(check::roles(std::slice::from_ref(&playbook)))?;
+    let playbook = read::read_playbook(source)?;
+    Problems::check(check::check_roles(std::slice::from_ref(&playbook)))?;
     Ok(playbook)
 }
 
@@ -95,12 +104,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_built_in_playbook_is_the_same_whenever_its_steps_are_read() {
+    fn lazy_and_eager_parsing_give_the_same_playbook() {
         for (name, source) in builtin::playbooks() {
-            let whole = read::playbook(&source).unwrap_or_else(|problems| panic!("{problems}"));
-            let lazy = read::lazily(&source).unwrap_or_else(|| panic!("{name}: its header is not found"));
-            assert_eq!(lazy.steps().len(), whole.steps().len(), "{name}");
-            assert!(format!("{lazy:?}") == format!("{whole:?}"), "{name}");
+            let eager = read::read_playbook(&source).unwrap_or_else(|problems| panic!("{problems}"));
+            let lazy =
+                read::read_playbook_lazily(&source).unwrap_or_else(|| panic!("{name}: no header found"));
+            assert_eq!(lazy.steps().len(), eager.steps().len(), "{name}");
+            assert!(format!("{lazy:?}") == format!("{eager:?}"), "{name}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Owns the form of a playbook as written. Must not know where it runs.
+//! The parsed form of a playbook, before its templates and expressions are evaluated.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -19,19 +19,20 @@ use crate::span::{Source, SourceLocation};
 pub struct Playbook {
     pub name: ArcStr,
     pub title: String,
-    /// The role that hosts must have.
+    /// The role of the nodes on which the playbook runs.
     pub on: String,
-    pub on_place: Range<usize>,
+    pub on_span: Range<usize>,
+    /// The playbooks that run first, from both `needs` and `after`.
     pub needs: Vec<String>,
-    /// Where each of them stands.
-    pub need_places: Vec<Range<usize>>,
-    /// What needs it waits until it was done, or tried, on all hosts.
-    pub everywhere: bool,
+    /// The span of each entry of `needs`.
+    pub need_spans: Vec<Range<usize>>,
+    /// Whether dependent playbooks wait until this playbook has been attempted on all nodes.
+    pub barrier: bool,
     pub when: Option<(String, Range<usize>)>,
     pub group: Option<GroupId>,
     pub each: Option<(String, Range<usize>)>,
-    /// What people do themselves, as a template.
-    pub by_hand: Option<(String, Range<usize>)>,
+    /// A template with instructions for the operator, which `explain` prints.
+    pub manual_steps: Option<(String, Range<usize>)>,
     pub source: Arc<Source>,
     pub span: Range<usize>,
     /// The patch files that were applied to its steps.
@@ -39,11 +40,11 @@ pub struct Playbook {
     pub(super) body: Arc<LazyLock<Body, ReadBody>>,
 }
 
-/// Most of a playbook's text. A built-in one has it read when somebody first asks.
+/// The parts of a playbook outside its header. For a built-in playbook, they are parsed on first use.
 #[derive(Debug)]
 pub(super) struct Body {
     pub(super) steps: Vec<Step>,
-    pub(super) causes: Vec<Cause>,
+    pub(super) diagnoses: Vec<Diagnosis>,
     pub(super) aliases: Aliases,
 }
 
@@ -62,41 +63,43 @@ impl Playbook {
         (playbooks.first().copied().unwrap_or(&self.name), steps.first().copied().unwrap_or(step))
     }
 
-    pub fn causes(&self) -> &[Cause] {
-        &self.body.causes
+    pub fn diagnoses(&self) -> &[Diagnosis] {
+        &self.body.diagnoses
     }
 }
 
-/// What it probably means, for people, that something failed with these words.
+/// A known error message and its likely cause, which `apply` shows if a step fails with that message.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Cause {
-    pub said: String,
-    pub means: String,
+pub struct Diagnosis {
+    /// The substring to find in the output of a failed step, ignoring case.
+    #[serde(rename = "match")]
+    pub pattern: String,
+    pub cause: String,
 }
 
 #[derive(Debug, Clone)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a property of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Step {
     pub name: ArcStr,
     pub phase: Phase,
-    /// Steps whose end of any kind it waits for.
+    /// The steps that run first. A run-once step of a group proceeds even if they failed on some members.
     pub after: Vec<(String, Range<usize>)>,
-    /// Steps that must have succeeded wherever they run.
+    /// The steps that must succeed first. A run-once step requires their success on every node.
     pub needs: Vec<(String, Range<usize>)>,
     pub notify: Vec<(String, Range<usize>)>,
     pub when: Option<(String, Range<usize>)>,
     pub rolling: bool,
     pub once: Option<Once>,
-    /// It may lock us out: its host takes it back unless a fresh connection works.
+    /// Whether the node rolls the change back unless a new SSH connection succeeds.
     pub confirm: bool,
-    /// One host at a time, and none after one that failed.
+    /// Whether the step runs on one node at a time and stops at the first failure.
     pub serial: bool,
-    /// Name of a limit in `[limits]`: at most that many hosts are at such steps.
+    /// The entry of `[limits]` that caps how many nodes run steps with this limit at the same time.
     pub limit: Option<ArcStr>,
-    /// A list of its own, in place of the playbook's.
+    /// An expression for the list of items, which overrides the playbook's `each`.
     pub each: Option<(String, Range<usize>)>,
-    /// It has a list and speaks of `it`, and so runs once per item.
+    /// Whether the step runs once per item, because an `each` applies and the step refers to `it`.
     pub uses_item: bool,
     pub kind: StepKind,
     pub place: Shared<SourceLocation>,
@@ -111,19 +114,19 @@ pub enum Phase {
     Configure,
 }
 
-/// Where a step runs that runs once.
+/// The node on which a run-once step runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Once {
     /// On the group's leader.
     Leader,
-    /// On whichever host answers.
+    /// On any reachable node.
     Any,
-    /// On the first host of the role.
+    /// On the first reachable node of the role, which is also the node that `Any` selects.
     First,
 }
 
-/// A list of packages, by operating system where names differ.
+/// The packages of a step: one list, or one list per operating system.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
 pub enum PackageList {
@@ -131,11 +134,11 @@ pub enum PackageList {
     ByOs(BTreeMap<String, Vec<String>>),
 }
 
-/// The list for every system that has none of its own.
+/// The key of the list for all operating systems that have no list of their own.
 const DEFAULT: &str = "default";
 
 impl PackageList {
-    /// Every name once, in the order of writing.
+    /// Returns the package names of all lists, without duplicates.
     pub fn names(&self) -> Vec<&str> {
         let lists: Vec<&Vec<String>> = match self {
             Self::Same(names) => vec![names],
@@ -150,25 +153,25 @@ impl PackageList {
         names
     }
 
-    /// The systems on which `name` is wanted.
+    /// Returns the operating systems on which the package `name` is installed.
     pub fn systems(&self, name: &str) -> SystemSet {
         let Self::ByOs(lists) = self else { return SystemSet::default() };
         let has = |names: &Vec<String>| names.iter().any(|other| other == name);
-        let usual = lists.get(DEFAULT).is_some_and(has);
-        let others = lists.iter().filter(|(system, names)| *system != DEFAULT && has(names) != usual);
+        let in_default = lists.get(DEFAULT).is_some_and(has);
+        let others = lists.iter().filter(|(system, names)| *system != DEFAULT && has(names) != in_default);
         let others = others.map(|(system, _)| system.clone()).collect();
-        if usual { SystemSet::Except(others) } else { SystemSet::Only(others) }
+        if in_default { SystemSet::Except(others) } else { SystemSet::Only(others) }
     }
 
-    /// Systems it speaks of that are not known.
-    pub fn unknown(&self) -> impl Iterator<Item = &str> {
+    /// Returns the keys that do not name a supported operating system.
+    pub fn unknown_systems(&self) -> impl Iterator<Item = &str> {
         let lists = if let Self::ByOs(lists) = self { Some(lists) } else { None };
         let known = |name: &&str| *name == DEFAULT || RELEASES.iter().any(|release| release.system == *name);
         lists.into_iter().flat_map(BTreeMap::keys).map(String::as_str).filter(move |name| !known(name))
     }
 }
 
-/// What a step makes, with its strings as written.
+/// The resources that a step manages, with their strings still unrendered.
 #[derive(Debug, Clone)]
 pub enum StepKind {
     One(Kind),
@@ -177,14 +180,14 @@ pub enum StepKind {
 }
 
 impl StepKind {
-    /// A step that speaks of `it` runs once per item.
+    /// Returns whether any string contains an expression that starts with the variable `it`.
     pub(super) fn uses_item(&self) -> bool {
         let json = match self {
             Self::One(kind) => serde_json::to_string(kind),
             Self::Sysctls(all) => serde_json::to_string(all),
             Self::Packages(_) => return false,
         };
-        let whole = |after: &str| !after.starts_with(|next: char| next.is_alphanumeric() || next == '_');
-        json.is_ok_and(|text| text.split("{{ it").skip(1).any(whole))
+        let ends_name = |after: &str| !after.starts_with(|next: char| next.is_alphanumeric() || next == '_');
+        json.is_ok_and(|text| text.split("{{ it").skip(1).any(ends_name))
     }
 }

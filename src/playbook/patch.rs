@@ -10,7 +10,7 @@ use toml::de::DeTable;
 
 use super::check::check_steps;
 use super::model::{Body, Playbook, ReadBody, Step};
-use super::read::{RawStep, step};
+use super::read::{RawStep, read_step};
 use crate::alias::{Aliases, Scope, upgrade_playbook};
 use crate::inventory::{document, misfit, nearest};
 use crate::problem::{Problem, Problems};
@@ -67,7 +67,8 @@ pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<
     let Editor { steps, problems, .. } = editor;
     Problems::check(problems)?;
     Problems::check(check_steps(&steps))?;
-    let body = Body { steps, causes: playbook.causes().to_vec(), aliases: playbook.body.aliases.clone() };
+    let body =
+        Body { steps, diagnoses: playbook.diagnoses().to_vec(), aliases: playbook.body.aliases.clone() };
     playbook.body = Arc::new(LazyLock::new(Box::new(|| body) as ReadBody));
     playbook.patches.push(Arc::clone(source));
     Ok(())
@@ -83,7 +84,7 @@ struct Editor<'a> {
 
 impl Editor<'_> {
     fn read_steps(&mut self, raw: Vec<Spanned<RawStep>>) -> Vec<Step> {
-        let read = raw.into_iter().map(|raw| step(raw, self.playbook.each.is_some(), self.source));
+        let read = raw.into_iter().map(|raw| read_step(raw, self.playbook.each.is_some(), self.source));
         let mut steps: Vec<Step> =
             read.filter_map(|step| step.map_err(|problem| self.problems.push(problem)).ok()).collect();
         for step in &mut steps {

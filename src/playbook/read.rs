@@ -1,5 +1,4 @@
-//! Owns reading a playbook's TOML, each mistake with its place.
-//! Must not know what steps do.
+//! Parsing of a playbook's header, steps and diagnoses. Every error has a source location.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -11,14 +10,14 @@ use serde::de::{IgnoredAny, IntoDeserializer};
 use toml::Spanned;
 
 use super::check::check_steps;
-use super::model::{Body, Cause, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
+use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
 use super::step_aliases;
 use crate::group::GroupId;
 use crate::inventory::{PLAYBOOK_START, Wanted, document, language, misfit};
 use crate::problem::{Problem, Problems};
 use crate::release::RELEASES;
 use crate::resource::each_kind;
-#[allow(clippy::wildcard_imports, reason = "the list of kinds has a type each")]
+#[allow(clippy::wildcard_imports, reason = "`each_kind!` refers to the type of every kind")]
 use crate::resource::*;
 use crate::shared::Shared;
 use crate::span::{Source, SourceLocation};
@@ -34,14 +33,14 @@ struct Document {
     #[serde(default)]
     step: Vec<Spanned<RawStep>>,
     #[serde(default)]
-    cause: Vec<Spanned<Cause>>,
-    // The inventory reads these.
+    diagnosis: Vec<Spanned<Diagnosis>>,
+    // The inventory's catalog reads the following tables.
     #[serde(default, rename = "settings")]
     _settings: IgnoredAny,
     #[serde(default, rename = "port")]
     _ports: IgnoredAny,
-    #[serde(default, rename = "refuse")]
-    _refusals: IgnoredAny,
+    #[serde(default, rename = "validation")]
+    _validations: IgnoredAny,
     #[serde(default, rename = "aliases")]
     _aliases: IgnoredAny,
 }
@@ -51,30 +50,30 @@ struct Document {
 struct Header {
     name: ArcStr,
     title: String,
-    /// Without it the component has a role of its own.
+    /// The role to run on. If it is unset, the playbook defines a role with its own name.
     on: Option<Text>,
     #[serde(default, rename = "hosts")]
     _hosts: IgnoredAny,
-    #[serde(default, rename = "several")]
-    _several: IgnoredAny,
+    #[serde(default, rename = "repeatable")]
+    _repeatable: IgnoredAny,
     #[serde(default)]
     needs: Vec<Text>,
-    /// As `needs`, and the cluster may do without them.
+    /// Playbooks that run first, as with `needs`, but that the inventory does not have to enable.
     #[serde(default)]
     after: Vec<Text>,
     #[serde(default)]
-    everywhere: bool,
+    barrier: bool,
     when: Option<Text>,
     group: Option<GroupId>,
     each: Option<Text>,
-    by_hand: Option<Text>,
+    manual_steps: Option<Text>,
     /// The digest of the built-in playbook that a copy follows. `origin` reads it.
     #[serde(default, rename = "based_on")]
     _based_on: Option<String>,
 }
 
-/// One optional table a kind, exactly one set: serde's `flatten` and `tag`
-/// would lose the places.
+/// Defines `RawStep` with one optional field per kind, of which exactly one must be set. An enum with
+/// serde's `flatten` or `tag` would lose the spans.
 macro_rules! raw_step {
     ($($word:ident $kind:ident,)*) => {
         #[derive(Deserialize)]
@@ -122,63 +121,65 @@ fn spanned(text: Text) -> (String, Range<usize>) {
     (text.into_inner(), span)
 }
 
-pub(super) fn playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
-    let (header, body) = whole(source)?;
+pub(super) fn read_playbook(source: &Arc<Source>) -> Result<Playbook, Problems> {
+    let (header, body) = parse_document(source)?;
     Ok(assemble(header, Box::new(|| body), source))
 }
 
-/// The same for a text that is known to be right: only its header is read now.
-pub(super) fn lazily(source: &Arc<Source>) -> Option<Playbook> {
+/// Parses the header now and the rest on first use, which panics if the playbook is invalid. Use it
+/// only for built-in playbooks.
+pub(super) fn read_playbook_lazily(source: &Arc<Source>) -> Option<Playbook> {
     let start = source.text.find("[playbook]\n")?;
     let end = start + source.text[start..].find("\n[")?;
     let header = toml::from_str::<Document>(&source.text[..end]).ok()?.playbook;
-    let own = Arc::clone(source);
-    let body = move || whole(&own).map_or_else(|problems| panic!("{problems}"), |(_, body)| body);
+    let owned = Arc::clone(source);
+    let body = move || parse_document(&owned).map_or_else(|problems| panic!("{problems}"), |(_, body)| body);
     Some(assemble(header, Box::new(body), source))
 }
 
-fn whole(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
+fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
     if let Some(problem) = language(source, WANTED) {
         return Err(problem.into());
     }
-    let mut document = document(source, &["step", "cause", "port", "refuse"])?;
+    // `cause` and `refuse` are deprecated names, which are translated only after the syntax check.
+    let mut document = document(source, &["step", "diagnosis", "port", "validation", "cause", "refuse"])?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
     let document =
         Document::deserialize(document.into_deserializer()).map_err(|error| misfit(source, &error))?;
     let (mut steps, mut problems) = (Vec::new(), Vec::new());
-    let listed = document.playbook.get_ref().each.is_some();
+    let playbook_has_each = document.playbook.get_ref().each.is_some();
     for raw in document.step {
-        match step(raw, listed, source) {
+        match read_step(raw, playbook_has_each, source) {
             Ok(step) => steps.push(step),
             Err(problem) => problems.push(problem),
         }
     }
     problems.extend(check_steps(&steps));
-    let silent = document.cause.iter().filter(|cause| cause.get_ref().said.trim().is_empty());
-    problems.extend(silent.map(|cause| {
-        let message = "a cause is known by words of a program, and this one has none";
-        Problem::error(source, "HAC-E082", cause.span(), message).help("write some in `said`")
+    let empty = document.diagnosis.iter().filter(|entry| entry.get_ref().pattern.trim().is_empty());
+    problems.extend(empty.map(|entry| {
+        Problem::error(source, "HAC-E082", entry.span(), "`match` of this diagnosis is empty")
+            .help("set `match` to a part of the error output")
     }));
     Problems::check(problems)?;
-    let causes = document.cause.into_iter().map(Spanned::into_inner).collect();
-    Ok((document.playbook, Body { steps, causes, aliases }))
+    let diagnoses = document.diagnosis.into_iter().map(Spanned::into_inner).collect();
+    Ok((document.playbook, Body { steps, diagnoses, aliases }))
 }
 
 fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Playbook {
     let (span, header) = (header.span(), header.into_inner());
     let needs = || header.needs.iter().chain(&header.after);
     Playbook {
-        need_places: needs().map(Text::span).collect(),
+        need_spans: needs().map(Text::span).collect(),
         needs: needs().map(|name| name.get_ref().clone()).collect(),
-        on_place: header.on.as_ref().map_or_else(|| span.clone(), Text::span),
+        on_span: header.on.as_ref().map_or_else(|| span.clone(), Text::span),
         on: header.on.map_or_else(|| header.name.to_string(), Text::into_inner),
         name: header.name,
         title: header.title,
-        everywhere: header.everywhere,
+        barrier: header.barrier,
         when: header.when.map(spanned),
         group: header.group,
         each: header.each.map(spanned),
-        by_hand: header.by_hand.map(spanned),
+        manual_steps: header.manual_steps.map(spanned),
         source: Arc::clone(source),
         span,
         patches: Vec::new(),
@@ -186,14 +187,18 @@ fn assemble(header: Spanned<Header>, body: ReadBody, source: &Arc<Source>) -> Pl
     }
 }
 
-/// `listed`: its playbook has `each`.
-pub(super) fn step(raw: Spanned<RawStep>, listed: bool, source: &Arc<Source>) -> Result<Step, Problem> {
+/// Validates a step and applies its defaults.
+pub(super) fn read_step(
+    raw: Spanned<RawStep>,
+    playbook_has_each: bool,
+    source: &Arc<Source>,
+) -> Result<Step, Problem> {
     let span = raw.span();
     let mut raw = raw.into_inner();
-    let kind = kind(&mut raw, &|code, message| Problem::error(source, code, span.clone(), message))?;
-    let packages = matches!(kind, StepKind::Packages(_));
+    let kind = take_kind(&mut raw, &|code, message| Problem::error(source, code, span.clone(), message))?;
+    let is_package = matches!(kind, StepKind::Packages(_));
     Ok(Step {
-        phase: if packages && raw.phase == Phase::Configure { Phase::Packages } else { raw.phase },
+        phase: if is_package && raw.phase == Phase::Configure { Phase::Packages } else { raw.phase },
         name: raw.name,
         after: raw.after.into_iter().map(spanned).collect(),
         needs: raw.needs.into_iter().map(spanned).collect(),
@@ -203,52 +208,55 @@ pub(super) fn step(raw: Spanned<RawStep>, listed: bool, source: &Arc<Source>) ->
         once: raw.once,
         confirm: raw.confirm,
         serial: raw.serial,
-        limit: raw.limit.or(packages.then(|| "packages".into())),
-        uses_item: (listed || raw.each.is_some()) && kind.uses_item(),
+        limit: raw.limit.or(is_package.then(|| "packages".into())),
+        uses_item: (playbook_has_each || raw.each.is_some()) && kind.uses_item(),
         each: raw.each.map(spanned),
         kind,
         place: SourceLocation { source: Arc::clone(source), span }.into(),
     })
 }
 
-/// The one resource of a step; `problem` makes one of a code and a message.
-fn kind(raw: &mut RawStep, problem: &dyn Fn(&'static str, String) -> Problem) -> Result<StepKind, Problem> {
+/// Takes the step's only kind out of `raw`. `problem` builds an error from a code and a message.
+fn take_kind(
+    raw: &mut RawStep,
+    problem: &dyn Fn(&'static str, String) -> Problem,
+) -> Result<StepKind, Problem> {
     let mut kinds = raw.kinds();
     let name = &raw.name;
     if kinds.len() != 1 {
-        let message = format!("step {name:?} has {} resources, not one", kinds.len());
+        let message = format!("step {name:?} must have exactly one resource, but has {}", kinds.len());
         return Err(
-            problem("HAC-E083", message).help(format!("give it exactly one of: {}", Kind::WORDS.join(", ")))
+            problem("HAC-E083", message).help(format!("set exactly one of: {}", Kind::WORDS.join(", ")))
         );
     }
     let kind = kinds.remove(0);
-    match fault(&kind, name) {
+    match kind_error(&kind, name) {
         Some((code, message, help)) => Err(problem(code, message).help(help)),
         None => Ok(kind),
     }
 }
 
-/// What is wrong with a resource before any host is asked: code, message, help.
-fn fault(kind: &StepKind, name: &str) -> Option<(&'static str, String, String)> {
+/// Returns the code, message and hint of an error that can be found without contacting a node.
+fn kind_error(kind: &StepKind, name: &str) -> Option<(&'static str, String, String)> {
     match kind {
         StepKind::One(Kind::Command(command)) => {
-            let help = "add `creates = \"/path\"` or `unless = \"a read-only check\"`, one of them";
+            let help = "set either `creates = \"/path\"` or `unless = \"a read-only check\"`";
             (command.creates.is_none() == command.unless.is_none()).then(|| {
-                ("HAC-E084", format!("command {name:?} does not say when it is done"), help.to_owned())
+                let message = format!("command {name:?} must have exactly one of `creates` and `unless`");
+                ("HAC-E084", message, help.to_owned())
             })
         }
         StepKind::One(Kind::Download(download)) => {
-            let help = "write what `sha256sum` prints of the file you looked at, and where it lies";
-            download.validation_error().map(|fault| ("HAC-E099", fault, help.to_owned()))
+            let help = "give the URL of a file that you have verified, and the checksum from `sha256sum`";
+            download.validation_error().map(|message| ("HAC-E099", message, help.to_owned()))
         }
         StepKind::One(Kind::Manifest(manifest)) => {
-            manifest.validation_error().map(|(fault, help)| ("HAC-E100", fault, help.to_owned()))
+            manifest.validation_error().map(|(message, help)| ("HAC-E100", message, help.to_owned()))
         }
-        StepKind::Packages(list) => list.unknown().next().map(|system| {
+        StepKind::Packages(list) => list.unknown_systems().next().map(|system| {
             let known = RELEASES.iter().map(|release| release.system).collect::<Vec<_>>().join(", ");
-            let message =
-                format!("packages of {name:?} are listed for {system:?}, which is no system known here");
-            ("HAC-E091", message, format!("write one of {known}, or default for all others"))
+            let message = format!("step {name:?} lists packages for the unknown operating system {system:?}");
+            ("HAC-E091", message, format!("use one of {known}, or `default` for all others"))
         }),
         StepKind::One(_) | StepKind::Sysctls(_) => None,
     }

@@ -16,13 +16,13 @@ pub struct Assert {
     /// A read-only check that succeeds if the precondition holds.
     pub check: String,
     /// The message shown if the check fails, which states the problem and its fix.
-    pub says: String,
+    pub message: String,
     /// Whether a failure prevents all changes on all hosts.
     #[serde(default)]
-    pub stops_all: bool,
+    pub fatal: bool,
     /// Whether the check only reads files, as for the guard of a `command`.
     #[serde(default)]
-    pub confined: Option<bool>,
+    pub sandboxed: Option<bool>,
 }
 
 impl ResourceKind for Assert {
@@ -56,7 +56,7 @@ impl ResourceKind for Assert {
     fn diff(&self, host: &Facts, _cluster: &View) -> Change {
         match check_result(&self.check, host) {
             Ok(true) => Change::None,
-            Ok(false) => Change::Refused(self.says.clone()),
+            Ok(false) => Change::Refused(self.message.clone()),
             Err(why) => Change::Unreadable(why),
         }
     }
@@ -66,7 +66,7 @@ impl ResourceKind for Assert {
     }
 
     fn guard(&self) -> Option<(&str, Option<bool>)> {
-        Some((&self.check, self.confined))
+        Some((&self.check, self.sandboxed))
     }
 }
 

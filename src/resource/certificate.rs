@@ -38,8 +38,8 @@ pub struct Certificate {
     #[serde(default = "days")]
     pub days: u64,
     /// The number of remaining days at which the certificate is renewed.
-    #[serde(default = "renew")]
-    pub renew: u64,
+    #[serde(default = "renew_before_days")]
+    pub renew_before_days: u64,
     #[serde(skip)]
     pub authority: Option<CertificateAuthority>,
     /// The other trusted CA during a CA rotation.
@@ -62,7 +62,7 @@ fn days() -> u64 {
     825
 }
 
-fn renew() -> u64 {
+fn renew_before_days() -> u64 {
     30
 }
 
@@ -99,7 +99,8 @@ impl Certificate {
         let mut known = self.authority.iter().chain(&self.other);
         let is_from_cluster_ca =
             self.authority.is_none() || known.any(|authority| authority.has_signed(found));
-        let valid = if days_left > self.renew { "yes".to_owned() } else { format!("{days_left} days left") };
+        let is_valid = days_left > self.renew_before_days;
+        let valid = if is_valid { "yes".to_owned() } else { format!("{days_left} days left") };
         fields([
             ("issuer", if is_from_cluster_ca { "this cluster" } else { "another authority" }),
             ("authority", found.ca_id.as_deref().unwrap_or("none")),

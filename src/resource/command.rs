@@ -24,7 +24,7 @@ pub struct Command {
     /// Whether `unless` only reads files, so that `drift-check` can trust its result from the
     /// sandbox. Set it to false if the guard must query the host's services.
     #[serde(default)]
-    pub confined: Option<bool>,
+    pub sandboxed: Option<bool>,
 }
 
 /// Returns whether a read-only check succeeded on the host, or the reason why its result is
@@ -83,7 +83,7 @@ impl ResourceKind for Command {
     }
 
     fn guard(&self) -> Option<(&str, Option<bool>)> {
-        Some((self.unless.as_deref()?, self.confined))
+        Some((self.unless.as_deref()?, self.sandboxed))
     }
 
     fn is_diff_deferred(&self) -> bool {

@@ -28,7 +28,7 @@ pub struct Download {
     pub group: String,
     /// Whether to take over an existing file that hacluster does not manage.
     #[serde(default)]
-    pub replaces: bool,
+    pub overwrite: bool,
     /// The pinned version to install, or an empty string if there is only one.
     #[serde(default)]
     pub version: String,

@@ -48,16 +48,16 @@ pub struct File {
     /// The values, by dotted name, that parsing the content must yield, whatever characters they
     /// contain.
     #[serde(default)]
-    pub holds: BTreeMap<String, String>,
+    pub expect: BTreeMap<String, String>,
     #[serde(default)]
     pub absent: bool,
     /// Whether to take over an existing file that hacluster does not manage.
     #[serde(default)]
-    pub replaces: bool,
+    pub overwrite: bool,
     /// Whether the file is written only if it is missing. Its service maintains the content
     /// afterwards, so only the owner and mode are compared.
     #[serde(default)]
-    pub seeded: bool,
+    pub create_only: bool,
     #[serde(skip)]
     pub text: Option<Secret>,
 }
@@ -82,10 +82,10 @@ impl File {
             mode: mode(),
             validate: None,
             lint: None,
-            holds: BTreeMap::new(),
+            expect: BTreeMap::new(),
             absent: false,
-            replaces: false,
-            seeded: false,
+            overwrite: false,
+            create_only: false,
             text: None,
         }
     }
@@ -153,7 +153,7 @@ impl ResourceKind for File {
             return None;
         }
         let mut want = attribute_fields(&self.group, &self.mode, &self.owner);
-        if self.seeded {
+        if self.create_only {
             return Some(want);
         }
         want.extend(self.text.as_ref().map(|text| ("content".to_owned(), sha256(text.expose()))));
@@ -162,7 +162,7 @@ impl ResourceKind for File {
 
     fn actual_state(&self, host: &Facts, _cluster: &View) -> ActualState {
         match actual_file_state(&self.path, host) {
-            ActualState::Fields(mut fields) if self.seeded => {
+            ActualState::Fields(mut fields) if self.create_only => {
                 fields.remove("content");
                 ActualState::Fields(fields)
             }
@@ -177,7 +177,7 @@ impl ResourceKind for File {
                 if self.path.starts_with(SYSTEMD_UNIT_DIR) { "\nsystemctl daemon-reload" } else { "" };
             return Script::new(format!("hac_drop {path}{reload}"));
         }
-        if self.seeded && matches!(change, Change::Update(_)) {
+        if self.create_only && matches!(change, Change::Update(_)) {
             return set_attributes_script(&self.path, &self.mode, &self.owner, &self.group);
         }
         let text = self.text.as_ref().map_or("", Secret::expose);

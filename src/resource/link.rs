@@ -16,7 +16,7 @@ pub struct Link {
     pub target: String,
     /// Whether to take over an existing link that hacluster does not manage.
     #[serde(default)]
-    pub replaces: bool,
+    pub overwrite: bool,
 }
 
 impl ResourceKind for Link {

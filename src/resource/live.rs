@@ -15,15 +15,15 @@ use crate::facts::{Fact, Facts, Needs};
 pub struct LiveQuery {
     /// A read-only command that prints the effective settings. A line of the form `/PATH:LINE:TEXT`
     /// gives the location of a setting on the host.
-    pub ask: String,
+    pub command: String,
     #[serde(default)]
-    pub form: LiveQueryFormat,
+    pub format: LiveQueryFormat,
     /// A template, in the same format as the output, whose settings must be in effect.
     #[serde(default)]
     pub template: Option<String>,
     /// Additional settings that must be in effect, by name.
     #[serde(default)]
-    pub holds: BTreeMap<String, String>,
+    pub expect: BTreeMap<String, String>,
     /// Whether any other setting in the output counts as a difference.
     #[serde(default)]
     pub exact: bool,
@@ -126,7 +126,7 @@ fn format_setting((name, value): &(String, String)) -> String {
 
 impl LiveQuery {
     pub(super) fn add_needs(&self, needs: &mut Needs) {
-        needs.queries.insert(self.ask.clone());
+        needs.queries.insert(self.command.clone());
     }
 
     pub(super) fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
@@ -136,8 +136,8 @@ impl LiveQuery {
     }
 
     fn desired_settings(&self) -> LiveSettings {
-        let mut wanted = self.form.parse(&self.text);
-        wanted.extend(self.holds.iter().map(|(k, v)| (k.to_lowercase(), (k.clone(), v.clone()))));
+        let mut wanted = self.format.parse(&self.text);
+        wanted.extend(self.expect.iter().map(|(k, v)| (k.to_lowercase(), (k.clone(), v.clone()))));
         wanted
     }
 
@@ -156,7 +156,7 @@ impl LiveQuery {
         host: &Facts,
         managed_files: &[String],
     ) -> Result<BTreeSet<String>, String> {
-        let output = match host.query_outputs.get(&self.ask) {
+        let output = match host.query_outputs.get(&self.command) {
             Some(Fact::Present(output)) => output,
             // The error quotes the query, which is a whole script, so keep only the end of the
             // message.
@@ -175,10 +175,10 @@ impl LiveQuery {
                 format_setting(&(want.0.clone(), value.clone()))
                     + &self.location_suffix(output, &key, &value, managed_files),
             ),
-            None => (self.exact || self.form == LiveQueryFormat::Differences)
+            None => (self.exact || self.format == LiveQueryFormat::Differences)
                 .then(|| format_setting(&(name, value))),
         };
-        Ok(self.form.parse(output).into_iter().filter_map(kept).collect())
+        Ok(self.format.parse(output).into_iter().filter_map(kept).collect())
     }
 
     /// Returns ` (PATH:LINE)` for the unmanaged file that sets `key` to `value`, or an empty string
@@ -187,7 +187,7 @@ impl LiveQuery {
         let location_of = |row: &str| {
             let mut parts = row.splitn(3, ':');
             let (path, number, text) = (parts.next()?, parts.next()?, parts.next()?);
-            let (_, file_value) = self.form.parse(text).remove(key)?;
+            let (_, file_value) = self.format.parse(text).remove(key)?;
             (path.starts_with('/') && file_value == value && !managed_files.iter().any(|own| own == path))
                 .then(|| format!(" ({path}:{number})"))
         };

@@ -27,7 +27,7 @@ fn pairs_allow_whitespace_around_the_equals_sign() {
 #[test]
 fn effective_setting_names_the_unmanaged_file_that_sets_it() {
     let live: LiveQuery = serde_json::from_value(serde_json::json!({
-        "ask": "ask", "form": "pairs", "holds": { "a": "1", "b": "1", "c": "1" }
+        "command": "ask", "format": "pairs", "expect": { "a": "1", "b": "1", "c": "1" }
     }))
     .unwrap();
     let output = "a 1\nb 2\nc 3\n/etc/x:1:a 1\n/etc/x:2:b 2\n/etc/ours:1:c 3\n/etc/y:9:c 4\n";

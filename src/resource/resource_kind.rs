@@ -97,7 +97,7 @@ pub trait ResourceKind: Removable {
         None
     }
 
-    /// Returns the resource's guard command and its `confined` setting, which declares whether the
+    /// Returns the resource's guard command and its `sandboxed` setting, which declares whether the
     /// guard only reads files.
     fn guard(&self) -> Option<(&str, Option<bool>)> {
         None

@@ -40,16 +40,16 @@ fn omitted_keys_have_defaults() {
     let round_trip =
         |spec: Value, kind_name: &str| serde_json::to_value(kind(spec)).unwrap()[kind_name].clone();
     let certificate = round_trip(json!({ "certificate": given }), "certificate");
-    assert_eq!((&certificate["days"], &certificate["renew"]), (&json!(825), &json!(30)));
+    assert_eq!((&certificate["days"], &certificate["renew_before_days"]), (&json!(825), &json!(30)));
     assert_eq!(certificate["mode"], "0640");
     let directory = round_trip(json!({ "directory": { "path": "/a/b" } }), "directory");
     assert_eq!((&directory["mode"], &directory["owner"]), (&json!("0755"), &json!("root")));
     let download = round_trip(json!({ "download": { "path": "/a/b", "files": [] } }), "download");
     assert_eq!(download["mode"], "0755");
     let unit = round_trip(json!({ "unit": { "name": "a" } }), "unit");
-    assert_eq!(unit["patience"], 10);
+    assert_eq!(unit["health_timeout"], 10);
     let wait = round_trip(json!({ "wait": { "run": "true" } }), "wait");
-    assert_eq!((&wait["times"], &wait["seconds"]), (&json!(2), &json!(60)));
+    assert_eq!((&wait["success_threshold"], &wait["timeout"]), (&json!(2), &json!(60)));
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn resources_without_files_have_no_paths() {
     }
     let user = kind(json!({ "user": { "name": "app" } }));
     assert_eq!(user.manage().paths(), ["/nonexistent", "/usr/sbin/nologin"]);
-    let checks = kind(json!({ "assert": { "check": "true", "says": "no" } }));
+    let checks = kind(json!({ "assert": { "check": "true", "message": "no" } }));
     assert_eq!(checks.manage().desired_state(), Some(change::fields([("holds", "yes")])));
 }
 
@@ -172,7 +172,7 @@ fn cluster_wide_configuration_supports_dry_run_and_rollback() {
 
 #[test]
 fn guard_reports_its_confined_setting() {
-    let unconfined = kind(json!({ "assert": { "check": "true", "says": "no", "confined": false } }));
+    let unconfined = kind(json!({ "assert": { "check": "true", "message": "no", "sandboxed": false } }));
     assert_eq!(unconfined.manage().guard(), Some(("true", Some(false))));
     let waits = kind(json!({ "wait": { "run": "true" } }));
     assert_eq!(waits.manage().guard(), Some(("true", None)));
@@ -200,6 +200,6 @@ fn removal_record_holds_only_the_data_needed_for_removal() {
     let manifest = json!({ "manifest": { "name": "a", "content": "x" } });
     assert_eq!(undo(manifest), Some(json!({ "manifest": { "name": "a" } })));
     assert_eq!(undo(json!({ "command": { "name": "a", "run": "true", "creates": "/a" } })), None);
-    let link = json!({ "link": { "path": "/a", "target": "/b", "replaces": false } });
+    let link = json!({ "link": { "path": "/a", "target": "/b", "overwrite": false } });
     assert_eq!(undo(link.clone()), Some(link));
 }

@@ -31,8 +31,8 @@ pub struct Unit {
     #[serde(default)]
     pub healthy: Option<String>,
     /// The number of seconds within which the health check must pass.
-    #[serde(default = "patience")]
-    pub patience: u32,
+    #[serde(default = "health_timeout")]
+    pub health_timeout: u32,
     /// The number of seconds for which the unit must stay healthy after a restart or reload.
     /// Otherwise its previous files are restored. The default is 3, and 0 checks only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -46,7 +46,7 @@ pub struct Unit {
     pub live: Vec<LiveQuery>,
     /// The files and directories that the service reads only when it starts or reloads.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub reads: Vec<String>,
+    pub config_files: Vec<String>,
     /// The files that hacluster manages on the unit's host.
     #[serde(skip)]
     pub ours: Shared<Vec<String>>,
@@ -55,7 +55,7 @@ pub struct Unit {
     pub adopt: Vec<String>,
 }
 
-fn patience() -> u32 {
+fn health_timeout() -> u32 {
     10
 }
 
@@ -102,7 +102,7 @@ impl Unit {
         UnitChange {
             name: self.full_name(),
             state: self.state,
-            health_check: self.healthy.as_deref().map(|check| (self.patience, check)),
+            health_check: self.healthy.as_deref().map(|check| (self.health_timeout, check)),
             min_healthy: self.min_healthy,
             removal_commands: self.override_removal_commands(change),
             change,
@@ -142,7 +142,7 @@ impl ResourceKind for Unit {
     fn add_needs(&self, needs: &mut Needs) {
         needs.units.insert(self.full_name());
         needs.packages.extend(self.packages.iter().cloned());
-        needs.change_times.extend(self.reads.iter().cloned());
+        needs.change_times.extend(self.config_files.iter().cloned());
         self.live.iter().for_each(|live| live.add_needs(needs));
     }
 

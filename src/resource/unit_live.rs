@@ -32,7 +32,7 @@ impl Unit {
                 self.live.iter().flat_map(super::live::LiveQuery::desired_lines).collect();
             want.insert(EFFECTIVE_SETTINGS_FIELD.to_owned(), lines.join("\n"));
         }
-        if !self.reads.is_empty() {
+        if !self.config_files.is_empty() {
             want.insert(FILES_READ_FIELD.to_owned(), "its files as they are".to_owned());
         }
         if !self.adopt.is_empty() {
@@ -70,7 +70,7 @@ impl Unit {
         let has_pending_restart = host.pending_restarts.contains_key(&self.full_name());
         let Some(loaded_at) = unit.state_changed_at.filter(|_| !has_pending_restart) else { return Ok(None) };
         let mut newest: Option<&(u64, String)> = None;
-        for path in &self.reads {
+        for path in &self.config_files {
             match host.change_times.get(path) {
                 Some(Fact::Present(changed)) => newest = newest.max(Some(changed)),
                 Some(Fact::Unreadable(why)) => return Err(why.clone()),
@@ -106,7 +106,7 @@ impl Unit {
     /// reads.
     fn is_unmanaged_config_file(&self, path: &str) -> bool {
         let dir = path.rsplit_once('/').map_or("", |(folder, _)| folder);
-        self.reads.iter().any(|own| own == dir) && !self.ours.iter().any(|own| own == path)
+        self.config_files.iter().any(|own| own == dir) && !self.ours.iter().any(|own| own == path)
     }
 
     /// Returns whether the user allowed `path` to be removed with `--adopt`.

@@ -20,20 +20,20 @@ pub struct Wait {
     pub run: String,
     /// Whether the check only reads files, as for the guard of a `command`.
     #[serde(default)]
-    pub confined: Option<bool>,
+    pub sandboxed: Option<bool>,
     /// The number of consecutive times that the check must pass, half a second apart.
-    #[serde(default = "times")]
-    pub times: u32,
+    #[serde(default = "success_threshold")]
+    pub success_threshold: u32,
     /// The number of seconds after which the step fails.
-    #[serde(default = "seconds")]
-    pub seconds: u32,
+    #[serde(default = "timeout")]
+    pub timeout: u32,
 }
 
-fn times() -> u32 {
+fn success_threshold() -> u32 {
     2
 }
 
-fn seconds() -> u32 {
+fn timeout() -> u32 {
     60
 }
 
@@ -84,11 +84,11 @@ impl ResourceKind for Wait {
     }
 
     fn apply_script(&self, _change: &Change) -> Script {
-        Self::script(&self.run, self.times, self.seconds)
+        Self::script(&self.run, self.success_threshold, self.timeout)
     }
 
     fn guard(&self) -> Option<(&str, Option<bool>)> {
-        Some((&self.run, self.confined))
+        Some((&self.run, self.sandboxed))
     }
 
     fn is_diff_deferred(&self) -> bool {

@@ -16,11 +16,11 @@ port  = { type = "port", default = 873, doc = "a port" }
 [[port]]
 number = "port"
 from   = ["lan"]
-why    = "a test"
-[[refuse]]
+description = "a test"
+[[validation]]
 when = "copies.port < 9"
 at   = "port"
-says = "it is low"
+message = "it is low"
 help = "write port = 873"
 "#;
 
@@ -137,7 +137,7 @@ const PORT_EDITS: &[(&str, &str)] = &[
     ("number = \"port\"", "number = \"port\"\nprotocol = \"sctp\""),
     ("[\"lan\"]", "[\"wan\"]"),
     ("[\"lan\"]", "\"lan\""),
-    ("why    = \"a test\"", ""),
+    ("description = \"a test\"", ""),
 ];
 
 #[test]
@@ -161,8 +161,8 @@ fn port_errors_have_a_location_and_a_hint() {
 const REFUSAL_EDITS: &[(&str, &str)] = &[
     ("copies.port < 9", "copies.port <"),
     ("at   = \"port\"", "at   = \"prot\""),
-    ("says = \"it is low\"", ""),
-    ("[[refuse]]", "[refuse]"),
+    ("message = \"it is low\"", ""),
+    ("[[validation]]", "[validation]"),
 ];
 
 #[test]

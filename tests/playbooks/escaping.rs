@@ -142,7 +142,7 @@ fn render_all(cluster: &Cluster) -> (BTreeSet<(String, String)>, Vec<Problem>) {
         match &resource.kind {
             Kind::Command(command) => commands.push(&command.run),
             Kind::Unit(unit) => {
-                commands.extend(unit.live.iter().map(|live| &*live.ask).chain(unit.healthy.as_deref()))
+                commands.extend(unit.live.iter().map(|live| &*live.command).chain(unit.healthy.as_deref()))
             }
             Kind::File(file) => texts.extend(file.content.clone().map(|text| ("content".to_owned(), text))),
             _ => {}

@@ -52,7 +52,7 @@ fn a_step_needs_exactly_one_resource_and_a_unique_name() {
 
 #[test]
 fn a_cause_needs_text_to_match() {
-    insta::assert_snapshot!(problems_text("[[cause]]\nsaid = \"\"\nmeans = \"all is lost\"\n"), @"
+    insta::assert_snapshot!(problems_text("[[diagnosis]]\nmatch = \"\"\ncause = \"all is lost\"\n"), @"
     p.toml:5:1: error[HAC-E082]: a cause is known by words of a program, and this one has none
       help: write some in `said`
     ");

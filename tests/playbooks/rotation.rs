@@ -48,7 +48,7 @@ fn patroni_gets_its_new_password_before_etcd_does() {
     assert!(root.contains("cluster/etcd_auth:accounts"));
     assert!(!root.iter().any(|label| label.contains("patroni.service")), "{root:?}");
     let settles = |r: &Resource| match &r.kind {
-        Kind::EtcdPassword(password) => Some((password.user.clone(), password.settle.clone())),
+        Kind::EtcdPassword(password) => Some((password.user.clone(), password.delay.clone())),
         _ => None,
     };
     let settles: Vec<(String, String)> = resources.iter().filter_map(settles).collect();

@@ -185,7 +185,7 @@ fn a_misspelled_system_is_reported() {
     insta::assert_snapshot!(problems.to_string(), @r#"time.toml:7:1: error[HAC-E091]: packages of "packages" are listed for "ubuntu24", which is no system known here"#);
     assert_eq!(
         problems.0[0].help.as_deref(),
-        Some("write one of debian12, debian13, ubuntu2404, or default for all others")
+        Some("use one of debian12, debian13, ubuntu2404, or `default` for all others")
     );
 }
 

@@ -153,11 +153,11 @@ async fn failure_of_a_confined_guard_is_inconclusive() {
         lines(&report).join("\n")
     };
     let no = "NONCE item 0\nready\nNONCE done 1";
-    insta::assert_snapshot!(findings_for(no, "").await, @"unreadable n1/command:guarded  (its guard says no where it can ask no service: it may need one. --trust-guards lets it; `confined = true` in the step says that it needs none)");
-    insta::assert_snapshot!(findings_for(no, ", confined = true").await, @"drift n1/command:guarded is missing ()");
-    insta::assert_snapshot!(findings_for("NONCE item 0\n\nNONCE done 1", ", confined = true").await, @"unreadable n1/command:guarded  (this host cannot keep its guard from changing anything (that takes unshare, setpriv and lsns); --trust-guards runs it all the same)");
-    // `confined = false` is not trusted in a user's playbook, so the guard does not run.
-    insta::assert_snapshot!(findings_for("", ", confined = false").await, @"
+    insta::assert_snapshot!(findings_for(no, "").await, @"unreadable n1/command:guarded  (its guard says no where it can ask no service: it may need one. --trust-guards lets it; `sandboxed = true` in the step says that it needs none)");
+    insta::assert_snapshot!(findings_for(no, ", sandboxed = true").await, @"drift n1/command:guarded is missing ()");
+    insta::assert_snapshot!(findings_for("NONCE item 0\n\nNONCE done 1", ", sandboxed = true").await, @"unreadable n1/command:guarded  (this host cannot keep its guard from changing anything (that takes unshare, setpriv and lsns); --trust-guards runs it all the same)");
+    // `sandboxed = false` is not trusted in a user's playbook, so the guard does not run.
+    insta::assert_snapshot!(findings_for("", ", sandboxed = false").await, @"
     unreadable n2/command:guarded  (its guard was not run: --trust-guards runs it)
     unreadable n1/command:guarded  (its guard was not run: --trust-guards runs it)
     ");
@@ -168,8 +168,8 @@ async fn failure_of_a_confined_guard_is_inconclusive() {
 #[tokio::test]
 async fn unit_running_with_other_settings_is_drift() {
     let project = TestProject::new().with_secrets();
-    let asks = "live = [{ ask = \"router show\", holds = { port = \"1\" } }]";
-    project.edit_playbook("on_change = ", &format!("reads = [\"/etc/router\"], {asks}, on_change = "));
+    let asks = "live = [{ command = \"router show\", expect = { port = \"1\" } }]";
+    project.edit_playbook("on_change = ", &format!("config_files = [\"/etc/router\"], {asks}, on_change = "));
     let world = project.workspace();
     let unit = "Id=router.service\nNames=router.service\nLoadState=loaded\nActiveState=active\nSubState=running\n\
                 UnitFileState=enabled\nNeedDaemonReload=no\nStateChangeTimestamp=Mon 2026-09-21 15:00:00 UTC\n\

@@ -23,7 +23,7 @@ pub struct EtcdPassword {
     /// The seconds to wait before the change, so that clients can load the new password while their
     /// old login still works. Empty if the user has no other clients.
     #[serde(default)]
-    pub settle: String,
+    pub delay: String,
     pub endpoints: String,
     pub ca: String,
     pub identity: String,
@@ -111,7 +111,7 @@ impl ResourceKind for EtcdPassword {
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         let change = change::compare(self.desired_state(), self.actual_state(host, cluster));
         let unreachable = cluster.unreachable.join(", ");
-        if self.settle.is_empty() || unreachable.is_empty() || !matches!(change, Change::Update(_)) {
+        if self.delay.is_empty() || unreachable.is_empty() || !matches!(change, Change::Update(_)) {
             return change;
         }
         Change::Unreadable(format!(
@@ -121,13 +121,13 @@ impl ResourceKind for EtcdPassword {
     }
 
     fn apply_script(&self, _change: &Change) -> Script {
-        let settle = if self.settle.is_empty() { "0" } else { &self.settle };
+        let delay = if self.delay.is_empty() { "0" } else { &self.delay };
         Script::new(format!(
-            "{login}etcd_password {user} {password} {settle}\n{put}",
+            "{login}etcd_password {user} {password} {delay}\n{put}",
             login = self.root.script(&self.ca, &self.identity, &self.endpoints, &self.endpoints),
             user = quote(&self.user),
             password = quote(&json_quoted(self.password.as_ref())),
-            settle = quote(settle),
+            delay = quote(delay),
             put = write_fingerprint_command(&self.user, self.mark.as_deref().unwrap_or_default()),
         ))
     }
@@ -156,10 +156,10 @@ impl Removable for EtcdPassword {
 mod tests {
     use super::*;
 
-    fn password(settle: &str) -> EtcdPassword {
+    fn password(delay: &str) -> EtcdPassword {
         EtcdPassword {
             user: "patroni".into(),
-            settle: settle.into(),
+            delay: delay.into(),
             endpoints: String::new(),
             ca: String::new(),
             identity: String::new(),
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn the_change_waits_for_unreachable_hosts_that_it_would_lock_out() {
-        let diff = |settle| password(settle).diff(&host(Some("old")), &view(Some("old"), &["nas"]));
+        let diff = |delay| password(delay).diff(&host(Some("old")), &view(Some("old"), &["nas"]));
         let Change::Unreadable(reason) = diff("10") else { panic!("{:?}", diff("10")) };
         assert!(reason.ends_with("until all nodes are reachable: nas would be locked out"), "{reason}");
         // The user has no other clients.

@@ -30,12 +30,12 @@ pub struct Manifest {
     #[serde(default)]
     pub path: Option<String>,
     /// The seconds that pods may take to become ready. Pulling images can be slow.
-    #[serde(default = "patience")]
-    pub patience: u32,
+    #[serde(default = "ready_timeout")]
+    pub ready_timeout: u32,
     /// Whether the manifest counts as applied only once its pods are ready. `status` reports the
     /// pods in either case.
-    #[serde(default = "waits")]
-    pub waits: bool,
+    #[serde(default = "wait")]
+    pub wait: bool,
     /// The rendered manifest, or `None` if it is read from `path`.
     #[serde(skip)]
     pub text: Option<Secret>,
@@ -43,11 +43,11 @@ pub struct Manifest {
     digest: Option<String>,
 }
 
-fn patience() -> u32 {
+fn ready_timeout() -> u32 {
     300
 }
 
-fn waits() -> bool {
+fn wait() -> bool {
     true
 }
 
@@ -180,7 +180,7 @@ impl ResourceKind for Manifest {
             return Script::new(format!("{FUNCTIONS}\nhac_manifest_gone {name}\n"));
         }
         let digest = self.digest.as_deref().unwrap_or_default();
-        let timeout = if self.waits { self.patience } else { 0 };
+        let timeout = if self.wait { self.ready_timeout } else { 0 };
         let (prelude, file) = match (&self.path, &self.text) {
             (Some(path), _) => (String::new(), quote(path)),
             (None, text) => {

@@ -62,7 +62,7 @@ fn inventory_value_that_injects_a_setting_is_rejected() {
     let steps = |name: &str| {
         format!(
             "[[step]]\nname = \"settings\"\n[step.file]\npath = \"/etc/x.env\"\nlint = \"etcd\"\n\
-             content = {:?}\nholds = {{ ETCD_NAME = {name:?} }}",
+             content = {:?}\nexpect = {{ ETCD_NAME = {name:?} }}",
             format!(
                 "ETCD_NAME={name}\nETCD_DATA_DIR=/x\nETCD_LISTEN_PEER_URLS=https://a:1\nETCD_ADVERTISE_CLIENT_URLS=https://a:2\n"
             )

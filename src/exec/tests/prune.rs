@@ -164,7 +164,7 @@ async fn unmanaged_file_is_not_overwritten() {
         (None, Some("theirs\n"))
     );
 
-    lab.set_steps(&STEPS.replace("content = \"o\\n\"", "content = \"o\\n\", replaces = true"), false).await;
+    lab.set_steps(&STEPS.replace("content = \"o\\n\"", "content = \"o\\n\", overwrite = true"), false).await;
     assert_eq!(lab.plan().await.foreign_conflicts().count(), 0);
     let summary = lab.run().await.unwrap();
     assert!(ids(&summary.failed).is_empty() && summary.unconverged.is_empty(), "{summary:?}");

@@ -14,7 +14,7 @@ file   = { path = "ROOT/settings", content = "good\n", OWN }
 [[step]]
 name   = "service"
 serial = true
-unit   = { name = "app", state = "started", on_change = "restart", patience = 1, healthy = "! grep -q bad ROOT/settings" }
+unit   = { name = "app", state = "started", on_change = "restart", health_timeout = 1, healthy = "! grep -q bad ROOT/settings" }
 "#;
 
 #[tokio::test]

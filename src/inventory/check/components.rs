@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::inventory::Inventory;
 use crate::inventory::component::wants;
-use crate::inventory::declaration::{Declaration, Refusal};
+use crate::inventory::declaration::{Declaration, Validation};
 use crate::inventory::question::Tables;
 use crate::inventory::suggest::nearest;
 use crate::problem::Problem;
@@ -72,13 +72,13 @@ pub(super) fn missing_dependencies(inventory: &Inventory) -> Vec<Problem> {
 /// Evaluates the validation rules that enabled components declare.
 pub(super) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
     let refusals =
-        |component: &'static Declaration| component.refusals.iter().map(move |item| (component, item));
+        |component: &'static Declaration| component.validations.iter().map(move |item| (component, item));
     let mut all = inventory.wanted().flat_map(refusals).peekable();
     if all.peek().is_none() {
         return Vec::new();
     }
     let tables = Tables::new(&inventory.context());
-    let each = |(component, refusal): (&'static Declaration, &'static Refusal)| {
+    let each = |(component, refusal): (&'static Declaration, &'static Validation)| {
         let own = component.tables(inventory.of(component)).into_iter();
         own.filter(|(_, table)| table["enabled"] == true)
             .filter_map(|(path, table)| {
@@ -93,16 +93,16 @@ pub(super) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
     all.flat_map(each).collect()
 }
 
-fn violation(inventory: &Inventory, path: &str, refusal: &Refusal) -> Problem {
+fn violation(inventory: &Inventory, path: &str, refusal: &Validation) -> Problem {
     let code = refusal.warning.unwrap_or("HAC-E098");
     let value = inventory.source.text.get(inventory.span(path)).unwrap_or_default();
     let is_short = inventory.is_written(path) && value.len() <= MAX_QUOTED_LENGTH && !value.contains('\n');
     let value = if is_short { format!("`{path}` is {value}: ") } else { String::new() };
-    let problem = inventory.problem(code, path, value + &refusal.says).help(&refusal.help);
+    let problem = inventory.problem(code, path, value + &refusal.message).help(&refusal.help);
     if refusal.warning.is_some() { problem.warning() } else { problem }
 }
 
-fn evaluation_error(component: &Declaration, refusal: &Refusal, error: String) -> Problem {
+fn evaluation_error(component: &Declaration, refusal: &Validation, error: String) -> Problem {
     let problem = Problem::error(&component.source, "HAC-E081", refusal.place.clone(), error);
     problem.help("a condition can use any inventory table, `hosts` and `computed`")
 }

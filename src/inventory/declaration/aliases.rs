@@ -5,7 +5,7 @@ use std::sync::Arc;
 use toml::de::DeTable;
 
 use super::read::{before_steps, forever};
-use super::{Declaration, Refusal, Setting};
+use super::{Declaration, Validation, Setting};
 use crate::alias::{Alias, Aliases, Scope, declared_aliases};
 use crate::inventory::catalog::Catalog;
 use crate::inventory::misfit::misfit;
@@ -29,7 +29,7 @@ pub(in crate::inventory) fn read_aliases(
     });
     let aliases = declared_aliases(document.get_ref()).map_err(|error| misfit(source, &error))?;
     for (alias, span) in &aliases {
-        if let Some(message) = fault(alias, table) {
+        if let Some(message) = alias_error(alias, table) {
             let problem = Problem::error(source, "HAC-E097", span.clone(), message);
             return Err(
                 problem.help("an alias has the form OLD = \"NEW\", and only NEW exists in this playbook")
@@ -67,7 +67,7 @@ pub(super) fn rename_settings(
     table: &str,
     settings: &mut [Setting],
     ports: &mut [Row],
-    rules: &mut [Refusal],
+    rules: &mut [Validation],
 ) {
     let aliases = Catalog::built_in().aliases();
     let declared: Vec<&'static str> = settings.iter().map(|setting| setting.key.name).collect();
@@ -96,7 +96,7 @@ pub(super) fn rename_settings(
     }
 }
 
-fn fault(alias: &Alias, table: Option<&Declaration>) -> Option<String> {
+fn alias_error(alias: &Alias, table: Option<&Declaration>) -> Option<String> {
     let has_key = |name: &str| table.is_some_and(|table| table.keys.iter().any(|key| key.name == name));
     let (_, old) = alias.old.split_once('.')?;
     let key = match alias.scope {

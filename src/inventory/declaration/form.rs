@@ -1,5 +1,4 @@
-//! Owns the types that a component's setting can have, by the names that playbooks give
-//! them. Must not know any component.
+//! The types that a playbook can give to a setting.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -18,7 +17,7 @@ use crate::inventory::text::{
 use crate::inventory::value::{Value, accepts, tried};
 use crate::inventory::wrong::Wrong;
 
-/// How one value of TOML is read.
+/// The parser of a TOML value, with a description of the values that it accepts.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Form {
     pub(super) expects: &'static str,
@@ -27,13 +26,13 @@ pub(super) struct Form {
 }
 
 impl Form {
-    /// What a value comes to, as it would stand in the file.
-    pub(super) fn tried(&self, value: &str) -> Option<Json> {
+    /// Parses `value`, which is in TOML syntax. Returns `None` if it is invalid.
+    pub(super) fn parse(&self, value: &str) -> Option<Json> {
         tried(value, self.read)
     }
 }
 
-/// A type with its name: one value, a list of them, a table that holds one under each name.
+/// A named type, with the parsers for a single value, a list of values and a table of values.
 #[derive(Debug)]
 pub(super) struct Type {
     pub(super) name: &'static str,
@@ -46,7 +45,7 @@ pub(super) const fn form<T: Value + Serialize>() -> Form {
     Form { expects: T::EXPECTS, accepts: accepts::<T>, read: json::<T> }
 }
 
-const fn of<T: Value + Serialize>(name: &'static str) -> Type {
+const fn named<T: Value + Serialize>(name: &'static str) -> Type {
     Type { name, one: form::<T>(), list: form::<Vec<T>>(), table: form::<BTreeMap<String, T>>() }
 }
 
@@ -54,35 +53,35 @@ fn json<T: Value + Serialize>(value: Node<'_, '_>, path: &str, reader: &mut Read
     T::read(value, path, reader).and_then(|value| serde_json::to_value(value).ok())
 }
 
-/// docs/components.md has the same list.
+/// All setting types. `docs/reference/playbooks.md` documents them.
 pub(super) const TYPES: &[Type] = &[
-    of::<bool>("switch"),
-    of::<u32>("number"),
-    of::<u16>("port"),
-    of::<Text>("text"),
-    of::<Word>("word"),
-    of::<Scalar>("value"),
-    of::<Name>("name"),
-    of::<Name>("host"),
-    of::<Ipv4Addr>("address"),
-    of::<Cidr>("network"),
-    of::<AddressRange>("range"),
-    of::<DnsName>("dns_name"),
-    of::<HostPath>("path"),
-    of::<User>("user"),
-    of::<Size>("size"),
-    of::<Period>("time"),
-    of::<Calendar>("calendar"),
-    of::<Release>("release"),
-    of::<Email>("email"),
-    of::<Bucket>("bucket"),
-    of::<Endpoint>("endpoint"),
-    of::<Url>("url"),
-    of::<Image>("image"),
-    of::<Quantity>("quantity"),
-    of::<Scalar>(PARAMETER),
-    of::<SecretName>(SECRET),
-    of::<SecretName>(GIVEN_SECRET),
+    named::<bool>("bool"),
+    named::<u32>("number"),
+    named::<u16>("port"),
+    named::<Text>("text"),
+    named::<Word>("identifier"),
+    named::<Scalar>("value"),
+    named::<Name>("name"),
+    named::<Name>("host"),
+    named::<Ipv4Addr>("address"),
+    named::<Cidr>("network"),
+    named::<AddressRange>("range"),
+    named::<DnsName>("dns_name"),
+    named::<HostPath>("path"),
+    named::<User>("user"),
+    named::<Size>("size"),
+    named::<Period>("duration"),
+    named::<Calendar>("calendar"),
+    named::<Release>("release"),
+    named::<Email>("email"),
+    named::<Bucket>("bucket"),
+    named::<Endpoint>("endpoint"),
+    named::<Url>("url"),
+    named::<Image>("image"),
+    named::<Quantity>("quantity"),
+    named::<Scalar>(PARAMETER),
+    named::<SecretName>(SECRET),
+    named::<SecretName>(GIVEN_SECRET),
 ];
 
 /// Checks one key of a setting that is a table.
@@ -95,8 +94,8 @@ pub(super) const KEY_TYPES: &[(&str, KeyCheck)] =
 /// The value of a PostgreSQL parameter, in a table whose keys are the parameter names.
 pub(super) const PARAMETER: &str = "parameter";
 
-/// A value that is made where nobody made it.
+/// The type of a secret that hacluster generates if it does not exist.
 pub(super) const SECRET: &str = "secret";
 
-/// One that somebody else makes, such as another program's password.
+/// The type of a secret that the user must provide, such as the password of an external service.
 pub(super) const GIVEN_SECRET: &str = "given_secret";

@@ -1,14 +1,21 @@
-//! Owns what a component says of itself beside its steps: its table in the inventory,
-//! where it runs, its ports, what it refuses. Must not know steps.
+//! The inventory tables that playbooks declare.
+//!
+//! A playbook without `on` defines a component with its own table in the inventory and its own role.
+//! Its [`Declaration`] holds the table's [`Setting`]s, the default placement, the ports and the
+//! validation rules. The `playbook` module reads the steps in the same file.
+//!
+//! `raw` deserializes the playbook, and `read`, `setting_parser` and `port` check the result and build
+//! the declaration. The catalog then uses the declaration to read the component's table as JSON. That
+//! JSON contains every setting: a key that the inventory omits has its default value, or null.
 
 mod aliases;
 mod form;
 mod port;
 mod raw;
 mod read;
-mod refusal;
 mod setting;
-mod typed;
+mod setting_parser;
+mod validation;
 
 use std::sync::Arc;
 
@@ -28,43 +35,44 @@ use crate::span::Source;
 
 pub(super) use self::aliases::read_aliases;
 pub(super) use self::read::{Names, declaration};
-pub(super) use self::refusal::Refusal;
+pub(super) use self::validation::Validation;
 
-/// Where a component runs whose table names no hosts.
+/// The nodes on which a component runs if its table does not set `hosts`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Placement {
     All,
-    /// All but the NAS.
+    /// All nodes except the NAS.
     Nodes,
-    /// So many nodes, as they stand in the file.
+    /// The given number of nodes, in inventory order and without the NAS.
     First(usize),
-    /// Hosts with this role or tag.
+    /// The nodes with this role or tag.
     With(&'static str),
 }
 
-/// A component whose playbook brings a table of its own.
+/// A component whose playbook declares an inventory table.
 #[derive(Debug)]
 pub struct Declaration {
-    /// That of its playbook, its table and its role.
+    /// The name of the playbook, which is also the name of the table and the role.
     pub name: &'static str,
     pub title: &'static str,
-    /// Components that it builds upon.
+    /// The components that this component depends on.
     pub(super) needs: Vec<&'static str>,
     pub(super) placement: Placement,
-    /// Its table may stand several times: templates see a list.
-    pub(super) several: bool,
-    /// Without it the table is as good as off.
+    /// Whether the table may be repeated as `[[name]]`. If so, templates see a list of tables.
+    pub(super) repeatable: bool,
+    /// A condition that disables the component if it is false. It is not applied to a repeatable table.
     pub(super) when: Option<Question>,
     pub settings: Vec<Setting>,
     pub(super) keys: &'static [Key],
     pub(super) ports: &'static [Row],
-    pub(super) refusals: Vec<Refusal>,
+    pub(super) validations: Vec<Validation>,
     pub(super) source: Arc<Source>,
 }
 
 impl Declaration {
-    /// Its table with every default, or the list of them. `known` are the tables of the
-    /// program.
+    /// Reads the component's table and fills in the defaults. Returns a list if the table is repeatable.
+    ///
+    /// `known` holds the built-in tables of the inventory.
     pub(super) fn read(
         &'static self,
         value: Option<Node<'_, '_>>,
@@ -74,77 +82,89 @@ impl Declaration {
         if let Some(value) = value {
             reader.place(self.name, value.span());
         }
-        if !self.several {
-            let mut own = self.table(value, self.name, known, reader);
-            if self.when.as_ref().is_some_and(|when| own[ENABLED] == true && !self.holds(when, known, &own)) {
-                own.insert(ENABLED.to_owned(), false.into());
+        if !self.repeatable {
+            let mut config = self.read_table(value, self.name, known, reader);
+            if self
+                .when
+                .as_ref()
+                .is_some_and(|when| config[ENABLED] == true && !self.is_met(when, known, &config))
+            {
+                config.insert(ENABLED.to_owned(), false.into());
             }
-            return own.into();
+            return config.into();
         }
-        let mut one = |value, path: &str| Json::from(self.table(Some(value), path, known, reader));
+        let mut read_item = |value, path: &str| Json::from(self.read_table(Some(value), path, known, reader));
         match value.map(|value| (value, value.get_ref())) {
             None => json!([]),
             Some((_, DeValue::Array(items))) => items
                 .iter()
                 .enumerate()
-                .map(|(at, item)| one(item, &format!("{}[{at}]", self.name)))
+                .map(|(at, item)| read_item(item, &format!("{}[{at}]", self.name)))
                 .collect(),
             Some((value, _)) => {
-                let only = one(value, self.name);
+                let only = read_item(value, self.name);
                 reader.first_of_a_list(self.name);
                 json!([only])
             }
         }
     }
 
-    fn table(
+    fn read_table(
         &'static self,
         value: Option<Node<'_, '_>>,
         path: &str,
         known: &Json,
         reader: &mut Reader,
     ) -> Map<String, Json> {
-        let usual = self.settings.iter().map(|one| (one.key.name.to_owned(), one.usual(known)));
-        let mut own: Map<String, Json> = usual.collect();
+        let defaults =
+            self.settings.iter().map(|setting| (setting.key.name.to_owned(), setting.default_value(known)));
+        let mut config: Map<String, Json> = defaults.collect();
         if let Some(value) = value {
             reader.place(path, value.span());
-            own.insert(ENABLED.to_owned(), true.into());
-            own.extend(self.written(value, path, reader));
+            config.insert(ENABLED.to_owned(), true.into());
+            config.extend(self.read_values(value, path, reader));
         }
-        own
+        config
     }
 
-    fn written(&'static self, value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Vec<(String, Json)> {
+    fn read_values(
+        &'static self,
+        value: Node<'_, '_>,
+        path: &str,
+        reader: &mut Reader,
+    ) -> Vec<(String, Json)> {
         let DeValue::Table(table) = value.get_ref() else {
             <std::collections::BTreeMap<String, u32>>::mismatch(value, path, reader);
             return Vec::new();
         };
         let mut fields = Fields::new(table, value.span(), path, self.keys, reader);
-        let one = |one: &Setting| {
-            let read = fields.read(one.key.name, |value, path, reader| one.read(value, path, reader))?;
-            Some((one.key.name.to_owned(), read))
+        let read_setting = |setting: &Setting| {
+            let read =
+                fields.read(setting.key.name, |value, path, reader| setting.read(value, path, reader))?;
+            Some((setting.key.name.to_owned(), read))
         };
-        let written = self.settings.iter().filter_map(one).collect();
+        let written = self.settings.iter().filter_map(read_setting).collect();
         fields.finish();
         written
     }
 
-    /// A question that cannot be answered is reported where its playbook is read for steps.
-    fn holds(&self, when: &Question, known: &Json, own: &Map<String, Json>) -> bool {
+    /// Evaluates the playbook's `when`. An evaluation error counts as true here, and is reported when
+    /// the steps are expanded.
+    fn is_met(&self, when: &Question, known: &Json, config: &Map<String, Json>) -> bool {
         let mut context = known.clone();
-        context[self.name] = own.clone().into();
+        context[self.name] = config.clone().into();
         when.holds(&Tables::new(&context), &context[self.name]).unwrap_or(true)
     }
 
-    /// Whether a host is among those that the table names; `None` where it names none.
-    pub(super) fn names(own: &Json, is: impl Fn(&str) -> bool) -> Option<bool> {
-        let named = own[HOSTS].as_array().filter(|hosts| !hosts.is_empty())?;
-        Some(named.iter().filter_map(Json::as_str).any(is))
+    /// Returns whether any entry of the table's `hosts` matches, or `None` if `hosts` is empty.
+    pub(super) fn names(config: &Json, is_match: impl Fn(&str) -> bool) -> Option<bool> {
+        let named = config[HOSTS].as_array().filter(|hosts| !hosts.is_empty())?;
+        Some(named.iter().filter_map(Json::as_str).any(is_match))
     }
 
-    /// Each of its tables in `own` with its path: `redis`, `app[1]`.
-    pub(super) fn tables<'j>(&self, own: &'j Json) -> Vec<(String, &'j Json)> {
-        match own {
+    /// Returns each table of the component with its path, such as `redis` or `app[1]`.
+    pub(super) fn tables<'j>(&self, config: &'j Json) -> Vec<(String, &'j Json)> {
+        match config {
             Json::Array(tables) => {
                 let path = |at| format!("{}[{at}]", self.name);
                 tables.iter().enumerate().map(|(at, table)| (path(at), table)).collect()
@@ -153,20 +173,22 @@ impl Declaration {
         }
     }
 
-    /// The file asks for it.
-    pub(super) fn is_wanted(&self, own: &Json) -> bool {
-        self.tables(own).iter().any(|(_, table)| table[ENABLED] == true)
+    /// Returns whether the inventory enables the component.
+    pub(super) fn is_wanted(&self, config: &Json) -> bool {
+        self.tables(config).iter().any(|(_, table)| table[ENABLED] == true)
     }
 
-    /// Secrets that its tables name.
-    pub(super) fn secrets<'j>(&'j self, own: &'j Json) -> impl Iterator<Item = &'j str> {
-        let tables = self.tables(own).into_iter();
-        tables.flat_map(|(_, table)| self.settings.iter().flat_map(|one| one.secrets(&table[one.key.name])))
+    /// Returns the names of the generated secrets that the component's tables refer to.
+    pub(super) fn secrets<'j>(&'j self, config: &'j Json) -> impl Iterator<Item = &'j str> {
+        let tables = self.tables(config).into_iter();
+        tables.flat_map(|(_, table)| {
+            self.settings.iter().flat_map(|setting| setting.secrets(&table[setting.key.name]))
+        })
     }
 
-    /// Whether somebody else makes the secret that stands at this path of the file.
+    /// Returns whether the inventory key at `path` refers to a secret that the user must provide.
     pub(super) fn is_given(&self, path: &str) -> bool {
         let key = path.strip_prefix(self.name).and_then(|rest| rest.strip_prefix('.'));
-        self.settings.iter().any(|one| one.is_given() && Some(one.key.name) == key)
+        self.settings.iter().any(|setting| setting.is_given() && Some(setting.key.name) == key)
     }
 }

@@ -1,4 +1,4 @@
-//! Owns the form in which a playbook declares a component. Must not know what it means.
+//! The declarations in a playbook as they are deserialized, before validation.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use toml::Spanned;
 
 pub(super) type Text = Spanned<String>;
 
-/// What the reader of steps complains about itself, if it is wrong.
+/// The `[playbook]` table. The `playbook` module reports errors in it, so they are ignored here.
 #[derive(Deserialize)]
 pub(super) struct Head {
     pub(super) playbook: Header,
@@ -24,7 +24,7 @@ pub(super) struct Header {
     pub(super) when: Option<String>,
     pub(super) hosts: Option<Spanned<toml::Value>>,
     #[serde(default)]
-    pub(super) several: bool,
+    pub(super) repeatable: bool,
 }
 
 #[derive(Deserialize)]
@@ -34,14 +34,14 @@ pub(super) struct Body {
     #[serde(default)]
     pub(super) port: Vec<Spanned<RawPort>>,
     #[serde(default)]
-    pub(super) refuse: Vec<Spanned<RawRefusal>>,
+    pub(super) validation: Vec<Spanned<RawValidation>>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RawSetting {
     pub(super) r#type: Option<Spanned<TypeName>>,
-    /// In place of a type: words, of which the first is the default.
+    /// The allowed values, as an alternative to `type`. The first is the default.
     pub(super) choices: Option<Spanned<Vec<String>>>,
     /// The type of the keys, if the setting is a table.
     pub(super) keys: Option<Text>,
@@ -52,7 +52,7 @@ pub(super) struct RawSetting {
     pub(super) optional: bool,
 }
 
-/// `"port"`, `["address"]`, `{ each = "address" }`
+/// The `type` of a setting, such as `"port"`, `["address"]` or `{ each = "address" }`.
 #[derive(Deserialize)]
 #[serde(untagged)]
 pub(super) enum TypeName {
@@ -70,10 +70,10 @@ pub(super) struct RawPort {
     pub(super) protocol: Text,
     #[serde(default)]
     pub(super) from: Vec<Text>,
-    pub(super) why: String,
-    /// What listens, where it is not the component.
+    pub(super) description: String,
+    /// The name of the listening service, if it differs from the component's name.
     pub(super) service: Option<String>,
-    /// Path where Prometheus may ask for figures.
+    /// The HTTP path at which the port serves Prometheus metrics.
     pub(super) metrics: Option<String>,
 }
 
@@ -83,9 +83,9 @@ fn tcp() -> Text {
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct RawRefusal {
+pub(super) struct RawValidation {
     pub(super) when: Text,
-    pub(super) says: String,
+    pub(super) message: String,
     pub(super) help: String,
     pub(super) at: Option<Text>,
     #[serde(default)]

@@ -1,5 +1,4 @@
-//! Owns one key of a component's table: its type, its default, the values it can have.
-//! Must not know how a playbook writes that down.
+//! A key of a component's inventory table, with its type, default and allowed values.
 
 use serde_json::{Value as Json, json};
 use toml::de::DeValue;
@@ -13,31 +12,31 @@ use crate::inventory::text::HostOrTag;
 #[derive(Debug, Clone)]
 pub struct Setting {
     pub(in crate::inventory) key: Key,
-    /// Its type, as playbooks call it.
+    /// The name of the type in playbooks. It is empty for `enabled` and `hosts`.
     pub(super) kind: &'static str,
     pub(super) form: Form,
-    /// The only values it can have, where there are such.
+    /// The allowed values. If the list is empty, every value of the type is allowed.
     pub(super) choices: &'static [&'static str],
     pub(in crate::inventory) default: Json,
-    /// The key of another table whose value it has where the file gives none.
+    /// The key of a built-in table whose value takes precedence over `default`.
     pub(in crate::inventory) from: Option<&'static str>,
     pub(super) key_check: Option<KeyCheck>,
 }
 
-/// The two keys that every component's table has.
+// The implicit keys of a component's table.
 pub(super) const ENABLED: &str = "enabled";
 pub(super) const HOSTS: &str = "hosts";
 
 impl Setting {
     pub(super) fn enabled() -> Self {
-        Self::of_all(ENABLED, "off without the table", form::<bool>(), json!(false))
+        Self::implicit(ENABLED, "true if the table is present", form::<bool>(), json!(false))
     }
 
     pub(super) fn hosts(doc: &'static str) -> Self {
-        Self::of_all(HOSTS, doc, form::<Vec<HostOrTag>>(), json!([]))
+        Self::implicit(HOSTS, doc, form::<Vec<HostOrTag>>(), json!([]))
     }
 
-    fn of_all(name: &'static str, doc: &'static str, form: Form, default: Json) -> Self {
+    fn implicit(name: &'static str, doc: &'static str, form: Form, default: Json) -> Self {
         let key = Key { name, expects: form.expects, doc, required: false, accepts: form.accepts };
         Self { key, kind: "", form, choices: &[], default, from: None, key_check: None }
     }
@@ -62,14 +61,14 @@ impl Setting {
         }
     }
 
-    /// What it has where the file says nothing; `known` are the tables of the program.
-    pub(super) fn usual(&self, known: &Json) -> Json {
-        let there = |from: &str| known.pointer(&format!("/{}", from.replace('.', "/"))).cloned();
-        let taken = self.from.and_then(there).filter(|value| !value.is_null() && *value != json!([]));
-        taken.unwrap_or_else(|| self.default.clone())
+    /// Returns the value to use if the inventory omits the key. `known` holds the built-in tables.
+    pub(super) fn default_value(&self, known: &Json) -> Json {
+        let lookup = |from: &str| known.pointer(&format!("/{}", from.replace('.', "/"))).cloned();
+        let inherited = self.from.and_then(lookup).filter(|value| !value.is_null() && *value != json!([]));
+        inherited.unwrap_or_else(|| self.default.clone())
     }
 
-    /// The names of its secrets, where it is one, a list or a table of them.
+    /// Returns the secret names in `value` if the type is `secret`, or a list or table of `secret`.
     pub(super) fn secrets<'j>(&self, value: &'j Json) -> Vec<&'j str> {
         let written: Vec<&Json> = match value {
             _ if self.kind != SECRET => Vec::new(),
@@ -80,7 +79,7 @@ impl Setting {
         written.into_iter().filter_map(|one| one.as_str()?.strip_prefix("secret://")).collect()
     }
 
-    /// Somebody else makes its secret.
+    /// Returns whether the setting refers to a secret that the user must provide.
     pub(super) fn is_given(&self) -> bool {
         self.kind == GIVEN_SECRET
     }
@@ -94,7 +93,7 @@ impl Setting {
         self.kind == PARAMETER
     }
 
-    /// It names a host of the file.
+    /// Returns whether the setting names a node of the inventory.
     pub(in crate::inventory) fn is_host(&self) -> bool {
         self.kind == "host"
     }

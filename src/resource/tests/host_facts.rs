@@ -11,8 +11,8 @@ fn unit(spec: &Value) -> Unit {
 
 #[test]
 fn content_of_a_seeded_file_is_not_compared() {
-    let have = |seeded: bool| {
-        let resource = kind(json!({ "file": { "path": "/a", "content": "x", "seeded": seeded } }));
+    let have = |create_only: bool| {
+        let resource = kind(json!({ "file": { "path": "/a", "content": "x", "create_only": create_only } }));
         let path = PathFact {
             kind: PathType::File,
             mode: "0644".into(),
@@ -57,7 +57,7 @@ fn only_stopping_or_restarting_a_unit_is_disruptive() {
 
 #[test]
 fn unmanaged_drop_ins_are_listed_and_removed_only_if_allowed() {
-    let mut resource = unit(&json!({ "name": "a", "reads": ["/etc/a.d"] }));
+    let mut resource = unit(&json!({ "name": "a", "config_files": ["/etc/a.d"] }));
     let managed = "/etc/systemd/system/a.service.d/ours.conf";
     let (unmanaged_b, unmanaged_c) =
         ("/etc/systemd/system/a.service.d/b.conf", "/etc/systemd/system/a.service.d/c.conf");

@@ -134,7 +134,7 @@ fn write_playbook_without_checks(stage: &Stage, playbook: &str) -> Result {
         None => line.to_owned(),
     };
     let strip_checks = |line: &str| {
-        let line = remove_span(&remove_span(line, "lint = \"", "\", "), "holds = {", "}, ");
+        let line = remove_span(&remove_span(line, "lint = \"", "\", "), "expect = {", "}, ");
         line.split_once(", validate = ").map_or(line.clone(), |(head, _)| format!("{head} }}"))
     };
     let text: Vec<String> = text.lines().map(strip_checks).collect();

@@ -1,5 +1,4 @@
-//! Owns what a component cannot do with what the file asks for. Must not know the file's
-//! form.
+//! The `[[validation]]` rules with which a playbook rejects an inventory or warns about it.
 
 use std::ops::Range;
 
@@ -8,21 +7,21 @@ use serde_json::Value as Json;
 use crate::inventory::question::{Question, Tables};
 
 #[derive(Debug)]
-pub(in crate::inventory) struct Refusal {
+pub(in crate::inventory) struct Validation {
     pub(super) when: Question,
-    /// Where that stands in the playbook.
+    /// The span of `when` in the playbook.
     pub(in crate::inventory) place: Range<usize>,
-    pub(in crate::inventory) says: String,
+    pub(in crate::inventory) message: String,
     pub(in crate::inventory) help: String,
-    /// The key it is about.
+    /// The setting at which the problem is reported.
     pub(in crate::inventory) at: String,
     /// The code of the warning, or `None` for an error.
     pub(in crate::inventory) warning: Option<&'static str>,
 }
 
-impl Refusal {
-    /// Whether it speaks against a component's table, `it`; an error where the question
-    /// cannot be answered.
+impl Validation {
+    /// Returns whether the component's table `it` violates the rule, or an error if `when` cannot be
+    /// evaluated.
     pub(in crate::inventory) fn applies(&self, tables: &Tables, it: &Json) -> Result<bool, String> {
         self.when.holds(tables, it)
     }
