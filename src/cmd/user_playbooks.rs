@@ -13,7 +13,7 @@ impl World {
         let warning = |playbook: &Playbook| {
             let message =
                 format!("no node has the role {:?}, so playbook {} never runs", playbook.on, playbook.name);
-            let problem = Problem::error(&playbook.source, "HAC-W043", playbook.on_place.clone(), message);
+            let problem = Problem::error(&playbook.source, "HAC-W043", playbook.on_span.clone(), message);
             let help =
                 format!("add roles = [{:?}] to a node, or set `on` to a role that a node has", playbook.on);
             problem.warning().help(help)
