@@ -4,7 +4,7 @@ use std::fs;
 
 use hacluster::expand::{Resource, expand};
 use hacluster::render::Renderer;
-use hacluster::{inventory, playbook, shipped};
+use hacluster::{builtin, inventory, playbook};
 
 use crate::cli::{TestProject, VALID_INVENTORY};
 
@@ -53,7 +53,7 @@ fn resources(place: &TestProject) -> Vec<Resource> {
 
 #[test]
 fn the_documented_patch_adds_replaces_and_disables_steps() {
-    let page = include_str!("../docs/components.md");
+    let page = include_str!("../docs/guides/writing-playbooks.md");
     let patch = page.split("```toml\n").find(|block| block.starts_with("[patch]")).unwrap();
     // The patch has the file name of the built-in playbook, and must not replace it.
     let place = with_files(&[("playbooks/base.toml", patch.split("```").next().unwrap())]);

@@ -261,7 +261,7 @@ fn clock_and_watchdog_follow_the_facts() {
 
 #[test]
 fn each_application_has_its_own_manifest() {
-    let page = include_str!("../docs/kubernetes.md");
+    let page = include_str!("../docs/guides/kubernetes.md");
     let (_, rest) = page.split_once("```toml\n[cluster]").unwrap();
     let (block, _) = rest.split_once("```").unwrap();
     let (block, app) = block.split_once("[app]").unwrap();

@@ -1,4 +1,4 @@
-//! Generates and checks `docs/promises.md` from `tests/promises.toml` and the drill measurements.
+//! Generates and checks `docs/reference/guarantees.md` from `tests/promises.toml` and the drill measurements.
 //!
 //! `HACLUSTER_CASES=update cargo test --test integration promises` rewrites the page.
 
@@ -96,7 +96,7 @@ fn render_page() -> String {
 
 #[test]
 fn the_promises_page_is_up_to_date() {
-    assert_page_is_current("promises.md", &render_page());
+    assert_page_is_current("reference/guarantees.md", &render_page());
 }
 
 /// Each promise must name an existing drill and, optionally, one of the drills' measurements.

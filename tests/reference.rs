@@ -1,4 +1,4 @@
-//! Generates and checks `docs/reference.md`, which lists every inventory table, key and error code.
+//! Generates and checks `docs/reference/cluster-toml.md`, which lists every inventory table, key and error code.
 //!
 //! `HACLUSTER_CASES=update cargo test --test integration reference` rewrites the page.
 
@@ -68,5 +68,5 @@ pub(crate) fn assert_page_is_current(name: &str, page: &str) {
 
 #[test]
 fn the_reference_page_is_up_to_date() {
-    assert_page_is_current("reference.md", &render_page());
+    assert_page_is_current("reference/cluster-toml.md", &render_page());
 }

@@ -132,10 +132,10 @@ fn a_release_that_hosts_cannot_fetch_is_told_at_once() {
     insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 hosts cannot fetch v1.36.3+k3s1: "its own images" has no pinned file for it | write one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add its SHA-256 to the playbook"#);
 }
 
-/// The component of docs/components.md, beside a file that asks for it.
+/// The component of docs/guides/writing-playbooks.md, beside a file that asks for it.
 #[test]
 fn a_component_of_the_users_own_has_a_table_like_any_other() {
-    let page = include_str!("../docs/components.md");
+    let page = include_str!("../docs/guides/writing-playbooks.md");
     let playbook = page.split("```toml\n").find(|block| block.contains("[settings]")).unwrap();
     let playbook = playbook.split("```").next().unwrap();
     let template = page.split("```jinja\n").nth(1).unwrap().split("```").next().unwrap();

@@ -99,7 +99,7 @@ table! {
         database: Vec<PostgresDatabase>;
         /// privileges of users on databases that they do not own
         grant: Vec<PostgresGrant>;
-        /// pg_hba.conf rules, placed before the default rules
+        /// `pg_hba.conf` rules, placed before the default rules
         hba: Vec<PostgresHba>;
         /// logical replication slots that survive a switchover
         slot: Vec<PostgresSlot>;

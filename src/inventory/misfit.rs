@@ -10,7 +10,7 @@ use super::suggest::nearest;
 /// The minimal start of a playbook, for use in hints.
 pub const PLAYBOOK_START: &str = "[playbook] on a line, then name = \"mine\"";
 
-const FORMAT_HINT: &str = "docs/components.md describes the playbook format";
+const FORMAT_HINT: &str = "docs/guides/writing-playbooks.md describes the playbook format";
 
 /// A message and a hint for each untagged enum, by type name. Serde reports only the name.
 const UNTAGGED_ENUMS: &[(&str, &str, &str)] = &[

@@ -69,7 +69,7 @@ pub fn outdated_copy_warning(path: &str, copy: &Arc<Source>, built_in: &str) -> 
 fn hint(path: &str, digest: &str) -> String {
     if is_playbook(path) {
         format!(
-            "replace the copy with a [patch] of the steps that you changed (see docs/components.md), or \
+            "replace the copy with a [patch] of the steps that you changed (see docs/guides/writing-playbooks.md), or \
              update the copy and set {MARKER} = \"{digest}\" in [playbook]"
         )
     } else {

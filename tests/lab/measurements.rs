@@ -1,4 +1,4 @@
-//! Records the durations that drills measure in `figures.toml`, from which `docs/promises.md` is
+//! Records the durations that drills measure in `figures.toml`, from which `docs/reference/guarantees.md` is
 //! generated.
 
 use std::env;

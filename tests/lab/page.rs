@@ -1,7 +1,7 @@
 //! Runs the commands in a Markdown page's `sh` code blocks exactly as they are printed.
 //!
 //! ```ignore
-//! let mut page = DocPage::read("docs/backups.md")?;
+//! let mut page = DocPage::read("docs/guides/backups.md")?;
 //! let listed = page.run(stage, "hacluster backup list")?;
 //! page.substitute("2026-12-21 17:30:00+00", time_in(&listed))?;
 //! page.run_typing(stage, "hacluster restore", &["cold"])?;

@@ -52,7 +52,7 @@ pub struct DrillResult {
     pub summary: String,
     pub took: Duration,
     pub verdict: Verdict,
-    /// The named measurements in seconds, for `docs/promises.md`.
+    /// The named measurements in seconds, for `docs/reference/guarantees.md`.
     pub measurements: Vec<(&'static str, f64)>,
 }
 

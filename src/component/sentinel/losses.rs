@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::inventory::{Inventory, Votes};
 use crate::report::faults::QuorumLosses;
 
-/// The longest write downtime during a failover, in seconds. `docs/promises.md` has the
+/// The longest write downtime during a failover, in seconds. `docs/reference/guarantees.md` has the
 /// measurements.
 const MAX_DOWNTIME_SECONDS: u32 = 10;
 

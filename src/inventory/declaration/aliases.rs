@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use toml::de::DeTable;
 
-use super::read::{before_steps, forever};
-use super::{Declaration, Validation, Setting};
+use super::read::{before_steps, leak};
+use super::{Declaration, Setting, Validation};
 use crate::alias::{Alias, Aliases, Scope, declared_aliases};
 use crate::inventory::catalog::Catalog;
 use crate::inventory::misfit::misfit;
@@ -54,7 +54,7 @@ fn inherited_aliases(table: &Declaration) -> impl Iterator<Item = Alias> {
         let is_still_a_choice = old.split_once('=').is_some_and(|(key, value)| {
             table.settings.iter().any(|setting| setting.key.name == key && setting.choices.contains(&value))
         });
-        owner == table.name && !is_still_a_choice && fault(alias, Some(table)).is_none()
+        owner == table.name && !is_still_a_choice && alias_error(alias, Some(table)).is_none()
     })
     .cloned()
 }
@@ -78,14 +78,14 @@ pub(super) fn rename_settings(
         if declared.contains(&new) {
             continue;
         }
-        let new_path = forever(&format!("{table}.{new}"));
+        let new_path = leak(&format!("{table}.{new}"));
         let current_choice = |choice: &'static str| -> &'static str {
             aliases.replacement(Scope::InventoryValue, &format!("{new_path}={choice}")).unwrap_or(choice)
         };
         setting.key.name = new;
         setting.choices = setting.choices.iter().copied().map(current_choice).collect::<Vec<_>>().leak();
         if let Some(default) = setting.default.as_str() {
-            setting.default = current_choice(forever(default)).into();
+            setting.default = current_choice(leak(default)).into();
         }
         for port in ports.iter_mut().filter(|port| port.key() == Some(old_path.as_str())) {
             port.number = Number::Setting(new_path);

@@ -147,10 +147,10 @@ fn check_unbound(stage: &mut Stage) -> Result {
     check_dns(stage)
 }
 
-/// Installs the example component from `docs/components.md` exactly as printed, and checks that it
+/// Installs the example component from `docs/guides/writing-playbooks.md` exactly as printed, and checks that it
 /// works.
 fn check_documented_component(stage: &mut Stage) -> Result {
-    let page = read(&repository_root().join("docs/components.md"))?;
+    let page = read(&repository_root().join("docs/guides/writing-playbooks.md"))?;
     let block = |language: &str, part: &str| {
         let start = format!("```{language}\n");
         let found = page
@@ -158,7 +158,9 @@ fn check_documented_component(stage: &mut Stage) -> Result {
             .skip(1)
             .find(|block| block.contains(part))
             .and_then(|block| block.split("```").next());
-        found.map(str::to_owned).ok_or_else(|| format!("docs/components.md has no {language} with {part}"))
+        found
+            .map(str::to_owned)
+            .ok_or_else(|| format!("docs/guides/writing-playbooks.md has no {language} with {part}"))
     };
     for dir in ["playbooks", "templates", "templates/rsyncd"] {
         std::fs::create_dir_all(stage.workdir.path(dir)).map_err(|e| e.to_string())?;

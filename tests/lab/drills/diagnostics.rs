@@ -2,7 +2,7 @@
 //!
 //! It injects each fault in the `faults` table and checks which messages `status`, `plan` and
 //! `drift-check` must and must not print. It also checks the errors for failed logins, and applies
-//! the example from `docs/components.md`.
+//! the example from `docs/guides/writing-playbooks.md`.
 
 mod faults;
 
@@ -104,10 +104,10 @@ fn check_login_errors(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// Applies the first example in `docs/components.md`, unmodified, to hosts with Debian's default
+/// Applies the first example in `docs/guides/writing-playbooks.md`, unmodified, to hosts with Debian's default
 /// `/etc/motd`.
 fn apply_motd_example(stage: &mut Stage) -> Result {
-    let page = crate::operator_dir::read(&repository_root().join("docs/components.md"))?;
+    let page = crate::operator_dir::read(&repository_root().join("docs/guides/writing-playbooks.md"))?;
     let (_, rest) = page.split_once("```toml\n").ok_or("the page has no example")?;
     let (text, _) = rest.split_once("```").ok_or("the example has no end")?;
     std::fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|error| error.to_string())?;

@@ -1,4 +1,4 @@
-//! Runs docs/changing-nodes.md as printed.
+//! Runs docs/guides/nodes.md as printed.
 
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, seconds};
@@ -21,7 +21,7 @@ const EXAMPLE_FINGERPRINT: &str = "SHA256:6V8kAT5UN0mo5BxjrlgCMo50h7Q+0A8bdVwMXX
 
 fn changing_nodes(stage: &mut Stage) -> Result<String> {
     pin_current_host_keys(stage)?;
-    let mut page = DocPage::read("docs/changing-nodes.md")?;
+    let mut page = DocPage::read("docs/guides/nodes.md")?;
     reinstall(stage, &mut page)?;
     add_and_remove(stage, &mut page)?;
     let cluster = stage.cluster()?;

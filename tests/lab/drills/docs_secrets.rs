@@ -1,4 +1,4 @@
-//! Runs docs/secrets.md as printed, including both ways to recover from a lost control machine.
+//! Runs docs/guides/secrets.md as printed, including both ways to recover from a lost control machine.
 
 use std::fs;
 
@@ -27,7 +27,7 @@ const NO_RECIPIENTS: &str = "[secrets]\nrecipients = []                   # kept
 fn secrets_page(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit("[timescaledb]", super::secrets_recover::APPLICATION)?;
     stage.expect(0, &["apply", "--auto-approve"])?;
-    let mut page = DocPage::read("docs/secrets.md")?;
+    let mut page = DocPage::read("docs/guides/secrets.md")?;
     let lost_key = encrypt(stage, &mut page)?;
     change_passwords(stage, &mut page)?;
     let password = application_password(stage)?;

@@ -88,7 +88,7 @@ fn check_hung_restart(stage: &mut Stage) -> Result {
     wait_until_healthy(stage)
 }
 
-/// Restores a snapshot as `docs/kubernetes.md` describes: node1 restores it, and the other servers
+/// Restores a snapshot as `docs/guides/kubernetes.md` describes: node1 restores it, and the other servers
 /// rejoin.
 ///
 /// `snapshot` is a path on node1 or a name in the bucket.

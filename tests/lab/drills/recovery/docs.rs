@@ -21,7 +21,7 @@ pub fn run(stage: &mut Stage) -> Result<String> {
 }
 
 fn backups(stage: &mut Stage) -> Result<String> {
-    let mut page = DocPage::read("docs/backups.md")?;
+    let mut page = DocPage::read("docs/guides/backups.md")?;
     for command in
         ["backup now", "backup list", "status", "backup verify", "backup now --full", "backup expire"]
     {
@@ -65,7 +65,7 @@ fn bring_dumps(stage: &Stage, host: &str) -> Result {
 }
 
 fn restore(stage: &mut Stage) -> Result<String> {
-    let mut page = DocPage::read("docs/restore.md")?;
+    let mut page = DocPage::read("docs/guides/restore.md")?;
     let time = archived_time(stage, |stage| page.run(stage, "hacluster backup list"))?;
     page.substitute("2026-12-20T09:08:43+01:00", &time)?;
     sleep(seconds(1));
