@@ -105,7 +105,7 @@ fn global_flags_behave_the_same_for_every_command() {
                 "--json" => assert!(is_json(&output.out) && output.err.is_empty(), "{details}"),
                 "--color" if !should_pass => assert!(output.err.contains("\u{1b}["), "{details}"),
                 _ if !should_pass => {
-                    assert!(output.out.is_empty() && output.err.contains("error:"), "{details}")
+                    assert!(output.out.is_empty() && output.err.contains("error:"), "{details}");
                 }
                 "--quiet" => assert!(output.err.is_empty(), "{details}"),
                 _ => assert!(!output.out.is_empty(), "{details}"),

@@ -94,6 +94,7 @@ fn entries_match_by_port_hash_and_pattern() {
 
 #[test]
 fn markers_are_honoured_and_unusable_entries_are_not_trusted() {
+    let unparsed = || HostKeyVerdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() };
     check([
         // Revocation overrides a pin. Revoking a different key pins nothing.
         (format!("{HOST} {A}\n@revoked * {A}"), HOST, A, HostKeyVerdict::Revoked { location: location(2) }),
@@ -106,18 +107,8 @@ fn markers_are_honoured_and_unusable_entries_are_not_trusted() {
                 note: " (a CA is trusted for this host, but the host presented no certificate)".into(),
             },
         ),
-        (
-            format!("{HOST} ssh-ed25519 AAAA"),
-            HOST,
-            A,
-            HostKeyVerdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() },
-        ),
-        (
-            format!("{HOST} {}", A.replace("ssh-ed25519", "ssh-rsa")),
-            HOST,
-            A,
-            HostKeyVerdict::Unknown { note: " (the key on line 1 cannot be parsed)".into() },
-        ),
+        (format!("{HOST} ssh-ed25519 AAAA"), HOST, A, unparsed()),
+        (format!("{HOST} {}", A.replace("ssh-ed25519", "ssh-rsa")), HOST, A, unparsed()),
         (format!("@REVOKED {HOST} {A}"), HOST, A, unknown()),
         (
             format!("@revoked\t  {HOST}\t{A} stolen\r\n"),

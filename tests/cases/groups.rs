@@ -190,40 +190,7 @@ pub(super) fn render_result(case: &Case) -> String {
     }
     let _ = writeln!(out, "well = [{}]", list(&healthy_hosts));
     let _ = writeln!(out, "order = [{}]", list(&group.rolling_order(hosts.clone(), &view)));
-    for host in &hosts {
-        match group.plan_handover(host, None, &view) {
-            Ok(None) => {}
-            Ok(Some(to)) => {
-                let _ = writeln!(
-                    out,
-                    "hands_over.{host} = {}",
-                    toml_string(&format!("{} to {}", to.operation, to.to))
-                );
-            }
-            Err(refusal) => {
-                let _ = writeln!(
-                    out,
-                    "hands_over.{host} = {}",
-                    toml_string(&format!("{:?}: {refusal}", refusal.reason))
-                );
-            }
-        }
-        if let Some(refusal) = group.blocks_disruption(host, None, &view) {
-            let _ = writeln!(
-                out,
-                "refuses.{host} = {}",
-                toml_string(&format!("{:?}: {refusal}", refusal.reason))
-            );
-        }
-        // The two results differ only for a host with several votes.
-        if let Some(refusal) = group
-            .blocks_host_outage(host, &view)
-            .filter(|_| group.blocks_disruption(host, None, &view).is_none())
-        {
-            let _ =
-                writeln!(out, "misses.{host} = {}", toml_string(&format!("{:?}: {refusal}", refusal.reason)));
-        }
-    }
+    out.extend(hosts.iter().map(|host| render_host(group, host, &view)));
     let split_brain: Vec<String> =
         view.services.split_brain_messages().iter().map(|message| toml_string(message)).collect();
     if !split_brain.is_empty() {
@@ -236,6 +203,20 @@ pub(super) fn render_result(case: &Case) -> String {
         let _ = writeln!(out, "simulate = [{}]", list(&moves));
     }
     out
+}
+
+fn render_host(group: GroupId, host: &str, view: &View) -> String {
+    let handover = match group.plan_handover(host, None, view) {
+        Ok(handover) => handover.map(|to| format!("{} to {}", to.operation, to.to)),
+        Err(refusal) => Some(format!("{:?}: {refusal}", refusal.reason)),
+    };
+    let disruption = group.blocks_disruption(host, None, view);
+    // The two results differ only for a host with several votes.
+    let outage = group.blocks_host_outage(host, view).filter(|_| disruption.is_none());
+    let [disruption, outage] =
+        [disruption, outage].map(|refusal| refusal.map(|refusal| format!("{:?}: {refusal}", refusal.reason)));
+    let values = [("hands_over", handover), ("refuses", disruption), ("misses", outage)].into_iter();
+    values.filter_map(|(key, text)| Some(format!("{key}.{host} = {}\n", toml_string(&text?)))).collect()
 }
 
 fn describe_step(step: &RestartStep) -> String {

@@ -181,8 +181,7 @@ pub(super) fn render_result(case: &Case) -> String {
                 "content" if case.category == "cluster_files" && !value.is_empty() => toml_string("(keyed)"),
                 _ => toml_string(value),
             };
-            let _ =
-                writeln!(out, "{} = [{}, {}]", toml_key(&field.name), shown(&field.from), shown(&field.to));
+            out += &format!("{} = [{}, {}]\n", toml_key(&field.name), shown(&field.from), shown(&field.to));
         }
     }
     out

@@ -54,7 +54,7 @@ fn hints_lead_to_a_valid_file() {
         match follow_hints(errors) {
             Ok((_, left)) if left.is_empty() => repaired += 1,
             Ok((_, left)) if is_spelled_out && !left.iter().all(is_announced) => {
-                misleading.push(format!("{name}: still {}", left[0]))
+                misleading.push(format!("{name}: still {}", left[0]));
             }
             Ok(_) => {}
             Err(reason) => misleading.push(format!("{name}: {reason}")),

@@ -65,8 +65,8 @@ fn with_seeds(test: fn(&mut StdRng)) {
     let seconds = std::env::var("HACLUSTER_PROPERTY_SECONDS").map_or(0, |text| text.parse().unwrap());
     let end = Instant::now() + Duration::from_secs(seconds);
     for seed in (0..10_000).take_while(|seed| *seed == 0 || Instant::now() < end) {
-        eprintln!("seed {seed}");
-        test(&mut StdRng::seed_from_u64(seed));
+        let outcome = std::panic::catch_unwind(|| test(&mut StdRng::seed_from_u64(seed)));
+        assert!(outcome.is_ok(), "failed with seed {seed}");
     }
 }
 
@@ -142,7 +142,7 @@ fn render_all(cluster: &Cluster) -> (BTreeSet<(String, String)>, Vec<Problem>) {
         match &resource.kind {
             Kind::Command(command) => commands.push(&command.run),
             Kind::Unit(unit) => {
-                commands.extend(unit.live.iter().map(|live| &*live.command).chain(unit.healthy.as_deref()))
+                commands.extend(unit.live.iter().map(|live| &*live.command).chain(unit.healthy.as_deref()));
             }
             Kind::File(file) => texts.extend(file.content.clone().map(|text| ("content".to_owned(), text))),
             _ => {}

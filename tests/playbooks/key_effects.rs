@@ -170,21 +170,23 @@ fn all_keys() -> Vec<(&'static str, String)> {
     all.map(|(table, key)| (table, format!("{table}.{key}"))).collect()
 }
 
+const SECRET_NAMES: [&str; 8] = [
+    "redis",
+    "redis-admin",
+    "timescaledb-password",
+    "cloudflare-tunnel",
+    "cloudflare-dns",
+    "s3-access-key",
+    "s3-secret-key",
+    "other",
+];
+
 #[test]
 fn every_key_has_an_effect() {
     let base = base_inventory();
     let others: Table = ALTERNATIVE_VALUES.parse().unwrap();
     // Generate these secrets once, because manifests contain a digest of them.
-    let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(&[
-        "redis",
-        "redis-admin",
-        "timescaledb-password",
-        "cloudflare-tunnel",
-        "cloudflare-dns",
-        "s3-access-key",
-        "s3-secret-key",
-        "other",
-    ]);
+    let secrets = Secrets::generate("cold", NOW).unwrap().with_generated(&SECRET_NAMES);
     let cluster =
         || RenderedEffects::parse_cluster(&base.to_string(), &secrets).unwrap_or_else(|why| panic!("{why}"));
     let before = RenderedEffects::from_cluster(&cluster());

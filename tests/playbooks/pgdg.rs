@@ -32,7 +32,7 @@ fn the_suite_follows_the_release() {
     let cluster = pgdg_cluster();
     let text = |system| {
         cluster.file_text_with_facts(&format!("node1/file:{}", FILES[2]), |facts| {
-            set_os(&mut facts.identity, system)
+            set_os(&mut facts.identity, system);
         })
     };
     insta::assert_snapshot!(text(DEBIAN_12), @"

@@ -92,7 +92,7 @@ fn backslash_words(line: &str) -> Vec<String> {
         match (quote, c) {
             (Some(open), _) if open == c => quote = None,
             (Some('"'), '\\') => {
-                word.push(characters.next().filter(|c| "\"\\".contains(*c)).unwrap_or(INTERPRETED))
+                word.push(characters.next().filter(|c| "\"\\".contains(*c)).unwrap_or(INTERPRETED));
             }
             (None, '\'' | '"') => quote = Some(c),
             (None, ' ' | '\t') => words.push(std::mem::take(&mut word)),

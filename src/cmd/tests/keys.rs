@@ -68,51 +68,46 @@ type KeyCase = (&'static [&'static str], bool, &'static [&'static str], &'static
 
 const ABSENT: &str = "SSH key file absent does not exist | set `key` in [ssh] to an authorized private key, or omit it to use ~/.ssh/id_ed25519";
 
+const KEY_CASES: &[KeyCase] = &[
+    (&["open"], true, &[], "1 usable; ", 0),
+    (&["absent"], true, &[], ABSENT, 0),
+    (&["absent", "open"], false, &[], "1 usable; ", 0),
+    (&["locked"], true, &["secret words"], "1 usable; ", 1),
+    (&["locked"], true, &["wrong", "secret words"], "1 usable; ", 2),
+    (
+        &["locked"],
+        true,
+        &["a", "b", "c", "secret words"],
+        "incorrect passphrase for locked | try again, or run `ssh-add locked`",
+        3,
+    ),
+    (
+        &["locked"],
+        true,
+        &[],
+        "cannot prompt for the passphrase of locked without a terminal | \
+             start an agent (`eval $(ssh-agent)`), then run `ssh-add locked`",
+        1,
+    ),
+    (&["locked"], false, &["secret words"], "1 usable; ", 1),
+    (&["locked"], false, &[], "0 usable; locked (needs a passphrase: run `ssh-add locked`)", 1),
+    // There is no prompt if another key may work.
+    (&["locked", "open"], false, &[], "1 usable; locked (needs a passphrase: run `ssh-add locked`)", 0),
+    (&["wide"], true, &[], "private key wide is accessible to other users (mode 0644) | chmod 600 wide", 0),
+    (
+        &["wide", "open"],
+        false,
+        &[],
+        "1 usable; wide (private key wide is accessible to other users (mode 0644): chmod 600 wide)",
+        0,
+    ),
+];
+
 #[test]
 fn keys_are_used_prompted_for_or_skipped() {
     let dir =
         key_dir(&[("locked", ENCRYPTED_KEY, 0o600), ("open", PLAIN_KEY, 0o600), ("wide", PLAIN_KEY, 0o644)]);
-    let cases: &[KeyCase] = &[
-        (&["open"], true, &[], "1 usable; ", 0),
-        (&["absent"], true, &[], ABSENT, 0),
-        (&["absent", "open"], false, &[], "1 usable; ", 0),
-        (&["locked"], true, &["secret words"], "1 usable; ", 1),
-        (&["locked"], true, &["wrong", "secret words"], "1 usable; ", 2),
-        (
-            &["locked"],
-            true,
-            &["a", "b", "c", "secret words"],
-            "incorrect passphrase for locked | try again, or run `ssh-add locked`",
-            3,
-        ),
-        (
-            &["locked"],
-            true,
-            &[],
-            "cannot prompt for the passphrase of locked without a terminal | \
-             start an agent (`eval $(ssh-agent)`), then run `ssh-add locked`",
-            1,
-        ),
-        (&["locked"], false, &["secret words"], "1 usable; ", 1),
-        (&["locked"], false, &[], "0 usable; locked (needs a passphrase: run `ssh-add locked`)", 1),
-        // There is no prompt if another key may work.
-        (&["locked", "open"], false, &[], "1 usable; locked (needs a passphrase: run `ssh-add locked`)", 0),
-        (
-            &["wide"],
-            true,
-            &[],
-            "private key wide is accessible to other users (mode 0644) | chmod 600 wide",
-            0,
-        ),
-        (
-            &["wide", "open"],
-            false,
-            &[],
-            "1 usable; wide (private key wide is accessible to other users (mode 0644): chmod 600 wide)",
-            0,
-        ),
-    ];
-    for (names, is_explicit, answers, wanted, expected_prompts) in cases {
+    for (names, is_explicit, answers, wanted, expected_prompts) in KEY_CASES {
         let (keyring, prompts) = load_keys(&dir, names, *is_explicit, answers);
         assert_eq!(
             (summarize(keyring, &dir).as_str(), prompts),

@@ -211,7 +211,7 @@ fn certificate_is_a_warning_before_expiry_and_a_problem_after() {
         issued(Some(59), 29),
         issued(None, 0),
         line(&cluster_status("provided", &[], |_, facts| {
-            drop(facts.contents.insert(FILE.to_owned(), Fact::Absent))
+            drop(facts.contents.insert(FILE.to_owned(), Fact::Absent));
         })),
     ];
     insta::assert_snapshot!(all.join("\n"), @"
