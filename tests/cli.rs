@@ -86,7 +86,7 @@ fn validate_accepts_a_valid_inventory() {
     let output = project.run(&["validate"]);
     assert_eq!((output.code, output.err.as_str()), (0, ""));
     let out = mask_resource_count(&output.out);
-    insta::assert_snapshot!(out, @"cold: valid. 3 hosts, N resources, votes 1,1,1 (quorum 2): can lose any 1 node.");
+    insta::assert_snapshot!(out, @"cold: valid. 3 nodes, N resources, votes 1,1,1 (quorum 2): can lose any 1 node.");
     assert!(!project.path().join("secrets.toml").exists());
     let quiet = project.run(&["-q", "validate"]);
     assert_eq!((quiet.code, quiet.out.as_str()), (0, ""));
@@ -109,14 +109,14 @@ fn validation_errors_show_their_source_location() {
     insta::assert_snapshot!(output.err, @r#"
     HAC-E010
 
-      × `nmae` is no key of [cluster]
+      × unknown key `nmae` in [cluster]
        ╭─[cluster.toml:3:1]
      2 │ name = "cold"
      3 │ nmae = "x"
        · ────
      4 │ 
        ╰────
-      help: remove the line: there is `name` already
+      help: remove the line: `name` is already set
 
     error: 1 problem
     "#);

@@ -7,20 +7,20 @@ fn explain_faults_reports_the_tolerated_host_losses() {
     let run_output = TestProject::new(VALID_INVENTORY).run(&["explain", "faults"]);
     assert_eq!(run_output.code, 0);
     insta::assert_snapshot!(run_output.out, @"
-    cold: what follows when hosts are lost
+    cold: impact of host failures
 
-    PostgreSQL: votes 1,1,1: 2 of 3 decide, 1 can be lost.
-    LOST AT ONCE  VOTES LEFT  THEN
-    any 1 node    2 of 3      survived: writes go on
-    any 2 nodes   1 of 3      no writes and no VIP; reads only at a replica's own address
-    Without the leader's host no writes for 25 to 35 s; up to 41 s when etcd's leader
-    dies with it (Patroni ttl 30, loop_wait 5). Losing a replica does not stop writes.
+    PostgreSQL: quorum is 2 of 3 (votes per host: 1,1,1); 1 can be lost.
+    HOSTS LOST   VOTES LEFT  IMPACT
+    any 1 node   2 of 3      tolerated: writes continue
+    any 2 nodes  1 of 3      no writes and no VIP; reads only at a replica's own address
+    Losing the primary stops writes for 25 to 35 s, or up to 41 s if the etcd leader
+    fails with it (Patroni ttl 30, loop_wait 5). Losing a replica does not stop writes.
 
-    SERVICE      ON     WHEN ONE HOST IS LOST
-    timescaledb  node1  away until it returns
+    SERVICE      RUNS ON  IF ONE HOST IS LOST
+    timescaledb  node1    unavailable until the node returns
 
-    A plain majority of the votes decides, nothing else. Hosts lost one after another
-    count together: a dead member keeps its vote until somebody removes it.
+    Quorum is always a simple majority of the votes. Successive failures add up,
+    because a failed member still counts as a voter until it is removed.
     ");
     let both = TestProject::new(&format!("{VALID_INVENTORY}\n[k3s]\n")).run(&["explain", "faults"]);
     let kubernetes = "Kubernetes: quorum is 2 of 3 (votes per host: 1,1,1); 1 can be lost.\n";
@@ -99,20 +99,20 @@ fn explain_dns_prints_the_records_for_an_external_resolver() {
         .split_once("\n\nAdd these records to your router")
         .unwrap_or_else(|| panic!("{}", run_output.out));
     insta::assert_snapshot!(by_hand, @r#"
-    , or whoever answers your LAN, needs these names. With dnsmasq, as on OpenWrt:
+     or your LAN's DNS server. For dnsmasq, as on OpenWrt:
 
     # Nothing of this name is asked elsewhere: neither IPv6 addresses nor HTTPS records.
     local=/app.example.org/
     address=/app.example.org/192.168.15.100
 
-    With Unbound, as on OPNsense:
+    For Unbound, as on OPNsense:
 
     server:
         # Nothing of this name is asked elsewhere: neither IPv6 addresses nor HTTPS records.
         local-zone: "app.example.org." redirect
         local-data: "app.example.org. 60 IN A 192.168.15.100"
 
-    Elsewhere give each name its address, and neither an IPv6 address nor an HTTPS record.
+    On any other DNS server, give each name an A record, and no AAAA or HTTPS record.
     "#);
     let with_resolver = TestProject::new(&format!("{VALID_INVENTORY}{external}resolver = \"dnsmasq\"\n"))
         .run(&["explain", "dns"]);

@@ -136,14 +136,14 @@ fn list_shows_every_name_and_no_value() {
     insta::assert_snapshot!(result.out, @"
     NAME                  KIND                   USED FOR
     authority             certificate authority  signs every certificate of the cluster
-    etcd.patroni          password               Patroni logs in to etcd
-    etcd.root             password               etcd's root, which only hacluster logs in as
-    patroni.rest          password               what changes anything through Patroni's REST API
-    postgres-shop         password               postgres.user[0].password (cluster.toml:30) (not made yet)
-    postgres.replication  password               replicator: replicas log in to the leader
-    postgres.rewind       password               rewind_user: pg_rewind logs in to the leader
-    postgres.superuser    password               postgres, the superuser over the network
-    timescaledb-password  password               timescaledb.password (cluster.toml:27) (not made yet)
+    etcd.patroni          password               Patroni's etcd user
+    etcd.root             password               etcd root user, used only by hacluster
+    patroni.rest          password               write access to Patroni's REST API
+    postgres-shop         password               postgres.user[0].password (cluster.toml:30) (no value yet)
+    postgres.replication  password               role replicator, for streaming replication
+    postgres.rewind       password               role rewind_user, for pg_rewind
+    postgres.superuser    password               superuser postgres, for network connections
+    timescaledb-password  password               timescaledb.password (cluster.toml:27) (no value yet)
     ");
     let result = fixture.run(&["--json", "secrets", "list"], "");
     assert!(result.out.contains("\"name\":\"etcd.root\""), "{}", result.out);
@@ -196,24 +196,24 @@ fn what_cannot_be_read_is_told_apart() {
         result.err.replace(&dir_prefix, "")
     };
     insta::assert_snapshot!(error("stranger"), @"
-    error: secrets.age: it is encrypted to none of the keys here (stranger)
+    error: secrets.age: cannot decrypt: no key matches a recipient (tried stranger)
     hint: pass the right key or the recovery key with --identity FILE, or have a colleague add your public key to `recipients` in [secrets] and run `hacluster secrets rekey`
     hint: if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts
     ");
     insta::assert_snapshot!(error("absent"), @"
-    error: --identity names absent, and there is no such file
-    hint: name the private key that opens secrets.age (also in HACLUSTER_AGE_KEY_FILE)
+    error: the --identity file absent does not exist
+    hint: set --identity or HACLUSTER_AGE_KEY_FILE to the private key that decrypts secrets.age
     ");
     fs::set_permissions(fixture.file("stranger"), fs::Permissions::from_mode(0o644)).unwrap();
     insta::assert_snapshot!(error("stranger"), @"error: secrets.age: stranger: readable by others (mode 0644), so it is not used; run `chmod 600 stranger`");
     fs::write(fixture.file("secrets.age"), ciphertext.replace(&ciphertext[90..93], "AAA")).unwrap();
     insta::assert_snapshot!(error("mine"), @"
-    error: secrets.age: it was changed or cut since it was encrypted; restore it from git or a backup
+    error: secrets.age: the encrypted file is corrupt or truncated; restore it from git or a backup
     hint: if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts
     ");
     fs::write(fixture.file("secrets.age"), &ciphertext).unwrap();
     fs::write(fixture.file("secrets.toml"), "").unwrap();
-    insta::assert_snapshot!(error("mine"), @"error: there are both secrets.toml and secrets.age: nobody can tell which one counts; remove the older one");
+    insta::assert_snapshot!(error("mine"), @"error: both secrets.toml and secrets.age exist; remove the older one");
     fs::remove_file(fixture.file("secrets.toml")).unwrap();
     let result = fixture.run_command(fixture.command(&["plan"]).env("PATH", "/nonexistent"), "");
     assert!(result.err.contains("apt-get install age"), "{}", result.err);

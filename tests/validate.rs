@@ -126,10 +126,10 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
 #[test]
 fn a_release_that_hosts_cannot_fetch_is_told_at_once() {
     let place = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
-    insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 hosts cannot fetch v1.36.9+k3s1: "program" has no pinned file for it | write one of v1.37.2+k3s1, v1.36.6+k3s1, v1.36.3+k3s1, v1.35.10+k3s1, or add its SHA-256 to the playbook"#);
+    insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.9+k3s1: step "binary" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.36.3+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
     let place =
         TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.3+k3s1\"\nairgap = true\n"));
-    insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 hosts cannot fetch v1.36.3+k3s1: "its own images" has no pinned file for it | write one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add its SHA-256 to the playbook"#);
+    insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.3+k3s1: step "airgap-images" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
 }
 
 /// The component of docs/guides/writing-playbooks.md, beside a file that asks for it.
@@ -149,17 +149,17 @@ fn a_component_of_the_users_own_has_a_table_like_any_other() {
     let wrong = said(&with("[rsyncd]\nslots = 700\nport = 5432\nfolder = \"files\"\nhosts = [\"nobody\"]\n"));
     insta::assert_snapshot!(wrong.join("\n"), @r#"
     HAC-E098 cluster.toml:30 `rsyncd.slots` is 700: more than 100 copies at once leave the disk no time for anything else | write slots = 4
-    HAC-E034 cluster.toml:32 `rsyncd.folder` is "files"; a path on a host starts with / | write "/files"
-    HAC-E043 cluster.toml:33 `rsyncd.hosts[0]` is "nobody", which is no host of this file | hosts of this file: node1, node2, node3
+    HAC-E034 cluster.toml:32 `rsyncd.folder` is "files"; a path on a node must start with / | write "/files"
+    HAC-E043 cluster.toml:33 `rsyncd.hosts[0]` is "nobody", which is not a node in the inventory | nodes in the inventory: node1, node2, node3
     "#);
     let clash = said(&with("[rsyncd]\nport = 5432\n"));
     assert!(clash.len() == 1 && clash[0].starts_with("HAC-E049"), "{clash:?}");
     let unknown = said(&TestProject::new(&format!("{VALID_INVENTORY}[rsyncd]\n")));
-    insta::assert_snapshot!(unknown.join("\n"), @"HAC-E010 cluster.toml:29 `rsyncd` is no table of an inventory | known here: cluster, network, site, ssh, secrets, node, truenas, vip, etcd, postgres, s3, k3s, metallb, ingress, cloudflare, firewall, packages, drift, limits, app, backup, dns, dumps, haproxy, manifests, node_exporter, pgbouncer, pihole, postgres_exporter, redis, sentinel, timescaledb");
+    insta::assert_snapshot!(unknown.join("\n"), @"HAC-E010 cluster.toml:29 unknown table `rsyncd` | valid keys: cluster, network, site, ssh, secrets, node, truenas, vip, etcd, postgres, s3, k3s, metallb, ingress, cloudflare, firewall, packages, drift, limits, app, backup, dns, dumps, haproxy, manifests, node_exporter, pgbouncer, pihole, postgres_exporter, redis, sentinel, timescaledb");
     let shown = with("[rsyncd]\n").run(&["explain", "rsyncd.slots"]);
     insta::assert_snapshot!(shown.out, @"
     rsyncd.slots: copies at once
-      needs a whole number; 4 where it is left out
+      expects a non-negative integer; default: 4
     ");
     let wrong = with("[rsyncd]\n").run(&["explain", "rsyncd.slot"]);
     assert!(wrong.code == 1 && wrong.err.contains("did you mean `rsyncd.slots`?"), "{}", wrong.err);

@@ -105,17 +105,17 @@ fn messages_name_the_cause() {
       remove every fence line, and any text outside the fences
     cluster.toml:29:1: error[HAC-E001]: this line is a Markdown code fence, which is not TOML
       remove every fence line, and any text outside the fences
-    cluster.toml:30:20: error[HAC-E001]: `random_page_cost` is 1,200; a TOML number has no comma
+    cluster.toml:30:20: error[HAC-E001]: `random_page_cost` is 1,200; a TOML number cannot contain a comma
       write random_page_cost = 1200, or 1.200 if the comma is a decimal point
     cluster.toml:2:8: error[HAC-E030]: `cluster.name` is "冷藏": character 1, `冷`, is not allowed
-      allowed are a-z, 0-9 and -
-    cluster.toml:31:1: error[HAC-E010]: `schedule` is no key of [backup]
+      allowed characters: a-z, 0-9 and -
+    cluster.toml:31:1: error[HAC-E010]: unknown key `schedule` in [backup]
       set `full` and `differential` instead, for example full = "Sun 02:00 UTC"
-    cluster.toml:29:1: error[HAC-E010]: `mode` is no key of [timescaledb]
+    cluster.toml:29:1: error[HAC-E010]: unknown key `mode` in [timescaledb]
       remove the line: [timescaledb] is always a separate server
-    cluster.toml:29:1: error[HAC-E010]: `maxmemory` is no key of [timescaledb]
-      known here: enabled, hosts, version, port, database, owner, password, figures, parameters
-    cluster.toml:29:2: error[HAC-E010]: `postgresql` is no table of an inventory
+    cluster.toml:29:1: error[HAC-E010]: unknown key `maxmemory` in [timescaledb]
+      valid keys: enabled, hosts, version, port, database, owner, password, metrics_port, parameters
+    cluster.toml:29:2: error[HAC-E010]: unknown table `postgresql`
       move its keys to [postgres] and remove this header
     cluster.toml:2:26: error[HAC-E017]: "w101" is not the code of a warning
       write "HAC-W101"

@@ -64,22 +64,22 @@ const HEADER_EDITS: &[(&str, &str)] = &[
 #[test]
 fn header_errors_have_a_location_and_a_hint() {
     insta::assert_snapshot!(problems_after_edits(HEADER_EDITS), @r#"
-    copies.toml:2:9: error[HAC-E097]: "redis server" cannot be the name of a table
-      write a-z, 0-9 and _, with a letter first
-    copies.toml:2:9: error[HAC-E097]: "Copies" cannot be the name of a table
-      write a-z, 0-9 and _, with a letter first
-    copies.toml:2:9: error[HAC-E097]: "etcd" is a name that hacluster has itself
-      give the playbook another name, or add `on`
-    copies.toml:2:9: error[HAC-E097]: "keepalived" is a name that hacluster has itself
-      give the playbook another name, or add `on`
-    copies.toml:2:9: error[HAC-E097]: "computed" is a name that hacluster has itself
-      give the playbook another name, or add `on`
-    copies.toml:4:9: error[HAC-E097]: `hosts` says where it runs if the inventory does not
+    copies.toml:2:9: error[HAC-E097]: "redis server" is not a valid table name
+      use only a-z, 0-9 and _, and start with a letter
+    copies.toml:2:9: error[HAC-E097]: "Copies" is not a valid table name
+      use only a-z, 0-9 and _, and start with a letter
+    copies.toml:2:9: error[HAC-E097]: the name "etcd" is reserved by hacluster
+      rename the playbook, or add `on`
+    copies.toml:2:9: error[HAC-E097]: the name "keepalived" is reserved by hacluster
+      rename the playbook, or add `on`
+    copies.toml:2:9: error[HAC-E097]: the name "computed" is reserved by hacluster
+      rename the playbook, or add `on`
+    copies.toml:4:9: error[HAC-E097]: `hosts` is not a valid default placement
       write "all", "nodes", "first", a number of nodes, or "@role"
-    copies.toml:4:9: error[HAC-E097]: `hosts` says where it runs if the inventory does not
+    copies.toml:4:9: error[HAC-E097]: `hosts` is not a valid default placement
       write "all", "nodes", "first", a number of nodes, or "@role"
-    copies.toml:6:9: error[HAC-E097]: a playbook with `on` runs where another role is, and has no table of its own
-      remove `on`: then there is a table [copies] and a role copies
+    copies.toml:6:9: error[HAC-E097]: a playbook with `on` cannot declare `hosts`, settings, ports or validation rules
+      remove `on` to give the playbook its own table [copies] and role copies
     "#);
 }
 
@@ -102,29 +102,29 @@ const SETTING_EDITS: &[(&str, &str)] = &[
 #[test]
 fn setting_errors_have_a_location_and_a_hint() {
     insta::assert_snapshot!(problems_after_edits(SETTING_EDITS), @r#"
-    copies.toml:6:13: error[HAC-E097]: `my port` cannot be the name of a setting
-      write a-z, 0-9 and _, with a letter first; every table has `enabled` and `hosts`
-    copies.toml:6:11: error[HAC-E097]: `enabled` cannot be the name of a setting
-      write a-z, 0-9 and _, with a letter first; every table has `enabled` and `hosts`
+    copies.toml:6:13: error[HAC-E097]: `my port` is not a valid setting name
+      use only a-z, 0-9 and _, and start with a letter; `enabled` and `hosts` are reserved
+    copies.toml:6:11: error[HAC-E097]: `enabled` is not a valid setting name
+      use only a-z, 0-9 and _, and start with a letter; `enabled` and `hosts` are reserved
     copies.toml:6:9: error[HAC-E097]: `port` has neither `type` nor `choices`
-      write for example type = "port"
-    copies.toml:6:18: error[HAC-E097]: "prot" is no type of a setting
+      for example, write type = "port"
+    copies.toml:6:18: error[HAC-E097]: "prot" is not a known setting type
       did you mean "port"?
-    copies.toml:6:18: error[HAC-E082]: `type` is no type, no list of one and no table of one
+    copies.toml:6:18: error[HAC-E082]: `type` must be a type name, or a list or table with one type name
       write for example type = "port", type = ["port"] or type = { each = "port" }
-    copies.toml:6:21: error[HAC-E097]: `choices` is a list of words, in the place of a type
-      write either type = "word", or choices = ["one", "other"]; the first is the default
-    copies.toml:6:43: error[HAC-E097]: the default of `port` is not what the setting takes
-      it needs "a" or "b"
-    copies.toml:6:36: error[HAC-E097]: `choices` is a list of words, in the place of a type
-      write either type = "word", or choices = ["one", "other"]; the first is the default
-    copies.toml:6:36: error[HAC-E097]: the default of `port` is not what the setting takes
-      it needs a port from 1 to 65535
-    copies.toml:6:36: error[HAC-E097]: the default of `port` is not what the setting takes
-      it needs a port from 1 to 65535
-    copies.toml:6:26: error[HAC-E082]: `defualt` is no key here
+    copies.toml:6:21: error[HAC-E097]: `choices` cannot be empty or combined with `type`
+      set either `type` or choices = ["a", "b"]; the first choice is the default
+    copies.toml:6:43: error[HAC-E097]: the default of `port` is not a valid value for the setting
+      expected "a" or "b"
+    copies.toml:6:36: error[HAC-E097]: `choices` cannot be empty or combined with `type`
+      set either `type` or choices = ["a", "b"]; the first choice is the default
+    copies.toml:6:36: error[HAC-E097]: the default of `port` is not a valid value for the setting
+      expected a port from 1 to 65535
+    copies.toml:6:36: error[HAC-E097]: the default of `port` is not a valid value for the setting
+      expected a port from 1 to 65535
+    copies.toml:6:26: error[HAC-E082]: unknown key `defualt`
       did you mean `default`?
-    copies.toml:6:33: error[HAC-E097]: "ssh.prot" is no key of another table
+    copies.toml:6:33: error[HAC-E097]: "ssh.prot" is not a known key of a built-in table
       did you mean "ssh.port"?
     copies.toml:6:9: error[HAC-E082]: this table has no `doc`
       add a line doc = ...
@@ -143,18 +143,18 @@ const PORT_EDITS: &[(&str, &str)] = &[
 #[test]
 fn port_errors_have_a_location_and_a_hint() {
     insta::assert_snapshot!(problems_after_edits(PORT_EDITS), @r#"
-    copies.toml:8:10: error[HAC-E097]: "prot" is no setting of type "port"
+    copies.toml:8:10: error[HAC-E097]: "prot" is not a known setting of type "port"
       did you mean "port"?
-    copies.toml:8:10: error[HAC-E097]: `number` is no port
+    copies.toml:8:10: error[HAC-E097]: `number` is not a valid port
       write a port from 1 to 65535, or the name of a setting of type "port"
-    copies.toml:9:12: error[HAC-E097]: "sctp" is no protocol
-      known here: tcp, udp
-    copies.toml:9:11: error[HAC-E097]: "wan" is no word for who may reach a port
+    copies.toml:9:12: error[HAC-E097]: "sctp" is not a known protocol
+      expected one of: tcp, udp
+    copies.toml:9:11: error[HAC-E097]: "wan" is not a known traffic source
       did you mean "lan"?
-    copies.toml:9:10: error[HAC-E082]: this is string "lan"; it needs a list, in [ ]
-      write a list, in [ ]
-    copies.toml:7:1: error[HAC-E082]: this table has no `why`
-      add a line why = ...
+    copies.toml:9:10: error[HAC-E082]: expected a list in [ ], found string "lan"
+      write a list in [ ]
+    copies.toml:7:1: error[HAC-E082]: this table has no `description`
+      add a line description = ...
     "#);
 }
 
@@ -168,13 +168,13 @@ const REFUSAL_EDITS: &[(&str, &str)] = &[
 #[test]
 fn refusal_errors_have_a_location_and_a_hint() {
     insta::assert_snapshot!(problems_after_edits(REFUSAL_EDITS), @r#"
-    copies.toml:12:8: error[HAC-E097]: `when` is no question: syntax error: unexpected end of input, expected expression
-      write for example when = "hosts|length > 3"
-    copies.toml:13:8: error[HAC-E097]: "prot" is no setting
+    copies.toml:12:8: error[HAC-E097]: `when` is not a valid expression: syntax error: unexpected end of input, expected expression
+      for example, write when = "hosts|length > 3"
+    copies.toml:13:8: error[HAC-E097]: "prot" is not a known setting
       did you mean "port"?
-    copies.toml:11:1: error[HAC-E082]: this table has no `says`
-      add a line says = ...
-    copies.toml:11:1: error[HAC-E082]: this is a table; it needs a list, in [ ]
-      write a list, in [ ]
+    copies.toml:11:1: error[HAC-E082]: this table has no `message`
+      add a line message = ...
+    copies.toml:11:1: error[HAC-E082]: expected a list in [ ], found a table
+      write a list in [ ]
     "#);
 }

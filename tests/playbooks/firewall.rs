@@ -98,7 +98,7 @@ fn rules_that_block_the_ssh_port_are_rejected() {
         Lint::Nftables.check(&text, &ssh_target(port)).into_iter().map(|finding| finding.message).collect()
     };
     assert_eq!(findings(22), Vec::<String>::new());
-    insta::assert_snapshot!(findings(2222).join("\n"), @"chain input drops by default, and port 2222, where hacluster connects to, is not accepted");
+    insta::assert_snapshot!(findings(2222).join("\n"), @"chain input drops by default and does not accept hacluster's SSH port 2222");
 }
 
 /// The other hosts must admit a joining member first, but an unreachable host does not block the

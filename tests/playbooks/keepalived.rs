@@ -22,7 +22,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         vrrp_check_unicast_src
     }
 
-    vrrp_script pg_primary {
+    vrrp_script pg_primary_soon {
         script "/usr/local/libexec/hacluster/pg-primary soon"
         interval 1
         timeout 5
@@ -51,7 +51,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
             192.168.15.200/24 dev host0
         }
         track_script {
-            pg_primary
+            pg_primary_soon
         }
     }
     "#);

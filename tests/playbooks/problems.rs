@@ -28,8 +28,8 @@ fn invalid_step_references_are_reported() {
       help: did you mean "service"?
     "#);
     insta::assert_snapshot!(problems_text(&steps.replace("after = [\"servise\"]", "notify = [\"link\"]")), @r#"
-    p.toml:7:11: error[HAC-E086]: step "link" is no unit
-      help: only a unit can be notified: it says with `on_change` what it does then
+    p.toml:7:11: error[HAC-E086]: cannot notify step "link": it is not a unit
+      help: notify a `unit` step; its `on_change` selects a restart or a reload
     "#);
 }
 
@@ -37,32 +37,32 @@ fn invalid_step_references_are_reported() {
 fn a_step_needs_exactly_one_resource_and_a_unique_name() {
     let two = UNIT.replace("unit =", "group = { name = \"g\" }\nunit =");
     insta::assert_snapshot!(problems_text(&two), @r#"
-    p.toml:5:1: error[HAC-E083]: step "service" has 2 resources, not one
-      help: give it exactly one of:
+    p.toml:5:1: error[HAC-E083]: step "service" must have exactly one resource, but has 2
+      help: set exactly one of:
     "#);
     insta::assert_snapshot!(problems_text("[[step]]\nname = \"empty\"\n"), @r#"
-    p.toml:5:1: error[HAC-E083]: step "empty" has 0 resources, not one
-      help: give it exactly one of:
+    p.toml:5:1: error[HAC-E083]: step "empty" must have exactly one resource, but has 0
+      help: set exactly one of:
     "#);
     insta::assert_snapshot!(problems_text(&UNIT.repeat(2)), @r#"
     p.toml:8:1: error[HAC-E085]: two steps are named "service"
-      help: name each step of a playbook differently
+      help: give each step of a playbook a unique name
     "#);
 }
 
 #[test]
 fn a_cause_needs_text_to_match() {
     insta::assert_snapshot!(problems_text("[[diagnosis]]\nmatch = \"\"\ncause = \"all is lost\"\n"), @"
-    p.toml:5:1: error[HAC-E082]: a cause is known by words of a program, and this one has none
-      help: write some in `said`
+    p.toml:5:1: error[HAC-E082]: `match` of this diagnosis is empty
+      help: set `match` to a part of the error output
     ");
 }
 
 #[test]
 fn a_command_needs_a_completion_check() {
     insta::assert_snapshot!(problems_text("[[step]]\nname = \"c\"\ncommand = { run = \"true\" }\n"), @r#"
-    p.toml:5:1: error[HAC-E084]: command "c" does not say when it is done
-      help: add `creates = "/path"` or `unless = "a read-only check"`, one of them
+    p.toml:5:1: error[HAC-E084]: command "c" must have exactly one of `creates` and `unless`
+      help: set either `creates = "/path"` or `unless = "a read-only check"`
     "#);
 }
 
@@ -70,23 +70,23 @@ fn a_command_needs_a_completion_check() {
 fn a_manifest_needs_one_source_and_a_valid_name() {
     let manifest = |keys: &str| problems_text(&format!("[[step]]\nname = \"m\"\nmanifest = {{ {keys} }}\n"));
     insta::assert_snapshot!(manifest("name = \"shop\""), @r#"
-    p.toml:5:1: error[HAC-E100]: manifest "shop" has 0 sources of its objects, not one
-      help: give it exactly one of: template, content, path
+    p.toml:5:1: error[HAC-E100]: manifest "shop" must have one source, but has 0
+      help: set exactly one of: template, content, path
     "#);
     insta::assert_snapshot!(manifest("name = \"shop\", content = \"\", path = \"/x.yaml\""), @r#"
-    p.toml:5:1: error[HAC-E100]: manifest "shop" has 2 sources of its objects, not one
-      help: give it exactly one of: template, content, path
+    p.toml:5:1: error[HAC-E100]: manifest "shop" must have one source, but has 2
+      help: set exactly one of: template, content, path
     "#);
     insta::assert_snapshot!(manifest("name = \"My shop\", content = \"\""), @r#"
-    p.toml:5:1: error[HAC-E100]: Kubernetes takes no object with "My shop" in its name
-      help: write at most 63 lower-case letters, digits and dashes, no dash at the ends
+    p.toml:5:1: error[HAC-E100]: manifest name "My shop" is not valid in Kubernetes
+      help: use at most 63 lower-case letters, digits and dashes, with no dash at either end
     "#);
 }
 
 #[test]
 fn a_rolling_step_has_no_limit() {
     insta::assert_snapshot!(problems_text(&UNIT.replace("unit =", "rolling = true\nlimit = \"line\"\nunit =")), @r#"
-    p.toml:5:1: error[HAC-E095]: step "service" is `rolling` and has a `limit`
+    p.toml:5:1: error[HAC-E095]: step "service" cannot have both `rolling` and `limit`
       help: remove the limit: the group changes one member at a time
     "#);
 }

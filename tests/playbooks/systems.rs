@@ -57,14 +57,14 @@ fn unavailable_packages_are_rejected_with_a_hint() {
         _ => DEBIAN_13,
     });
     insta::assert_snapshot!(diagnostics(&cluster, &mixed), @r#"
-    lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, and the packages of Debian 12 (node1, node2) are of PostgreSQL 15
-      write version = 15, or packages = "pgdg" for those of the PostgreSQL project's repository
-    lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, and the packages of Ubuntu 24.04 (node3) are of PostgreSQL 16
-      write version = 16, or packages = "pgdg" for those of the PostgreSQL project's repository
-    lab.toml:47:1: error[HAC-E056]: TimescaleDB is wanted on node1, and Debian 12 has no package of it
-      remove [timescaledb], or write packages = "pgdg" in [postgres]
-    Patroni 3.0 (node1, node2) has no failover_priority, which came with 3.2: at equal data any member may lead, the NAS as well as a node
-    Patroni 3.0, 3.2 (node1, node2, node3) has no member_slots_ttl, which came with 4.0: the slot of a member that is away is dropped, so one that missed more than wal_keep_size is copied anew
+    lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, but Debian 12 (node1, node2) provides PostgreSQL 15
+      set version = 15, or packages = "pgdg" to use the PostgreSQL project's repository
+    lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, but Ubuntu 24.04 (node3) provides PostgreSQL 16
+      set version = 16, or packages = "pgdg" to use the PostgreSQL project's repository
+    lab.toml:47:1: error[HAC-E056]: TimescaleDB is enabled on node1, but Debian 12 has no package for it
+      remove [timescaledb], or set packages = "pgdg" in [postgres]
+    Patroni 3.0 (node1, node2) does not support failover_priority, which was added in 3.2: any of the most up-to-date replicas can be promoted, including the NAS
+    Patroni 3.0, 3.2 (node1, node2, node3) does not support member_slots_ttl, which was added in 4.0: the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized
     "#);
 }
 
@@ -85,8 +85,8 @@ fn an_installed_major_version_need_not_be_in_the_archive() {
 fn features_missing_from_an_old_patroni_are_reported() {
     let cluster = postgres_15_cluster();
     insta::assert_snapshot!(diagnostics(&cluster, &host_facts(&cluster, |_| DEBIAN_12)), @"
-    Patroni 3.0 (node1, node2, node3, nas) has no failover_priority, which came with 3.2: at equal data any member may lead, the NAS as well as a node
-    Patroni 3.0 (node1, node2, node3, nas) has no member_slots_ttl, which came with 4.0: the slot of a member that is away is dropped, so one that missed more than wal_keep_size is copied anew
+    Patroni 3.0 (node1, node2, node3, nas) does not support failover_priority, which was added in 3.2: any of the most up-to-date replicas can be promoted, including the NAS
+    Patroni 3.0 (node1, node2, node3, nas) does not support member_slots_ttl, which was added in 4.0: the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized
     ");
 }
 
@@ -96,7 +96,7 @@ fn mixed_systems_cause_a_warning_before_postgresql_17() {
         let cluster = lab_with("version = 17", &format!("version = {version}\npackages = \"pgdg\""));
         diagnostics(&cluster, &host_facts(&cluster, |host| if host == "nas" { DEBIAN_13 } else { DEBIAN_12 }))
     };
-    insta::assert_snapshot!(text("16"), @"the members run different systems (Debian 12, Debian 13), and PostgreSQL 16 takes the order of texts from theirs: indexes may be wrong after a failover; use one system, or version 17 or later");
+    insta::assert_snapshot!(text("16"), @"the nodes run different operating systems (Debian 12, Debian 13), and PostgreSQL 16 uses the system's collation: indexes may be corrupt after a failover; use one operating system, or PostgreSQL 17 or later");
     assert_eq!(text("17"), "");
 }
 
@@ -104,11 +104,11 @@ fn mixed_systems_cause_a_warning_before_postgresql_17() {
 fn an_unknown_system_is_reported_but_not_rejected() {
     let cluster = Cluster::lab();
     let unknown_os = host_facts(&cluster, |host| if host == "nas" { ("devuan", "6", "") } else { DEBIAN_13 });
-    insta::assert_snapshot!(diagnostics(&cluster, &unknown_os), @"what the packages of these systems have is not known before they are installed: nas (Devuan 6)");
+    insta::assert_snapshot!(diagnostics(&cluster, &unknown_os), @"the package versions of these operating systems are unknown until installation: nas (Devuan 6)");
     let cluster = lab_with("version = 17", "version = 17\npackages = \"pgdg\"");
     insta::assert_snapshot!(diagnostics(&cluster, &unknown_os), @r#"
-    lab.toml:45:12: error[HAC-E056]: `postgres.packages` is "pgdg", and nas does not say which release of devuan it runs
-      the PostgreSQL project has packages for Debian and Ubuntu, by the VERSION_CODENAME in /etc/os-release
+    lab.toml:45:12: error[HAC-E056]: `postgres.packages` is "pgdg", but nas does not report which release of devuan it runs
+      PGDG packages exist for Debian and Ubuntu, and are selected by VERSION_CODENAME in /etc/os-release
     "#);
 }
 
@@ -182,7 +182,7 @@ fn packages_by_system_are_one_list_until_the_system_is_known() {
 fn a_misspelled_system_is_reported() {
     let text = BY_SYSTEM.replace("ubuntu2404", "ubuntu24");
     let problems = playbook::parse(&Source::new("time.toml", &text)).unwrap_err();
-    insta::assert_snapshot!(problems.to_string(), @r#"time.toml:7:1: error[HAC-E091]: packages of "packages" are listed for "ubuntu24", which is no system known here"#);
+    insta::assert_snapshot!(problems.to_string(), @r#"time.toml:7:1: error[HAC-E091]: step "packages" lists packages for the unknown operating system "ubuntu24""#);
     assert_eq!(
         problems.0[0].help.as_deref(),
         Some("use one of debian12, debian13, ubuntu2404, or `default` for all others")

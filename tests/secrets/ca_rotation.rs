@@ -11,8 +11,8 @@ fn only_one_ca_rotation_can_be_in_progress() {
     let dir_prefix = format!("{}/", fixture.project.path().display());
     assert_eq!(result.code, 0, "{}", result.err);
     insta::assert_snapshot!(result.out.replace(&dir_prefix, ""), @"
-    secrets.age has new values for etcd.root. The next `hacluster apply` rolls it out.
-    secrets.age has the next authority. It takes three `hacluster apply`, each of which says what the next one does: hosts trust both, certificates are issued anew, hosts trust the new one only.
+    Rotated etcd.root in secrets.age. Run `hacluster apply` to roll out the change.
+    Added a new CA to secrets.age. The rotation takes three runs of `hacluster apply`: first the hosts trust both CAs, then the certificates are reissued, and finally the hosts trust only the new CA.
     ");
     let stored = fixture.stored_secrets();
     assert_eq!(
@@ -23,8 +23,8 @@ fn only_one_ca_rotation_can_be_in_progress() {
     let result = fixture.run(&["secrets", "rotate", "authority"], "");
     assert_eq!(result.code, 1);
     insta::assert_snapshot!(result.err, @"
-    error: the authority is being replaced already, 1 of 3: every host learns to trust the next one too; certificates stay
-    hint: `hacluster apply` goes on with it; after the last one it can be replaced again
+    error: a CA rotation is already in progress, stage 1 of 3: hosts start trusting the new CA and keep their certificates
+    hint: run `hacluster apply` until the rotation is complete, then rotate the CA again
     ");
     assert_eq!(fixture.stored_secrets(), stored);
     let result = fixture.run(&["secrets", "list"], "");
