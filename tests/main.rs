@@ -7,6 +7,7 @@ mod alone;
 mod house;
 mod cases;
 mod cli;
+mod cli_reference;
 mod compat;
 mod explain;
 mod flags;

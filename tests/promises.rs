@@ -12,67 +12,67 @@ use serde::de::DeserializeOwned;
 use crate::reference::assert_page_is_current;
 use crate::seen::{DrillMeasurements, MeasurementsByDrill};
 
-const PAGE_HEADER: &str = "# Promises about your data
+const PAGE_HEADER: &str = "# Availability and durability guarantees
 
-What the designs behind hacluster promise, and what drills on real hosts measured. The hosts share two processors, so
-yours are faster. `tests/all` runs some of these drills each time, and all with `HACLUSTER_LAB=full`.
+Each guarantee is tested by a drill, which injects the failure into a running test cluster. Results show the median and
+the range of the recorded samples. All test nodes share two CPU cores. `tests/all` runs some of these drills, and runs
+all of them with `HACLUSTER_LAB=full`. This page is generated from the recorded results.
 
-| what happens | promise | design | drill | seen | last |
-|---|---|---|---|---|---|
+| Scenario | Guarantee | Drill | Result | Last run |
+|---|---|---|---|---|
 ";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Promises {
     promise: Vec<Promise>,
-    instead: Vec<UnsupportedPromise>,
+    unsupported: Vec<UnsupportedPromise>,
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Promise {
-    happens: String,
-    #[serde(rename = "promise")]
-    promised: String,
-    designs: String,
+    scenario: String,
+    guarantee: String,
     drill: String,
     /// The name of the drill's measurement, or `None` if the drill only has to pass.
     figure: Option<String>,
+    /// The name under which the page shows the measurement. Defaults to `figure`.
+    label: Option<String>,
 }
 
 /// A guarantee that hacluster cannot give, with the reason.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct UnsupportedPromise {
-    wanted: String,
-    designs: String,
-    why: String,
+    expectation: String,
+    reason: String,
 }
 
 /// Formats the median, minimum and maximum of a measurement over all runs.
-fn format_measurement(name: &str, runs: &[f64]) -> String {
+fn format_measurement(label: &str, runs: &[f64]) -> String {
     let mut runs = runs.to_vec();
     runs.sort_by(f64::total_cmp);
     let digits = usize::from(runs[runs.len() - 1] < 10.0);
     let [median, min, max] = [runs[runs.len() / 2], runs[0], runs[runs.len() - 1]];
     match runs.len() {
-        1 => format!("{median:.digits$} s {name}, measured once"),
+        1 => format!("{label}: {median:.digits$} s (1 sample)"),
         count => {
-            format!("{median:.digits$} s {name}; {min:.digits$} to {max:.digits$} s, measured {count} times")
+            format!("{label}: {median:.digits$} s ({min:.digits$} to {max:.digits$} s, {count} samples)")
         }
     }
 }
 
 fn render_row(promise: &Promise, seen: Option<&DrillMeasurements>) -> String {
-    let Promise { happens, promised, designs, drill, figure } = promise;
+    let Promise { scenario, guarantee, drill, figure, label } = promise;
     let runs = |name: &str| seen?.seconds.get(name).filter(|runs| !runs.is_empty());
     let cell = match (figure, runs("took")) {
-        (Some(name), _) => runs(name).map(|runs| format_measurement(name, runs)),
-        (None, took) => took.map(|took| format!("as promised, in {} runs", took.len())),
+        (Some(name), _) => runs(name).map(|runs| format_measurement(label.as_ref().unwrap_or(name), runs)),
+        (None, took) => took.map(|took| format!("Passed (runs: {})", took.len())),
     };
-    let cell = cell.unwrap_or_else(|| "no run is on record".to_owned());
+    let cell = cell.unwrap_or_else(|| "No recorded run".to_owned());
     let last = seen.map_or("", |seen| &seen.last);
-    format!("| {happens} | {promised} | {designs} | `{drill}` | {cell} | {last} |\n")
+    format!("| {scenario} | {guarantee} | `{drill}` | {cell} | {last} |\n")
 }
 
 fn read_toml<T: DeserializeOwned>(path: &str) -> T {
@@ -87,9 +87,9 @@ fn render_page() -> String {
     for promise in &promises.promise {
         page += &render_row(promise, measurements.get(&promise.drill));
     }
-    page += "\n## What cannot be promised\n\n| wanted | design | why not |\n|---|---|---|\n";
-    for UnsupportedPromise { wanted, designs, why } in &promises.instead {
-        let _ = writeln!(page, "| {wanted} | {designs} | {why} |");
+    page += "\n## What is not guaranteed\n\n| Expectation | Reason |\n|---|---|\n";
+    for UnsupportedPromise { expectation, reason } in &promises.unsupported {
+        let _ = writeln!(page, "| {expectation} | {reason} |");
     }
     page
 }
@@ -108,7 +108,7 @@ fn every_promise_names_its_drill() {
     let promises: Promises = read_toml("tests/promises.toml");
     for Promise { drill, figure, .. } in promises.promise {
         for name in [Some(drill), figure].into_iter().flatten() {
-            assert!(source.contains(&format!("\"{name}\"")), "no drill says {name}");
+            assert!(source.contains(&format!("\"{name}\"")), "no drill contains {name:?}");
         }
     }
 }

@@ -1,4 +1,5 @@
 //! Generates and checks `docs/reference/cluster-toml.md`, which lists every inventory table, key and error code.
+//! Also checks that `docs/reference/template-variables.md` is complete.
 //!
 //! `HACLUSTER_CASES=update cargo test --test integration reference` rewrites the page.
 
@@ -8,10 +9,11 @@ use std::path::Path;
 
 use hacluster::inventory::{self, Catalog, Key, Schema};
 
-const PAGE_HEADER: &str = "# Reference
+const PAGE_HEADER: &str = "# cluster.toml reference
 
-This page is made from the program: `hacluster explain postgres` says the same of one table.
-`explain` knows the tables of your own components too.
+This page is generated from the program. `hacluster explain postgres` prints the same information for one table, and
+also works for the tables of your own components. The `[limits]` table has no fixed keys; see
+[Parallelism](../concepts/plan-and-apply.md#parallelism).
 ";
 
 /// Escapes `|`, which would end a Markdown table cell.
@@ -23,7 +25,7 @@ fn render_row(schema: &Schema, table: &str, key: &Key) -> String {
     let path = if table.is_empty() { key.name.to_owned() } else { format!("{table}.{}", key.name) };
     let default = match schema.default_of(&path) {
         Some(default) => format!("`{default}`"),
-        None if key.required => "must be there".to_owned(),
+        None if key.required => "required".to_owned(),
         None => String::new(),
     };
     format!("| `{}` | {} | {} | {default} |\n", key.name, escape_cell(key.doc), escape_cell(key.expects))
@@ -38,12 +40,12 @@ fn render_page() -> String {
         if !doc.is_empty() {
             let _ = writeln!(page, "{}.", capitalize(doc));
         }
-        page += "\n| key | what for | takes | default |\n|---|---|---|---|\n";
+        page += "\n| Key | Description | Type | Default |\n|---|---|---|---|\n";
         for key in keys {
             page += &render_row(schema, table, key);
         }
     }
-    page += "\n## Codes\n\n| code | rule |\n|---|---|\n";
+    page += "\n## Codes\n\n| Code | Rule |\n|---|---|\n";
     for (code, rule) in inventory::codes() {
         let _ = writeln!(page, "| {code} | {} |", escape_cell(rule));
     }
@@ -63,10 +65,23 @@ pub(crate) fn assert_page_is_current(name: &str, page: &str) {
         fs::write(&path, page).unwrap();
     }
     let found = fs::read_to_string(&path).unwrap_or_default();
-    assert!(found == page, "docs/{name} is not up to date: HACLUSTER_CASES=update writes it");
+    assert!(found == page, "docs/{name} is out of date; regenerate it with HACLUSTER_CASES=update");
 }
 
 #[test]
 fn the_reference_page_is_up_to_date() {
     assert_page_is_current("reference/cluster-toml.md", &render_page());
+}
+
+#[test]
+fn every_template_variable_is_documented() {
+    let page = include_str!("../docs/reference/template-variables.md");
+    let text = include_str!("../inventories/lab.toml");
+    let context = inventory::parse("lab.toml", text.as_bytes()).unwrap().context();
+    for (table, variables) in [("computed", &context["computed"]), ("host", &context["hosts"][0])] {
+        for key in variables.as_object().unwrap().keys() {
+            let name = format!("`{table}.{key}`");
+            assert!(page.contains(&name), "template-variables.md does not list {name}");
+        }
+    }
 }
