@@ -27,7 +27,6 @@ mod host;
 mod host_tools;
 pub(crate) mod hostile;
 mod certificates;
-mod bulk_ops;
 mod normalize;
 mod lint;
 mod download;

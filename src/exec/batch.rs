@@ -1,7 +1,6 @@
 //! Generates the shell scripts of a batch. The steps of one host become one detached script that
 //! reports a result for each step. The `runner` module sends the scripts.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::facts::RunningBatch;
@@ -19,25 +18,13 @@ pub(super) struct BatchStep {
     /// The units that are marked as pending a restart or reload as soon as the step begins, each
     /// with that action.
     pub pending_restarts: Vec<(String, &'static str)>,
-    pub fast_path: Option<FastPath>,
 }
 
 impl BatchStep {
     /// Creates a step without dependencies.
     pub(super) fn new(id: String, script: Script) -> Self {
-        Self { ids: vec![id], script, requires: Vec::new(), pending_restarts: Vec::new(), fast_path: None }
+        Self { ids: vec![id], script, requires: Vec::new(), pending_restarts: Vec::new() }
     }
-}
-
-/// A script that performs several consecutive steps at once.
-///
-/// It prints one dot for each step that it completed, starting with the first. The remaining steps
-/// then run individually.
-#[derive(Debug, Clone)]
-pub(super) struct FastPath {
-    pub script: Script,
-    /// The number of steps that the script covers.
-    pub steps: usize,
 }
 
 /// Re-executes the script in a clean environment, so that steps do not inherit the variables that
@@ -92,12 +79,11 @@ pub(super) fn batch_script(
     text
 }
 
-/// Returns the part of the script that runs the steps. In it, `hac_done` holds one dot for each
-/// upcoming step that a fast path has already completed.
+/// Returns the part of the script that runs the steps.
 fn steps_text(steps: &[BatchStep], nonce: &str) -> String {
-    let mut text = String::from("hac_done=\n");
+    let mut text = String::new();
     for (position, step) in steps.iter().enumerate() {
-        let (guard, fast_path) = (success_condition(&step.requires), fast_path_text(steps, position));
+        let guard = success_condition(&step.requires);
         let mark_pending: String = step
             .pending_restarts
             .iter()
@@ -105,9 +91,8 @@ fn steps_text(steps: &[BatchStep], nonce: &str) -> String {
             .collect();
         let _ = write!(
             text,
-            "hac_{position}=skipped\nif {guard}; then\nprintf '%s begin %s\\n' {nonce} {position}\n{fast_path}\
-             if [ -n \"$hac_done\" ]; then hac_done=${{hac_done#.}}; else\n\
-             (\nset -eu\n{mark_pending}{}\n) </dev/null 2>&1 9>&-\nfi\n\
+            "hac_{position}=skipped\nif {guard}; then\nprintf '%s begin %s\\n' {nonce} {position}\n\
+             (\nset -eu\n{mark_pending}{}\n) </dev/null 2>&1 9>&-\n\
              hac_{position}=$?\nfi\nprintf '\\n%s end %s %s\\n' {nonce} {position} \"$hac_{position}\"\n",
             step.script.expose()
         );
@@ -116,18 +101,8 @@ fn steps_text(steps: &[BatchStep], nonce: &str) -> String {
 }
 
 /// Returns a shell condition that is true if the steps at `positions` succeeded.
-fn success_condition<'a>(positions: impl IntoIterator<Item = &'a usize>) -> String {
-    positions.into_iter().map(|p| format!("[ \"$hac_{p}\" = 0 ] && ")).collect::<String>() + "true"
-}
-
-/// Returns the shell code for the fast path that starts at `first`, if there is one. It runs only
-/// if the earlier dependencies of all of its steps succeeded.
-fn fast_path_text(steps: &[BatchStep], first: usize) -> String {
-    let Some(FastPath { script, steps: count }) = &steps[first].fast_path else { return String::new() };
-    let required = steps[first..first + count].iter().flat_map(|step| &step.requires);
-    let guard = success_condition(required.filter(|position| **position < first).collect::<BTreeSet<_>>());
-    let script = script.expose();
-    format!("if {guard}; then\nhac_done=$(\nexec </dev/null 2>/dev/null 9>&-\nset -eu\n{script}\n)\nfi\n")
+fn success_condition(positions: &[usize]) -> String {
+    positions.iter().map(|p| format!("[ \"$hac_{p}\" = 0 ] && ")).collect::<String>() + "true"
 }
 
 /// The number of bytes that must be free for a batch's output, without which the step results would
@@ -179,7 +154,7 @@ pub(super) fn reattach_script(unit: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::step_result::{BatchOutputParser, StepResult};
+    use super::super::step_result::BatchOutputParser;
     use super::*;
     use std::process::Command;
 
@@ -210,23 +185,6 @@ mod tests {
         assert_eq!(parser.results[0].lines, ["one"]);
         assert_eq!(parser.results[2].lines, ["three"]);
         assert!(parser.is_finished);
-    }
-
-    #[test]
-    fn steps_not_completed_by_fast_path_run_individually() {
-        let ran = |before: &str, fast_path: &str| {
-            let fast_path = Some(FastPath { script: Script::new(fast_path), steps: 3 });
-            let first = BatchStep { fast_path, ..step("echo a", &[]) };
-            let steps =
-                [step(before, &[]), first, step("echo b", &[1]), step("echo c", &[0]), step("echo d", &[])];
-            let describe = |r: &StepResult| {
-                format!("{}{}", r.lines.concat(), r.status.map_or("-".into(), |s| s.to_string()))
-            };
-            run(&steps).results[1..].iter().map(describe).collect::<Vec<_>>().join(" ")
-        };
-        assert_eq!(ran("true", "printf ..."), "0 0 0 d0");
-        assert_eq!(ran("true", "printf .; echo why >&2; false; printf .."), "0 b0 c0 d0");
-        assert_eq!(ran("false", "printf ..."), "a0 b0 - d0");
     }
 
     /// After a boot the lock file does not exist, so the script that opens it sets its mode.

@@ -1,23 +1,70 @@
 //! Converts assessed resources into the steps of a batch, merging package installations into one
 //! transaction where possible.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::batch::BatchStep;
 use super::revert_timer::with_revert_timer;
 use crate::expand::Resource;
-use crate::plan::Assessment;
+use crate::graph::Graph;
+use crate::plan::{Assessment, Planner};
 use crate::resource::{Change, Kind, Package};
 
 /// The steps of a batch, and a map from resource index to step position.
 pub(super) type ComposedBatch = (Vec<BatchStep>, BTreeMap<usize, usize>);
+
+/// The index of a resource, and the indices of its dependencies within the batch.
+type StepWithDependencies = (usize, Vec<usize>);
+
+/// Builds a batch in which files are written before units are started. A batch that must be
+/// confirmed under `guard` keeps its order.
+pub(super) fn ordered_batch(
+    planner: &Planner<'_>,
+    assessments: &BTreeMap<usize, Assessment>,
+    steps: &[StepWithDependencies],
+    guard: Option<&str>,
+) -> ComposedBatch {
+    let Planner { graph, resources, .. } = planner;
+    if guard.is_some() {
+        return compose_batch(resources, assessments, steps, guard);
+    }
+    compose_batch(resources, assessments, &files_first(graph, resources, steps), None)
+}
+
+/// Moves files, directories, certificates, users and groups ahead of units that they do not depend on.
+/// systemd then reloads once for all units; each reload takes 0.15 s.
+fn files_first(
+    graph: &Graph,
+    resources: &[Resource],
+    steps: &[StepWithDependencies],
+) -> Vec<StepWithDependencies> {
+    let (mut arranged, mut units, mut dependents) = (Vec::new(), Vec::new(), BTreeSet::new());
+    for step @ (index, _) in steps {
+        match &resources[*index].kind {
+            Kind::Unit(_) => {
+                dependents.extend(graph.descendants(*index));
+                units.push(step.clone());
+                continue;
+            }
+            Kind::File(_) | Kind::Directory(_) | Kind::Certificate(_) | Kind::User(_) | Kind::Group(_)
+                if !dependents.contains(index) => {}
+            _ => {
+                arranged.append(&mut units);
+                dependents.clear();
+            }
+        }
+        arranged.push(step.clone());
+    }
+    arranged.extend(units);
+    arranged
+}
 
 /// Builds the steps of a batch from assessed resources. Changes that need confirmation arm the
 /// revert timer with the id `guard`.
 pub(super) fn compose_batch(
     resources: &[Resource],
     assessments: &BTreeMap<usize, Assessment>,
-    steps: &[(usize, Vec<usize>)],
+    steps: &[StepWithDependencies],
     guard: Option<&str>,
 ) -> ComposedBatch {
     let mut batch: Vec<BatchStep> = Vec::new();
@@ -71,7 +118,6 @@ fn build_step(
         script: guard.map_or(script.clone(), |id| with_revert_timer(id, unit.as_deref(), &script)),
         requires,
         pending_restarts: pending_restarts.collect(),
-        fast_path: None,
     }
 }
 

@@ -26,7 +26,6 @@
 //!   after a fresh probe shows that the group can tolerate the restart.
 
 mod announce;
-mod arrange;
 mod batch;
 mod prepare;
 mod upload_bundle;

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use data_encoding::HEXLOWER;
 
-use super::arrange::optimized_batch;
 use super::batch::BatchStep;
+use super::compose::ordered_batch;
 use super::connections::RunConnections;
 use super::event::{Event, EventSink, Outcome};
 use super::freshness::ProbeFreshness;
@@ -166,7 +166,7 @@ impl Worker<'_> {
         let guard = steps.iter().any(|(index, _)| self.planner.resources[*index].confirm);
         let guard = guard.then(|| HEXLOWER.encode(&rand::random::<[u8; 8]>()));
         let (script, positions) =
-            optimized_batch(&self.planner, &lock(&self.assessments), steps, guard.as_deref());
+            ordered_batch(&self.planner, &lock(&self.assessments), steps, guard.as_deref());
         let armed_at = Instant::now();
         let results = match self.upload_and_send(host, steps, &script).await {
             Ok(results) => results,

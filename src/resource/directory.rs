@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use super::change::{ActualState, Change, Fields, fields};
 use super::paths::{owner_prerequisites, parent_prerequisites};
 use super::removable::{absent_if_other_type, summarize_names};
-use super::{BulkOp, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script, file};
+use super::{Prerequisite, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script, file};
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::shell::{quote, words};
 
@@ -103,11 +103,6 @@ impl ResourceKind for Directory {
         let mode = format!("{:0>5}", self.mode);
         let arguments = words([&*self.path, &mode, &self.owner, &self.group]);
         Script::new(format!("hac_folder {arguments}"))
-    }
-
-    fn bulk_op(&self, change: &Change) -> Option<BulkOp<'_>> {
-        let attributes = [&*self.path, &self.mode, &self.owner, &self.group];
-        matches!(change, Change::Create(_)).then_some(BulkOp::Create(attributes, None))
     }
 
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {

@@ -9,8 +9,7 @@ use super::change::{ActualState, Change, Fields, fields};
 use super::paths::{owner_prerequisites, parent_prerequisites};
 use super::removable::absent_if_other_type;
 use super::{
-    BulkOp, Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind,
-    Script,
+    Prerequisite, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script,
 };
 use crate::facts::{Fact, Facts, Needs, PathType, View};
 use crate::lint::Lint;
@@ -19,9 +18,6 @@ use crate::shell::{quote, words};
 
 /// The directory from which systemd reads units that do not belong to a package.
 const SYSTEMD_UNIT_DIR: &str = "/etc/systemd/system/";
-/// The maximum size of a file in a bulk operation. Its content appears in the batch twice, and the
-/// host keeps the batch in memory.
-const MAX_BULK_BYTES: usize = 16 << 10;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -184,13 +180,6 @@ impl ResourceKind for File {
         let arguments = words([&*self.path, &self.mode, &self.owner, &self.group]);
         let validate = self.validate.as_deref().map(quote).unwrap_or_default();
         Script::new(format!("printf %s {} | hac_put {arguments} {validate}", quote(text)))
-    }
-
-    fn bulk_op(&self, change: &Change) -> Option<BulkOp<'_>> {
-        let is_simple = self.validate.is_none() && !self.path.starts_with(SYSTEMD_UNIT_DIR);
-        let content = self.text.as_ref().filter(|text| is_simple && text.expose().len() <= MAX_BULK_BYTES)?;
-        let attributes = [&*self.path, &self.mode, &self.owner, &self.group];
-        matches!(change, Change::Create(_)).then_some(BulkOp::Create(attributes, Some(content)))
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {

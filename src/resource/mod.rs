@@ -24,7 +24,6 @@ mod download;
 pub(crate) mod file;
 mod orphan;
 mod group;
-mod bulk_op;
 mod link;
 mod live;
 mod resource_kind;
@@ -65,7 +64,6 @@ pub use crate::component::postgres::runtime_config::PostgresInForce;
 pub use crate::component::postgres::user::PostgresUser;
 pub use assert::Assert;
 pub use block::Block;
-pub use bulk_op::BulkOp;
 pub use certificate::Certificate;
 pub use change::{
     ActualState, Change, DiffPart, FieldChange, Fields, is_sensitive_field, parse_pending_action,

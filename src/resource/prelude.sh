@@ -108,34 +108,3 @@ hac_reload_units() {
     *NeedDaemonReload=yes* | *LoadState=not-found*) systemctl daemon-reload ;;
     esac
 }
-
-# hac_start_all ENABLE UNIT...: starts the units in one call and prints a dot for each. ENABLE lists
-# the units to enable at boot, one per line. Does nothing if a unit's state differs from the plan.
-hac_start_all() {
-    hac_boot=$1 hac_show=loaded
-    shift
-    hac_ask "$@"
-    [ -n "$hac_answer" ] || return 1
-    for hac_one in $hac_answer; do
-        case $hac_one in
-        ActiveState=inactive) ;;
-        ActiveState=*) return 1 ;;
-        UnitFileState=enabled) [ -z "$hac_boot" ] || return 1 ;;
-        esac
-    done
-    [ -z "$hac_boot" ] || printf '%s\n' "$hac_boot" >>"$HAC_RUNTIME/enable"
-    hac_reload_units "$@" >&2
-    hac_since=$(hac_uptime)
-    if systemctl start "$@" >&2; then
-        for hac_one; do hac_paid "$hac_one" && printf .; done
-        return
-    fi
-    # Each unit's own step runs next. Record the results so that no unit is started twice.
-    for hac_one; do
-        case $(systemctl show -p ActiveState --value "$hac_one") in
-        active) hac_paid "$hac_one" ;;
-        failed | activating) echo "$hac_since" >"$HAC_TMP/$hac_one.failed" ;;
-        esac
-    done
-    return 1
-}

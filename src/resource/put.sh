@@ -38,8 +38,7 @@ hac_copy() {
 # file from a killed run has the same name and is overwritten.
 hac_put() (
     hac_enter "$1" || exit 1
-    hac_create "$@" && exit || hac_status=$?
-    [ "$hac_status" != 3 ] || { hac_desk && hac_fill "$@" && hac_status=0; } || hac_status=$?
+    { hac_desk && hac_fill "$@" && hac_status=0; } || hac_status=$?
     [ "$hac_status" -lt 2 ] || hac_why "$1" >&2
     hac_tidy && exit "$hac_status"
 )
@@ -64,17 +63,6 @@ hac_drop() (
     [ -d "${1%/*}/" ] || exit 0
     hac_enter "$1" && hac_keep "$1" && rm -f -- "./$hac_to" && sync .
 )
-
-# The fast path for a new file without a validation command, which is the usual case in a first
-# apply. Returns 3 if it does not apply.
-hac_create() {
-    if [ -n "${5:-}" ] || [ -e "$hac_name" ] || [ -L "$hac_name" ]; then return 3; fi
-    hac_coming "$1" || return 2
-    hac_create_all last "${PWD%/}/$hac_to" "$2" "$3" "$4" >/dev/null
-}
-
-# hac_create_all ARG... <contents: creates files and directories. See create.pl for the arguments.
-hac_create_all() { perl -e "$hac_create_pl" "$@"; }
 
 # Writes, validates and renames the file. Returns 1 if the content or the target is rejected, and 2
 # if the write fails.

@@ -60,10 +60,7 @@ hac_act() {
         fi
         ;;
     esac
-    if [ -e "${HAC_TMP:-}/$2.failed" ]; then
-        # hac_start_all has just failed to start this unit.
-        read -r hac_since <"$HAC_TMP/$2.failed"
-    elif hac_do "$@" && { [ -z "$hac_ran" ] || hac_well "$2" "${3:-}" "${4:-}"; }; then
+    if hac_do "$@" && { [ -z "$hac_ran" ] || hac_well "$2" "${3:-}" "${4:-}"; }; then
         hac_paid "$2"
         return
     fi

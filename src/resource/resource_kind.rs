@@ -1,7 +1,7 @@
 //! The trait that every kind of resource implements.
 
 use super::change::{self, ActualState, Change, DiffPart, Fields};
-use super::{BulkOp, Removable, ResolveError, Resolver, Script};
+use super::{Removable, ResolveError, Resolver, Script};
 use crate::facts::{Facts, Needs, View};
 use crate::secret::Secret;
 
@@ -68,12 +68,6 @@ pub trait ResourceKind: Removable {
 
     /// Returns the script that makes `change`.
     fn apply_script(&self, change: &Change) -> Script;
-
-    /// Returns `change` as a bulk operation, if one process can make it together with other
-    /// changes.
-    fn bulk_op(&self, _change: &Change) -> Option<BulkOp<'_>> {
-        None
-    }
 
     /// Returns the files that `change` needs on the host and that the bundle may provide.
     fn required_bundle_files(&self, _change: &Change) -> Vec<BundleFile> {

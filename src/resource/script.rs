@@ -10,8 +10,6 @@ use crate::shell::quote;
 pub const PRELUDE: &str = concat!(
     "hac_units_pl='",
     include_str!("../facts/units.pl"),
-    "'\nhac_create_pl='",
-    include_str!("create.pl"),
     "'\n",
     include_str!("prelude.sh"),
     include_str!("apt.sh"),

@@ -9,7 +9,7 @@ use super::change::{
 use super::package_update::update_restart_reason;
 use super::unit_change::{CONFIGURATION, UnitChange};
 use super::unit_state::{OnChange, UnitState};
-use super::{BulkOp, LiveQuery, Prerequisite, ResolveError, Resolver, ResourceKind, Script};
+use super::{LiveQuery, Prerequisite, ResolveError, Resolver, ResourceKind, Script};
 use crate::facts::{Fact, Facts, Needs, UnitFact, View};
 use crate::shared::Shared;
 use crate::shell::quote;
@@ -216,10 +216,6 @@ impl ResourceKind for Unit {
             _ if self.masked => Script::new(format!("systemctl mask --now {}", quote(&self.full_name()))),
             _ => self.unit_change(change).script(),
         }
-    }
-
-    fn bulk_op(&self, change: &Change) -> Option<BulkOp<'_>> {
-        self.unit_change(change).into_bulk_op()
     }
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {

@@ -1,8 +1,8 @@
 //! Builds the commands that apply a change to a systemd unit.
 
-use super::change::{Change, FieldChange, parse_pending_action};
+use super::Script;
+use super::change::{Change, parse_pending_action};
 use super::unit_state::UnitState;
-use super::{BulkOp, Script};
 use crate::shell::quote;
 
 /// The name of the field that shows whether the unit runs with the configuration on disk.
@@ -46,19 +46,6 @@ impl UnitChange<'_> {
             (_, Some((seconds, check))) => format!("hac_act {verb} {name} {seconds} {}", quote(check)),
         }));
         Script::new(calls.join("\n"))
-    }
-
-    /// Returns a bulk operation if the change only starts an inactive unit, and possibly enables
-    /// it.
-    pub(super) fn into_bulk_op(self) -> Option<BulkOp<'static>> {
-        let is_simple = |field: &FieldChange| match &*field.name {
-            "state" => field.from == "inactive",
-            "enabled" => field.to == "yes",
-            name => name == CONFIGURATION,
-        };
-        let starts =
-            self.change.new_value("state") == Some("active") && self.change.fields().iter().all(is_simple);
-        starts.then(|| BulkOp::Start { unit: self.name, enable: self.change.new_value("enabled").is_some() })
     }
 
     /// Returns the systemctl command that the change requires, if any.

@@ -74,14 +74,13 @@ fn a_file_gets_its_content_mode_and_owner() {
 }
 
 #[test]
-fn a_new_file_is_written_by_one_process() {
+fn a_new_file_keeps_its_exact_content_and_setuid_bit() {
     for content in ["", "0", "ä\r\n\n"] {
         let dir = tempfile::tempdir().unwrap();
-        let only_perl = "mkdir $HAC_STATE; ln -s $(command -v perl) $HAC_STATE; PATH=$HAC_STATE";
         let is_root = fs::metadata(dir.path()).unwrap().uid() == 0;
         let owner = if is_root { "me=nobody mine=nogroup" } else { "" };
         let put = put_script(&dir, content, "").replace("0640", "4750");
-        assert_success(&run("dash", dir.path(), &format!("{only_perl}\n{owner}\n{put}")));
+        assert_success(&run("dash", dir.path(), &format!("{owner}\n{put}")));
         let target = dir.path().join("a file.conf");
         let found = fs::metadata(&target).unwrap();
         assert_eq!((fs::read_to_string(target).unwrap().as_str(), found.mode() & 0o7777), (content, 0o4750));

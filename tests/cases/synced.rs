@@ -5,7 +5,6 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use super::bulk_ops::bulk_create_script;
 use super::put::{assert_success, run_command};
 
 const CALLS: &str = "trace=fsync,fdatasync,rename,renameat,renameat2";
@@ -43,14 +42,6 @@ fn files_on_hosts_are_written_durably() {
         assert_success(&run_command(strace_command(trace.path(), "sh").arg("-s"), dir.path(), &script));
         assert_eq!(traced_calls(trace.path(), dir.path()), order);
     }
-}
-
-#[test]
-fn bulk_created_files_are_written_durably() {
-    let (dir, trace) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
-    let script = bulk_create_script(dir.path(), &[("a", Some("1")), ("b", Some("2"))]);
-    assert_success(&run_command(strace_command(trace.path(), "sh").arg("-s"), dir.path(), &script));
-    assert_eq!(traced_calls(trace.path(), dir.path()), [ORDER, ORDER].concat());
 }
 
 #[test]

@@ -1,10 +1,8 @@
-//! Tests that fast paths give the same result with fewer processes and probes.
-
-use std::fmt::Write as _;
+//! Tests that a run needs few daemon-reloads and probes.
 
 use super::applies::ids;
 use super::test_cluster::TestCluster;
-use crate::exec::arrange::optimized_batch;
+use crate::exec::compose::ordered_batch;
 use crate::exec::mutex::lock;
 
 const STEPS: &str = r#"
@@ -43,8 +41,7 @@ after = ["c"]
 file = { path = "ROOT/late", content = "x", OWN }
 "#;
 
-/// Returns the step names of the batch that is built from `order`. A suffix `+N` marks a fast path
-/// that covers N steps.
+/// Returns the step names of the batch that is built from `order`.
 async fn describe_batch(order: &[&str], guard: Option<&str>) -> String {
     let lab = TestCluster::new(STEPS);
     let worker = lab.worker().await;
@@ -54,19 +51,15 @@ async fn describe_batch(order: &[&str], guard: Option<&str>) -> String {
         (all.position(|r| r.step == **step && r.host() == Some("n1")).unwrap(), Vec::new())
     };
     let order: Vec<_> = order.iter().map(find).collect();
-    let (steps, _) = optimized_batch(&worker.planner, &lock(&worker.assessments), &order, guard);
-    steps.iter().fold(String::new(), |mut text, step| {
-        let more = step.fast_path.as_ref().map(|one| format!("+{}", one.steps)).unwrap_or_default();
-        let _ = write!(text, "{}{more} ", name(lab.model.find(&step.ids[0])));
-        text
-    })
+    let (steps, _) = ordered_batch(&worker.planner, &lock(&worker.assessments), &order, guard);
+    steps.iter().map(|step| name(lab.model.find(&step.ids[0]))).collect::<Vec<_>>().join(" ")
 }
 
 #[tokio::test]
-async fn files_come_first_and_dependent_units_do_not_share_a_fast_path() {
+async fn files_come_before_units_that_they_do_not_depend_on() {
     let order = ["a", "folder", "b", "one", "checked", "empty", "c", "late"];
-    assert_eq!(describe_batch(&order, None).await, "folder+2 one checked empty a+2 b c late ");
-    assert_eq!(describe_batch(&order, Some("id")).await, order.join(" ") + " ");
+    assert_eq!(describe_batch(&order, None).await, "folder one checked empty a b c late");
+    assert_eq!(describe_batch(&order, Some("id")).await, order.join(" "));
 }
 
 #[tokio::test]
@@ -95,7 +88,7 @@ async fn host_with_a_check_is_probed_again_at_the_end() {
 }
 
 #[tokio::test]
-async fn failure_within_a_fast_path_fails_only_that_step() {
+async fn a_file_that_cannot_be_written_fails_only_its_own_step() {
     let lab =
         TestCluster::new(&STEPS.replace("content = \"\", OWN", "content = \"\", owner = \"nobody-here\""));
     let summary = lab.run().await.unwrap();

@@ -4,7 +4,7 @@
 use std::fs;
 use std::process::Command;
 
-use crate::exec::batch::{BatchStep, FastPath, batch_script, launch_script, reattach_script};
+use crate::exec::batch::{BatchStep, batch_script, launch_script, reattach_script};
 use crate::exec::{ledgers, lock, retire, revert_timer};
 use crate::facts::RunningBatch;
 use crate::ledger::Ledger;
@@ -17,7 +17,6 @@ fn generated_scripts() -> Vec<String> {
         script,
         requires: requires.to_vec(),
         pending_restarts: vec![("ssh.service".to_owned(), "reload")],
-        fast_path: Some(FastPath { script: plain.clone(), steps: 1 }),
     };
     let confirmed = revert_timer::with_revert_timer("0af3", Some("ssh.service"), &plain);
     let steps = [step(plain.clone(), &[]), step(confirmed, &[0]), step(plain.clone(), &[0, 1])];
