@@ -125,16 +125,14 @@ sub hashes {
 }
 
 sub packages {
-    return 0 if eval { print show_packages('/var/lib/dpkg', @_) };
     return program 'dpkg-query', '-W',
         '-f=${Package}|${db:Status-Abbrev}|${Version}|${db-fsys:Last-Modified}\n', @_;
 }
 
 sub units {
-    my @units = @_;
-    my $status = in_time sub { print show_units('/run/systemd/private', @units) };
-    return $status if $status != 1;
-    return program 'systemctl', 'show', '-p', join(',', @PROPERTIES, $STARTED), '--', @units;
+    my @properties = qw(Id Names LoadState ActiveState SubState UnitFileState NeedDaemonReload
+        StateChangeTimestamp FragmentPath DropInPaths ExecMainStartTimestamp);
+    return program 'systemctl', 'show', '-p', join(',', @properties), '--', @_;
 }
 
 # The rest of each is of no use: the first line counts. A dot in a name is a slash below

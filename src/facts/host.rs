@@ -17,19 +17,18 @@ pub const LEDGER_KEY_FILE: &str = "ledger.key";
 /// configuration, and is not read in full.
 pub const MAX_DISPLAY_BYTES: usize = 1 << 20;
 
-/// Returns the text of the program. Parts that `needs` does not require are omitted, because Perl
-/// compiles all the code that it receives.
+/// Returns the text of the program.
 pub(super) fn build_program(needs: &Needs, nonce: &str) -> String {
     let lists = [
-        ("packages", &needs.packages, include_str!("packages.pl")),
-        ("units", &needs.units, include_str!("units.pl")),
-        ("sysctls", &needs.sysctls, ""),
-        ("users", &needs.users, ""),
-        ("groups", &needs.groups, ""),
-        ("paths", &needs.paths, ""),
-        ("contents", &needs.contents, ""),
-        ("entries", &needs.entries, ""),
-        ("hashes", &needs.hashes, ""),
+        ("packages", &needs.packages),
+        ("units", &needs.units),
+        ("sysctls", &needs.sysctls),
+        ("users", &needs.users),
+        ("groups", &needs.groups),
+        ("paths", &needs.paths),
+        ("contents", &needs.contents),
+        ("entries", &needs.entries),
+        ("hashes", &needs.hashes),
     ];
     let hash_cache_files = match needs.hash_cache {
         HashCachePolicy::Nothing => "",
@@ -44,9 +43,9 @@ pub(super) fn build_program(needs: &Needs, nonce: &str) -> String {
         perl_literal(nonce),
         MAX_DISPLAY_BYTES + 1
     );
-    for (name, items, part) in lists.into_iter().filter(|(_, items, _)| !items.is_empty()) {
+    for (name, items) in lists.into_iter().filter(|(_, items)| !items.is_empty()) {
         let items: Vec<String> = items.iter().map(|item| perl_literal(item)).collect();
-        let _ = write!(text, "$asked{{{name}}} = [{}];\n{part}", items.join(","));
+        let _ = writeln!(text, "$asked{{{name}}} = [{}];", items.join(","));
     }
     text + include_str!("identity.pl") + include_str!("host.pl")
 }

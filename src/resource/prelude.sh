@@ -87,13 +87,10 @@ hac_settle() {
 
 # hac_ask UNIT...: sets hac_answer to the state of the units, and caches it within a step. Errors
 # are ignored because the commands that follow report them.
-# shellcheck disable=SC2154 # script.rs sets hac_units_pl
 hac_ask() {
     [ "${hac_asked:-}" != "$*" ] || return 0
     hac_asked=$*
-    hac_answer=$(perl -e "$hac_units_pl" -e "alarm 25; print show_${hac_show:-units}(@ARGV)" \
-        "${HAC_RUNTIME%/*}/systemd/private" "$@" 2>/dev/null) ||
-        hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState,UnitFileState "$@") || :
+    hac_answer=$(systemctl show -p NeedDaemonReload,LoadState,ActiveState,UnitFileState "$@") || :
 }
 
 # hac_reload_units UNIT...: runs daemon-reload if needed. Before version 254, systemd does not

@@ -8,9 +8,6 @@ use crate::shell::quote;
 
 /// The shell functions that are defined at the start of every batch.
 pub const PRELUDE: &str = concat!(
-    "hac_units_pl='",
-    include_str!("../facts/units.pl"),
-    "'\n",
     include_str!("prelude.sh"),
     include_str!("apt.sh"),
     include_str!("install.sh"),

@@ -1,8 +1,6 @@
 //! Tests of the probe script, run on this machine.
 
 use std::fs;
-use std::io::Write as _;
-use std::os::unix::net::UnixListener;
 use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -12,10 +10,10 @@ use hacluster::facts::{Fact, Facts, HOST_STATE_DIR, Needs, parse_facts, probe_bo
 const NONCE: &str = "b7c1e0";
 
 /// Runs the probe on this machine with a shortened timeout. The directory `dir` comes first in
-/// `PATH`, and replaces both the state directory and the directory of systemd's socket.
+/// `PATH`, and replaces the state directory.
 pub(super) fn run_probe(needs: &Needs, dir: &Path) -> Facts {
     let dir_path = dir.to_str().unwrap();
-    let body = probe_body(needs, NONCE).replace(HOST_STATE_DIR, dir_path).replace("/run/systemd", dir_path);
+    let body = probe_body(needs, NONCE).replace(HOST_STATE_DIR, dir_path);
     let short = body.replacen(", 10, ", ", 1, ", 1);
     assert!(short != body);
     let path = format!("{}:{}", dir.display(), std::env::var("PATH").unwrap());
@@ -77,37 +75,6 @@ fn a_failing_or_hanging_program_makes_only_its_section_unreadable() {
         assert!(matches!(&facts.users["root"], Fact::Present(user) if user.uid == 0 && user.home == "/root"));
         assert_eq!(facts.users["nobody-is-called-so"], Fact::Absent);
     }
-}
-
-/// Returns the load state of a unit when a mock systemd socket sends only `reply`. The
-/// `systemd-answers` drill covers the real socket.
-fn unit_state_with_reply(reply: &'static [u8]) -> Option<String> {
-    let dir = tempfile::tempdir().unwrap();
-    write_stub(dir.path(), "systemctl", "echo Id=x.service; echo LoadState=told-by-systemctl");
-    let socket = UnixListener::bind(dir.path().join("private")).unwrap();
-    let systemd = std::thread::spawn(move || {
-        let (mut client, _) = socket.accept().unwrap();
-        client.write_all(reply).unwrap();
-        client
-    });
-    let (units, users) = (["x.service".to_owned()].into(), ["root".to_owned()].into());
-    let facts = run_probe(&Needs { units, users, ..Needs::default() }, dir.path());
-    assert!(systemd.is_finished() && facts.users["root"].present().is_some());
-    facts.units["x.service"].present().map(|unit| unit.load.clone())
-}
-
-#[test]
-fn the_probe_falls_back_to_systemctl_after_a_bad_socket_reply() {
-    let error = b"OK 1\r\nl\x03\0\x01\0\0\0\0\x01\0\0\0\0\0\0\0";
-    let empty_reply = b"OK 1\r\nl\x02\0\x01\0\0\0\0\x01\0\0\0\0\0\0\0";
-    for reply in [&b"REJECTED\r\n"[..], error, empty_reply] {
-        assert_eq!(unit_state_with_reply(reply).as_deref(), Some("told-by-systemctl"));
-    }
-}
-
-#[test]
-fn an_unresponsive_systemd_makes_only_units_unreadable() {
-    assert_eq!(unit_state_with_reply(b"OK 1\r\n"), None);
 }
 
 /// Guards against quadratic run time, which would take over a minute instead of about 0.4 s.

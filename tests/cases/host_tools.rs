@@ -25,35 +25,13 @@ fn run_patched_probe(needs: &Needs, replaced: &[(&str, &str)]) -> Facts {
 }
 
 #[test]
-fn package_facts_match_dpkg_query() {
-    let all =
-        sh("dpkg-query -W -f '${db:Status-Abbrev} ${Package}\\n' | sed -n 's/^ii  *//p' | sort | uniq -u");
-    let packages = all.lines().chain(["nobody-made-this"]).map(str::to_owned).collect();
-    let needs = Needs { packages, ..Needs::default() };
-    let direct = run_patched_probe(&needs, &[("dpkg-query", "missing")]).packages;
-    assert!(direct["libc6"].present().is_some_and(|package| package.unpacked_at.is_some()));
-    assert_eq!(direct["nobody-made-this"], Fact::Absent);
-    assert_eq!(direct, run_patched_probe(&needs, &[("/var/lib/dpkg", "/missing")]).packages);
-}
-
-#[test]
-fn the_probe_falls_back_to_dpkg_query_for_unusual_states() {
-    let valid_status =
-        "Package: alpha\nStatus: install ok installed\nVersion: 1:2\nDescription: a\n Version: 3\n";
-    let version = |status: &str, file: &str| {
-        let dir = tempfile::tempdir().unwrap();
-        let dir_path = dir.path().to_str().unwrap();
-        sh(&format!("cd {dir_path} && mkdir info updates && touch info/alpha.list {file}"));
-        fs::write(dir.path().join("status"), status).unwrap();
-        let needs = Needs { packages: ["alpha".to_owned()].into(), ..Needs::default() };
-        let facts = run_patched_probe(&needs, &[("/var/lib/dpkg", dir_path), ("dpkg-query", "missing")]);
-        assert_ne!(facts.packages["alpha"], Fact::Absent);
-        facts.packages["alpha"].present().map(|package| package.version.clone())
-    };
-    assert_eq!(version(valid_status, "").as_deref(), Some("1:2"));
-    assert_eq!(version(valid_status, "updates/0000"), None);
-    assert_eq!(version(&valid_status.replace("installed", "unpacked"), ""), None);
-    assert_eq!(version(&format!("{valid_status}\n{valid_status}"), ""), None);
+fn installed_and_unknown_packages_are_distinguished() {
+    let packages = ["dash", "nobody-made-this"].map(str::to_owned).into();
+    let facts = run_patched_probe(&Needs { packages, ..Needs::default() }, &[]).packages;
+    let dash = facts["dash"].present().unwrap();
+    assert_eq!(dash.version, sh("dpkg-query -W -f '${Version}' dash"));
+    assert!(dash.unpacked_at.is_some());
+    assert_eq!(facts["nobody-made-this"], Fact::Absent);
 }
 
 /// Runs in its own network namespace, with a labelled address, a peer address and an IPv6 address.

@@ -3,7 +3,6 @@
 
 use super::power::cut_power;
 use super::scanners::{DEBIAN_12, passes_ssh_audit};
-use super::systemd::compare_with_systemctl;
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, seconds};
 use crate::operator_dir::plan_counts;
@@ -30,7 +29,6 @@ fn database_works_on_debian_12(stage: &mut Stage) -> Result<String> {
     ensure!(planned.contains(remark), "the plan does not say '{remark}':\n{planned}");
     let applied = stage.apply()?;
     let versions = check_versions(stage)?;
-    compare_with_systemctl(stage)?;
     let sql = stage.sql()?;
     let streaming = sql.run("select count(*) from pg_stat_replication where state = 'streaming'")?;
     ensure!(streaming == "3", "{streaming} replicas stream");

@@ -92,7 +92,6 @@ mod storm_faults;
 mod address_conflicts;
 mod switchover;
 mod synchronous;
-mod systemd;
 mod timescaledb;
 mod diagnostics;
 mod restore_tests;
@@ -123,7 +122,6 @@ const FIRST_LANE: &[&[Drill]] = &[
     invalid_inventory::DRILLS,
     init::DRILLS,
     speed::DRILLS,
-    systemd::DRILLS,
     drift::DRILLS,
     hash_cache::DRILLS,
     drift_postgres::DRILLS,
