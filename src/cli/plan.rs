@@ -21,8 +21,8 @@ pub struct PlanArgs {
     /// Do not show file diffs.
     #[arg(long)]
     pub no_diff: bool,
-    /// Also hash files whose inode, size and timestamps are unchanged.
-    #[arg(long)]
+    /// Has no effect. Accepted for compatibility with earlier releases.
+    #[arg(long, hide = true)]
     pub full: bool,
     /// Also write the plan to this HTML file, readable only by you.
     #[arg(long, value_name = "FILE")]

@@ -16,7 +16,7 @@ use crate::cli::{AllowArgs, ApplyArgs, Globals, SelectArgs};
 use crate::component::patroni::adopt;
 use crate::component::postgres::facts::PostgresServer;
 use crate::error::{Exit, Failure, Reason};
-use crate::facts::{Facts, HashCachePolicy};
+use crate::facts::Facts;
 use crate::graph::Graph;
 use crate::report::ui::Ui;
 use crate::resource::Kind;
@@ -75,12 +75,7 @@ fn apply_selected(ui: &Ui, world: &mut World, select: SelectArgs) -> Result<Exit
     let args = apply_args(select);
     let allowed = ownership::plan_permissions(&args.allow);
     ownership::mark_adopted(world, &allowed.adopt)?;
-    let options = SnapshotOptions {
-        diff: false,
-        trusted: HashCachePolicy::Downloads,
-        allowed,
-        selection: world.select(&args.select)?,
-    };
+    let options = SnapshotOptions { diff: false, allowed, selection: world.select(&args.select)? };
     block_on(apply::plan_and_apply(ui, world, &args, options, None, &|_| Ok(())))?
 }
 

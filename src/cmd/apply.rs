@@ -18,7 +18,6 @@ use super::{
 use crate::cli::{ApplyArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::{Apply, ApplyError, RunSummary};
-use crate::facts::HashCachePolicy;
 use crate::plan::{SavedPlan, Selection};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
@@ -43,8 +42,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         .as_ref()
         .map_or_else(|| ownership::plan_permissions(&args.allow), |saved| saved.allowed.clone());
     ownership::mark_adopted(&mut world, &allowed.adopt)?;
-    let options =
-        SnapshotOptions { diff: !args.no_diff, trusted: HashCachePolicy::Downloads, allowed, selection };
+    let options = SnapshotOptions { diff: !args.no_diff, allowed, selection };
     let is_full_apply = options.selection.is_everything();
     // A saved plan has already been reviewed.
     let approved = args.auto_approve || saved.is_some();
@@ -71,12 +69,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
 
 /// Returns the options for applying `selection`, with the diff setting and permissions of `options`.
 fn options_with_selection(options: &SnapshotOptions, selection: Selection) -> SnapshotOptions {
-    SnapshotOptions {
-        diff: options.diff,
-        trusted: HashCachePolicy::Downloads,
-        allowed: options.allowed.clone(),
-        selection,
-    }
+    SnapshotOptions { diff: options.diff, allowed: options.allowed.clone(), selection }
 }
 
 pub(super) async fn plan_and_apply(

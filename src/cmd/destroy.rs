@@ -8,7 +8,6 @@ use super::world::World;
 use super::{block_on, consent};
 use crate::cli::{ApplyArgs, DestroyArgs, Globals};
 use crate::error::{Exit, Failure};
-use crate::facts::HashCachePolicy;
 use crate::plan::{PlanPermissions, Selection};
 use crate::report::ui::Ui;
 
@@ -16,12 +15,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit
     let mut world = World::load(globals, SecretsAccess::Required)?;
     world.prepare_destroy()?;
     let allowed = PlanPermissions { destroy: args.data, adopt: Vec::new() };
-    let options = SnapshotOptions {
-        diff: false,
-        trusted: HashCachePolicy::Downloads,
-        allowed,
-        selection: Selection::default(),
-    };
+    let options = SnapshotOptions { diff: false, allowed, selection: Selection::default() };
     let name = world.name().to_owned();
     let confirm: Consent<'_> = &|lost| {
         let data_kept_notice =

@@ -10,7 +10,6 @@ use super::world::World;
 use super::{block_on_this_thread, html_file, ownership, reach, saved, validate};
 use crate::cli::{Globals, PlanArgs};
 use crate::error::{Exit, Failure};
-use crate::facts::HashCachePolicy;
 use crate::report::Reporter;
 use crate::report::plan::PlanReport;
 use crate::report::ui::Ui;
@@ -22,7 +21,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     ownership::mark_adopted(&mut world, &allowed.adopt)?;
     let selection = world.select_with_aliases(ui, &args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
-    let options = SnapshotOptions { diff, trusted: hash_cache_policy(args), allowed, selection };
+    let options = SnapshotOptions { diff, allowed, selection };
     super::overrides::check(&world)?;
     validate::warn(ui, &world)?;
     let reporter = Reporter::for_read_only(ui);
@@ -49,15 +48,6 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let has_changes = reading.selected_changes().next().is_some();
     let changes = if args.detailed_exitcode && has_changes { Exit::Differs } else { Exit::Clean };
     Ok(changes.max(reading.selection_exit(&world, &options.selection)))
-}
-
-/// A saved plan is applied later, so it uses the hash cache no more than `apply` does.
-fn hash_cache_policy(args: &PlanArgs) -> HashCachePolicy {
-    match args {
-        PlanArgs { full: true, .. } => HashCachePolicy::Nothing,
-        PlanArgs { out: Some(_), .. } => HashCachePolicy::Downloads,
-        _ => HashCachePolicy::All,
-    }
 }
 
 /// Describes the files written for `--html` and `--out`.

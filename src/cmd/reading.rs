@@ -10,7 +10,7 @@ use super::{address_conflicts, first_look, preflight, reach, requirements};
 use crate::error::{Exit, Failure};
 use crate::exec::{EventSink, HostResults, now, probe_all};
 use crate::expand::needs;
-use crate::facts::{Fact, HashCachePolicy, Needs};
+use crate::facts::{Fact, Needs};
 use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, PlanPermissions, Selection};
 use crate::problem::Problems;
 use crate::report::ui::Ui;
@@ -69,7 +69,6 @@ impl PlanSnapshot {
 pub(super) struct SnapshotOptions {
     /// Whether to fetch file contents for diffs.
     pub(super) diff: bool,
-    pub(super) trusted: HashCachePolicy,
     pub(super) allowed: PlanPermissions,
     pub(super) selection: Selection,
 }
@@ -87,7 +86,7 @@ pub(super) async fn take_snapshot(
     let mut needs = needs(&world.resources);
     // Hosts without resources are probed too, because their ledgers may list orphans.
     for name in managed_host_names(world) {
-        needs.entry(name.to_owned()).or_default().hash_cache = options.trusted;
+        needs.entry(name.to_owned()).or_default();
     }
     let mut observed = reach::observe(world, reached, &needs, sink).await?;
     drop(needs);

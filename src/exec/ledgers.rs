@@ -8,7 +8,6 @@ use futures_util::future::join_all;
 
 use super::event::Event;
 use super::mutex::lock;
-use super::remember::hash_cache_script;
 use super::worker::Worker;
 use crate::facts::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE};
 use crate::ledger::{Ledger, LedgerHeader, OwnedResource, VERSION};
@@ -36,7 +35,7 @@ impl Worker<'_> {
                 }
             }
         });
-        self.store_ledgers(ledgers, |_| String::new()).await;
+        self.store_ledgers(ledgers).await;
     }
 
     /// Records the converged resources after the last change, and drops the entries of resources
@@ -59,7 +58,7 @@ impl Worker<'_> {
                 ledger.inventory.clone_from(&self.inventory);
             }
         });
-        self.store_ledgers(ledgers, |host| hash_cache_script(host, self.planner.resources)).await;
+        self.store_ledgers(ledgers).await;
     }
 
     /// Returns whether the resource is recorded in the ledger of `host`. A run-once resource is
@@ -129,18 +128,16 @@ impl Worker<'_> {
         ledgers
     }
 
-    /// Writes the ledgers to their hosts. `extra_script` returns the shell code to run afterwards
-    /// on each host.
-    async fn store_ledgers(&self, ledgers: BTreeMap<String, Ledger>, extra_script: impl Fn(&str) -> String) {
-        join_all(ledgers.iter().map(|(host, ledger)| self.store_ledger(host, ledger, extra_script(host))))
-            .await;
+    /// Writes the ledgers to their hosts.
+    async fn store_ledgers(&self, ledgers: BTreeMap<String, Ledger>) {
+        join_all(ledgers.iter().map(|(host, ledger)| self.store_ledger(host, ledger))).await;
     }
 
-    async fn store_ledger(&self, host: &str, ledger: &Ledger, extra_script: String) {
+    async fn store_ledger(&self, host: &str, ledger: &Ledger) {
         let Some(connection) = self.connections.get(host) else { return };
         // A ledger is written only on hosts that this run has locked.
         let Some(fence) = self.lock.fences.get(host) else { return };
-        let script = write_ledger_script(&self.run, *fence, ledger) + &extra_script;
+        let script = write_ledger_script(&self.run, *fence, ledger);
         let why = match connection.run(&script, WRITE_TIMEOUT, None).await {
             Ok(output) if output.success() => return,
             Ok(output) => output.redacted_stderr(),
@@ -154,7 +151,7 @@ impl Worker<'_> {
 /// Returns the script that writes `ledger` if the fencing token is still current.
 ///
 /// The ledger's key is stored in a separate file. Backup copies of ledgers in the older format
-/// contain the key, so all backup copies are deleted.
+/// contain the key, so all backup copies are deleted. So is the hash cache of earlier releases.
 pub(super) fn write_ledger_script(run: &str, fence: u64, ledger: &Ledger) -> String {
     let text = serde_json::to_string(ledger).unwrap_or_default();
     format!(
@@ -165,7 +162,8 @@ pub(super) fn write_ledger_script(run: &str, fence: u64, ledger: &Ledger) -> Str
          printf '%s\\n' \"$key\" >{HOST_STATE_DIR}/.{LEDGER_KEY_FILE}\nsync {HOST_STATE_DIR}/.{LEDGER_KEY_FILE}\n\
          mv -fT {HOST_STATE_DIR}/.{LEDGER_KEY_FILE} {HOST_STATE_DIR}/{LEDGER_KEY_FILE}\nfi\n\
          printf '%s\\n' {} | hac_put {HOST_STATE_DIR}/{LEDGER_FILE} 0600 root root\n\
-         for old in {HOST_STATE_DIR}/previous/*{HOST_STATE_DIR}/{LEDGER_FILE}; do [ ! -e \"$old\" ] || rm -f \"$old\"; done\n",
+         for old in {HOST_STATE_DIR}/previous/*{HOST_STATE_DIR}/{LEDGER_FILE}; do [ ! -e \"$old\" ] || rm -f \"$old\"; done\n\
+         rm -f \"$HAC_RUNTIME/sums\"\n",
         quote(run),
         quote(&ledger.salt),
         quote(&text)

@@ -54,7 +54,6 @@ mod mutex;
 mod next_work;
 mod unit_rollback;
 mod step_result;
-mod remember;
 mod finish;
 mod retire;
 mod revert_timer;

@@ -2,7 +2,7 @@
 # Before this text stand identity.pl, the files that its lists need, and these names:
 #   $nonce marks sections, $seconds is the time of one, $missing the status for what is not there,
 #   $shown how much of a file is read to be shown, %asked the items of each list,
-#   $state and $run are hacluster's folders, @sums names the lists of noted hashes that count.
+#   $state and $run are hacluster's directories.
 open STDERR, '>', '/dev/null';
 
 # Where a disk or a directory of users does not answer, the alarm ends all: what was not
@@ -104,11 +104,11 @@ sub stamps {
         : sprintf "%u:%u:%d:%d.%09d:%d.%09d %s\n", unpack('Q2 @48 q @88 q4', $answer), $_ } @_;
 }
 
-# Of regular files: reading a pipe would never end. A sum that was written down counts until
-# anything about its file changes.
+# Hashes only regular files, because reading a pipe would never end. A download can be large, so its
+# recorded checksum is used while its inode, size and timestamps are unchanged.
 sub hashes {
     my %asked = map { $_ => 1 } @_;
-    my @written = grep { $asked{ $_->[2] } } map { [split / /, $_, 3] } map { lines $_ } @sums;
+    my @written = grep { $asked{ $_->[2] } } map { [split / /, $_, 3] } lines "$state/sums";
     my %now = map { $_ => 1 } @written ? stamps(map { $_->[2] } @written) : ();
     for (grep { $now{"$_->[0] $_->[2]\n"} } @written) {
         print "$_->[1]  $_->[2]\n";

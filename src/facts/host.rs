@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::commands::SECTION_SECONDS;
-use super::needs::{HashCachePolicy, Needs};
+use super::needs::Needs;
 use crate::reading::NOT_FOUND_STATUS;
 
 /// The directory in which hacluster keeps its state on a host.
@@ -30,15 +30,9 @@ pub(super) fn build_program(needs: &Needs, nonce: &str) -> String {
         ("entries", &needs.entries),
         ("hashes", &needs.hashes),
     ];
-    let hash_cache_files = match needs.hash_cache {
-        HashCachePolicy::Nothing => "",
-        HashCachePolicy::Downloads => r#""$state/sums""#,
-        HashCachePolicy::All => r#""$state/sums", "$run/sums""#,
-    };
     let mut text = format!(
         "my ($nonce, $seconds, $missing, $shown) = ({}, {SECTION_SECONDS}, {NOT_FOUND_STATUS}, {});\n\
          my ($state, $run, %asked) = ('{HOST_STATE_DIR}', '/run/hacluster');\n\
-         my @sums = ({hash_cache_files});\n\
          @ENV{{qw(LC_ALL QUOTING_STYLE TZ)}} = qw(C literal UTC0);\n",
         perl_literal(nonce),
         MAX_DISPLAY_BYTES + 1

@@ -30,7 +30,7 @@ pub use holder::{LockHolder, RunningBatch};
 pub use host::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE, MAX_DISPLAY_BYTES};
 pub use identity::{Disk, HostIdentity, Interface};
 pub use lan::{LanFact, LanNeeds, VrrpRouter};
-pub use needs::{HashCachePolicy, Needs};
+pub use needs::Needs;
 pub use parse::{FactsParseError, parse_facts};
 pub use probe::{probe_body, probe_program};
 pub use rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};

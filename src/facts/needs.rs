@@ -7,20 +7,6 @@ use crate::component::services::ServiceNeeds;
 use crate::secret::Secret;
 use crate::shared::Shared;
 
-/// Selects the files for which a probe may reuse the hash that `apply` recorded, provided that the
-/// inode, size and times are unchanged.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub enum HashCachePolicy {
-    /// Every file is hashed again.
-    Nothing,
-    /// Recorded hashes are reused for downloads, which are large. These records survive a reboot.
-    #[default]
-    Downloads,
-    /// Recorded hashes are also reused for `file` resources. This must not be used for a plan that
-    /// is applied or saved.
-    All,
-}
-
 /// The facts to collect from one host. The fields are sets, so a fact that several resources need
 /// is collected once.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,7 +15,6 @@ pub struct Needs {
     /// `hashes`.
     pub paths: Shared<BTreeSet<String>>,
     pub hashes: Shared<BTreeSet<String>>,
-    pub hash_cache: HashCachePolicy,
     pub contents: BTreeSet<String>,
     pub packages: BTreeSet<String>,
     pub units: BTreeSet<String>,

@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use hacluster::facts::{Fact, HashCachePolicy, Needs};
+use hacluster::facts::{Fact, Needs};
 use hacluster::shell::quote;
 
 use super::host::run_probe;
@@ -94,8 +94,6 @@ fn a_downloaded_file_is_not_hashed_again() {
         probe_hashes(),
         [(served.as_str().into(), now(NEW_SHA256)), (got.as_str().into(), now(&fake_sum))].into()
     );
-    let full = Needs { hash_cache: HashCachePolicy::Nothing, ..needs.clone() };
-    assert_eq!(run_probe(&full, sums.parent().unwrap()).hashes[&*got], now(NEW_SHA256));
     fs::write(&tool, "bad").unwrap();
     assert!(
         probe_hashes()[&*got] != now(&fake_sum)

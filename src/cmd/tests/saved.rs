@@ -11,7 +11,6 @@ use crate::cmd::reading::{PlanSnapshot, SnapshotOptions, take_snapshot};
 use crate::cmd::world::World;
 use crate::cmd::{ownership, saved};
 use crate::error::{Failure, Reason};
-use crate::facts::HashCachePolicy;
 use crate::plan::{PlanPermissions, Selection};
 use crate::secrets::Secrets;
 use crate::transport::fake::FakeConnection;
@@ -76,8 +75,7 @@ impl SavedPlanFixture {
         let mut world = self.project.workspace();
         let args = SelectArgs { target: vec![target.to_owned()], ..SelectArgs::default() };
         let selection = world.select(&args).unwrap();
-        let options =
-            SnapshotOptions { selection, allowed, diff: false, trusted: HashCachePolicy::Downloads };
+        let options = SnapshotOptions { selection, allowed, diff: false };
         let snapshot = self.read(&mut world, hosts, &options).await?;
         saved::write_plan(&world, &snapshot, options.allowed, &self.path()).unwrap();
         Ok(())
@@ -93,12 +91,7 @@ impl SavedPlanFixture {
         let saved = saved::read_plan(&self.path()).unwrap();
         saved::check_inputs_unchanged(&world, &saved).map_err(stale_message)?;
         let selection = Selection::saved(saved.ids());
-        let options = SnapshotOptions {
-            selection,
-            allowed: saved.allowed.clone(),
-            diff: false,
-            trusted: HashCachePolicy::Downloads,
-        };
+        let options = SnapshotOptions { selection, allowed: saved.allowed.clone(), diff: false };
         let snapshot = self.read(&mut world, hosts, &options).await.unwrap();
         saved::check_hosts_unchanged(&world, &saved, &snapshot).map_err(stale_message)?;
         ownership::check_no_conflicts(snapshot.selected_changes()).map_err(|failure| failure.message)?;

@@ -85,7 +85,6 @@ mod clock_skew;
 mod slots;
 mod speed;
 mod backup_faults;
-mod hash_cache;
 mod interrupted;
 mod storm;
 mod storm_faults;
@@ -123,7 +122,6 @@ const FIRST_LANE: &[&[Drill]] = &[
     init::DRILLS,
     speed::DRILLS,
     drift::DRILLS,
-    hash_cache::DRILLS,
     drift_postgres::DRILLS,
     drift_table::DRILLS,
     unreachable::DRILLS,
