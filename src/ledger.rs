@@ -50,8 +50,8 @@ pub struct LedgerHeader {
 impl LedgerHeader {
     /// Returns `None` if the host has no ledger, or a corrupt one.
     pub fn from_facts(host: &Facts) -> Option<Self> {
-        let text = host.ledger.as_ref()?.text();
-        serde_json::Deserializer::from_str(&text).into_iter().next()?.ok()
+        let text = host.ledger.as_deref()?;
+        serde_json::Deserializer::from_str(text).into_iter().next()?.ok()
     }
 }
 
@@ -186,7 +186,7 @@ impl Ledger {
 
     /// Parses the ledger in a host's facts.
     pub fn from_facts(host: &Facts) -> Option<Self> {
-        Self::parse(Some(&host.ledger.as_ref()?.text()))
+        Self::parse(host.ledger.as_deref())
     }
 
     /// Parses a ledger followed by its HMAC key. Returns `None` if the text is missing or

@@ -12,7 +12,6 @@ pub mod plain_file;
 pub mod format_version;
 pub mod replace;
 pub mod shared;
-pub mod compressed;
 pub mod shell;
 pub mod sql;
 pub mod escape;

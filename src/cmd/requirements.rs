@@ -117,10 +117,7 @@ mod tests {
             let mut ledger = Ledger::new("cold", "salt".into());
             ledger.inventory.insert("postgres.version".to_owned(), applied.to_owned());
             ledger.resources.insert("node1/unit:patroni.service".to_owned(), BTreeMap::new());
-            let mut facts = Facts {
-                ledger: serde_json::to_string(&ledger).ok().map(crate::compressed::Compressed::new),
-                ..Facts::default()
-            };
+            let mut facts = Facts { ledger: serde_json::to_string(&ledger).ok(), ..Facts::default() };
             facts.services.patroni = Some(Fact::Present(patroni));
             facts.identity.interfaces =
                 vec![Interface { name: "eth0".into(), addresses: vec!["192.168.15.101".into()] }];

@@ -40,7 +40,6 @@ pub(crate) use crate::reading::unanswered_fact;
 pub use crate::reading::{Fact, Health, ObservedHealth, VoteTally};
 
 use crate::component::services::ServiceFacts;
-use crate::compressed::Compressed;
 use crate::shared::Shared;
 
 /// The facts that a probe collected from one host.
@@ -77,7 +76,7 @@ pub struct Facts {
     /// The pending action of each unit that has one: `restart` or `reload`.
     pub pending_restarts: BTreeMap<String, String>,
     /// The unparsed text of the ledger, followed by its key.
-    pub ledger: Option<Compressed>,
+    pub ledger: Option<String>,
     /// The state that the host's services reported.
     pub services: ServiceFacts,
     /// The other machines that were detected on the host's network.

@@ -9,7 +9,6 @@ use super::lines::RowPreference;
 use super::needs::Needs;
 use super::rows::UnitFact;
 use super::{Fact, Facts, lan, lines, unanswered_fact};
-use crate::compressed::Compressed;
 use crate::reading::{GETENT_STATUSES, LOOKUP_STATUSES, NOT_FOUND_STATUS, TIMED_OUT};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -62,7 +61,7 @@ pub fn parse_facts(text: &str, needs: &Needs, nonce: &str) -> Result<Facts, Fact
     let mut facts = Facts {
         identity: lines::parse_identity(identity.rows()),
         pending_restarts: pending.rows().filter_map(lines::parse_key_value).collect(),
-        ledger: Some(ledger).filter(|text| !text.trim().is_empty()).map(Compressed::new),
+        ledger: Some(ledger).filter(|text| !text.trim().is_empty()).map(str::to_owned),
         paths: parse_lookup_section(&needs.paths, get("paths"), path).into(),
         hashes: parse_lookup_section(&needs.hashes, get("hashes"), lines::parse_hash_row),
         packages: parse_lookup_section(&needs.packages, get("packages"), lines::parse_package_row),

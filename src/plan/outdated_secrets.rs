@@ -72,10 +72,7 @@ mod tests {
         let facts = |secrets: Option<&Secrets>| {
             let given = secrets.and_then(|secrets| secrets.generation()).map(str::to_owned);
             let ledger = Ledger { secrets: given, ..Ledger::new("cold", "salt".into()) };
-            Facts {
-                ledger: serde_json::to_string(&ledger).ok().map(crate::compressed::Compressed::new),
-                ..Facts::default()
-            }
+            Facts { ledger: serde_json::to_string(&ledger).ok(), ..Facts::default() }
         };
         let all = given.iter().map(|(host, secrets)| ((*host).to_owned(), facts(*secrets)));
         ObservedState::new(all.collect(), BTreeMap::new(), 1)

@@ -10,7 +10,6 @@ use crate::cmd::reach::check_single_cluster;
 use crate::cmd::reading::{PlanSnapshot, SnapshotOptions, reachability_exit, take_snapshot};
 use crate::component::etcd::facts::EtcdFact;
 use crate::component::services::ServiceFacts;
-use crate::compressed::Compressed;
 use crate::error::{Exit, Reason};
 use crate::exec::HostResults;
 use crate::facts::{Fact, Facts};
@@ -225,7 +224,7 @@ async fn untrusted_host_is_distinguished_from_an_unreachable_one() {
 #[test]
 fn a_ledger_of_a_later_release_is_refused() {
     let observed = |ledger: &str| {
-        let facts = Facts { ledger: Some(Compressed::new(ledger)), ..Facts::default() };
+        let facts = Facts { ledger: Some(ledger.to_owned()), ..Facts::default() };
         ObservedState::new([("n1".to_owned(), facts)].into(), BTreeMap::new(), 1)
     };
     check_single_cluster(&observed(r#"{"version":3,"cluster":"cold"}"#)).unwrap();

@@ -14,10 +14,7 @@ use crate::secret::Secret;
 use crate::secrets::Secrets;
 
 fn observed(ledgers: &[(&str, Option<&str>)], unreachable: &[&str]) -> ObservedState {
-    let facts = |ledger: Option<&str>| Facts {
-        ledger: ledger.map(crate::compressed::Compressed::new),
-        ..Facts::default()
-    };
+    let facts = |ledger: Option<&str>| Facts { ledger: ledger.map(str::to_owned), ..Facts::default() };
     let reachable = ledgers.iter().map(|(name, ledger)| ((*name).to_owned(), facts(*ledger))).collect();
     let failed = unreachable
         .iter()

@@ -5,7 +5,6 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::cli::Cli;
-use crate::compressed::Compressed;
 use crate::facts::{Fact, Facts};
 use crate::ledger::Ledger;
 use crate::resource::Kind;
@@ -45,7 +44,7 @@ impl Cluster {
             let Ok(text) = resource.render(&renderer, template, &Facts::default()) else { continue };
             let host = facts.entry(host.to_owned()).or_default();
             host.contents.insert(file.path.clone(), Fact::Present(text));
-            host.ledger = Some(Compressed::new(serde_json::to_string(&ledger).unwrap()));
+            host.ledger = Some(serde_json::to_string(&ledger).unwrap());
         }
         Self { world, lost, facts, _dir: dir }
     }
