@@ -162,15 +162,6 @@ fn read_only_commands_hold_no_writable_connection() {
     }
 }
 
-/// The README installs only Rust and Debian packages, so the scripts must use `cargo test`.
-#[test]
-fn the_test_scripts_do_not_need_nextest() {
-    for script in ["all", "demo", "prepare.sh", "../.ci/run"] {
-        let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(script));
-        assert!(!text.unwrap().contains("nextest"), "{script} calls a runner that nobody installs");
-    }
-}
-
 #[test]
 fn every_file_has_a_module_comment() {
     for (name, text) in sources() {

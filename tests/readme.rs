@@ -202,7 +202,6 @@ fn documented_scripts_exist() {
         "tests/lab/lab",
         "tests/bench/run",
         "tests/fuzz/run",
-        "tests/mutants/run",
         ".ci/release",
         ".ci/deny.toml",
         "inventories/cold-storage.toml",

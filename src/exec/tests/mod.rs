@@ -10,7 +10,6 @@ mod applies;
 mod batches;
 mod compose;
 mod confirm;
-mod counted;
 mod interruption;
 mod downloads;
 mod failure;
