@@ -3,18 +3,18 @@
 
 use hacluster::inventory;
 use hacluster::report::problems;
-use hacluster::report::ui::Paint;
+use hacluster::report::ui::OutputStyle;
 use libfuzzer_sys::fuzz_target;
 
 fuzz_target!(|bytes: &[u8]| {
     match inventory::parse("cluster.toml", bytes) {
         Ok(inventory) => {
             inventory.context();
-            problems::text(inventory.warnings(), Paint::default());
+            problems::text(inventory.warnings(), OutputStyle::default());
         }
         Err(found) => {
             assert!(!found.0.is_empty());
-            problems::text(&found.0, Paint::default());
+            problems::text(&found.0, OutputStyle::default());
         }
     }
 });

@@ -6,11 +6,11 @@ mod everything;
 
 use std::sync::LazyLock;
 
-use hacluster::facts::{Needs, parse};
+use hacluster::facts::{Needs, parse_facts};
 use libfuzzer_sys::fuzz_target;
 
 static NEEDS: LazyLock<Needs> = LazyLock::new(everything::everything);
 
 fuzz_target!(|bytes: &[u8]| {
-    let _ = parse(&String::from_utf8_lossy(bytes), &NEEDS, "b7c1e0");
+    let _ = parse_facts(&String::from_utf8_lossy(bytes), &NEEDS, "b7c1e0");
 });
