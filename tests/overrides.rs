@@ -101,7 +101,7 @@ fn a_step_can_be_disabled_only_if_no_file_needs_it() {
         let patch = format!("[patch]\nplaybook = \"patroni\"\ndisable = [\"{step}\"]\n{more}");
         validate(&[("playbooks/mine.toml", &patch)])
     };
-    assert_eq!(disable("tcp-nodelay-hook", ""), [""; 0]);
+    assert_eq!(disable("drop-in", ""), [""; 0]);
     let refused = disable("pre-promote-hook", "");
     assert!(refused.len() == 1 && refused[0].starts_with("HAC-E152 playbooks/mine.toml:3 "), "{refused:?}");
     let hinted = &refused[0][refused[0].find("assert = ").unwrap()..];

@@ -3,7 +3,6 @@
 mod dcs;
 mod hand_back;
 mod may_lead;
-mod nodelay;
 mod switchover;
 
 use hacluster::expand::Resource;

@@ -132,6 +132,8 @@ fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
     ensure!(refusal.stderr.contains("0.1.0"), "the plan's release is not named: {}", refusal.describe());
     let (rows, gap) = upgrade_under_load(stage)?;
     stage.expect_converged()?;
+    // The upgrade removes the Python hook and the hash cache that 112e3be installed.
+    stage.lab.on_all(&HOSTS, "test ! -e /etc/patroni/python && test ! -e /run/hacluster/sums")?;
     stage.expect(0, &["drift-check"])?;
     stage.expect(0, &["status"])?;
     fail_over(stage)?;
