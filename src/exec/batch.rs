@@ -109,6 +109,8 @@ fn success_condition(positions: &[usize]) -> String {
 /// be lost.
 const OUTPUT_RESERVE_BYTES: usize = 64 << 10;
 
+const LAUNCH: &str = include_str!("launch.sh");
+
 /// Returns the script that starts `body` as a detached unit and streams its output. The unit is
 /// stopped after `seconds`. Nothing runs unless the whole body fits into `/run`.
 ///
@@ -121,20 +123,8 @@ pub(super) fn launch_script(body: &str, unit: &str, seconds: u64) -> String {
         delimiter.push('_');
     }
     format!(
-        "hac=/run/hacluster/{unit}\n[ -d /run/hacluster ] || mkdir -m 0755 /run/hacluster\n\
-         umask 077\nmkdir -p \"$hac.tmp\"\n\
-         hac_body() {{ cat <<'{delimiter}'\n{body}{delimiter}\n}}\n\
-         if ! hac_body >\"$hac.tmp/steps\" || ! printf '%{OUTPUT_RESERVE_BYTES}s' '' >\"$hac.out\"; then\n\
-         rm -rf \"$hac.tmp\" \"$hac.out\"\n\
-         echo \"nothing was run: not enough space in /run on this node ($(df -P -k /run/hacluster | sed -n '2s/.* \\([0-9]*\\)  *[0-9-]*% .*/\\1/p') KiB available); free some space there\" >&2\n\
-         exit 1\nfi\n: >\"$hac.out\"\n\
-         if [ -d /run/systemd/system ]; then\n\
-         systemd-run --quiet --collect --wait --unit={unit} --property=RuntimeMaxSec={seconds} \
-         --property=RuntimeDirectory=hacluster/{unit}.tmp --property=RuntimeDirectoryMode=0700 \
-         sh -c \"exec sh $hac.tmp/steps >$hac.out 2>&1\" </dev/null &\n\
-         else\nsetsid sh -c 'timeout -k 5 {seconds} sh \"$1.tmp/steps\" >\"$1.out\" 2>&1; rm -rf \"$1.tmp\"' sh \"$hac\" </dev/null &\nfi\nhac_pid=$!\n\
-         tail -n +1 -f -s 0.01 --pid=\"$hac_pid\" \"$hac.out\"\nwait \"$hac_pid\"\nhac_status=$?\n\
-         [ ! -e \"$hac.tmp\" ] || rm -rf \"$hac.tmp\"\nexit $hac_status\n"
+        "hac_unit={unit} hac_seconds={seconds} hac_reserve={OUTPUT_RESERVE_BYTES}\n\
+         hac_body() {{ cat <<'{delimiter}'\n{body}{delimiter}\n}}\n{LAUNCH}"
     )
 }
 
