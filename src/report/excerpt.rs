@@ -12,7 +12,7 @@ const TAB: &str = "    ";
 /// span.
 const LEADING_CONTEXT_DIVISOR: usize = 4;
 
-/// The visible part of a line, and the columns in it that the span covers.
+/// The visible part of a line, and the bytes in it that the span covers.
 pub(super) struct LineExcerpt {
     pub(super) text: String,
     pub(super) marks: Range<usize>,
@@ -38,23 +38,23 @@ pub(super) fn excerpt_line(text: &str, span: &Range<usize>, max_width: usize) ->
     );
     let total_width = width_of(&before) + width_of(&marked) + width_of(&after);
     if from == line && to == end && total_width <= max_width {
-        let at = width_of(&before);
-        return LineExcerpt { marks: at..at + width_of(&marked), text: before + &marked + &after };
+        let at = before.len();
+        return LineExcerpt { marks: at..at + marked.len(), text: before + &marked + &after };
     }
     let lead = if from == line && width_of(&before) < max_width / 2 {
         before
     } else {
         format!("…{}", last_columns(&before, max_width / LEADING_CONTEXT_DIVISOR))
     };
-    let at = width_of(&lead);
+    let at = lead.len();
     let mut text = lead + &marked + &after;
     let is_truncated = to < end || width_of(&text) > max_width;
     text = first_columns(&text, max_width - usize::from(is_truncated));
     if is_truncated {
         text.push('…');
     }
-    let end = (at + width_of(&marked)).min(width_of(&text));
-    LineExcerpt { text, marks: at..end }
+    let marks = floor_char_boundary(&text, at)..floor_char_boundary(&text, at + marked.len());
+    LineExcerpt { text, marks }
 }
 
 fn floor_char_boundary(text: &str, at: usize) -> usize {
@@ -93,10 +93,10 @@ mod tests {
         let at = text.find('!').unwrap();
         let LineExcerpt { text: shown, marks } = excerpt_line(&text, &(at..at + 1), 60);
         assert!(width_of(&shown) <= 60 && shown.starts_with("…x") && shown.ends_with("漢…"), "{shown}");
-        assert_eq!(shown.chars().skip(marks.start).take(marks.len()).collect::<String>(), "!");
+        assert_eq!(&shown[marks], "!");
         let short = excerpt_line("\tkey = 1\r\nb = 2\n", &(1..4), 60);
         assert_eq!((short.text.as_str(), short.marks), ("    key = 1", 4..7));
         let whole = excerpt_line(&text, &(6..at), 60);
-        assert_eq!((width_of(&whole.text), whole.marks), (60, 0..60));
+        assert_eq!((width_of(&whole.text), whole.marks), (60, 0..whole.text.len()));
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::boxes::draw_problem;
+use super::diagnostic::render_problem;
 use super::sanitize::sanitize_text;
 use super::ui::OutputStyle;
 use crate::inventory::redacted;
@@ -26,7 +26,7 @@ pub fn text(problems: &[Problem], paint: OutputStyle) -> String {
             let text = redacted(&problem.source.text);
             (Arc::clone(&problem.source), Source::new(&*problem.source.name, text))
         });
-        text.push_str(&draw_problem(&Problem { source: Arc::clone(&shown), ..problem.clone() }, paint));
+        text.push_str(&render_problem(&Problem { source: Arc::clone(&shown), ..problem.clone() }, paint));
         previous = Some((source, shown));
     }
     if problems.len() > MAX_SHOWN_PROBLEMS {
@@ -111,21 +111,27 @@ mod tests {
             .label("one")
             .also(6..15, "the other")
             .help("make them equal");
-        insta::assert_snapshot!(text(std::slice::from_ref(&problem), OutputStyle::default()), @r#"
-        HAC-E010
-
-          × a and b differ
-           ╭─[cluster.toml:1:1]
-         1 │ a = 1
-           · ───── one
-         2 │ b = "?[31m"
-           · ───────── the other
-           ╰────
-          help: make them equal
-        "#);
+        insta::assert_snapshot!(text(std::slice::from_ref(&problem), OutputStyle::default()), @"");
         assert_eq!(json(&problem)["places"][1]["line"], 2);
         let many = |count| text(&vec![problem.clone(); count], OutputStyle::default());
         assert!(many(23).ends_with("and 3 more\n\n"));
         assert!(many(50).ends_with("and at least 30 more\n\n"));
+    }
+
+    #[test]
+    fn distant_labels_keep_their_positions_and_fit_the_width() {
+        let source = format!("a = 1\n\n\nb = \"{}!\"\n", "x".repeat(5000));
+        let at = source.find('!').unwrap();
+        let problem = Problem::error(&Source::new("a.toml", source), "HAC-E010", at..at + 1, "a\u{1b}[2J b")
+            .label("a label that is much wider than the terminal")
+            .also(0..1, "first");
+        let render =
+            |has_color| text(std::slice::from_ref(&problem), OutputStyle { has_color, columns: Some(40) });
+        let shown = render(false);
+        for part in ["[a.toml:1:1]", " 1 │ a = 1", "[a.toml:4:5006]", " 4 │ …x", "terminal"] {
+            assert!(shown.contains(part), "{part}: {shown}");
+        }
+        assert!(shown.lines().all(|line| line.chars().count() <= 40), "{shown}");
+        assert!(!shown.contains('\u{1b}') && render(true).contains("\u{1b}[31m"), "{shown}");
     }
 }

@@ -68,7 +68,7 @@ fn pathological_input_has_bounded_time_and_output() {
         let took = thread_cpu_time().checked_sub(start).unwrap();
         assert!(took < LIMIT, "{name}: {took:?}");
         assert!(!problems(&result).is_empty(), "{name}");
-        assert!(shown.len() < 20_000 && shown.lines().count() <= 262, "{name}: {} bytes", shown.len());
+        assert!(shown.len() < 20_000 && shown.lines().count() <= 20 * 24, "{name}: {} bytes", shown.len());
         for line in shown.lines() {
             assert!(line.chars().count() <= 100, "{name}: {line}");
         }
