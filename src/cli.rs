@@ -70,6 +70,7 @@ pub struct Cli {
 /// Options that every command accepts.
 #[derive(Debug, Clone, Args)]
 #[command(next_help_heading = "Global options")]
+#[expect(clippy::struct_excessive_bools, reason = "each field is a flag")]
 pub struct Globals {
     /// Read the inventory from this file.
     #[arg(short, long, global = true, value_name = "FILE", env = "HACLUSTER_FILE", hide_env_values = true)]
@@ -109,7 +110,7 @@ pub struct Globals {
     #[arg(value_parser = BoolishValueParser::new(), action = ArgAction::SetTrue)]
     pub json: bool,
 
-    /// Show new files in full and all output of each step.
+    /// Show new files in full, and each step with its output.
     #[arg(short, long, global = true, env = "HACLUSTER_VERBOSE", hide_env_values = true)]
     #[arg(value_parser = BoolishValueParser::new(), action = ArgAction::SetTrue, conflicts_with = "quiet")]
     pub verbose: bool,
@@ -121,6 +122,13 @@ pub struct Globals {
     #[arg(short, long, global = true, env = "HACLUSTER_QUIET", hide_env_values = true)]
     #[arg(value_parser = BoolishValueParser::new(), action = ArgAction::SetTrue)]
     pub quiet: bool,
+
+    /// Log connections, probes, steps and locks to standard error.
+    ///
+    /// The log contains no secrets, scripts or file contents.
+    #[arg(long, global = true, env = "HACLUSTER_DEBUG", hide_env_values = true)]
+    #[arg(value_parser = BoolishValueParser::new(), action = ArgAction::SetTrue)]
+    pub debug: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]

@@ -72,3 +72,15 @@ fn a_rejected_edit_cites_lines_of_the_unchanged_file() {
     assert!(removed.err.contains(&format!("cluster.toml:{line}:10")), "{}", removed.err);
     assert!(removed.err.contains(&format!(" {line} │ hosts = [\"node2\"]")), "{}", removed.err);
 }
+
+#[test]
+fn debug_log_shows_connection_attempts() {
+    let project = TestProject::new(VALID_INVENTORY);
+    generate_ssh_key(&project);
+    let output = run_offline(&project, &["--debug", "status"]);
+    assert_eq!((output.code, output.out.as_str()), (4, ""));
+    for event in ["connecting node=node1", "connection failed node=node1"] {
+        assert!(output.err.contains(event), "{event}: {}", output.err);
+    }
+    assert!(!run_offline(&project, &["status"]).err.contains("DEBUG"));
+}

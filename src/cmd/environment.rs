@@ -63,7 +63,14 @@ mod tests {
         warning: ignoring unknown environment variable HACLUSTER_LABOUR
         warning: ignoring unknown environment variable HACLUSTER_PARALELISM; did you mean HACLUSTER_PARALLELISM?
         ");
-        let known = ["HACLUSTER_FILE", "HACLUSTER_TARGET", "HACLUSTER_LAB", "HACLUSTER_LAB_KEEP", "PATH"];
+        let known = [
+            "HACLUSTER_FILE",
+            "HACLUSTER_DEBUG",
+            "HACLUSTER_TARGET",
+            "HACLUSTER_LAB",
+            "HACLUSTER_LAB_KEEP",
+            "PATH",
+        ];
         assert_eq!(warnings_for(&known), [""; 0]);
     }
 }

@@ -112,6 +112,7 @@ use tokio::runtime::{Builder, Runtime};
 use crate::alias::Aliases;
 use crate::cli::{Cli, Command, Globals, NodeCommand, is_json_requested, upgrade_arguments};
 use crate::error::{Exit, Failure, Reason};
+use crate::report::debug_log;
 use crate::report::ui::{Ui, UiOptions};
 
 /// Parses the arguments and runs the command.
@@ -131,6 +132,9 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
             return if error.use_stderr() { Exit::Error } else { Exit::Clean };
         }
     };
+    if cli.globals.debug {
+        debug_log::enable();
+    }
     let ui = Ui::new(ui_options(&cli.globals));
     for message in &deprecated {
         deprecations::print_for_argument(&ui, message);

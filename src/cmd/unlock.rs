@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use crate::cli::Globals;
 use crate::inventory::Inventory;
+use crate::report::debug_log;
 use crate::secrets::{DecryptionPaths, Secrets, SecretsError, SecretsStore};
 
 /// Whether a command reads the secrets file.
@@ -51,6 +52,10 @@ pub(super) fn load_secrets(
         Err(error) if access == SecretsAccess::IfReadable && error.is_missing_key() => {
             Ok((None, Some(error.to_string())))
         }
-        loaded => loaded.map(|secrets| (secrets, None)),
+        loaded => {
+            let secrets = loaded?;
+            secrets.iter().for_each(debug_log::register_secrets);
+            Ok((secrets, None))
+        }
     }
 }

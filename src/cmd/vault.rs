@@ -14,6 +14,7 @@ use crate::inventory::{SecretReference, nearest};
 use crate::ledger::Ledger;
 use crate::plan::ObservedState;
 use crate::problem::{Problem, Problems};
+use crate::report::debug_log;
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsFileForm};
 
@@ -233,6 +234,7 @@ impl World {
         let secrets = Arc::new(secrets);
         self.renderer = self.renderer_with(Some(Arc::clone(&secrets)));
         self.mask = secrets.mask();
+        debug_log::register_secrets(&secrets);
         self.secrets = Some(secrets);
     }
 

@@ -93,9 +93,12 @@ pub async fn probe_all(
         {
             let Some(prober) = probers.get(host) else { continue };
             let start = Instant::now();
+            tracing::debug!(node = %host, "probe started");
             running.push(async move { (host, probe(prober, needs).await, start.elapsed()) });
         }
         let Some((host, mut result, took)) = running.next().await else { break };
+        let failure = result.as_ref().err().map(|unreachable| unreachable.kind);
+        tracing::debug!(node = %host, ?took, ?failure, "probe ended");
         for text in probers[host].take_notes() {
             sink.event(Event::Note { text });
         }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::task::JoinHandle;
+use tracing::debug;
 
 use super::error::{ApplyError, LockConflict};
 use super::event::{Event, EventSink};
@@ -49,12 +50,14 @@ pub struct ClusterLock {
 /// The lock on one host and the heartbeat task that keeps it alive.
 #[derive(Debug)]
 struct HostLock {
+    host: String,
     process: HeldProcess,
     heartbeat: JoinHandle<()>,
 }
 
 impl Drop for HostLock {
     fn drop(&mut self) {
+        debug!(node = %self.host, "closing the lock session");
         self.heartbeat.abort();
     }
 }
@@ -79,12 +82,17 @@ async fn lock_host(
     sink: &dyn EventSink,
 ) -> Result<Result<AcquiredLock, TransportError>, ApplyError> {
     let lock_error = |why: String| ApplyError::NoLock { host: host.to_owned(), why };
+    debug!(node = %host, "requesting the lock");
     let held = match connection.hold(&lock_script(holder)).await {
         Ok(held) => held,
         Err(error) if error.is_unreachable() => return Ok(Err(error)),
         Err(error) => return Err(lock_error(error.to_string())),
     };
-    let mut host_lock = HostLock { heartbeat: held.spawn_heartbeat(HEARTBEAT_INTERVAL), process: held };
+    let mut host_lock = HostLock {
+        host: host.to_owned(),
+        heartbeat: held.spawn_heartbeat(HEARTBEAT_INTERVAL),
+        process: held,
+    };
     let (mut current_batch, mut adopted) = (None, None);
     loop {
         let line = host_lock.process.next_line().await.unwrap_or_default();
@@ -97,10 +105,12 @@ async fn lock_host(
             }
             Some(("held", fence)) => {
                 let fence = fence.trim().parse().unwrap_or(0);
+                debug!(node = %host, fence, "lock acquired");
                 return Ok(Ok(AcquiredLock { lock: host_lock, fence, adopted }));
             }
             Some(("at", running)) => current_batch = RunningBatch::parse(running),
             Some(("busy", rest)) => {
+                debug!(node = %host, "another run holds the lock");
                 return Err(ApplyError::Locked(Box::new(parse_conflict(host, rest, current_batch))));
             }
             _ => return Err(lock_error("check whether /run is full or read-only on the node".to_owned())),

@@ -96,6 +96,7 @@ impl Worker<'_> {
         self.report_journal_error(lock(&self.journal).append_unsynced(&record));
         let host = self.assessment(index).map(|a| a.host.to_string()).unwrap_or_default();
         let millis = lock(&self.step_millis).get(&index).copied().unwrap_or_default();
+        tracing::debug!(node = %host, outcome = %journal::outcome_name(outcome), millis, step = %id, "step ended");
         self.sink.event(Event::StepEnded { host, id, outcome: outcome.clone(), deed: action, millis });
     }
 
@@ -227,6 +228,7 @@ impl Worker<'_> {
             time: now(),
         };
         lock(&self.journal).write(&record).map_err(|e| format!("cannot write the journal: {e}"))?;
+        tracing::debug!(node = %host, %unit, steps = %ids.join(","), "batch started");
         self.sink.event(Event::BatchStarted { host: host.to_owned(), steps: ids });
         let runner = BatchRunner {
             host,

@@ -47,7 +47,8 @@ impl Ui {
                 columns: terminal_width(&Term::stderr()),
             },
             options,
-            progress: err && !options.json && !options.quiet,
+            // Redrawing would overwrite the lines of the debug log.
+            progress: err && !options.json && !options.quiet && !super::debug_log::is_enabled(),
             has_written_version: Arc::default(),
         }
     }

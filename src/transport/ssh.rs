@@ -8,6 +8,7 @@ use russh::client::Handle;
 use russh::{ChannelOpenFailure, Disconnect};
 use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::time::{sleep, timeout};
+use tracing::debug;
 
 use super::bootstrap::{self, StdinMode};
 use super::channel::{ChannelLease, CommandEnd, run_command};
@@ -57,8 +58,13 @@ impl SshSession {
     /// Connects, checks the host key, logs in, and opens the spare channel in
     /// the background.
     pub async fn open(target: &SshTarget, dialer: &Dialer) -> Result<Self, TransportError> {
+        let node = &target.name;
+        debug!(%node, route = %target.route(), "connecting");
+        let login = dialer.login(target).await;
+        let handle = login.inspect_err(|error| debug!(%node, %error, "connection failed"))?;
+        debug!(%node, "connected");
         let inner = Arc::new(SshSessionInner {
-            handle: dialer.login(target).await?,
+            handle,
             target: target.clone(),
             dialer: dialer.clone(),
             channel_permits: Arc::new(Semaphore::new(MAX_BUSY_CHANNELS)),
@@ -83,6 +89,7 @@ impl SshSession {
     ) -> Result<Output, TransportError> {
         let SshTarget { name: node, user, .. } = &self.inner.target;
         let lease = self.inner.lease_channel().await?;
+        debug!(%node, bytes = script.len(), ?limit, "running a script");
         let payload = bootstrap::payload(script);
         let command = bootstrap::exec_command(user, stdin, payload.len());
         let (input, receiver) = mpsc::unbounded_channel();

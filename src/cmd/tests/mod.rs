@@ -157,6 +157,7 @@ pub(super) fn load_workspace(file: PathBuf) -> World {
         json: false,
         verbose: false,
         quiet: true,
+        debug: false,
     };
     World::load(&globals, SecretsAccess::Required).unwrap()
 }
