@@ -134,14 +134,14 @@ impl Failure {
 
     /// Renders the problems, the message and the hints for the terminal.
     pub fn text(&self, paint: OutputStyle) -> String {
-        let mut text = problems::text(&self.problems, paint);
+        let mut text = String::new();
         if !self.message.is_empty() {
             push_line(&mut text, &format!("{} {}", paint.red("error:"), sanitize_text(&self.message)));
         }
         for hint in &self.hints {
             push_line(&mut text, &format!("{} {}", paint.cyan("hint:"), sanitize_text(hint)));
         }
-        text
+        problems::text(&self.problems, paint) + &paint.wrap(&text)
     }
 
     /// Returns the `--json` records: one for each problem, then one for the error itself.

@@ -93,9 +93,9 @@ impl DriftReport {
         }
         if !self.unhealthy.is_empty() {
             push_line(&mut text, &paint.red("Unhealthy: run `hacluster status` for details"));
-            self.unhealthy
-                .iter()
-                .for_each(|problem| push_line(&mut text, &format!("  {}", sanitize_line(problem))));
+            for problem in &self.unhealthy {
+                push_line(&mut text, &paint.wrap(&format!("  {}", sanitize_line(problem))));
+            }
             text.push('\n');
         }
         for (host, failure) in &self.unreachable {
@@ -104,7 +104,7 @@ impl DriftReport {
             push_line(&mut text, &indented(&failure.why));
         }
         for remark in &self.remarks {
-            push_line(&mut text, &format!("{}.", sanitize_line(remark)));
+            push_line(&mut text, &paint.wrap(&format!("{}.", sanitize_line(remark))));
         }
         text + &self.summary(paint)
     }
@@ -171,6 +171,7 @@ impl DriftFinding {
         let why = if why.is_empty() { why } else { paint.dim(&format!(" ({why})")) };
         let mut text =
             format!("  {} on {}{what}{why}", sanitize_line(self.label()), sanitize_line(&hosts.join(", ")));
+        text = paint.wrap(&text);
         for line in self.diff.iter().flat_map(|diff| diff.lines()) {
             text.push_str(&format!("\n      {}", color_diff_line(&sanitize_line(line), paint)));
         }

@@ -1,7 +1,7 @@
 //! Formats run events as the log lines that the terminal and plain reporters share.
 
 use super::sanitize::sanitize_line;
-use super::text::pluralize;
+use super::text::{pluralize, wrap_lines};
 use super::ui::OutputStyle;
 use crate::exec::{Event, Outcome, StepAction};
 
@@ -15,8 +15,13 @@ pub(super) struct Verbosity {
     pub(super) verbose: bool,
 }
 
-/// Returns the permanent log line for `event`, or `None` if the event is not logged.
+/// Returns the permanent log text for `event`, wrapped to the width of a progress line, or `None` if
+/// the event is not logged.
 pub(super) fn format_event(event: &Event, verbosity: Verbosity, paint: OutputStyle) -> Option<String> {
+    describe_event(event, verbosity, paint).map(|line| wrap_lines(&line, paint.progress_width(), true))
+}
+
+fn describe_event(event: &Event, verbosity: Verbosity, paint: OutputStyle) -> Option<String> {
     let line = match event {
         // The command prints the summary itself.
         Event::Connecting { .. } | Event::Progress { .. } | Event::RunEnded { .. } => return None,
@@ -142,5 +147,16 @@ mod tests {
             [format_duration(40), format_duration(1250), format_duration(61_900)],
             ["0.0 s", "1.2 s", "61 s"]
         );
+    }
+
+    #[test]
+    fn long_lines_are_wrapped_without_losing_words() {
+        let note = Event::Note { text: "word ".repeat(200) };
+        for (columns, max_width) in [(None, 159), (Some(40), 40)] {
+            let paint = OutputStyle { columns, ..OutputStyle::default() };
+            let text = format_event(&note, Verbosity { verbose: false }, paint).unwrap();
+            assert!(text.lines().all(|line| line.len() <= max_width), "{text}");
+            assert_eq!(text.matches("word").count(), 200);
+        }
     }
 }

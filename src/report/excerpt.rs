@@ -69,7 +69,7 @@ fn printable(text: &str) -> String {
     sanitize_preserving_offsets(text).replace('\t', TAB)
 }
 
-fn first_columns(text: &str, max_width: usize) -> String {
+pub(super) fn first_columns(text: &str, max_width: usize) -> String {
     let mut used = 0;
     let fits = |c: &char| {
         used += width_of(c.encode_utf8(&mut [0; 4]));

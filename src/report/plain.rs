@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::activity::ActivityTracker;
 use super::event_text::{self, Verbosity};
+use super::text::truncate_line;
 use super::ui::OutputStyle;
 use crate::exec::Event;
 
@@ -52,6 +53,10 @@ impl PlainReporter {
         }
     }
 
+    fn heartbeat(&self) -> Option<String> {
+        self.state().heartbeat_line().map(|line| truncate_line(&line, self.paint.progress_width()))
+    }
+
     /// Prints a heartbeat every 10 seconds until the reporter is dropped. Requires a tokio runtime.
     pub(super) fn spawn_heartbeat(plain: &Arc<Self>) {
         let weak: Weak<Self> = Arc::downgrade(plain);
@@ -59,7 +64,7 @@ impl PlainReporter {
             loop {
                 tokio::time::sleep(HEARTBEAT_INTERVAL).await;
                 let Some(plain) = weak.upgrade() else { return };
-                let heartbeat = plain.state().heartbeat_line();
+                let heartbeat = plain.heartbeat();
                 if let Some(line) = heartbeat {
                     write_stderr(&line);
                 }
@@ -97,8 +102,9 @@ impl HeartbeatState {
         if !self.is_running {
             return None;
         }
+        // The wait comes first, because the end of a long line is cut off.
         let mut activities: Vec<String> =
-            self.activity.describe_all().chain(self.current_wait.clone()).collect();
+            self.current_wait.iter().cloned().chain(self.activity.describe_all()).collect();
         if activities.is_empty() {
             activities.push(format!("refreshing facts after {}", self.last_completed));
         }
@@ -137,7 +143,9 @@ mod tests {
             plain.state().record(&event);
         }
         let heartbeat = plain.state().heartbeat_line();
-        let line = "Still applying... [0s elapsed] n1: patroni, 12 of 125 (package:a); n2: package:a; waiting for etcd (1 of 3)";
+        let line = "Still applying... [0s elapsed] waiting for etcd (1 of 3); n1: patroni, 12 of 125 (package:a); n2: package:a";
         assert_eq!(heartbeat.as_deref(), Some(line));
+        (3..64).for_each(|number| plain.state().record(&batch(&format!("n{number}"))));
+        assert_eq!(plain.heartbeat().unwrap().chars().count(), 159);
     }
 }

@@ -90,6 +90,7 @@ impl<'a> PlanEntry<'a> {
             action_phrase(action.sign),
             paint.dim(&reason)
         );
+        text = paint.wrap(&text);
         for field in &self.fields {
             push_line(&mut text, &format!("      {field}"));
         }

@@ -22,7 +22,7 @@ impl PlanReport {
         if text.contains(HOST_PLACEHOLDER) {
             push_line(&mut text, &format!("\n{HOST_PLACEHOLDER} stands for the name of each node."));
         }
-        text.push_str(&self.deferred_text(paint));
+        text.push_str(&paint.wrap(&self.deferred_text(paint)));
         text.push_str(&self.effects_text(paint));
         if verbose {
             text.push_str(&self.unselected_text());
@@ -31,7 +31,7 @@ impl PlanReport {
             text.push('\n');
         }
         for remark in &self.remarks {
-            push_line(&mut text, &format!("{}.", sanitize_line(remark)));
+            push_line(&mut text, &paint.wrap(&format!("{}.", sanitize_line(remark))));
         }
         if !self.remarks.is_empty() {
             text.push('\n');
@@ -45,7 +45,7 @@ impl PlanReport {
         }
         let lines: String =
             self.effects.iter().map(|effect| format!("  {}.\n", sanitize_line(effect))).collect();
-        format!("\n{}\n{lines}", paint.bold("Impact on the cluster:"))
+        format!("\n{}\n{}", paint.bold("Impact on the cluster:"), paint.wrap(&lines))
     }
 
     /// Lists the changes that were not selected, each with its reason.
@@ -83,7 +83,7 @@ impl PlanReport {
     /// Lists the reasons why `apply` will refuse the plan. They are printed last.
     fn refusals_text(&self, paint: OutputStyle) -> String {
         let line = |why: &String| format!("{} {}\n", paint.red("Apply is blocked:"), sanitize_line(why));
-        self.refusals.iter().map(line).collect()
+        paint.wrap(&self.refusals.iter().map(line).collect::<String>())
     }
 
     fn totals_line(&self, paint: OutputStyle) -> String {

@@ -68,7 +68,7 @@ pub fn text(summary: &RunSummary, paint: OutputStyle) -> String {
             ),
         );
     }
-    format!("{text}\n{}", totals_line(summary, paint))
+    paint.wrap(&format!("{text}\n{}", totals_line(summary, paint)))
 }
 
 fn totals_line(summary: &RunSummary, paint: OutputStyle) -> String {

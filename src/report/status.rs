@@ -98,7 +98,7 @@ impl ClusterStatus {
         for sentence in &self.owes {
             push_line(&mut text, &format!("action needed   {}", sanitize_line(sentence)));
         }
-        text + &self.health_summary(paint)
+        text + &paint.wrap(&self.health_summary(paint))
     }
 
     fn table(&self) -> String {

@@ -1,6 +1,13 @@
-//! Helpers for building text output: appending lines, indenting and pluralizing.
+//! Helpers for building text output: appending lines, indenting, wrapping and pluralizing.
 
+use console::measure_text_width as width_of;
+use textwrap::{Options, WordSeparator, WordSplitter};
+
+use super::excerpt::first_columns;
 use super::sanitize::sanitize_text;
+
+/// A private-use character that stands in for a space at which a line must not be broken.
+const PROTECTED_SPACE: &str = "\u{e000}";
 
 /// Appends `line` and a newline to `into`.
 pub(crate) fn push_line(into: &mut String, line: &str) {
@@ -20,4 +27,59 @@ pub(super) fn indented(text: &str) -> String {
 /// Formats a number with a singular or plural noun, such as `1 line` or `2 lines`.
 pub(crate) fn pluralize(number: usize, noun: &str) -> String {
     if number == 1 { format!("1 {noun}") } else { format!("{number} {noun}s") }
+}
+
+/// Shortens a line without colours to `width` columns, and marks the cut with an ellipsis.
+pub(super) fn truncate_line(line: &str, width: usize) -> String {
+    if width_of(line) <= width {
+        line.to_owned()
+    } else {
+        first_columns(line, width.saturating_sub(1)) + "…"
+    }
+}
+
+/// Wraps each line that is wider than `width` at spaces, and indents its continuation.
+///
+/// A command in backticks counts as one word, so that it can be copied. A word that is wider than a
+/// line is split only if `can_split_words` is set.
+pub(super) fn wrap_lines(text: &str, width: usize, can_split_words: bool) -> String {
+    let wrap = |line: &str| {
+        if width_of(line) <= width {
+            return line.to_owned();
+        }
+        let words = line.trim_start_matches(' ');
+        let indent = &line[..line.len() - words.len()];
+        let continuation = format!("{indent}  ");
+        let options = Options::new(width)
+            .initial_indent(indent)
+            .subsequent_indent(&continuation)
+            .word_separator(WordSeparator::AsciiSpace)
+            .word_splitter(WordSplitter::NoHyphenation)
+            .break_words(can_split_words);
+        textwrap::fill(&protect_commands(words), options).replace(PROTECTED_SPACE, " ")
+    };
+    text.split('\n').map(wrap).collect::<Vec<_>>().join("\n")
+}
+
+fn protect_commands(line: &str) -> String {
+    let mut parts: Vec<String> = line.split('`').map(str::to_owned).collect();
+    // The last part is outside backticks, or follows a backtick that is never closed.
+    for command in parts.iter_mut().rev().skip(1).rev().skip(1).step_by(2) {
+        *command = command.replace(' ', PROTECTED_SPACE);
+    }
+    parts.join("`")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prose_wraps_at_spaces_outside_commands() {
+        let text = "short\n  then run `hacluster ssh nas` or pass --auto-approve\n";
+        let wrapped = "short\n  then run\n    `hacluster ssh nas`\n    or pass\n    --auto-approve\n";
+        assert_eq!(wrap_lines(text, 22, false), wrapped);
+        assert_eq!(wrap_lines("abcdef", 4, false), "abcdef");
+        assert!(wrap_lines("abcdef", 4, true).lines().all(|line| line.len() <= 4));
+    }
 }

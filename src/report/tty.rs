@@ -10,10 +10,13 @@ use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use super::activity::ActivityTracker;
 use super::event_text::{self, Verbosity};
 use super::sanitize::sanitize_line;
+use super::text::truncate_line;
 use super::ui::OutputStyle;
 use crate::exec::Event;
 
 const TICK: Duration = Duration::from_millis(120);
+/// The columns that the spinner, the elapsed time and the spaces between the parts need.
+const DECORATION_WIDTH: usize = 10;
 
 pub struct TtyReporter {
     detail: Verbosity,
@@ -117,13 +120,13 @@ impl TtyReporter {
         }
     }
 
-    /// Shows the current wait. Its subject goes in the spinner's prefix, which is never truncated.
+    /// Shows the current wait. Its subject goes in the spinner's prefix, which is truncated last.
     fn show_wait(&self, what: &str, seen: &str) {
         let mut state = self.state();
         let prefix = format!("waiting for {what}:");
         match &state.wait_spinner {
             Some(bar) => {
-                bar.set_prefix(sanitize_line(&prefix));
+                bar.set_prefix(self.fit_prefix(&prefix));
                 bar.set_message(sanitize_line(seen));
             }
             None => state.wait_spinner = Some(self.add_spinner(&prefix, seen)),
@@ -136,12 +139,17 @@ impl TtyReporter {
         }
     }
 
+    /// Shortens a prefix to the terminal, because indicatif shortens only the message.
+    fn fit_prefix(&self, prefix: &str) -> String {
+        truncate_line(&sanitize_line(prefix), self.paint.progress_width().saturating_sub(DECORATION_WIDTH))
+    }
+
     fn add_spinner(&self, prefix: &str, message: &str) -> ProgressBar {
         let bar = self.multi.add(ProgressBar::new_spinner());
         if let Ok(style) = ProgressStyle::with_template("{spinner} {prefix} {wide_msg} [{elapsed}]") {
             bar.set_style(style);
         }
-        bar.set_prefix(sanitize_line(prefix));
+        bar.set_prefix(self.fit_prefix(prefix));
         bar.set_message(sanitize_line(message));
         bar.enable_steady_tick(TICK);
         bar

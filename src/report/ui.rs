@@ -9,6 +9,10 @@ use console::Term;
 use serde_json::{Value, json};
 
 use super::sanitize::{escape_json_controls, sanitize_keeping_colors};
+use super::text::wrap_lines;
+
+/// The maximum width of a progress line if standard error is not a terminal.
+const MAX_LOG_WIDTH: usize = 159;
 
 /// The version of the JSON output. Within one version, fields are only ever added.
 pub const JSON_VERSION: u32 = 1;
@@ -121,7 +125,7 @@ impl Ui {
     /// Prints a note to standard error, except in quiet or JSON mode. Write errors are ignored.
     pub fn note(&self, text: &str) {
         if !self.options.quiet && !self.options.json {
-            self.print_error(text);
+            self.print_error(&self.err.wrap(text));
         }
     }
 
@@ -163,6 +167,16 @@ pub struct OutputStyle {
 }
 
 impl OutputStyle {
+    /// Wraps prose to the terminal. Without a terminal each message stays on one line, for `grep`.
+    pub fn wrap(self, text: &str) -> String {
+        self.columns.map_or_else(|| text.to_owned(), |columns| wrap_lines(text, columns, false))
+    }
+
+    /// Returns the maximum width of a progress line.
+    pub(super) fn progress_width(self) -> usize {
+        self.columns.unwrap_or(MAX_LOG_WIDTH)
+    }
+
     fn with_sgr_code(self, code: &str, text: &str) -> String {
         if self.has_color && !text.is_empty() {
             format!("\u{1b}[{code}m{text}\u{1b}[0m")
