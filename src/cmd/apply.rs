@@ -17,8 +17,9 @@ use super::{
 };
 use crate::cli::{ApplyArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
-use crate::exec::{Apply, ApplyError, RunSummary};
+use crate::exec::{Apply, ApplyError, EventSink, RunSummary};
 use crate::plan::{SavedPlan, Selection};
+use crate::report::component_progress::ComponentProgress;
 use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
 use crate::transport::Connection;
@@ -99,8 +100,10 @@ pub(super) async fn plan_and_apply(
     }
     confirm(&data_loss_warning(&ownership::describe_destroyed_data(reading.selected_changes())))?;
     reporter.start_heartbeat();
-    let apply = build_apply(world, reading, reached.ok, options.selection, args, Arc::clone(&reporter));
+    let sink = progress_sink(ui, world, &reading, Arc::clone(&reporter));
+    let apply = build_apply(world, reading, reached.ok, options.selection, args, Arc::clone(&sink));
     let summary = apply.run().await.map_err(failure);
+    sink.flush();
     reporter.finish();
     let mut summary = summary?;
     likely_causes::append_likely_causes(world, &mut summary);
@@ -110,13 +113,33 @@ pub(super) async fn plan_and_apply(
     Ok(exit(&summary).max(partial))
 }
 
+/// Returns the sink for the run's events, which summarizes by component unless the output is verbose
+/// or JSON.
+fn progress_sink(
+    ui: &Ui,
+    world: &World,
+    snapshot: &PlanSnapshot,
+    reporter: Arc<Reporter>,
+) -> Arc<dyn EventSink> {
+    if ui.is_verbose() || ui.is_json() {
+        return reporter;
+    }
+    let components = world.resources.iter().map(|resource| (resource.id.clone(), resource.playbook.clone()));
+    let planned = snapshot.selected_changes().filter(|step| step.change.needs_work());
+    Arc::new(ComponentProgress::new(
+        reporter,
+        components.collect(),
+        planned.map(|step| step.id.clone()).collect(),
+    ))
+}
+
 fn build_apply<'a>(
     world: &'a World,
     reading: PlanSnapshot,
     connections: BTreeMap<String, Arc<Connection>>,
     selection: Selection,
     args: &ApplyArgs,
-    sink: Arc<Reporter>,
+    sink: Arc<dyn EventSink>,
 ) -> Apply<'a> {
     Apply {
         planner: world.planner(),

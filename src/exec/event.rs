@@ -126,6 +126,12 @@ impl Event {
 /// A receiver of events.
 pub trait EventSink: Send + Sync {
     fn event(&self, event: Event);
+
+    /// Receives the id of a step that ended without an event, because it had nothing to do.
+    fn step_needed_no_change(&self, _id: &str) {}
+
+    /// Outputs anything that the sink has withheld. The caller of a run calls this after the run.
+    fn flush(&self) {}
 }
 
 /// Discards all events.

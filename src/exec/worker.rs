@@ -81,7 +81,7 @@ impl Worker<'_> {
         let action = lock(&self.actions).get(&index).copied().filter(|_| *outcome == Outcome::Changed);
         let nothing_to_do = self.assessment(index).is_some_and(|a| a.change.is_none());
         match outcome {
-            Outcome::Unchanged => return,
+            Outcome::Unchanged => return self.sink.step_needed_no_change(&id),
             Outcome::Skipped { .. } | Outcome::Deferred { .. } if nothing_to_do => return,
             Outcome::Changed => {
                 summary.changed += 1;

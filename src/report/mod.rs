@@ -12,6 +12,7 @@
 //! a terminal, and HTML and SVG are rendered through [`markup`], which escapes every value.
 
 pub mod sanitize;
+pub mod component_progress;
 pub mod debug_log;
 pub mod diff;
 pub mod drill;

@@ -99,7 +99,8 @@ fn skew_host_clock(stage: &Stage, host: &str, offset: &str) -> Result {
 /// Skews two hosts' clocks while a run holds the lock, and starts contenders with a skewed clock of
 /// their own. Returns how often they found the lock held and how often they acquired it.
 fn skew_during_run(stage: &mut Stage) -> Result<(u64, u64)> {
-    let holder = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).start()?;
+    let holder =
+        stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &["apply", "--auto-approve", "-v"]).start()?;
     wait_for("the slow step", seconds(30), Duration::from_millis(300), || {
         let outputs = stage.lab.on_all(&HOSTS, "cat /run/hacluster/running 2>/dev/null || :")?;
         if outputs.iter().all(|running| running.contains("command:slow")) {

@@ -103,7 +103,7 @@ fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
     let mut upgraded = String::new();
     for newer in &servers[1..] {
         write_k3s_inventory(stage, &newer.version)?;
-        let rolled = stage.expect(0, &["apply", "--auto-approve"])?;
+        let rolled = stage.expect(0, &["apply", "--auto-approve", "-v"])?;
         let output = stage.lab.sh("node1", "kubectl version -o json")?;
         ensure!(output.contains(&newer.version), "node1 does not run {}: {output}", newer.version);
         let snapshots =
