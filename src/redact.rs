@@ -158,6 +158,7 @@ mod tests {
             "ttl: 30",
             "FATAL:  password authentication failed for user \"app\"",
             "password_encryption = scram-sha-256",
+            "  \"password_encryption\": \"scram-sha-256\",",
             "ssl_key_file = '/etc/ssl/server.key'",
             "password: (etcd.root)",
             "password = \"secret://redis\"",

@@ -56,11 +56,20 @@ impl<'a> ChangeExplainer<'a> {
         };
         let causes = |ledger: &Ledger| -> Vec<String> {
             let causes = self.causes(assessment, ledger);
+            if causes.is_empty() && self.uses_secret(assessment) {
+                return vec!["one of its secrets, its playbook or its template changed".to_owned()];
+            }
             let more = causes.len().saturating_sub(MAX_LISTED_CAUSES);
             let more = (more > 0).then(|| format!("{more} more"));
             causes.iter().take(MAX_LISTED_CAUSES).map(describe_path).chain(more).collect()
         };
         change_reason(assessment, ledger, &causes)
+    }
+
+    fn uses_secret(&self, assessment: &Assessment) -> bool {
+        let content = assessment.kind.path_and_content().map(|(_, text)| text.expose());
+        assessment.change.new_value("password").is_some()
+            || content.is_some_and(|text| self.world.masked(text) != text)
     }
 
     /// Returns the paths of the inventory values that make the resource differ from the state in
@@ -70,6 +79,9 @@ impl<'a> ChangeExplainer<'a> {
         // Skip defaults that an older release did not record: the user has not changed them.
         changes
             .retain(|change| change.before.is_some() || self.world.inventory.written(&change.path).is_some());
+        // A release can change a default of a disabled component. Reverting that default would add
+        // the component's table, which enables the component and changes unrelated files.
+        changes.retain(|change| !stays_disabled(&change.path, &ledger.inventory, &self.flat));
         let variables = referenced_names(self.world, assessment.index);
         let is_referenced = |change: &ChangedValue| {
             variables.iter().any(|name| is_within(&change.path, name) || is_within(name, &change.path))
@@ -150,6 +162,13 @@ impl<'a> ChangeExplainer<'a> {
     }
 }
 
+/// Returns whether `path` belongs to a component that is disabled and was not enabled `before`.
+fn stays_disabled(path: &str, before: &FlatInventory, now: &FlatInventory) -> bool {
+    let key = format!("{}.enabled", path.split('.').next().unwrap_or_default());
+    now.get(&key).is_some_and(|value| value == "false")
+        && before.get(&key).is_none_or(|value| value == "false")
+}
+
 /// Returns whether `path` is `table` or a key or element inside it.
 fn is_within(path: &str, table: &str) -> bool {
     path.strip_prefix(table).is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
@@ -160,7 +179,7 @@ mod tests {
     use serde_json::Value as Json;
 
     use super::*;
-    use crate::cmd::tests::load_workspace;
+    use crate::cmd::tests::{TestProject, load_workspace};
     use crate::facts::{HostIdentity, Interface};
 
     fn lab_workspace() -> World {
@@ -221,5 +240,15 @@ mod tests {
         let reads = |one: &&Resource| one.kind.manage().templates().contains(&"patroni/dcs.json.j2");
         let id = &world.resources.iter().find(reads).unwrap().id;
         assert_eq!(causes(id, &edits), ["postgres.parameters.pg_stat_statements.max"]);
+    }
+
+    #[test]
+    fn changed_default_of_a_disabled_component_is_not_a_cause() {
+        let world = TestProject::new().with_secrets().workspace();
+        let (mut before, now) = (world.flat_inventory(), world.flat_inventory());
+        assert!(stays_disabled("backup.differential", &before, &now));
+        assert!(!stays_disabled("network.gateway", &before, &now));
+        before.insert("backup.enabled".into(), "true".into());
+        assert!(!stays_disabled("backup.enabled", &before, &now));
     }
 }

@@ -98,7 +98,14 @@ impl PlanWalk<'_> {
     ) {
         let graph = self.planner.graph;
         // Changes in another playbook run earlier but do not produce this resource's facts.
-        let makes_facts = |from: &&NodeIndex| !matches!(graph.dag[**from], GraphNode::PlaybookDone(..));
+        // Likewise, an earlier phase does not remove the path that a command has already created.
+        let has_created = assessment.change.is_none()
+            && matches!(&assessment.kind, Kind::Command(command) if command.creates.is_some());
+        let makes_facts = |from: &&NodeIndex| match graph.dag[**from] {
+            GraphNode::PlaybookDone(..) => false,
+            GraphNode::Phase(..) => !has_created,
+            _ => true,
+        };
         let early = |facts: &Facts| assessment.kind.manage().is_waiting_for_server(facts);
         let late = resource.kind.manage().is_diff_deferred()
             || self.observed.facts.get(&*assessment.host).is_some_and(early);
@@ -107,8 +114,9 @@ impl PlanWalk<'_> {
             let first = graph.label(*first, self.planner.resources);
             assessment.change = Change::Late(format!("known after {first}"));
         }
-        if assessment.change.is_none() && assessment.kind.manage().depends_on_packages() {
-            let is_package = |a: &&Assessment| matches!(a.kind, Kind::Package(_));
+        if assessment.change.is_none() {
+            let kind = assessment.kind.manage();
+            let is_package = |a: &&Assessment| matches!(&a.kind, Kind::Package(package) if kind.depends_on_package(&package.name));
             if let Some(package) = self.changes_on(&assessment.host).find(is_package) {
                 assessment.change = Change::Late(format!("known after {}", package.id));
             }

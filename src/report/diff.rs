@@ -11,6 +11,8 @@ use super::key_diff::diff_by_key;
 use super::sanitize::sanitize_text;
 use super::text::pluralize;
 use crate::facts::MAX_DISPLAY_BYTES;
+use crate::postgres_settings;
+use crate::redact::is_secret_name;
 
 /// The maximum number of lines that are displayed for one diff or new file.
 const MAX_DIFF_LINES: usize = 120;
@@ -92,15 +94,16 @@ const OLD_SECRET_PLACEHOLDER: &str = "(earlier value)";
 /// be masked in `old`, and `masked` is `new` with its secrets masked.
 ///
 /// If `new` contains any secret, each old line that does not occur in `masked` is cut down to the
-/// longest safe prefix that it shares with a new line.
+/// longest safe prefix that it shares with a new line, unless the line is an ordinary setting.
 pub fn redact_old_secrets(old: &str, new: &str, masked: &str) -> String {
     if new == masked {
         return old.to_owned();
     }
-    let kept: BTreeSet<&str> = masked.lines().collect();
+    let kept: BTreeSet<&str> = masked.lines().map(|line| line.trim_end_matches(',')).collect();
+    let is_ordinary = ordinary_setting_filter(new, masked);
     let starts = safe_prefixes(new, masked);
     let hide = |line: &str| {
-        if kept.contains(line) || line.trim().is_empty() {
+        if kept.contains(line.trim_end_matches(',')) || line.trim().is_empty() || is_ordinary(line) {
             return line.to_owned();
         }
         let start = (0..=line.len()).rev().find_map(|at| starts.get(line.get(..at)?));
@@ -115,6 +118,41 @@ pub fn redact_old_secrets(old: &str, new: &str, masked: &str) -> String {
         hidden.pop();
     }
     hidden
+}
+
+/// Returns a predicate for old lines that cannot hold a secret: a PostgreSQL parameter with a one-word
+/// value, or a number, address or boolean under a name that has no secret in the new text.
+fn ordinary_setting_filter<'a>(new: &'a str, masked: &'a str) -> impl Fn(&str) -> bool + 'a {
+    let new_lines: BTreeSet<&str> = new.lines().collect();
+    let names = |has_secret: bool| -> BTreeSet<&'a str> {
+        let lines = masked.lines().filter(|line| new_lines.contains(line) != has_secret);
+        lines.filter_map(split_setting).map(|(name, _)| name).collect()
+    };
+    let (plain_names, secret_names) = (names(false), names(true));
+    move |line: &str| {
+        let Some((name, value)) = split_setting(line) else { return false };
+        let is_word = value.chars().all(|c| c.is_ascii_alphanumeric() || "_-./".contains(c));
+        let is_parameter = is_word && postgres_settings::rows(name).next().is_some();
+        !is_secret_name(name)
+            && !secret_names.contains(name)
+            && (is_parameter || (plain_names.contains(name) && is_number_or_boolean(value)))
+    }
+}
+
+/// Splits `name: value`, `name = value` or `name value`, and removes quotes and a final comma.
+fn split_setting(line: &str) -> Option<(&str, &str)> {
+    let (name, value) = line.trim().split_once(['=', ':', ' '])?;
+    let value = value.trim_start_matches([' ', '=']).trim_end_matches(',');
+    Some((name.trim_matches(['"', '\'']), value.trim_matches(['"', '\''])))
+}
+
+/// Returns whether `value` is a boolean, a number with an optional unit, or an IPv4 address.
+fn is_number_or_boolean(value: &str) -> bool {
+    const UNITS: [&str; 11] = ["", "ms", "s", "m", "min", "h", "d", "kb", "mb", "gb", "tb"];
+    let value = value.to_ascii_lowercase();
+    let unit = value.trim_start_matches(|c: char| c.is_ascii_digit() || "-./:".contains(c));
+    ["true", "false", "on", "off", "yes", "no"].contains(&value.as_str())
+        || (unit.len() < value.len() && UNITS.contains(&unit))
 }
 
 /// Returns a prefix of each new line that is safe to show: the text before its secret or, if it has
@@ -154,7 +192,7 @@ mod tests {
         let new = "user: a\npassword: NEW\nport: 1\n";
         let masked = "user: a\npassword: (db)\nport: 1\n";
         let old = redact_old_secrets("user: a\npassword: OLD\nport: 2\n", new, masked);
-        assert_eq!(old, "user: a\npassword: (earlier value)\nport: (earlier value)\n");
+        assert_eq!(old, "user: a\npassword: (earlier value)\nport: 2\n");
         assert_eq!(redact_old_secrets("OLD", "NEW", "(db)"), "(earlier value)");
         assert_eq!(redact_old_secrets("a\n", "a\n", "a\n"), "a\n");
         assert_eq!(redact_old_secrets(masked, new, masked), masked);
@@ -173,6 +211,20 @@ mod tests {
         ] {
             let hidden = redact_old_secrets(&format!("user: a\n{line}\n"), new, masked);
             assert!(hidden.starts_with("user: a\n") && !hidden.contains("OLD"), "{hidden}");
+        }
+    }
+
+    #[test]
+    fn ordinary_values_stay_visible_next_to_a_secret() {
+        let new = "\"name\": \"a b\",\nttl: 30\nauth: none\npin: NEW\n";
+        let redact = |old| redact_old_secrets(old, new, &new.replace("NEW", "(db)"));
+        for line in
+            ["\"name\": \"a b\"", "ttl: 20s", "  \"statement_timeout\": \"30s\",", "wal_level = logical"]
+        {
+            assert_eq!(redact(line), line);
+        }
+        for line in ["pin: 4711", "code: 4711", "auth: x4711", "archive_command = 'put 4711'"] {
+            assert!(!redact(line).contains("4711"), "{line}");
         }
     }
 }

@@ -120,9 +120,9 @@ pub trait ResourceKind: Removable {
         false
     }
 
-    /// Returns whether the desired state comes from installed packages, so that the resource must
-    /// be assessed after they are installed.
-    fn depends_on_packages(&self) -> bool {
+    /// Returns whether the desired state may come from the named package, so that the resource
+    /// must be assessed after the package is installed.
+    fn depends_on_package(&self, _package: &str) -> bool {
         false
     }
 

@@ -69,8 +69,9 @@ impl ResourceKind for PostgresExtension {
         psql_script(&self.server, &self.database, &text)
     }
 
-    fn depends_on_packages(&self) -> bool {
-        true
+    /// Extensions come in packages such as `postgresql-17-pgvector` and `timescaledb-2-postgresql-17`.
+    fn depends_on_package(&self, package: &str) -> bool {
+        package.contains("postgresql-") || package.contains(&self.name)
     }
 
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {

@@ -210,6 +210,18 @@ fn command_is_late_only_if_its_own_dependency_changes() {
 }
 
 #[test]
+fn command_that_created_its_path_ignores_unrelated_packages() {
+    let steps = "[[step]]\nname = \"tools\"\npackage = [\"curl\"]\n\n\
+                 [[step]]\nname = \"init\"\ncommand = { run = \"true\", creates = \"/made\" }\n";
+    let world = TestModel::tiny(steps, None);
+    let mut observed = observe_empty_hosts(&world);
+    add_file(observed.facts.get_mut("n1").unwrap(), &File::literal("/made", ""), Some("0000"));
+    let plan = plan(&world, &observed);
+    assert_eq!(find_assessment(&plan, "n1/command:init").change, Change::None);
+    assert!(matches!(find_assessment(&plan, "n2/command:init").change, Change::Late(_)));
+}
+
+#[test]
 fn plans_differ_if_one_of_their_changes_differs() {
     let world = TestModel::tiny(STEPS, None);
     let [one, same, other] =

@@ -168,6 +168,7 @@ fn extension_is_assessed_after_its_package() {
     let after = "known after node1/package:postgresql-17-timescaledb".to_owned();
     assert_eq!(change_with_pins("postgresql-17-timescaledb = \"9\"\n"), Some(Change::Late(after)));
     assert_eq!(change_with_pins(""), Some(Change::None));
+    assert_eq!(change_with_pins("etcd-server = \"9\"\n"), Some(Change::None));
 }
 
 #[test]
