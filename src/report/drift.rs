@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::plan::tagged_json;
 use super::plan_entry::color_diff_line;
 use super::sanitize::sanitize_line;
+use super::stored_terms::display_clause;
 use super::text::{indented, pluralize, push_line};
 use super::ui::OutputStyle;
 use crate::plan::Unreachable;
@@ -165,7 +166,8 @@ impl DriftFinding {
     fn text(&self, hosts: &[&str], paint: OutputStyle) -> String {
         let mut hosts = hosts.to_vec();
         hosts.sort_unstable();
-        let what: Vec<String> = self.what.iter().map(|clause| sanitize_line(clause)).collect();
+        let what: Vec<String> =
+            self.what.iter().map(|clause| display_clause(&sanitize_line(clause))).collect();
         let what = if what.is_empty() { String::new() } else { format!(": {}", what.join("; ")) };
         let why = sanitize_line(&self.why);
         let why = if why.is_empty() { why } else { paint.dim(&format!(" ({why})")) };

@@ -44,6 +44,7 @@ pub mod section;
 mod service;
 pub(crate) mod size;
 pub mod status;
+mod stored_terms;
 pub mod table;
 mod tty;
 pub mod ui;

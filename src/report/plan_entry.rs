@@ -2,6 +2,7 @@
 
 use super::plan::{ActionKind, PlannedAction};
 use super::sanitize::{sanitize_line, sanitize_text};
+use super::stored_terms::{display_field_name, display_field_value};
 use super::text::{pluralize, push_line};
 use super::ui::OutputStyle;
 use crate::resource::{EFFECTIVE_SETTINGS_FIELD, FieldChange, describe_differences};
@@ -151,17 +152,19 @@ fn is_shown_by_default(sign: ActionKind, field: &FieldChange) -> bool {
 }
 
 fn field_text(sign: ActionKind, field: &FieldChange) -> String {
-    let shown = |value: &str| if value.is_empty() { "(none)".to_owned() } else { sanitize_line(value) };
+    let shown = |value: &str| {
+        if value.is_empty() { "(none)".to_owned() } else { sanitize_line(&display_field_value(value)) }
+    };
+    let name = display_field_name(&field.name);
     if field.name == EFFECTIVE_SETTINGS_FIELD {
         let clauses: Vec<String> =
             describe_differences(&field.from, &field.to).iter().map(|clause| sanitize_line(clause)).collect();
-        return format!("effective settings: {}", clauses.join("\n                          "));
+        return format!("{name}: {}", clauses.join("\n                          "));
     }
     if sign == ActionKind::Add || field.from.is_empty() {
-        return format!("{} = {}", field.name, shown(&field.to));
+        return format!("{name} = {}", shown(&field.to));
     }
-    let pending = field.from.strip_prefix("owes a ").map(|action| format!("pending {action}"));
-    format!("{}: {} -> {}", field.name, shown(pending.as_ref().unwrap_or(&field.from)), shown(&field.to))
+    format!("{name}: {} -> {}", shown(&field.from), shown(&field.to))
 }
 
 pub(super) fn color_diff_line(line: &str, paint: OutputStyle) -> String {

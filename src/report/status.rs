@@ -10,6 +10,7 @@ use super::plan::tagged_json;
 use super::sanitize::sanitize_line;
 use super::section::{LineSeverity, StatusSection};
 pub use super::service::ServiceStatus;
+use super::stored_terms::display_status_cell;
 use super::table::format_table;
 use super::text::{indented, push_line};
 use super::ui::OutputStyle;
@@ -103,7 +104,7 @@ impl ClusterStatus {
 
     fn table(&self) -> String {
         let cell = |value: Option<&Value>| match value {
-            Some(Value::String(text)) if !text.is_empty() => text.clone(),
+            Some(Value::String(text)) if !text.is_empty() => display_status_cell(text),
             Some(Value::Bool(true)) => "yes".to_owned(),
             _ => "-".to_owned(),
         };

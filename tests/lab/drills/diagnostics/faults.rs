@@ -112,7 +112,7 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
                 "cluster.toml:",
                 ": healthy, but some nodes could not be checked",
             ],
-            forbidden: &["no node", "not known", "is unknown", "an unknown node"],
+            forbidden: &["no node", "  unknown ", "is unknown", "an unknown node"],
         },
         plan: host_skipped(&["! HOST presents an untrusted host key"], &[]),
         drift: host_skipped(&["! HOST presents an untrusted host key"], &[]),
@@ -185,7 +185,7 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
         forbidden: &["no node holds the VIP", "untrusted host key", "rejects every SSH key"],
         status: ExpectedDiagnostics {
             exit: &[4],
-            required: &["! HOST is unreachable", "4 of 5 alive", "no answer", "cold: unhealthy"],
+            required: &["! HOST is unreachable", "4 of 5 alive", "no response", "cold: unhealthy"],
             forbidden: &["5 of 5"],
         },
         plan: host_skipped(UNREACHABLE, OTHER_SKIP_REASONS),
@@ -219,7 +219,7 @@ pub(super) const FAULTS: &[DiagnosedFault] = &[
         forbidden: &["no node holds the VIP", "! HOST is unreachable", "it was the leader"],
         status: ExpectedDiagnostics {
             exit: &[2],
-            required: &["5 of 5 alive", "no answer", "Patroni on HOST is not responding"],
+            required: &["5 of 5 alive", "no response", "Patroni on HOST is not responding"],
             forbidden: &["HOST is not responding:"],
         },
         plan: ExpectedDiagnostics {

@@ -1,0 +1,59 @@
+//! Translates terms that ledgers, saved plans and JSON fields must keep into the terms that users see.
+
+use crate::resource::{EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD};
+
+/// The stored prefix of a pending restart or reload.
+const PENDING_PREFIX: &str = "owes a ";
+
+/// Returns the display name of a resource's field.
+pub(super) fn display_field_name(name: &str) -> &str {
+    match name {
+        EFFECTIVE_SETTINGS_FIELD => "effective settings",
+        FILES_READ_FIELD => "loaded files",
+        "files of others" => "unmanaged overrides",
+        other => other,
+    }
+}
+
+/// Returns the display text of a field's whole value.
+pub(super) fn display_field_value(value: &str) -> String {
+    match value.strip_prefix(PENDING_PREFIX) {
+        Some(action) => format!("pending {action}"),
+        None if value == "in force" => "in effect".to_owned(),
+        None => value.to_owned(),
+    }
+}
+
+/// Returns the display text of a drift clause, such as `configuration is owes a restart`.
+pub(super) fn display_clause(clause: &str) -> String {
+    // The spaces make each term match only as whole words.
+    let terms = [
+        (" owes a restart", " pending restart"),
+        (" owes a reload", " pending reload"),
+        (" in force ", " in effect "),
+        (" in force, ", " in effect, "),
+        (" files of others ", " unmanaged overrides "),
+    ];
+    let translate = |text: String, (stored, shown)| text.replace::<&str>(stored, shown);
+    terms.into_iter().fold(format!(" {clause} "), translate).trim().to_owned()
+}
+
+/// Returns the display text of a cell of the status table, which may combine several states.
+pub(super) fn display_status_cell(cell: &str) -> String {
+    cell.replace("not known", "unknown").replace("no answer", "no response")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_stored_terms_are_translated() {
+        let values = ["owes a restart: fsync changed", "in force", "in forced mode"].map(display_field_value);
+        assert_eq!(values, ["pending restart: fsync changed", "in effect", "in forced mode"]);
+        let clauses =
+            ["a would change to in force", "b is owes a reload", "login forced"].map(display_clause);
+        assert_eq!(clauses, ["a would change to in effect", "b is pending reload", "login forced"]);
+        assert_eq!(["2 not known", "no answer"].map(display_status_cell), ["2 unknown", "no response"]);
+    }
+}
