@@ -17,6 +17,7 @@ pub mod sql;
 pub mod escape;
 pub mod postgres_settings;
 pub mod wildcard;
+pub mod duration;
 pub mod quorum;
 pub mod secret;
 pub mod redact;

@@ -2,6 +2,8 @@
 
 use clap::{Args, Subcommand};
 
+use crate::duration::MINUTES;
+
 /// Make a replica the PostgreSQL primary.
 ///
 /// Writes stop for about 1 s. Asks for confirmation on a terminal; without one, it proceeds.
@@ -46,8 +48,11 @@ pub struct ReinitArgs {
 pub enum MaintenanceCommand {
     /// Pause automatic failover.
     On {
-        /// Resume automatic failover after this many minutes.
-        #[arg(long = "for", value_name = "MINUTES", value_parser = clap::value_parser!(u32).range(1..=10_080))]
+        /// Resume automatic failover after this long, such as 30m or 2h.
+        ///
+        /// A number without a unit means minutes. The maximum is 7d.
+        #[arg(long = "for", value_name = "DURATION")]
+        #[arg(value_parser = |text: &str| MINUTES.parse_flag(text, 1..=10_080))]
         minutes: Option<u32>,
     },
     /// Resume automatic failover.

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use super::{AllowArgs, SelectArgs};
+use crate::duration::MINUTES;
 
 /// Show the changes that `apply` would make, and why.
 ///
@@ -104,9 +105,11 @@ pub enum DriftCommand {
 /// With --notify it sends a test message, and exits with 1 if the command fails.
 #[derive(Debug, Args)]
 pub struct TimerArgs {
-    /// Check at this interval in minutes, from 1 to 1440.
-    #[arg(long, value_name = "MINUTES", default_value = "15")]
-    #[arg(value_parser = clap::value_parser!(u32).range(1..=1440))]
+    /// Check at this interval, from 1m to 24h.
+    ///
+    /// A number without a unit means minutes.
+    #[arg(long, value_name = "DURATION", default_value = "15m")]
+    #[arg(value_parser = |text: &str| MINUTES.parse_flag(text, 1..=1440))]
     pub every: u32,
     /// Run this shell command to send an alert when the problems change.
     ///

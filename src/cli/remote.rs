@@ -2,6 +2,8 @@
 
 use clap::Args;
 
+use crate::duration::SECONDS;
+
 /// Run a command as root on all nodes in parallel.
 ///
 /// A single argument is run by a shell, as in `exec "df -h / | tail -n1"`. Several arguments are run as
@@ -11,8 +13,11 @@ pub struct ExecArgs {
     /// Run only on these nodes: a name, a pattern, or @ROLE.
     #[arg(long, value_name = "NODE", value_delimiter = ',')]
     pub on: Vec<String>,
-    /// Time out after this many seconds on each node.
-    #[arg(long, value_name = "SECONDS", default_value = "600")]
+    /// Time out after this long on each node, such as 30s or 5m.
+    ///
+    /// A number without a unit means seconds.
+    #[arg(long, value_name = "DURATION", default_value = "10m")]
+    #[arg(value_parser = |text: &str| SECONDS.parse_flag(text, 0..=u32::MAX))]
     pub timeout: u32,
     /// The command to run.
     #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]

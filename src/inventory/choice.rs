@@ -11,6 +11,7 @@ use super::reader::Node;
 use super::reader::Reader;
 use super::value::{Value, read_text};
 use super::wrong::Wrong;
+use crate::duration;
 
 /// Defines an enum that is read from one of a fixed set of strings. The syntax is `Name: "expected values" {
 /// Variant = "text", ... }`.
@@ -90,24 +91,11 @@ impl Period {
     }
 
     fn parse(text: &str) -> Result<Self, Wrong> {
-        let split = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-        let (number, unit) = text.split_at(split);
-        let millis = match unit {
-            "ms" => 1,
-            "s" => 1000,
-            "m" => 60_000,
-            "h" => 3_600_000,
-            "d" => 86_400_000,
-            _ => 0,
-        };
-        let length = number.parse::<u64>().ok().and_then(|number| number.checked_mul(millis));
-        match length {
-            Some(length) if millis > 0 => {
-                Ok(Self { text: text.to_owned(), length: Duration::from_millis(length) })
-            }
-            _ => Err(Wrong::new("HAC-E012", format!("is {text:?}, which is not a duration"))
-                .help("write an integer and a unit (ms, s, m, h or d), such as \"10s\"")),
-        }
+        let length = duration::parse(text).ok_or_else(|| {
+            Wrong::new("HAC-E012", format!("is {text:?}, which is not a duration"))
+                .help(format!("write {}, such as \"10s\"", duration::SYNTAX))
+        })?;
+        Ok(Self { text: text.to_owned(), length })
     }
 }
 

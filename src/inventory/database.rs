@@ -8,6 +8,7 @@ use super::declared::{Of, PostgresDatabase, PostgresGrant, PostgresHba, Postgres
 use super::major::Major;
 use super::table::table;
 use super::text::HostPath;
+use super::time_count::{Milliseconds, Seconds};
 use super::value::Switch;
 
 choice! {
@@ -36,10 +37,10 @@ table! {
         peer_port: u16 = 2480;
         /// port for metrics and health checks, over plain HTTP
         metrics_port: u16 = 2481;
-        /// heartbeat interval in milliseconds; the default depends on `postgres.preset`
-        heartbeat_interval: Option<u32>;
-        /// election timeout in milliseconds; the default depends on `postgres.preset`
-        election_timeout: Option<u32>;
+        /// heartbeat interval; the default depends on `postgres.preset`
+        heartbeat_interval: Option<Milliseconds>;
+        /// election timeout; the default depends on `postgres.preset`
+        election_timeout: Option<Milliseconds>;
         /// data directory; each member uses a subdirectory
         data: HostPath = "/var/lib/etcd-patroni".into();
         /// evict members that are unreachable for a minute, so that quorum survives sequential failures
@@ -65,12 +66,12 @@ table! {
         dcs: Dcs = Dcs::Etcd;
         /// timing preset: "norm" tolerates network jitter, "fast" fails over sooner
         preset: Preset = Preset::Norm;
-        /// TTL of the leader lock in seconds; the default depends on `preset`
-        ttl: Option<u32>;
-        /// seconds between runs of Patroni's HA loop; the default depends on `preset`
-        loop_wait: Option<u32>;
-        /// seconds for which Patroni retries etcd and PostgreSQL operations; the default depends on `preset`
-        retry_timeout: Option<u32>;
+        /// TTL of the leader lock; the default depends on `preset`
+        ttl: Option<Seconds>;
+        /// interval between runs of Patroni's HA loop; the default depends on `preset`
+        loop_wait: Option<Seconds>;
+        /// time for which Patroni retries etcd and PostgreSQL operations; the default depends on `preset`
+        retry_timeout: Option<Seconds>;
         /// use synchronous replication: commits wait for a standby while one is available
         synchronous: bool = false;
         /// with `synchronous`: "priority" waits for the standbys that Patroni chose, "quorum" for the fastest ones

@@ -16,10 +16,8 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         "address" | "runs_on" if table != "postgres.hba" => "\"192.168.15.101\"",
         "database" | "ingress" | "kubernetes" if table == "vip" => "\"192.168.15.200\"",
         "router_id" => "51",
-        "heartbeat_interval" | "failover_priority" => "100",
-        "election_timeout" => "1000",
-        "ttl" => "30",
-        "loop_wait" | "retry_timeout" | "connection_limit" => "10",
+        "failover_priority" => "100",
+        "connection_limit" => "10",
         "port" => {
             if table == "firewall.allow" {
                 "443"

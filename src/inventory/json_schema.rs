@@ -5,6 +5,7 @@ use serde_json::{Map, Value, json};
 use super::example;
 use super::key::Key;
 use super::schema::Schema;
+use super::time_count::OR_A_DURATION;
 
 impl Schema {
     /// Returns the schema in the format of <https://json-schema.org/draft-07/schema>.
@@ -50,6 +51,7 @@ fn value_schema(expects: &str, value: Option<String>) -> Value {
     let kind = match expects {
         "a list" => return json!({ "type": "array" }),
         "a table" => return json!({ "type": "object" }),
+        _ if expects.contains(OR_A_DURATION) => return json!({ "type": ["integer", "string"] }),
         _ => value,
     };
     let kind = match kind.as_deref().and_then(|value| value.chars().next()) {
@@ -87,6 +89,8 @@ mod tests {
         let keys = &schema["properties"]["ssh"]["properties"]["host_keys"];
         assert_eq!(keys["enum"], serde_json::json!(["strict", "accept-new"]));
         assert!(keys["description"].as_str().unwrap().starts_with("\"accept-new\" pins"));
+        let ttl = &schema["properties"]["postgres"]["properties"]["ttl"];
+        assert_eq!(ttl["type"], serde_json::json!(["integer", "string"]));
         assert_eq!(schema["properties"]["node"]["anyOf"][1]["type"], "array");
     }
 }

@@ -83,6 +83,7 @@ mod table;
 mod tables;
 mod system_names;
 mod text;
+mod time_count;
 mod time_zone;
 mod value;
 mod versions;
@@ -134,5 +135,6 @@ pub use text::{
     Calendar, Cron, DnsName, Email, HostOrTag, HostPath, Interface, K3sRelease, LocalPath, Name,
     PostgresName, Recipient, Release, RoleChange, SecretName, Size, Text, TimeZone, User, Word,
 };
+pub use time_count::{Days, Milliseconds, Seconds};
 pub use value::Switch;
 pub use virtual_router::VirtualRouter;

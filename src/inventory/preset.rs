@@ -6,6 +6,7 @@ use super::database::Preset;
 use super::declared::{Of, PostgresUser};
 use super::model::BuiltIn;
 use super::reader::Places;
+use super::time_count::{Milliseconds, Seconds};
 use super::value::Switch;
 use super::{AddressRange, Cidr, SecretName};
 
@@ -69,11 +70,11 @@ fn resolve_database(tables: &mut BuiltIn, places: &Places) {
     let near = tables.near();
     let (postgres, etcd) = (&mut tables.postgres, &mut tables.etcd);
     let timing = postgres.preset.timing();
-    postgres.ttl.get_or_insert(timing.ttl);
-    postgres.loop_wait.get_or_insert(timing.loop_wait);
-    postgres.retry_timeout.get_or_insert(timing.retry_timeout);
-    etcd.heartbeat_interval.get_or_insert(timing.heartbeat_interval);
-    etcd.election_timeout.get_or_insert(timing.election_timeout);
+    postgres.ttl.get_or_insert(Seconds(timing.ttl));
+    postgres.loop_wait.get_or_insert(Seconds(timing.loop_wait));
+    postgres.retry_timeout.get_or_insert(Seconds(timing.retry_timeout));
+    etcd.heartbeat_interval.get_or_insert(Milliseconds(timing.heartbeat_interval));
+    etcd.election_timeout.get_or_insert(Milliseconds(timing.election_timeout));
     if !places.contains_key("etcd.enabled") {
         etcd.enabled = Switch(postgres.enabled.on());
     }

@@ -35,10 +35,10 @@ pub struct Certificate {
     #[serde(default = "mode")]
     pub mode: String,
     /// The number of days for which a new certificate is valid.
-    #[serde(default = "days")]
+    #[serde(default = "days", deserialize_with = "crate::duration::days")]
     pub days: u64,
     /// The number of remaining days at which the certificate is renewed.
-    #[serde(default = "renew_before_days")]
+    #[serde(default = "renew_before_days", deserialize_with = "crate::duration::days")]
     pub renew_before_days: u64,
     #[serde(skip)]
     pub authority: Option<CertificateAuthority>,

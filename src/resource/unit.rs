@@ -31,11 +31,12 @@ pub struct Unit {
     #[serde(default)]
     pub healthy: Option<String>,
     /// The number of seconds within which the health check must pass.
-    #[serde(default = "health_timeout")]
+    #[serde(default = "health_timeout", deserialize_with = "crate::duration::seconds")]
     pub health_timeout: u32,
     /// The number of seconds for which the unit must stay healthy after a restart or reload.
     /// Otherwise its previous files are restored. The default is 3, and 0 checks only once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "crate::duration::optional_seconds")]
     pub min_healthy: Option<u8>,
     /// The packages whose code the unit runs. Updating one of them causes a pending restart, and
     /// their maintainer scripts are kept from restarting the unit.

@@ -25,7 +25,7 @@ pub struct Wait {
     #[serde(default = "success_threshold")]
     pub success_threshold: u32,
     /// The number of seconds after which the step fails.
-    #[serde(default = "timeout")]
+    #[serde(default = "timeout", deserialize_with = "crate::duration::seconds")]
     pub timeout: u32,
 }
 

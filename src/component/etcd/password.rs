@@ -22,7 +22,7 @@ pub struct EtcdPassword {
     pub user: String,
     /// The seconds to wait before the change, so that clients can load the new password while their
     /// old login still works. Empty if the user has no other clients.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "crate::duration::seconds_template")]
     pub delay: String,
     pub endpoints: String,
     pub ca: String,

@@ -30,7 +30,7 @@ pub struct Manifest {
     #[serde(default)]
     pub path: Option<String>,
     /// The seconds that pods may take to become ready. Pulling images can be slow.
-    #[serde(default = "ready_timeout")]
+    #[serde(default = "ready_timeout", deserialize_with = "crate::duration::seconds")]
     pub ready_timeout: u32,
     /// Whether the manifest counts as applied only once its pods are ready. `status` reports the
     /// pods in either case.

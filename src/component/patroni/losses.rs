@@ -14,7 +14,7 @@ const PROMOTION_SECONDS: u32 = 5;
 const ETCD_ELECTION_SECONDS: u32 = 11;
 
 fn ttl(inventory: &Inventory) -> u32 {
-    inventory.postgres.ttl.unwrap_or(inventory.postgres.preset.timing().ttl)
+    inventory.postgres.ttl.map_or(inventory.postgres.preset.timing().ttl, |seconds| seconds.0)
 }
 
 /// Returns the longest write downtime in seconds, provided that another member can be promoted.
@@ -135,7 +135,10 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<QuorumLosses> {
         restriction.unwrap_or(availability(inventory, has_primary, members > 0))
     };
     let replica = replica_loss(inventory);
-    let loop_wait = inventory.postgres.loop_wait.unwrap_or(inventory.postgres.preset.timing().loop_wait);
+    let loop_wait = inventory
+        .postgres
+        .loop_wait
+        .map_or(inventory.postgres.preset.timing().loop_wait, |seconds| seconds.0);
     let (ttl, worst) = (ttl(inventory), max_downtime_seconds(inventory));
     let (soonest, latest) = (ttl.saturating_sub(loop_wait), ttl + PROMOTION_SECONDS);
     let sequential_losses = if inventory.etcd.last_man_standing {

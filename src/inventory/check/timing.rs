@@ -11,7 +11,7 @@ const MINIMA: [(&str, u32); 3] =
 
 fn patroni_timings(inventory: &Inventory) -> [u32; 3] {
     let postgres = &inventory.postgres;
-    [postgres.ttl, postgres.loop_wait, postgres.retry_timeout].map(Option::unwrap_or_default)
+    [postgres.ttl, postgres.loop_wait, postgres.retry_timeout].map(|time| time.unwrap_or_default().0)
 }
 
 pub(super) fn patroni_minima(inventory: &Inventory) -> Vec<Problem> {
@@ -48,7 +48,7 @@ pub(super) fn patroni_ttl(inventory: &Inventory) -> Vec<Problem> {
 pub(super) fn etcd(inventory: &Inventory) -> Vec<Problem> {
     let etcd = &inventory.etcd;
     let (beat, election) =
-        (etcd.heartbeat_interval.unwrap_or_default(), etcd.election_timeout.unwrap_or_default());
+        (etcd.heartbeat_interval.unwrap_or_default().0, etcd.election_timeout.unwrap_or_default().0);
     let (path, message) = if beat == 0 {
         (
             "etcd.heartbeat_interval",

@@ -14,6 +14,7 @@ use crate::inventory::text::{
     Bucket, Calendar, DnsName, Email, Endpoint, HostPath, Image, Name, Quantity, Release, SecretName, Size,
     Text, Url, User, Word,
 };
+use crate::inventory::time_count::{Days, Milliseconds, Seconds};
 use crate::inventory::value::{Value, accepts, tried};
 use crate::inventory::wrong::Wrong;
 
@@ -71,6 +72,9 @@ pub(super) const TYPES: &[Type] = &[
     named::<User>("user"),
     named::<Size>("size"),
     named::<Period>("duration"),
+    named::<Milliseconds>("milliseconds"),
+    named::<Seconds>("seconds"),
+    named::<Days>("days"),
     named::<Calendar>("calendar"),
     named::<Release>("release"),
     named::<Email>("email"),
