@@ -88,8 +88,23 @@ impl Renames {
             }
         }
         let settings = ledger.inventory.into_iter();
-        ledger.inventory = settings.map(|(key, value)| (self.aliases.current_key(&key), value)).collect();
+        ledger.inventory = settings.map(|(key, value)| self.current_setting(&key, value)).collect();
         ledger
+    }
+
+    /// Translates one entry of a flattened inventory. `text` is JSON, and may be a whole list of tables.
+    fn current_setting(&self, key: &str, text: String) -> (String, String) {
+        let key = self.aliases.current_key(key);
+        let Ok(mut value) = serde_json::from_str::<Json>(&text) else { return (key, text) };
+        let stored = value.clone();
+        for alias in self.aliases.in_scope(Scope::InventoryKey) {
+            if let Some(path) = alias.old.strip_prefix(&key).and_then(|rest| rest.strip_prefix('.')) {
+                rename_key(&mut value, path, &alias.new);
+            }
+        }
+        let new_name = |old| self.aliases.replacement(Scope::InventoryValue, &format!("{key}={old}"));
+        let value = stored.as_str().and_then(new_name).map_or(value, Json::from);
+        (key, if value == stored { text } else { value.to_string() })
     }
 
     fn current_id(&self, id: String) -> String {
@@ -205,6 +220,25 @@ sysctl = { "vm.swappiness" = "1" }
         assert_eq!((&owned.kind, owned.playbook.as_str()), (&json!({ "user": { "name": "shop" } }), "shop"));
         assert_eq!(ledger.inventory.keys().collect::<Vec<_>>(), ["shop.persistence"]);
         assert_eq!(renames().upgrade_ledger(ledger.clone()), ledger);
+    }
+
+    #[test]
+    fn stored_inventory_values_get_their_current_names() {
+        let ledger = |settings: &[(&str, Json)]| Ledger {
+            inventory: settings.iter().map(|(key, value)| ((*key).to_owned(), value.to_string())).collect(),
+            ..Ledger::default()
+        };
+        let old = ledger(&[
+            ("postgres.preset", json!("norm")),
+            ("postgres.user", json!([{ "name": "norm", "of": "cluster" }])),
+            ("s3.folder", json!("norm")),
+        ]);
+        let new = ledger(&[
+            ("postgres.preset", json!("normal")),
+            ("postgres.user", json!([{ "name": "norm", "instance": "cluster" }])),
+            ("s3.prefix", json!("norm")),
+        ]);
+        assert_eq!(Renames::new(Aliases::built_in(), &[]).upgrade_ledger(old), new);
     }
 
     #[test]

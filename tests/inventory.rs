@@ -250,7 +250,7 @@ fn derived_values_are_located_at_their_source() {
     let read = inventory::parse("lab.toml", text.as_bytes()).unwrap();
     let at = |path: &str| read.place_of(path).map(|place| text[place.span].to_owned());
     assert_eq!(at("vip.database").as_deref(), Some("\"192.168.15.200\""));
-    assert_eq!(at("vip.router_id").as_deref(), Some("\"192.168.15.200\""));
+    assert_eq!(at("vip.virtual_router_id").as_deref(), Some("\"192.168.15.200\""));
     assert_eq!(at("postgres.ttl").as_deref(), Some("\"fast\""));
     assert_eq!(at("node[1].address").as_deref(), Some("\"192.168.15.102\""));
     assert_eq!(at("node[1].port").as_deref(), Some("[[node]]"));

@@ -3,7 +3,7 @@
 //! Keys, values and steps of a component that is written as a playbook are declared in the
 //! `[aliases]` table of that playbook instead.
 
-use super::Scope::{self, Argument, Variable};
+use super::Scope::{self, Argument, InventoryKey, InventoryValue, Variable};
 
 /// Scope, deprecated name and replacement. [`Scope`] documents the form of each line.
 pub(super) const ALIASES: &[(Scope, &str, &str)] = &[
@@ -14,6 +14,14 @@ pub(super) const ALIASES: &[(Scope, &str, &str)] = &[
     (Argument, "node hand-over", "drain"),
     (Argument, "drill isolate-in-turn", "isolate-sequentially"),
     (Argument, "exec --limit", "--timeout"),
+    (InventoryKey, "drift.known.what", "resource"),
+    (InventoryKey, "postgres.database.of", "instance"),
+    (InventoryKey, "postgres.grant.of", "instance"),
+    (InventoryKey, "postgres.hba.of", "instance"),
+    (InventoryKey, "postgres.user.of", "instance"),
+    (InventoryKey, "s3.folder", "prefix"),
+    (InventoryKey, "vip.router_id", "virtual_router_id"),
+    (InventoryValue, "postgres.preset=norm", "normal"),
     (Variable, "computed.keepalived_hosts", "computed.with.keepalived"),
     (Variable, "computed.postgres_hosts", "computed.with.postgres"),
     (Scope::PlaybookKey, "playbook.several", "repeatable"),

@@ -167,7 +167,7 @@ fn router_id_conflict(
     // Only the database VIP has a configurable router ID. The other ID is the last octet of the
     // VIP.
     let (setting, path) = match router.name {
-        "database" => ("router_id", "vip.router_id".to_owned()),
+        "database" => ("virtual_router_id", "vip.virtual_router_id".to_owned()),
         name => (name, router.path()),
     };
     let location = location_suffix(world, &path);
@@ -241,7 +241,7 @@ mod tests {
         let messages = found.refusals.join("\n").replace(&format!("{}/", dir.path().display()), "");
         insta::assert_snapshot!(messages, @r"
         VIP 192.168.15.200 is already in use by MAC 52:54:00:12:34:56 (seen from node1, node2): remove it from that machine (find it with `ip neigh` or on the switch), or set `database` in [vip] to a free address (cluster.toml:37)
-        VRRP router ID 200 is already in use by 192.168.15.7, MAC b (seen from node1): groups that share an ID accept each other's advertisements; change `router_id` in [vip] to get another ID (1 to 255) (cluster.toml:37)
+        VRRP router ID 200 is already in use by 192.168.15.7, MAC b (seen from node1): groups that share an ID accept each other's advertisements; change `virtual_router_id` in [vip] to get another ID (1 to 255) (cluster.toml:37)
         ");
         assert!(found.remarks.is_empty());
     }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::world::World;
 use crate::error::{Failure, Reason};
-use crate::inventory::{Of, PostgresDatabase};
+use crate::inventory::{PostgresDatabase, PostgresInstance};
 use crate::report::ui::Ui;
 
 /// Prints the URL of each database and the command that shows its owner's password.
@@ -19,7 +19,8 @@ pub(super) fn print_urls(ui: &Ui, world: &World) -> Result<(), Failure> {
     for database in &inventory.postgres.database {
         let url = database_url(world, database);
         let user = context["postgres"]["user"].as_array().into_iter().flatten();
-        let is_owner = |user: &&Value| user["name"] == *database.owner && user["of"] == database.of.as_str();
+        let is_owner =
+            |user: &&Value| user["name"] == *database.owner && user["instance"] == database.instance.as_str();
         let user = user.clone().find(is_owner);
         let secret = user
             .and_then(|user| user["password"].as_str())
@@ -37,10 +38,10 @@ pub(super) fn superuser_url(world: &World) -> String {
 }
 
 fn database_url(world: &World, database: &PostgresDatabase) -> String {
-    if database.of == Of::Cluster {
+    if database.instance == PostgresInstance::Cluster {
         return primary_url(world, &database.owner, &database.name);
     }
-    let instance = database.of.as_str();
+    let instance = database.instance.as_str();
     let port = &world.inventory.context()[instance]["port"];
     let host = world
         .hosts
@@ -79,11 +80,11 @@ mod tests {
             owner = "shop"
             [[postgres.user]]
             name = "shop"
-            of = "timescaledb"
+            instance = "timescaledb"
             [[postgres.database]]
             name = "heat"
             owner = "shop"
-            of = "timescaledb"
+            instance = "timescaledb"
         "#;
         std::fs::write(&file, include_str!("../../inventories/lab.toml").to_owned() + more).unwrap();
         let world = load_workspace(file);

@@ -31,7 +31,7 @@ pub(super) fn separate_known_drift(
             inventory.place_of(&format!("drift.known[{index}]")).map(|place| format_location(&place));
         format!(
             "No drift matches the drift.known entry {}: remove it from {}",
-            known_drift.what,
+            known_drift.resource,
             location.unwrap_or_default()
         )
     };
@@ -67,5 +67,5 @@ fn append_reason(why: &str, more: &str) -> String {
 fn matches_id(entry: &KnownDrift, id: &str) -> bool {
     let label = id.split_once('/').map_or(id, |(_, label)| label);
     let name = label.split_once(':').map_or(label, |(_, name)| name);
-    [id, label, name].iter().any(|known| matches(&entry.what, known))
+    [id, label, name].iter().any(|known| matches(&entry.resource, known))
 }

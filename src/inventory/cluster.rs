@@ -172,7 +172,7 @@ table! {
         /// VIP of the Kubernetes API; fails over between the K3s servers
         kubernetes: Option<Ipv4Addr>;
         /// VRRP router ID of the database VIP; defaults to the VIP's last octet
-        router_id: Option<u32>;
+        virtual_router_id: Option<u32>;
     }
 }
 

@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 
-use super::declared::{Of, PostgresDatabase, PostgresGrant, PostgresHba, PostgresUser};
+use super::declared::{PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresUser};
 use super::table::Table as _;
 use super::tables::Tables;
 
@@ -11,7 +11,7 @@ use super::tables::Tables;
 const SUPERUSER: &str = "postgres";
 
 pub(super) struct Contents {
-    of: Of,
+    instance: PostgresInstance,
     users: Vec<PostgresUser>,
     databases: Vec<PostgresDatabase>,
     grants: Vec<PostgresGrant>,
@@ -19,17 +19,17 @@ pub(super) struct Contents {
 }
 
 impl Contents {
-    pub(super) fn of(tables: &Tables, of: Of) -> Self {
+    pub(super) fn of(tables: &Tables, instance: PostgresInstance) -> Self {
         let postgres = &tables.postgres;
-        let (owner, database) = timescaledb_defaults(tables, of).unzip();
-        let users = postgres.user.iter().filter(|item| item.of == of).cloned();
-        let databases = postgres.database.iter().filter(|item| item.of == of).cloned();
+        let (owner, database) = timescaledb_defaults(tables, instance).unzip();
+        let users = postgres.user.iter().filter(|item| item.instance == instance).cloned();
+        let databases = postgres.database.iter().filter(|item| item.instance == instance).cloned();
         Self {
-            of,
+            instance,
             users: owner.into_iter().chain(users).collect(),
             databases: database.into_iter().chain(databases).collect(),
-            grants: postgres.grant.iter().filter(|item| item.of == of).cloned().collect(),
-            hba: postgres.hba.iter().filter(|item| item.of == of).cloned().collect(),
+            grants: postgres.grant.iter().filter(|item| item.instance == instance).cloned().collect(),
+            hba: postgres.hba.iter().filter(|item| item.instance == instance).cloned().collect(),
         }
     }
 
@@ -46,7 +46,8 @@ impl Contents {
 
     /// Returns the extensions of `database`. In the `TimescaleDB` instance they always include `timescaledb`.
     fn extensions(&self, database: &PostgresDatabase) -> Vec<Value> {
-        let implied = (self.of == Of::Timescaledb).then_some(Of::Timescaledb.as_str());
+        let implied = (self.instance == PostgresInstance::Timescaledb)
+            .then_some(PostgresInstance::Timescaledb.as_str());
         let declared = database.extensions.iter().map(|name| &**name).filter(|name| Some(*name) != implied);
         implied
             .into_iter()
@@ -68,15 +69,22 @@ impl Contents {
     }
 }
 
-/// Returns the owner and database that `[timescaledb]` configures, if `of` is that instance.
-fn timescaledb_defaults(tables: &Tables, of: Of) -> Option<(PostgresUser, PostgresDatabase)> {
+/// Returns the owner and database that `[timescaledb]` configures, if `instance` is that instance.
+fn timescaledb_defaults(
+    tables: &Tables,
+    instance: PostgresInstance,
+) -> Option<(PostgresUser, PostgresDatabase)> {
     let setting = |key: &str| tables.setting(&format!("timescaledb.{key}"))?.as_str();
     let (owner, database) = (setting("owner")?, setting("database")?);
     let password = Some(setting("password")?.into());
-    let user = PostgresUser { name: owner.into(), password, of, ..PostgresUser::defaults() };
-    let database =
-        PostgresDatabase { name: database.into(), owner: owner.into(), of, ..PostgresDatabase::defaults() };
-    (of == Of::Timescaledb).then_some((user, database))
+    let user = PostgresUser { name: owner.into(), password, instance, ..PostgresUser::defaults() };
+    let database = PostgresDatabase {
+        name: database.into(),
+        owner: owner.into(),
+        instance,
+        ..PostgresDatabase::defaults()
+    };
+    (instance == PostgresInstance::Timescaledb).then_some((user, database))
 }
 
 fn user(user: &PostgresUser) -> Value {

@@ -4,7 +4,7 @@ use serde::Serialize;
 use serde_json::{Map, Value, json};
 
 use super::contents::Contents;
-use super::declared::Of;
+use super::declared::PostgresInstance;
 use super::host::{Host, hosts};
 use super::ports::{ports, reach};
 use super::quorum::Votes;
@@ -60,8 +60,9 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "quorum": votes.quorum(),
         "vote_margin": votes.margin(),
     });
-    for (name, of) in [("postgres", Of::Cluster), ("timescaledb", Of::Timescaledb)] {
-        for (kind, list) in Contents::of(tables, of).lists() {
+    let instances = [("postgres", PostgresInstance::Cluster), ("timescaledb", PostgresInstance::Timescaledb)];
+    for (name, instance) in instances {
+        for (kind, list) in Contents::of(tables, instance).lists() {
             computed[format!("{name}_{kind}")] = list;
         }
     }

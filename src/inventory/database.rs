@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use super::address::Cidr;
 use super::choice::{Scalar, choice};
-use super::declared::{Of, PostgresDatabase, PostgresGrant, PostgresHba, PostgresSlot, PostgresUser};
+use super::declared::{
+    PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSlot, PostgresUser,
+};
 use super::major::Major;
 use super::table::table;
 use super::text::HostPath;
@@ -13,7 +15,7 @@ use super::value::Switch;
 
 choice! {
     /// A timing preset, which trades failure detection speed against tolerance of network jitter.
-    Preset: "\"norm\" or \"fast\"" { Norm = "norm", Fast = "fast" }
+    Preset: "\"normal\" or \"fast\"" { Normal = "normal", Fast = "fast" }
     /// The source of the `PostgreSQL` and Patroni packages.
     Packages: "\"debian\" or \"pgdg\"" { Debian = "debian", Pgdg = "pgdg" }
     /// The distributed configuration store (DCS) that holds Patroni's leader lock.
@@ -64,8 +66,8 @@ table! {
         rest_port: u16 = 8008;
         /// distributed configuration store that holds Patroni's leader lock
         dcs: Dcs = Dcs::Etcd;
-        /// timing preset: "norm" tolerates network jitter, "fast" fails over sooner
-        preset: Preset = Preset::Norm;
+        /// timing preset: "normal" tolerates network jitter, "fast" fails over sooner
+        preset: Preset = Preset::Normal;
         /// TTL of the leader lock; the default depends on `preset`
         ttl: Option<Seconds>;
         /// interval between runs of Patroni's HA loop; the default depends on `preset`
@@ -110,9 +112,9 @@ table! {
 impl Postgres {
     /// Returns true if a user, database or grant is declared for the Patroni cluster.
     pub fn declares_objects(&self) -> bool {
-        let is_cluster = |of: Of| of == Of::Cluster;
-        self.user.iter().any(|user| is_cluster(user.of))
-            || self.database.iter().any(|database| is_cluster(database.of))
-            || self.grant.iter().any(|grant| is_cluster(grant.of))
+        let is_cluster = |instance: PostgresInstance| instance == PostgresInstance::Cluster;
+        self.user.iter().any(|user| is_cluster(user.instance))
+            || self.database.iter().any(|database| is_cluster(database.instance))
+            || self.grant.iter().any(|grant| is_cluster(grant.instance))
     }
 }

@@ -7,7 +7,7 @@ use super::text::{PostgresName, SecretName, Word};
 
 choice! {
     /// The `PostgreSQL` instance that an object belongs to.
-    Of: "\"cluster\" or \"timescaledb\"" { Cluster = "cluster", Timescaledb = "timescaledb" }
+    PostgresInstance: "\"cluster\" or \"timescaledb\"" { Cluster = "cluster", Timescaledb = "timescaledb" }
     /// The kind of object that a privilege is granted on.
     GrantOn: "\"database\", \"schema\", \"tables\" or \"sequences\"" {
         Database = "database", Schema = "schema", Tables = "tables", Sequences = "sequences",
@@ -48,7 +48,7 @@ table! {
         /// roles that this role is a member of
         member_of: Vec<PostgresName>;
         /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
-        of: Of = Of::Cluster;
+        instance: PostgresInstance = PostgresInstance::Cluster;
     }
 }
 
@@ -64,7 +64,7 @@ table! {
         /// maximum number of concurrent connections; unlimited by default
         connection_limit: Option<u32>;
         /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
-        of: Of = Of::Cluster;
+        instance: PostgresInstance = PostgresInstance::Cluster;
     }
 }
 
@@ -82,7 +82,7 @@ table! {
         /// privileges to grant
         privileges: Vec<Privilege>;
         /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
-        of: Of = Of::Cluster;
+        instance: PostgresInstance = PostgresInstance::Cluster;
     }
 }
 
@@ -100,7 +100,7 @@ table! {
         /// authentication method
         method: Word = "scram-sha-256".into();
         /// PostgreSQL instance: the Patroni cluster, or the instance of `[timescaledb]`
-        of: Of = Of::Cluster;
+        instance: PostgresInstance = PostgresInstance::Cluster;
     }
 }
 
@@ -146,7 +146,7 @@ impl GrantOn {
 impl PostgresHba {
     /// Formats the rule as a line of `pg_hba.conf`.
     pub fn line(&self) -> String {
-        let Self { r#type, database, user, address, method, of: _ } = self;
+        let Self { r#type, database, user, address, method, instance: _ } = self;
         let address = address.map(|address| format!("{address} ")).unwrap_or_default();
         format!("{type} {database} {user} {address}{method}")
     }

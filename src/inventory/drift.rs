@@ -16,7 +16,7 @@ table! {
     /// `[[drift.known]]`
     KnownDrift {
         /// resource name as `drift-check` prints it, or its path; * and ? are wildcards
-        what: Text;
+        resource: Text;
         /// reason for accepting the drift
         reason: Text;
         /// last day (UTC) on which the drift is ignored

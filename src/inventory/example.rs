@@ -15,7 +15,7 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         "gateway" => "\"192.168.15.1\"",
         "address" | "runs_on" if table != "postgres.hba" => "\"192.168.15.101\"",
         "database" | "ingress" | "kubernetes" if table == "vip" => "\"192.168.15.200\"",
-        "router_id" => "51",
+        "virtual_router_id" => "51",
         "failover_priority" => "100",
         "connection_limit" => "10",
         "port" => {

@@ -81,6 +81,7 @@ impl Inventory {
         let mut context = context::context(&self.tables);
         self.aliases().add_deprecated_variables(&mut context);
         self.legacy.add_removed_variables(&mut context);
+        super::legacy::keep_former_preset_name(&mut context);
         context
     }
 

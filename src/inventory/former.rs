@@ -5,12 +5,14 @@ use toml::{Table, Value};
 
 use super::file::Inventory;
 use super::load::checked;
+use crate::alias::replay;
 
 impl Inventory {
     /// Returns a copy of the inventory with the values at the given paths (`vip.database`, `node[0].address`)
     /// replaced. A value of `None` removes the key. Returns `None` if a path cannot be resolved.
     pub fn with<'v>(&self, values: impl IntoIterator<Item = (&'v str, Option<&'v Json>)>) -> Option<Self> {
-        let mut table: Table = self.source.text.parse().ok()?;
+        // The paths use current names, which the file may not.
+        let mut table: Table = replay(&self.source.text, self.rewrites())?.parse().ok()?;
         for (path, value) in values {
             let value = value.filter(|value| !value.is_null());
             let value = value.map(|value| Value::try_from(without_nulls(value))).transpose().ok()?;

@@ -258,6 +258,14 @@ impl Legacy {
     }
 }
 
+/// Gives templates the preset "normal" under its former name. A user's template may print or compare the
+/// value, and its output must not change in an upgrade.
+pub(super) fn keep_former_preset_name(context: &mut Json) {
+    if context["postgres"]["preset"] == "normal" {
+        context["postgres"]["preset"] = "norm".into();
+    }
+}
+
 fn apply_aliases(rewriter: &mut Rewriter<'_, '_>, catalog: &Catalog) {
     for alias in catalog.aliases().outermost_first(Scope::InventoryKey) {
         let (table, _) = alias.old.rsplit_once('.').unwrap_or_default();

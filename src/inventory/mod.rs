@@ -100,7 +100,8 @@ pub use database::{Dcs, Etcd, Packages, Postgres, Preset, SynchronousMode, Watch
 pub use date::Date;
 pub use declaration::{Declaration, Setting};
 pub use declared::{
-    GrantOn, HbaType, Of, PostgresDatabase, PostgresGrant, PostgresHba, PostgresSlot, PostgresUser, Privilege,
+    GrantOn, HbaType, PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSlot,
+    PostgresUser, Privilege,
 };
 pub use draft::{InventoryDraft, Machine};
 pub use drift::{Drift, KnownDrift};

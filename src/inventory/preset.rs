@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use super::database::Preset;
-use super::declared::{Of, PostgresUser};
+use super::declared::{PostgresInstance, PostgresUser};
 use super::model::BuiltIn;
 use super::reader::Places;
 use super::time_count::{Milliseconds, Seconds};
@@ -25,7 +25,7 @@ pub struct Timing {
 impl Preset {
     pub fn timing(self) -> Timing {
         match self {
-            Self::Norm => Timing {
+            Self::Normal => Timing {
                 ttl: 30,
                 loop_wait: 5,
                 retry_timeout: 10,
@@ -55,7 +55,7 @@ pub(super) const TAKEN_FROM: &[(&str, &str)] = &[
     ("etcd.enabled", "postgres.enabled"),
     ("postgres.allow", "network.subnet"),
     ("postgres.data", "postgres.version"),
-    ("vip.router_id", "vip.database"),
+    ("vip.virtual_router_id", "vip.database"),
     ("metallb.pool", "vip.ingress"),
     ("ingress.hostnames", "cloudflare.hostname"),
 ];
@@ -86,16 +86,17 @@ fn resolve_database(tables: &mut BuiltIn, places: &Places) {
     }
     let data = format!("/var/lib/postgresql/{}/{}", postgres.version, tables.cluster.name);
     postgres.data.get_or_insert_with(|| data.as_str().into());
-    if let (None, Some(vip)) = (tables.vip.router_id, tables.vip.database) {
-        tables.vip.router_id = Some(u32::from(vip.octets()[3]));
+    if let (None, Some(vip)) = (tables.vip.virtual_router_id, tables.vip.database) {
+        tables.vip.virtual_router_id = Some(u32::from(vip.octets()[3]));
     }
 }
 
 /// Returns the default secret name for a user's password.
 pub(super) fn password_of(user: &PostgresUser) -> SecretName {
     let name = user.name.to_lowercase().replace('$', "-");
-    let of = if user.of == Of::Cluster { "postgres" } else { user.of.as_str() };
-    format!("secret://{of}-{name}").as_str().into()
+    let instance =
+        if user.instance == PostgresInstance::Cluster { "postgres" } else { user.instance.as_str() };
+    format!("secret://{instance}-{name}").as_str().into()
 }
 
 fn resolve_edge(tables: &mut BuiltIn) {

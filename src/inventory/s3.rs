@@ -14,7 +14,7 @@ table! {
         /// name of an existing bucket
         bucket: Bucket;
         /// path prefix in the bucket; defaults to the cluster name
-        folder: Option<Text>;
+        prefix: Option<Text>;
         /// region, which some services require
         region: Region = "us-east-1".into();
         /// access key ID with write permission for the bucket

@@ -18,8 +18,7 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("vips", "vip"),
     ("keepalived", "vip"),
     ("nas", "truenas"),
-    ("virtual_router_id", "vip.router_id"),
-    ("vrid", "vip.router_id"),
+    ("vrid", "vip.virtual_router_id"),
     ("tunnel", "cloudflare"),
     ("cloudflared", "cloudflare"),
     ("traefik", "ingress"),
@@ -51,7 +50,7 @@ const REMOVED_KEYS: &[(&str, &str, &str)] = &[
 ];
 
 const TIMESCALEDB_ADVICE: &str =
-    "declare them in [[postgres.user]] and [[postgres.database]], with of = \"timescaledb\"";
+    "declare them in [[postgres.user]] and [[postgres.database]], with instance = \"timescaledb\"";
 
 const NGINX_ADVICE: &str = "remove this setting: [ingress] installs Traefik, because ingress-nginx was retired in March 2026; set nginx = true in [ingress] to serve ingress-nginx resources";
 

@@ -36,7 +36,7 @@ impl BuiltIn {
         };
         let database = self.vip.database.filter(|_| self.postgres.enabled.on());
         let kubernetes = self.vip.kubernetes.filter(|_| self.k3s.enabled.on());
-        let database = database.map(router("database", "patroni", self.vip.router_id));
+        let database = database.map(router("database", "patroni", self.vip.virtual_router_id));
         database.into_iter().chain(kubernetes.map(router("kubernetes", "k3s", None))).collect()
     }
 }

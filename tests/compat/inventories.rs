@@ -156,6 +156,34 @@ fn renamed_keys_and_values_are_translated() {
 }
 
 #[test]
+fn renamed_keys_of_built_in_tables_keep_their_values_and_variables() {
+    let with_names = |[preset, router, instance, prefix, resource]: [&str; 5]| {
+        let text = VALID_INVENTORY
+            .replace("[postgres]", &format!("[postgres]\npreset = '{preset}'"))
+            .replace("[vip]", &format!("[vip]\n{router} = 7"));
+        load(&format!(
+            "{text}[[postgres.user]]\nname = 'app'\n{instance} = 'timescaledb'\n\
+             [s3]\nendpoint = 's3.example.org'\nbucket = 'cold'\n{prefix} = 'here'\n\
+             [[drift.known]]\n{resource} = '/etc/motd'\nreason = 'ours'\nuntil = 2027-01-30\n"
+        ))
+    };
+    let old = with_names(["norm", "router_id", "of", "folder", "what"]);
+    let new = with_names(["normal", "virtual_router_id", "instance", "prefix", "resource"]);
+    assert_eq!((deprecation_codes(&old), deprecation_codes(&new)), (vec!["HAC-W120"; 5], vec![]));
+    assert!(*old == *new);
+    let context = new.context();
+    for (variable, expected) in [
+        ("/postgres/preset", json!("norm")),
+        ("/postgres/user/0/of", json!("timescaledb")),
+        ("/postgres/user/0/password", json!("secret://timescaledb-app")),
+        ("/s3/folder", json!("here")),
+        ("/vip/router_id", json!(7)),
+    ] {
+        assert_eq!(context.pointer(variable), Some(&expected), "{variable}");
+    }
+}
+
+#[test]
 fn keys_without_an_effect_are_ignored() {
     let plain = format!("{VALID_INVENTORY}[backup]\nhost = \"node1\"\n");
     let old = plain.replace("[network]", "[network]\nsearch = [\"lan\"]") + "archive_timeout = \"30s\"\n";

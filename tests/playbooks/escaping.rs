@@ -267,7 +267,7 @@ fn an_accepted_string_arrives_unchanged() {
         }
         for expected in [
             "s3.bucket in sh",
-            "s3.folder in backup/pgbackrest.conf.j2",
+            "s3.prefix in backup/pgbackrest.conf.j2",
             "timescaledb.parameters in timescaledb/postgresql.conf.j2",
             "postgres.parameters in patroni/dcs.json.j2",
             "app.env in app/objects.yaml.j2",
@@ -361,7 +361,7 @@ fn typed_keys_refuse_what_their_service_cannot_use() {
 #[test]
 fn typed_keys_accept_unusual_values_that_work() {
     for (table, lines) in [
-        ("s3", "bucket = 'tenant:Old_Bucket.1'\nendpoint = '[fd00::1]:9000'\nfolder = 'my backups/é'"),
+        ("s3", "bucket = 'tenant:Old_Bucket.1'\nendpoint = '[fd00::1]:9000'\nprefix = 'my backups/é'"),
         ("dns", "records = { '*.Lab.example' = '10.0.0.1', '_srv.example.' = '10.0.0.2' }"),
         (
             "app",

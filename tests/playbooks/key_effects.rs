@@ -33,7 +33,7 @@ s3 = { enabled = true, endpoint = "s3.example.org", bucket = "cold" }
 node_exporter = { enabled = true, hosts = ["@fast", "@office"] }
 site = [{ name = "office", subnet = "10.77.0.0/24", gateway = "10.77.0.1", interface = "eth5" }]
 postgres_exporter = { enabled = true }
-drift = { known = [{ what = "file:/etc/issue", reason = "ours", until = "2027-01-30" }] }
+drift = { known = [{ resource = "file:/etc/issue", reason = "ours", until = "2027-01-30" }] }
 [truenas]
 runs_on = "192.168.15.52"
 [postgres]
@@ -67,7 +67,7 @@ const EXEMPT_KEYS: &[(&str, &str)] = &[
     (".secrets", "its keys stand below"),
     (".drift", "what `drift-check` does not count"),
     ("drift.known", "what `drift-check` does not count"),
-    ("drift.known.what", "what `drift-check` does not count"),
+    ("drift.known.resource", "what `drift-check` does not count"),
     ("drift.known.reason", "what `drift-check` does not count"),
     ("drift.known.until", "what `drift-check` does not count"),
     (".limits", "how many hosts `apply` does at once"),

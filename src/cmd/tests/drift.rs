@@ -72,7 +72,7 @@ async fn known_drift_is_accepted_until_it_expires() {
         ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
     ];
     let entry = |what: &str, until: &str| {
-        format!("[[drift.known]]\nwhat = \"{what}\"\nreason = \"a trial\"\nuntil = {until}\n\n[etcd]")
+        format!("[[drift.known]]\nresource = \"{what}\"\nreason = \"a trial\"\nuntil = {until}\n\n[etcd]")
     };
     let mut before = "[etcd]".to_owned();
     let mut check_with_entry = async |what: &str, until: &str| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::inventory::suggest::nearest;
-use crate::inventory::{Inventory, Of, PostgresDatabase, PostgresUser};
+use crate::inventory::{Inventory, PostgresDatabase, PostgresInstance, PostgresUser};
 use crate::problem::Problem;
 use crate::secrets::BUILTIN_SECRETS;
 
@@ -45,7 +45,7 @@ const PREDEFINED_ROLES: &[&str] = &[
 
 /// A user or database name, with its server and the key path that declares it.
 struct DeclaredName {
-    of: Of,
+    instance: PostgresInstance,
     name: String,
     path: String,
 }
@@ -53,7 +53,7 @@ struct DeclaredName {
 fn users(inventory: &Inventory) -> Vec<DeclaredName> {
     let users = inventory.postgres.user.iter().enumerate();
     let named = |(index, user): (usize, &PostgresUser)| DeclaredName {
-        of: user.of,
+        instance: user.instance,
         name: user.name.to_string(),
         path: format!("postgres.user[{index}].name"),
     };
@@ -63,7 +63,7 @@ fn users(inventory: &Inventory) -> Vec<DeclaredName> {
 fn databases(inventory: &Inventory) -> Vec<DeclaredName> {
     let databases = inventory.postgres.database.iter().enumerate();
     let named = |(index, one): (usize, &PostgresDatabase)| DeclaredName {
-        of: one.of,
+        instance: one.instance,
         name: one.name.to_string(),
         path: format!("postgres.database[{index}].name"),
     };
@@ -73,8 +73,11 @@ fn databases(inventory: &Inventory) -> Vec<DeclaredName> {
 /// Returns the user or database that `[timescaledb]` creates through the key at `path`.
 fn timescaledb_name(inventory: &Inventory, path: &str) -> impl Iterator<Item = DeclaredName> {
     let name = inventory.setting(path).and_then(|name| name.as_str());
-    let named =
-        name.map(|name| DeclaredName { of: Of::Timescaledb, name: name.to_owned(), path: path.to_owned() });
+    let named = name.map(|name| DeclaredName {
+        instance: PostgresInstance::Timescaledb,
+        name: name.to_owned(),
+        path: path.to_owned(),
+    });
     named.into_iter()
 }
 
@@ -82,8 +85,8 @@ pub(super) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (kind, names) in [("user", users(inventory)), ("database", databases(inventory))] {
         let mut seen: BTreeMap<(&str, String), String> = BTreeMap::new();
-        for DeclaredName { of, name, path } in names {
-            let Some(first) = seen.insert((of.as_str(), name.clone()), path.clone()) else { continue };
+        for DeclaredName { instance, name, path } in names {
+            let Some(first) = seen.insert((instance.as_str(), name.clone()), path.clone()) else { continue };
             let message = format!("the {kind} \"{name}\" is declared twice");
             let problem = inventory.problem("HAC-E032", &path, message).label("declared again here");
             let first = inventory.span(&first);
@@ -121,7 +124,7 @@ pub(super) fn undeclared_name(
     inventory: &Inventory,
     path: &str,
     kind: &str,
-    (of, name): (Of, &str),
+    (instance, name): (PostgresInstance, &str),
     known: &[String],
 ) -> Option<Problem> {
     if known.iter().any(|other| other == name) {
@@ -129,10 +132,12 @@ pub(super) fn undeclared_name(
     }
     let help = match nearest(name, known.iter().map(String::as_str)) {
         Some(near) => format!("did you mean \"{near}\"?"),
-        None if of == Of::Cluster => {
+        None if instance == PostgresInstance::Cluster => {
             format!("add a [[postgres.{kind}]] table with name = \"{name}\"")
         }
-        None => format!("add a [[postgres.{kind}]] table with name = \"{name}\" and of = \"{of}\""),
+        None => {
+            format!("add a [[postgres.{kind}]] table with name = \"{name}\" and instance = \"{instance}\"")
+        }
     };
     Some(
         inventory
@@ -141,30 +146,30 @@ pub(super) fn undeclared_name(
     )
 }
 
-fn names_on_server(list: Vec<DeclaredName>, of: Of) -> Vec<String> {
-    list.into_iter().filter(|one| one.of == of).map(|one| one.name).collect()
+fn names_on_server(list: Vec<DeclaredName>, instance: PostgresInstance) -> Vec<String> {
+    list.into_iter().filter(|one| one.instance == instance).map(|one| one.name).collect()
 }
 
-pub(super) fn user_names(inventory: &Inventory, of: Of) -> Vec<String> {
-    names_on_server(users(inventory), of)
+pub(super) fn user_names(inventory: &Inventory, instance: PostgresInstance) -> Vec<String> {
+    names_on_server(users(inventory), instance)
 }
 
-pub(super) fn database_names(inventory: &Inventory, of: Of) -> Vec<String> {
-    names_on_server(databases(inventory), of)
+pub(super) fn database_names(inventory: &Inventory, instance: PostgresInstance) -> Vec<String> {
+    names_on_server(databases(inventory), instance)
 }
 
 pub(super) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
     let postgres = &inventory.postgres;
-    let users = |of: Of| user_names(inventory, of);
-    let with = |of: Of, more: &[&str]| -> Vec<String> {
-        users(of).into_iter().chain(more.iter().map(|name| (*name).to_owned())).collect()
+    let users = |instance: PostgresInstance| user_names(inventory, instance);
+    let with = |instance: PostgresInstance, more: &[&str]| -> Vec<String> {
+        users(instance).into_iter().chain(more.iter().map(|name| (*name).to_owned())).collect()
     };
     let mut problems = Vec::new();
     for (index, user) in postgres.user.iter().enumerate() {
         for (position, group) in user.member_of.iter().enumerate() {
             let path = format!("postgres.user[{index}].member_of[{position}]");
-            let known = with(user.of, PREDEFINED_ROLES);
-            problems.extend(undeclared_name(inventory, &path, "user", (user.of, group), &known));
+            let known = with(user.instance, PREDEFINED_ROLES);
+            problems.extend(undeclared_name(inventory, &path, "user", (user.instance, group), &known));
         }
     }
     for (index, database) in postgres.database.iter().enumerate() {
@@ -173,16 +178,22 @@ pub(super) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
             inventory,
             &path,
             "user",
-            (database.of, &database.owner),
-            &with(database.of, &["postgres"]),
+            (database.instance, &database.owner),
+            &with(database.instance, &["postgres"]),
         ));
     }
     for (index, grant) in postgres.grant.iter().enumerate() {
         let path = |key: &str| format!("postgres.grant[{index}].{key}");
-        let known = users(grant.of);
-        problems.extend(undeclared_name(inventory, &path("user"), "user", (grant.of, &grant.user), &known));
-        let databases = database_names(inventory, grant.of);
-        let database = (grant.of, &*grant.database);
+        let known = users(grant.instance);
+        problems.extend(undeclared_name(
+            inventory,
+            &path("user"),
+            "user",
+            (grant.instance, &grant.user),
+            &known,
+        ));
+        let databases = database_names(inventory, grant.instance);
+        let database = (grant.instance, &*grant.database);
         problems.extend(undeclared_name(inventory, &path("database"), "database", database, &databases));
     }
     problems
@@ -199,7 +210,7 @@ pub(super) fn membership_cycles(inventory: &Inventory) -> Vec<Problem> {
     for (index, user) in users.iter().enumerate() {
         let (mut pending, mut seen): (Vec<&str>, Vec<&str>) = (vec![&user.name], Vec::new());
         while let Some(name) = pending.pop() {
-            let same = |other: &&PostgresUser| other.of == user.of && &*other.name == name;
+            let same = |other: &&PostgresUser| other.instance == user.instance && &*other.name == name;
             let groups = users.iter().filter(same).flat_map(groups);
             let new: Vec<&str> = groups.filter(|group| !seen.contains(group)).collect();
             seen.extend(&new);
@@ -226,8 +237,9 @@ pub(super) fn passwords(inventory: &Inventory) -> Vec<Problem> {
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     let users = &inventory.postgres.user;
     // `duplicates` already reports a user that is declared twice.
-    let is_duplicate =
-        |one: usize, other: usize| users[one].name == users[other].name && users[one].of == users[other].of;
+    let is_duplicate = |one: usize, other: usize| {
+        users[one].name == users[other].name && users[one].instance == users[other].instance
+    };
     for (index, user) in users.iter().enumerate() {
         let Some(secret) = &user.password else { continue };
         let path = format!("postgres.user[{index}].password");

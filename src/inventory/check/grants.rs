@@ -73,8 +73,9 @@ fn target_errors(inventory: &Inventory, grant: &PostgresGrant) -> Vec<GrantError
         _ => {}
     }
     let mut databases = inventory.postgres.database.iter();
-    let owns =
-        databases.any(|item| item.of == grant.of && item.name == grant.database && item.owner == grant.user);
+    let owns = databases.any(|item| {
+        item.instance == grant.instance && item.name == grant.database && item.owner == grant.user
+    });
     if owns && on != GrantOn::Schema {
         let message =
             format!("\"{}\" owns \"{}\" and already has these privileges", grant.user, grant.database);
@@ -88,7 +89,7 @@ fn target_errors(inventory: &Inventory, grant: &PostgresGrant) -> Vec<GrantError
 fn duplicate_errors(inventory: &Inventory, index: usize) -> Vec<GrantError> {
     let grants = &inventory.postgres.grant;
     let key = |item: &PostgresGrant| {
-        (item.of, item.user.clone(), item.database.clone(), item.schema.clone(), item.target())
+        (item.instance, item.user.clone(), item.database.clone(), item.schema.clone(), item.target())
     };
     let is_duplicate = grants[..index].iter().any(|other| key(other) == key(&grants[index]));
     let message = format!("\"{}\" has two grants on the same object", grants[index].user);

@@ -81,15 +81,21 @@ pub(super) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
     for (index, rule) in inventory.postgres.hba.iter().enumerate() {
         let user = rule.user.strip_prefix('+').unwrap_or(&rule.user);
         if user != "all" {
-            let (path, known) = (format!("postgres.hba[{index}].user"), user_names(inventory, rule.of));
-            problems.extend(undeclared_name(inventory, &path, "user", (rule.of, user), &known));
+            let (path, known) = (format!("postgres.hba[{index}].user"), user_names(inventory, rule.instance));
+            problems.extend(undeclared_name(inventory, &path, "user", (rule.instance, user), &known));
         }
         let is_builtin =
             ["all", "postgres", "replication", "sameuser", "samerole"].contains(&&*rule.database);
         if !is_builtin {
             let (path, known) =
-                (format!("postgres.hba[{index}].database"), database_names(inventory, rule.of));
-            problems.extend(undeclared_name(inventory, &path, "database", (rule.of, &rule.database), &known));
+                (format!("postgres.hba[{index}].database"), database_names(inventory, rule.instance));
+            problems.extend(undeclared_name(
+                inventory,
+                &path,
+                "database",
+                (rule.instance, &rule.database),
+                &known,
+            ));
         }
     }
     problems

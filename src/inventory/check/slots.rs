@@ -1,7 +1,7 @@
 //! Rules for logical replication slots.
 
 use super::declared::{database_names, undeclared_name};
-use crate::inventory::{Inventory, Of, PostgresSlot, Scalar};
+use crate::inventory::{Inventory, PostgresInstance, PostgresSlot, Scalar};
 use crate::problem::Problem;
 
 const CODE: &str = "HAC-E067";
@@ -37,14 +37,16 @@ pub(super) fn names(inventory: &Inventory) -> Vec<Problem> {
 }
 
 pub(super) fn unknown_databases(inventory: &Inventory) -> Vec<Problem> {
-    let known: Vec<String> =
-        database_names(inventory, Of::Cluster).into_iter().chain(["postgres".to_owned()]).collect();
+    let known: Vec<String> = database_names(inventory, PostgresInstance::Cluster)
+        .into_iter()
+        .chain(["postgres".to_owned()])
+        .collect();
     let missing = |(index, slot): (usize, &PostgresSlot)| {
         undeclared_name(
             inventory,
             &format!("postgres.slot[{index}].database"),
             "database",
-            (Of::Cluster, &slot.database),
+            (PostgresInstance::Cluster, &slot.database),
             &known,
         )
     };

@@ -94,12 +94,12 @@ pub(super) fn in_dhcp_range(inventory: &Inventory, free: &FreeAddresses<'_>) -> 
 }
 
 pub(super) fn router_id(inventory: &Inventory) -> Vec<Problem> {
-    let Some(id) = inventory.vip.router_id else { return Vec::new() };
+    let Some(id) = inventory.vip.virtual_router_id else { return Vec::new() };
     let same =
         inventory.virtual_routers().into_iter().find(|router| router.name != "database" && router.id == id);
     let message = match same {
-        _ if !(1..=255).contains(&id) && inventory.is_written("vip.router_id") => {
-            format!("`vip.router_id` is {id}; a VRRP id must be between 1 and 255")
+        _ if !(1..=255).contains(&id) && inventory.is_written("vip.virtual_router_id") => {
+            format!("`vip.virtual_router_id` is {id}; a VRRP id must be between 1 and 255")
         }
         _ if !(1..=255).contains(&id) => {
             format!("the last octet of the database VIP is {id}, which is not a VRRP id (1 to 255)")
@@ -112,8 +112,8 @@ pub(super) fn router_id(inventory: &Inventory) -> Vec<Problem> {
         }
         None => return Vec::new(),
     };
-    let help = "write router_id = 51 in [vip], or any id that no other VRRP router on this LAN uses";
-    vec![inventory.problem("HAC-E045", "vip.router_id", message).help(help)]
+    let help = "write virtual_router_id = 51 in [vip], or any id that no other VRRP router on this LAN uses";
+    vec![inventory.problem("HAC-E045", "vip.virtual_router_id", message).help(help)]
 }
 
 /// Checks the router id of the Kubernetes API VIP. No key sets this id; it is the VIP's last octet.

@@ -153,6 +153,7 @@ impl Declaration {
     fn is_met(&self, when: &Question, known: &Json, config: &Map<String, Json>) -> bool {
         let mut context = known.clone();
         context[self.name] = config.clone().into();
+        crate::alias::Aliases::built_in().add_deprecated_variables(&mut context);
         when.holds(&Tables::new(&context), &context[self.name]).unwrap_or(true)
     }
 

@@ -7,6 +7,7 @@ use super::form::{Form, GIVEN_SECRET, KEY_TYPES, KeyCheck, SECRET, TYPES, Type, 
 use super::raw::{RawSetting, TypeName};
 use super::read::{DeclarationParser, is_valid_name, leak};
 use super::setting::{ENABLED, HOSTS, Setting};
+use crate::alias::Aliases;
 use crate::inventory::key::Key;
 use crate::inventory::text::Word;
 
@@ -133,10 +134,11 @@ impl DeclarationParser<'_> {
 
     /// Checks that `from` names a key of a built-in table, and returns that key.
     fn source_key(&mut self, from: &Spanned<String>) -> Option<&'static str> {
-        let (table, key) = from.get_ref().split_once('.').unwrap_or((from.get_ref(), ""));
+        let path = Aliases::built_in().current_key(from.get_ref());
+        let (table, key) = path.split_once('.').unwrap_or((&path, ""));
         let keys = self.names.tables.iter().find(|(known, _)| *known == table).map(|(_, keys)| *keys);
         if keys.is_some_and(|keys| keys.iter().any(|known| known.name == key)) {
-            return Some(leak(from.get_ref()));
+            return Some(leak(&path));
         }
         let known: Vec<String> = self
             .names

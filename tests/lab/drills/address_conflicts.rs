@@ -72,7 +72,7 @@ fn check_address_conflicts(stage: &mut Stage) -> Result<String> {
     thread::sleep(seconds(1));
     let result = ensure_refused(
         stage,
-        &[&format!("VRRP router ID {id} is already in use by {CLIENT}, MAC {mac}"), "router_id"],
+        &[&format!("VRRP router ID {id} is already in use by {CLIENT}, MAC {mac}"), "virtual_router_id"],
     );
     router.terminate()?;
     result?;

@@ -176,10 +176,10 @@ pub fn kill_all_hosts(stage: &mut Stage) -> Result<String> {
     Ok(format!("booted in {booted:.1} s, {leader} leads, all well after {healthy:.1} s"))
 }
 
-/// Applies the `norm` preset to the running cluster and then runs `kill_primary`.
+/// Applies the `normal` preset to the running cluster and then runs `kill_primary`.
 fn kill_primary_with_norm_preset(stage: &mut Stage, placement: EtcdLeaderPlacement) -> Result<String> {
     let edited = stage.workdir.fresh_clone(&stage.lab)?;
-    edited.edit("preset  = \"fast\"", "preset  = \"norm\"")?;
+    edited.edit("preset  = \"fast\"", "preset  = \"normal\"")?;
     let original = std::mem::replace(&mut stage.workdir, edited);
     let result = stage.apply().and_then(|_| kill_primary(stage, placement, 3, 60.0));
     stage.workdir = original;

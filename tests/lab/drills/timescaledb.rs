@@ -31,26 +31,26 @@ const PACKAGE: &str = "postgresql-17-timescaledb";
 /// the same way as for the main cluster.
 const DECLARATIONS: &str = r#"[[postgres.user]]
 name      = "grafana"
-of        = "timescaledb"
+instance  = "timescaledb"
 member_of = ["pg_read_all_data"]
 
 [[postgres.user]]
 name = "reports"
-of   = "timescaledb"
+instance = "timescaledb"
 
 [[postgres.user]]
 name = "steam"
-of   = "timescaledb"
+instance = "timescaledb"
 
 [[postgres.database]]
 name  = "steam"
 owner = "steam"
-of    = "timescaledb"
+instance = "timescaledb"
 
 [[postgres.grant]]
 user       = "reports"
 database   = "metrics"
-of         = "timescaledb"
+instance   = "timescaledb"
 schema     = "public"
 on         = "tables"
 privileges = ["SELECT"]
@@ -58,7 +58,7 @@ privileges = ["SELECT"]
 [[postgres.hba]]
 database = "steam"
 user     = "reports"
-of       = "timescaledb"
+instance = "timescaledb"
 address  = "0.0.0.0/0"
 method   = "reject"
 
