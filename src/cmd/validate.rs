@@ -30,6 +30,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
         "hosts": hosts,
         "resources": resources,
         "votes": votes.layout(),
+        "voters": votes.hosts,
         "quorum": votes.quorum(),
         "tolerated": votes.tolerated(),
     }))?;

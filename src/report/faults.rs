@@ -48,7 +48,7 @@ impl QuorumLosses {
             })
         };
         let summary = json!({
-            "type": "losses", "component": self.component, "votes": votes.layout(),
+            "type": "losses", "component": self.component, "votes": votes.layout(), "voters": votes.hosts,
             "total": votes.total(), "quorum": votes.quorum(), "margin": votes.margin(), "seconds": self.seconds,
         });
         self.rows.iter().zip(&self.candidates).map(row).chain([summary]).collect()
@@ -120,7 +120,8 @@ impl FaultsReport {
         let votes = database.map(|losses| &losses.votes);
         let summary = json!({
             "type": "faults_summary", "cluster": self.cluster,
-            "votes": votes.map(Votes::layout), "total": votes.map(Votes::total),
+            "votes": votes.map(Votes::layout), "voters": votes.map(|votes| &votes.hosts),
+            "total": votes.map(Votes::total),
             "quorum": votes.map(Votes::quorum), "margin": votes.map(Votes::margin),
             "failover_seconds": database.map(|losses| &losses.seconds),
         });

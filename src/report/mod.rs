@@ -24,6 +24,7 @@ mod diagnostic;
 mod activity;
 mod excerpt;
 mod snippet;
+mod json_synonyms;
 mod key_diff;
 mod layout;
 mod event_text;

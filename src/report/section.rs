@@ -82,6 +82,8 @@ pub struct StatusSection {
     /// The cells of each host, one per column. A cell is a string, or a Boolean for whether the
     /// host holds something such as a VIP.
     pub cells: BTreeMap<String, Vec<Value>>,
+    /// Additional JSON fields of each host, which have no column.
+    pub host_values: BTreeMap<String, Vec<(&'static str, Value)>>,
     /// The health of each member, with its host.
     pub health: Vec<(String, Health)>,
     /// For each host that could not be queried directly, the host that reported its health.

@@ -68,6 +68,7 @@ impl ClusterStatus {
         for member in &mut self.members {
             let cells = section.cells.get(&member.host).cloned().unwrap_or_default();
             member.cells.extend(section.columns.iter().map(|(_, key)| *key).zip(cells));
+            member.cells.extend(section.host_values.get(&member.host).cloned().unwrap_or_default());
             let member_health = section.health.iter().filter(|(host, _)| *host == member.host);
             member.health = member_health.fold(member.health, |worst, (_, health)| worst.worse(*health));
             member.by = member.by.take().or_else(|| section.reported_by.get(&member.host).cloned());
@@ -163,6 +164,7 @@ mod tests {
         status.add(StatusSection {
             columns: &[("PART", "part"), ("VIP", "holds_vip")],
             cells: [("node1".into(), cells("leader", true)), ("node2".into(), cells("", false))].into(),
+            host_values: [("node2".into(), vec![("lag_bytes", Value::from(2048))])].into(),
             lines: vec![("leader", "node1".into(), LineSeverity::Normal)],
             ..StatusSection::default()
         });
@@ -177,6 +179,7 @@ mod tests {
         cold: healthy.
         ");
         assert_eq!(status.json()["members"][0]["holds_vip"], true);
+        assert_eq!(status.json()["members"][1]["lag_bytes"], 2048);
         status.troubles.push("node2 is on timeline 2".into());
         assert!(status.text(OutputStyle::default()).ends_with("cold: unhealthy\n  node2 is on timeline 2\n"));
     }

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use console::Term;
 use serde_json::{Value, json};
 
+use super::json_synonyms::with_synonyms;
 use super::sanitize::{escape_json_controls, sanitize_keeping_colors};
 use super::text::wrap_lines;
 
@@ -119,7 +120,7 @@ impl Ui {
             let first = json!({ "type": "version", "version": JSON_VERSION, "hacluster": program });
             text = format!("{first}\n");
         }
-        self.write(&escape_json_controls(&format!("{text}{value}\n")))
+        self.write(&escape_json_controls(&format!("{text}{}\n", with_synonyms(value))))
     }
 
     /// Prints a note to standard error, except in quiet or JSON mode. Write errors are ignored.

@@ -113,6 +113,21 @@ fn json_fields_of_commands_without_hosts_keep_their_types() {
 }
 
 #[test]
+fn json_fields_have_standard_names_and_types_too() {
+    let workspace = TestProject::new(crate::cli::VALID_INVENTORY);
+    let record = |command: &[&str], kind: &str| {
+        let output = succeed(workspace.run(&[&["--json"], command].concat()));
+        let mut records = output.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+        records.find(|record| record["type"] == kind).unwrap()
+    };
+    let voter = serde_json::json!({ "host": "node1", "votes": 1, "is_nas": false });
+    assert_eq!(record(&["validate"], "valid")["voters"][0], voter);
+    assert_eq!(record(&["explain", "postgres.port"], "key")["default_value"], 5432);
+    let loss = record(&["explain", "faults"], "loss");
+    assert!(loss["outcome"].is_string() && loss["outcome"] == loss["then"], "{loss}");
+}
+
+#[test]
 fn the_comparison_finds_lost_and_retyped_fields() {
     let sample = r#"{"type":"a","lost":1,"list":[{"retyped":1}],"unknown":null}"#;
     let output = r#"{"type":"a","added":1,"list":[{"retyped":"1"}],"unknown":1}"#;

@@ -64,6 +64,9 @@ fn unreachable_host_is_healthy_if_a_peer_reports_so() {
     ");
     assert_eq!((status.troubles.len(), status.unknown.len()), (0, 0));
     assert_eq!(status.json()["members"][0]["by"], "n2");
+    let members = &status.json()["members"];
+    assert_eq!([&members[2]["timeline_id"], &members[1]["lag_bytes"]], [3, 0]);
+    assert!(members[0]["lag_bytes"].is_null());
 }
 
 #[test]
@@ -117,6 +120,8 @@ fn leader_that_peers_cannot_reach_is_unhealthy() {
     ");
     assert_eq!(status.unknown, Vec::<String>::new());
     assert_eq!(status.json()["patroni_leader"]["ago"], "8 s ago");
+    assert_eq!(status.json()["patroni_leader"]["lock_age_seconds"], 8);
+    assert!(status.json()["members"][0]["timeline_id"].is_null());
 }
 
 /// The two reachable hosts probe the third host, the VIP and the leader lock.

@@ -20,6 +20,8 @@ struct LeaderStatus {
     by: Option<String>,
     /// How long ago the leader renewed its lock, if it no longer responds.
     ago: Option<String>,
+    /// The same age as a number, if it is known.
+    lock_age_seconds: Option<u64>,
 }
 
 impl LeaderStatus {
@@ -28,7 +30,14 @@ impl LeaderStatus {
         let known = patroni.member_health(host);
         let is_unresponsive = known.health == Health::Broken && patroni.status_of(host).is_none();
         let ago = is_unresponsive.then(|| patroni.describe_lock_age());
-        Self { name: row.name.clone(), health: known.health, by: known.reported_by.map(str::to_owned), ago }
+        let lock_age_seconds = patroni.lock_age().filter(|_| is_unresponsive);
+        Self {
+            name: row.name.clone(),
+            health: known.health,
+            by: known.reported_by.map(str::to_owned),
+            ago,
+            lock_age_seconds,
+        }
     }
 
     fn summary(&self) -> String {
@@ -53,6 +62,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
             section.add_member(&host.name, &patroni.member_health(&host.name));
         }
         section.cells.insert(host.name.clone(), cells(&host.name, patroni).map(Value::from).into());
+        section.host_values.insert(host.name.clone(), replication_values(&host.name, patroni));
     }
     let leader = patroni.lock_holder().map(|row| LeaderStatus::new(row, patroni));
     if leader.is_some() || !patroni.members.is_empty() {
@@ -82,10 +92,8 @@ fn cells(host: &str, patroni: &PatroniView) -> [String; 4] {
     let Some(row) = patroni.members.iter().find(|row| patroni.host_of(&row.name) == host) else {
         return Default::default();
     };
-    let known = patroni.member_health(host);
     let (role, state) = role_and_state(host, row, patroni);
-    let is_unresponsive = known.health == Health::Broken && patroni.status_of(host).is_none();
-    if is_unresponsive || known.health == Health::Unknown {
+    if is_stale(host, patroni) {
         return [role, state, String::new(), String::new()];
     }
     let timeline = row.timeline.map(|number| number.to_string()).unwrap_or_default();
@@ -95,6 +103,20 @@ fn cells(host: &str, patroni: &PatroniView) -> [String; 4] {
         row.lag.map_or_else(|| "unknown".to_owned(), format_bytes)
     };
     [role, state, timeline, lag]
+}
+
+/// Returns true if the member on `host` could not be probed, so its entry in etcd may be outdated.
+fn is_stale(host: &str, patroni: &PatroniView) -> bool {
+    let health = patroni.member_health(host).health;
+    health == Health::Unknown || (health == Health::Broken && patroni.status_of(host).is_none())
+}
+
+/// Returns the timeline and the lag as numbers. Each is null if its cell has no number.
+fn replication_values(host: &str, patroni: &PatroniView) -> Vec<(&'static str, Value)> {
+    let row = patroni.members.iter().find(|row| patroni.host_of(&row.name) == host);
+    let row = row.filter(|_| !is_stale(host, patroni));
+    let lag = row.filter(|row| !row.role.contains("leader")).and_then(|row| row.lag);
+    vec![("timeline_id", json!(row.and_then(|row| row.timeline))), ("lag_bytes", json!(lag))]
 }
 
 /// Returns the role and state of the member on `host`, or a note that it does not respond.

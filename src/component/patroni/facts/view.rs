@@ -176,11 +176,13 @@ impl PatroniView {
     /// Describes how long ago an unresponsive leader renewed its lock. The oldest lease can be
     /// attributed to the leader only if all other members respond.
     pub fn describe_lock_age(&self) -> String {
+        self.lock_age().map_or_else(|| "until a moment ago".to_owned(), |seconds| format!("{seconds} s ago"))
+    }
+
+    /// Returns the age in seconds of the oldest lease, if exactly one member is unresponsive.
+    pub fn lock_age(&self) -> Option<u64> {
         let is_unresponsive = |row: &&PatroniRow| self.status_of(self.host_of(&row.name)).is_none();
-        match (self.lease_ages.first(), self.members.iter().filter(is_unresponsive).count()) {
-            (Some(seconds), 1) => format!("{seconds} s ago"),
-            _ => "until a moment ago".to_owned(),
-        }
+        self.lease_ages.first().copied().filter(|_| self.members.iter().filter(is_unresponsive).count() == 1)
     }
 
     /// Returns the status of the member on `host`, from its own probe or else from a peer probe.
