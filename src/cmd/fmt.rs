@@ -33,6 +33,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, check: bool, upgrade: bool) -> Res
     let text = upgraded.as_ref().unwrap_or(&old);
     let new = format_inventory(text);
     let values = |text: &str| toml::from_str::<toml::Table>(text.trim_start_matches('\u{feff}')).ok();
+    if values(text).is_none() {
+        let failure = Failure::new(Reason::Configuration, format!("{} is not valid TOML", file.display()));
+        return Err(failure.hint("run `hacluster validate` to find the invalid value"));
+    }
     if values(text) != values(&new) {
         return Err(failure(file, "cannot be formatted without changing its values: nothing was written"));
     }

@@ -1,19 +1,20 @@
 //! Adds and removes nodes in the text of an inventory, preserving comments and formatting.
 //!
-//! The result is not validated.
+//! `toml_edit` locates the tables. Each edit inserts or removes one range of the text, so that line endings
+//! are kept and spans can be mapped back to the file. The result is not validated.
 
 use std::net::Ipv4Addr;
 use std::ops::Range;
+
+use toml_edit::{Array, Document, Value};
 
 use super::file::Inventory;
 
 /// Formats a `[[node]]` table.
 pub fn node_block(name: &str, address: Ipv4Addr, roles: &[String]) -> String {
-    let quoted = |text: &str| toml::Value::from(text).to_string();
-    let mut block = format!("[[node]]\nname    = {}\naddress = \"{address}\"\n", quoted(name));
+    let mut block = format!("[[node]]\nname    = {}\naddress = \"{address}\"\n", Value::from(name));
     if !roles.is_empty() {
-        let roles = roles.iter().map(|role| quoted(role)).collect::<Vec<_>>().join(", ");
-        block.push_str(&format!("roles   = [{roles}]\n"));
+        block.push_str(&format!("roles   = {}\n", roles.iter().collect::<Array>()));
     }
     block
 }
@@ -43,14 +44,12 @@ impl Inventory {
     /// Returns the span of a node's table in whole lines, including the header.
     fn node_span(&self, index: usize) -> Option<Range<usize>> {
         let text = &self.source.text;
-        let header = self.places.get(&format!("node[{index}]"))?;
-        let start = text[..header.start].rfind('\n').map_or(0, |at| at + 1);
-        if !text[start..].trim_start().starts_with("[[node]]") {
-            return None;
-        }
-        let keys = format!("node[{index}].");
-        let inside = self.places.iter().filter(|(path, _)| path.starts_with(&keys));
-        let last = inside.map(|(_, span)| span.end).max().unwrap_or(header.end);
+        let document = Document::parse(text.as_str()).ok()?;
+        let table = document.get("node")?.as_array_of_tables()?.get(index)?;
+        let header = table.span()?;
+        let start = text[..header.start].trim_end_matches([' ', '\t']).len();
+        let values = table.get_values().into_iter().filter_map(|(_, value)| value.span());
+        let last = values.map(|span| span.end).max().unwrap_or(header.end);
         let end = text[last..].find('\n').map_or(text.len(), |at| last + at + 1);
         Some(start..end)
     }

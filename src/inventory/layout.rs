@@ -1,8 +1,12 @@
 //! The inventory formatter, which normalises spaces, quotes and blank lines, and aligns values.
 //!
-//! It works on the text alone: it does not use the schema or check that the text is valid TOML.
+//! `toml_edit` parses the file, and the rows are printed in the order of their spans. Printing the
+//! document itself would regroup dotted keys. The formatter does not use the schema.
 
-use super::literal::value_span;
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use toml_edit::{Document, Item, Key, Table, Value};
 
 /// The column at which trailing comments start, if the line is short enough.
 const COMMENT_COLUMN: usize = 34;
@@ -16,14 +20,25 @@ struct Row {
     comment: String,
 }
 
+/// The headers and key-value pairs by the offset of their first line, each with the offset of its end.
+type Statements = BTreeMap<usize, (Row, usize)>;
+
 /// Formats an inventory. Comments, the order of keys and the meaning of values are preserved.
+///
+/// Text that is not valid TOML is not formatted.
 pub fn format_inventory(text: &str) -> String {
-    let mut rows: Vec<Row> = Vec::new();
-    let mut rest = text.trim_start_matches('\u{feff}');
-    while !rest.is_empty() {
-        let (row, length) = Row::read(rest);
-        rest = &rest[length..];
+    let text = text.trim_start_matches('\u{feff}');
+    let Ok(document) = Document::parse(text) else { return text.to_owned() };
+    let mut statements = Statements::new();
+    collect_statements(text, document.as_item(), &mut statements);
+    let (mut rows, mut start) = (Vec::new(), 0);
+    while start < text.len() {
+        // A line that starts no statement is blank or a comment.
+        let (mut row, end) = statements.remove(&start).unwrap_or((Row::default(), start));
+        let rest = text[end..].split('\n').next().unwrap_or_default();
+        rest.trim().clone_into(&mut row.comment);
         push_row(&mut rows, row);
+        start = end + rest.len() + 1;
     }
     if rows.last().is_some_and(Row::is_empty) {
         rows.pop();
@@ -63,30 +78,6 @@ fn push_row(rows: &mut Vec<Row>, row: Row) {
 }
 
 impl Row {
-    /// Parses the first row of `text`, and returns it with its length in bytes.
-    fn read(text: &str) -> (Self, usize) {
-        let (mut at, mut depth, mut equals, mut comment) = (0, 0, None, None);
-        while at < text.len() {
-            let token = token(&text[at..]);
-            match token {
-                "\n" if depth == 0 => break,
-                "[" | "{" => depth += 1,
-                "]" | "}" => depth -= 1,
-                "=" if depth == 0 && equals.is_none() => equals = Some(at),
-                _ if depth == 0 && token.starts_with('#') => comment = Some(at),
-                _ => {}
-            }
-            at += token.len();
-        }
-        let end = comment.unwrap_or(at);
-        let row = Self {
-            head: normalize_spacing(&text[..equals.unwrap_or(end)]),
-            value: equals.map(|equals| normalize_spacing(&text[equals + 1..end])),
-            comment: text[end..at].trim_end().to_owned(),
-        };
-        (row, text.len().min(at + 1))
-    }
-
     fn is_empty(&self) -> bool {
         *self == Self::default()
     }
@@ -118,49 +109,71 @@ impl Row {
     }
 }
 
-/// Returns the first token of `text`: a string, punctuation, whitespace, a comment or a bare word.
-fn token(text: &str) -> &str {
-    let is_punctuation = |c: char| "[]{},=\n".contains(c);
-    let is_space = |c: char| c.is_whitespace() && c != '\n';
-    let ends_word = |c: char| is_punctuation(c) || is_space(c) || "#\"'".contains(c);
-    let length = match text.chars().next() {
-        Some(quote @ ('"' | '\'')) => {
-            let end = value_span(text, 0, text.find('\n').unwrap_or(text.len())).end;
-            // A multi-line string may end with up to two quotes before its closing delimiter.
-            let max_quotes = if text.starts_with("\"\"\"") || text.starts_with("'''") { 5 } else { 1 };
-            end + text[end..].chars().take(max_quotes).take_while(|c| *c == quote).count()
+/// Adds the table headers and key-value pairs in `item` to `statements`.
+fn collect_statements(text: &str, item: &Item, statements: &mut Statements) {
+    match item {
+        Item::Table(table) => collect_table(text, table, ("[", "]"), statements),
+        Item::ArrayOfTables(tables) => {
+            for table in tables {
+                collect_table(text, table, ("[[", "]]"), statements);
+            }
         }
-        Some('#') => text.find('\n').unwrap_or(text.len()),
-        Some(c) if is_punctuation(c) => 1,
-        Some(c) if is_space(c) => text.find(|c| !is_space(c)).unwrap_or(text.len()),
-        _ => text.find(ends_word).unwrap_or(text.len()),
-    };
-    &text[..length.min(text.len())]
+        Item::Value(value) => {
+            let span = value.span().unwrap_or_default();
+            let start = line_start(text, span.start);
+            let head = format_key(text[start..span.start].trim_end().trim_end_matches('='));
+            let row = Row { head, value: Some(format_value(text, value)), ..Row::default() };
+            statements.insert(start, (row, span.end));
+        }
+        Item::None => {}
+    }
 }
 
-/// Normalises the spaces and quotes in a key or value. Multi-line values are left unchanged.
-fn normalize_spacing(text: &str) -> String {
-    let mut rest = text.trim();
-    if rest.contains('\n') {
-        return rest.to_owned();
+fn collect_table(text: &str, table: &Table, (open, close): (&str, &str), statements: &mut Statements) {
+    // The root table has an empty span. It has no header, and neither has a table that a dotted key implies.
+    let header = table.span().filter(|span| !span.is_empty() && !table.is_implicit() && !table.is_dotted());
+    if let Some(span) = header {
+        let key = format_key(&text[span.start + open.len()..span.end - close.len()]);
+        let row = Row { head: format!("{open}{key}{close}"), ..Row::default() };
+        statements.insert(line_start(text, span.start), (row, span.end));
     }
-    let mut out = String::new();
-    while !rest.is_empty() {
-        let token = token(rest);
-        rest = rest[token.len()..].trim_start();
-        if matches!(token, "]" | "}") && out.ends_with(',') {
-            out.pop();
-        }
-        let tight = out.is_empty()
-            || out.ends_with(['[', '.'])
-            || token.starts_with([']', ',', '.'])
-            || (out.ends_with('{') && token == "}");
-        if !tight {
-            out.push(' ');
-        }
-        out.push_str(&normalize_quotes(token));
+    for (_, item) in table {
+        collect_statements(text, item, statements);
     }
-    out
+}
+
+fn line_start(text: &str, offset: usize) -> usize {
+    text[..offset].rfind('\n').map_or(0, |at| at + 1)
+}
+
+/// Normalises the spaces and quotes in a key, which may be dotted.
+fn format_key(written: &str) -> String {
+    let Ok(keys) = Key::parse(written.trim()) else { return written.trim().to_owned() };
+    keys.iter().map(|key| normalize_quotes(&key.display_repr())).collect::<Vec<_>>().join(".")
+}
+
+/// Normalises the spaces and quotes in a value. Multi-line values are left unchanged.
+fn format_value(text: &str, value: &Value) -> String {
+    let source = |span: Option<Range<usize>>| &text[span.unwrap_or_default()];
+    let written = source(value.span());
+    match value {
+        _ if written.contains('\n') => written.to_owned(),
+        Value::Array(items) => {
+            let items: Vec<String> = items.iter().map(|item| format_value(text, item)).collect();
+            format!("[{}]", items.join(", "))
+        }
+        Value::InlineTable(table) if table.is_empty() => "{}".to_owned(),
+        Value::InlineTable(table) => {
+            let mut entries = table.get_values();
+            entries.sort_by_key(|(_, value)| value.span().map(|span| span.start));
+            let entry = |(path, value): (Vec<&Key>, &Value)| {
+                let path: Vec<String> = path.iter().map(|key| normalize_quotes(source(key.span()))).collect();
+                format!("{} = {}", path.join("."), format_value(text, value))
+            };
+            format!("{{ {} }}", entries.into_iter().map(entry).collect::<Vec<_>>().join(", "))
+        }
+        _ => normalize_quotes(written),
+    }
 }
 
 /// Converts `'text'` to `"text"` if both mean the same.

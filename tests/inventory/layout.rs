@@ -60,7 +60,7 @@ subnet="""a""""
 # gateway = "192.168.15.1"
 [[node]]
 name = "a very long name that leaves no room" # here
-since = 2026-12-01   10:00:00
+since = 2026-12-01 10:00:00
 roles = [ # two
   "a",
     "b" ]# last
@@ -104,6 +104,18 @@ fn an_unformatted_file_is_formatted() {
         format_inventory(&UNFORMATTED.replace('\n', "\r\n")).replace('\r', ""),
         format_inventory(UNFORMATTED)
     );
+}
+
+#[test]
+fn tables_and_dotted_keys_keep_their_order() {
+    let text = "\u{feff}a.x=1\r\nb=2\r\na . 'y'={p.q=1,r=[],p.s=2}\r\n[t.'u]']\r\n[[v]]\r\n [ t ] # last";
+    let expected = "a.x   = 1\nb     = 2\na.\"y\" = { p.q = 1, r = [], p.s = 2 }\n\n[t.\"u]\"]\n\n[[v]]\n\n";
+    assert_eq!(format_inventory(text), format!("{expected}{:34}# last\n", "[t]"));
+}
+
+#[test]
+fn invalid_toml_is_not_formatted() {
+    assert_eq!(format_inventory("a=1\n[b"), "a=1\n[b");
 }
 
 #[test]
