@@ -43,8 +43,8 @@ fn component_graph_renders_in_every_format() {
         "patroni databases",
         "patroni keepalived",
         "postgres timescaledb",
-        "base leaders",
-        "pki leaders",
+        "base leader-placement",
+        "pki leader-placement",
     ];
     assert_eq!(edges, expected, "{dot}");
     let mermaid = render("mermaid");

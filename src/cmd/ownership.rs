@@ -63,7 +63,7 @@ pub(super) fn mark_adopted(world: &mut World, paths: &[String]) -> Result<(), Fa
                 found = true;
             }
             // `all` never revokes a role's privileges, because a client may be using that role.
-            if let Kind::PostgresPowers(powers) = &mut resource.kind
+            if let Kind::PostgresRoleAudit(powers) = &mut resource.kind
                 && !path.contains('/')
                 && path != "all"
             {

@@ -103,8 +103,15 @@ fn releases(path: &str) -> impl Iterator<Item = (&'static str, Fingerprint)> {
     RELEASED.lines().filter_map(move |line| {
         let mut words = line.split(' ');
         let release = words.next()?;
-        (words.next()? == path).then(|| (release, words.map(str::to_owned).collect()))
+        (current_path(words.next()?) == path).then(|| (release, words.map(str::to_owned).collect()))
     })
+}
+
+/// Translates the path that a built-in playbook had before a rename.
+fn current_path(path: &str) -> String {
+    let name = path.strip_prefix("playbooks/").and_then(|file| file.strip_suffix(".toml"));
+    let new = name.and_then(|name| Aliases::built_in().replacement(Scope::Playbook, name));
+    new.map_or_else(|| path.to_owned(), |new| format!("playbooks/{new}.toml"))
 }
 
 fn is_playbook(path: &str) -> bool {
@@ -134,7 +141,7 @@ fn items(path: &str, text: &str) -> Vec<Item> {
     items
 }
 
-/// Gives renamed keys and setting types their original names, so that a rename does not change a
+/// Gives renamed keys, kinds and setting types their original names, so that a rename does not change a
 /// fingerprint. `prefix` is the dotted path of `table` with a trailing dot, or empty for the root.
 fn restore_original_names(prefix: &str, table: &mut toml::Table) {
     for (key, mut value) in std::mem::take(table) {
@@ -143,6 +150,8 @@ fn restore_original_names(prefix: &str, table: &mut toml::Table) {
         let mut aliases = Aliases::built_in().in_scope(Scope::PlaybookKey);
         let alias = aliases.find(|alias| alias.new == key && alias.new_path() == path);
         let original = alias.and_then(|alias| alias.old.rsplit('.').next());
+        let kind = Aliases::built_in().former_names(Scope::Kind, "", &key).first().copied();
+        let original = original.or(kind.filter(|_| prefix == "step."));
         table.insert(original.map_or(key, str::to_owned), value);
     }
 }

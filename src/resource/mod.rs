@@ -59,8 +59,8 @@ pub use crate::component::postgres::extension::PostgresExtension;
 pub use crate::component::postgres::grant::PostgresGrant;
 pub use crate::component::postgres::password::PostgresPassword;
 pub use crate::component::postgres::restart_settings::{needs_restart, standby_limit_default};
-pub use crate::component::postgres::role_audit::PostgresPowers;
-pub use crate::component::postgres::runtime_config::PostgresInForce;
+pub use crate::component::postgres::role_audit::PostgresRoleAudit;
+pub use crate::component::postgres::runtime_config::PostgresRuntimeConfig;
 pub use crate::component::postgres::user::PostgresUser;
 pub use assert::Assert;
 pub use block::Block;
@@ -131,8 +131,8 @@ macro_rules! each_kind {
             postgres_database PostgresDatabase,
             postgres_extension PostgresExtension,
             postgres_grant PostgresGrant,
-            postgres_in_force PostgresInForce,
-            postgres_powers PostgresPowers,
+            postgres_runtime_config PostgresRuntimeConfig,
+            postgres_role_audit PostgresRoleAudit,
         }
     };
 }

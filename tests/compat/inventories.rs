@@ -184,6 +184,20 @@ fn renamed_keys_of_built_in_tables_keep_their_values_and_variables() {
 }
 
 #[test]
+fn ids_with_a_former_kind_map_to_current_resources() {
+    let (inventory, playbooks) = (load(VALID_INVENTORY), playbook::built_in().unwrap());
+    let resources = expand(&playbooks, &inventory.context(), &Renderer::new(None, None)).unwrap();
+    let renames = hacluster::renames::Renames::new(inventory.aliases(), &resources);
+    for (old, new) in [
+        ("postgres_in_force:what is in force", "postgres_runtime_config:runtime-config"),
+        ("postgres_powers:powers of roles", "postgres_role_audit:role-audit"),
+        ("postgres_powers:powers of TimescaleDB's roles", "postgres_role_audit:timescaledb-role-audit"),
+    ] {
+        assert_eq!(renames.current_names(old), [new]);
+    }
+}
+
+#[test]
 fn keys_without_an_effect_are_ignored() {
     let plain = format!("{VALID_INVENTORY}[backup]\nhost = \"node1\"\n");
     let old = plain.replace("[network]", "[network]\nsearch = [\"lan\"]") + "archive_timeout = \"30s\"\n";

@@ -64,6 +64,21 @@ fn copies_keep_working() {
     }
 }
 
+#[test]
+fn a_copy_under_a_former_name_replaces_the_built_in_playbook() {
+    let inventory = VALID_INVENTORY.replace("[etcd]", "[etcd]\nlast_man_standing = true");
+    for (old, new) in [("keeper", "etcd-auto-evict"), ("leaders", "leader-placement")] {
+        let (place, path) = (TestProject::new(&inventory), format!("playbooks/{old}.toml"));
+        write(&place, &path, &files("112e3be")[&path].replace("/usr/local/sbin/etcd-", "/opt/own-"));
+        let graph = |target| place.run(&["graph", "--steps", "--target", target]);
+        let (by_old, by_new) = (graph(old), graph(new));
+        assert!(by_new.out.contains("/opt/own-"), "{old}: {}", by_new.err);
+        assert!(!by_new.out.contains("/usr/local/sbin/etcd-"), "{}", by_new.out);
+        assert_eq!((by_old.code, by_old.out), (0, by_new.out));
+        assert!(problems(&place, &["validate"]).iter().any(|line| line.starts_with("HAC-W151")), "{old}");
+    }
+}
+
 /// The missing key stops each command after it has loaded the playbooks, and before it connects.
 fn with_old_patroni_playbook() -> TestProject {
     let inventory = format!("{VALID_INVENTORY}[ssh]\nkey = \"missing-key\"\nagent = false\n");

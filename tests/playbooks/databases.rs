@@ -85,7 +85,7 @@ fn objects_run_on_the_primary_after_their_dependencies() {
     cluster/postgres_database:shop (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_user:Shop.App
     cluster/postgres_grant:reader on shop/public tables (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_database:shop, cluster/postgres_user:Shop.App, cluster/postgres_user:reader
     cluster/postgres_extension:shop/pg_trgm (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_database:shop
-    cluster/postgres_powers:role-audit (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_user:Shop.App, cluster/postgres_user:reader, cluster/postgres_user:readers
+    cluster/postgres_role_audit:role-audit (Leader) after cluster/gate:patroni, cluster/patroni_config:dynamic-config, cluster/postgres_user:Shop.App, cluster/postgres_user:reader, cluster/postgres_user:readers
     ");
 }
 

@@ -8,7 +8,7 @@ use crate::group::{
     GroupId, Handover, PendingSetting, RestartStep, assume_settings, pending_settings, simulate_restarts,
 };
 use crate::plan::{Assessment, Plan, package_updates};
-use crate::resource::{Change, FieldChange, Kind, PatroniConfig, PostgresInForce, needs_restart};
+use crate::resource::{Change, FieldChange, Kind, PatroniConfig, PostgresRuntimeConfig, needs_restart};
 
 fn config_assessment(plan: &Plan) -> Option<&Assessment> {
     plan.changes().find(|a| matches!(a.kind, Kind::PatroniConfig(_)))
@@ -38,7 +38,7 @@ fn predicted_view(plan: &Plan, view: &View) -> View {
 pub(crate) fn predict_config_effects(assessment: &mut Assessment, plan: &Plan, view: &View) {
     match assessment.kind {
         Kind::PatroniRestart(_) => predict_pending_restart(assessment, plan, view),
-        Kind::PostgresInForce(_) => defer_runtime_check(assessment, plan),
+        Kind::PostgresRuntimeConfig(_) => defer_runtime_check(assessment, plan),
         _ => {}
     }
 }
@@ -110,7 +110,7 @@ fn defer_runtime_check(assessment: &mut Assessment, plan: &Plan) {
         PatroniConfig::parameters(&configuration.change).map(|(name, ..)| name).collect();
     let changes_rules = configuration.change.new_value(PatroniConfig::RULES).is_some();
     let is_unrelated = |field: &&FieldChange| {
-        if field.name.starts_with(PostgresInForce::RULES) {
+        if field.name.starts_with(PostgresRuntimeConfig::RULES) {
             return !changes_rules;
         }
         !changed.iter().any(|name| name.eq_ignore_ascii_case(&field.name))

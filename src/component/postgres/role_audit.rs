@@ -1,4 +1,4 @@
-//! The `postgres_powers` resource kind, which reports roles with elevated privileges that the
+//! The `postgres_role_audit` resource kind, which reports roles with elevated privileges that the
 //! inventory does not declare. The privileges are revoked only if the user names the role with
 //! `--adopt`.
 
@@ -16,7 +16,7 @@ use crate::sql::identifier;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct PostgresPowers {
+pub struct PostgresRoleAudit {
     pub name: String,
     /// The declared roles, separated by spaces. `postgres_user` manages their privileges.
     pub declared: String,
@@ -36,7 +36,7 @@ const FIELD: &str = "roles with power that nobody declared";
 const NONE: &str = "none";
 const SEPARATOR: &str = ", ";
 
-impl PostgresPowers {
+impl PostgresRoleAudit {
     /// Returns the privileges that `role` has but was not declared to have.
     fn undeclared<'a>(&self, role: &str, privileges: &'a BTreeSet<String>) -> Vec<&'a str> {
         let is_declared = self.declared.split_whitespace().any(|name| name == role);
@@ -81,7 +81,7 @@ fn revoke_statements(role: &str, privileges: &[&str]) -> String {
 
 const MEMBER_PREFIX: &str = "member of ";
 
-impl ResourceKind for PostgresPowers {
+impl ResourceKind for PostgresRoleAudit {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -149,7 +149,7 @@ impl ResourceKind for PostgresPowers {
     }
 }
 
-impl Removable for PostgresPowers {
+impl Removable for PostgresRoleAudit {
     fn removal_policy(&self) -> RemovalPolicy {
         RemovalPolicy::Never
     }

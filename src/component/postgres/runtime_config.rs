@@ -1,4 +1,4 @@
-//! The `postgres_in_force` resource kind, which ensures that a server runs with exactly the
+//! The `postgres_runtime_config` resource kind, which ensures that a server runs with exactly the
 //! declared settings and access rules.
 //!
 //! Settings that take effect only at server start are checked against the configuration files,
@@ -27,7 +27,7 @@ use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, Resource
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct PostgresInForce {
+pub struct PostgresRuntimeConfig {
     pub name: String,
     /// The template that renders JSON with two keys: `cluster` is Patroni's dynamic configuration,
     /// and `member` holds the per-member settings.
@@ -45,10 +45,10 @@ pub struct PostgresInForce {
 const RULE_IN_EFFECT: &str = "in force";
 
 fn rule_field(rule: &str) -> String {
-    format!("{}: {rule}", PostgresInForce::RULES)
+    format!("{}: {rule}", PostgresRuntimeConfig::RULES)
 }
 
-impl PostgresInForce {
+impl PostgresRuntimeConfig {
     /// The name of the field that shows whether the access rules are loaded and in order. It is
     /// also the prefix of each rule's own field.
     pub const RULES: &str = "pg_hba.conf";
@@ -191,7 +191,7 @@ fn describe_loaded_value(setting: &SettingFact) -> String {
     }
 }
 
-impl ResourceKind for PostgresInForce {
+impl ResourceKind for PostgresRuntimeConfig {
     fn name(&self) -> String {
         self.name.clone()
     }
@@ -265,7 +265,7 @@ impl ResourceKind for PostgresInForce {
     }
 }
 
-impl Removable for PostgresInForce {
+impl Removable for PostgresRuntimeConfig {
     fn removal_policy(&self) -> RemovalPolicy {
         RemovalPolicy::Never
     }

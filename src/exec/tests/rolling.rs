@@ -116,7 +116,7 @@ fn member_steps_are_skipped_if_cluster_settings_fail() {
     set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
     sim.failing_steps = [world.find("cluster/patroni_config:dynamic-config")].into();
     let sim = sim.run();
-    for id in ["node2/postgres_in_force:runtime-config", "node2/patroni_restart:pending-restart"] {
+    for id in ["node2/postgres_runtime_config:runtime-config", "node2/patroni_restart:pending-restart"] {
         assert!(matches!(sim.outcomes[&world.find(id)], Outcome::Skipped { .. }), "{id}");
     }
 }

@@ -162,7 +162,7 @@ fn postgres_start_times(stage: &Stage) -> Result<Vec<String>> {
 }
 
 fn ensure_all_drift_reported(output: &Output, leader: &str, standby: &str) -> Result {
-    for (cases, id) in [(SETTINGS, "postgres_in_force:"), (ROLES, "postgres_powers:")] {
+    for (cases, id) in [(SETTINGS, "postgres_runtime_config:"), (ROLES, "postgres_role_audit:")] {
         for case in cases {
             let host_label = format!(" on {}: ", if case.is_on_primary { leader } else { standby });
             let mut lines =

@@ -20,8 +20,8 @@ fn cluster_wide_settings_are_the_same_in_etcd_and_in_the_bootstrap_section() {
     assert_eq!(postgresql["parameters"]["jit"], "off");
     assert_eq!(postgresql["parameters"]["max_connections"], 150);
     assert_eq!(config.config["ttl"], 30);
-    let id = "node1/postgres_in_force:runtime-config";
-    let Kind::PostgresInForce(live) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
+    let id = "node1/postgres_runtime_config:runtime-config";
+    let Kind::PostgresRuntimeConfig(live) = cluster.resolved_kind(id, |_| ()) else { panic!("{id}") };
     assert_eq!(live.config["cluster"], config.config);
     let yaml = cluster.file_text("node1/file:/etc/patroni/config.yml");
     let local = yaml.split_once("\n  parameters:\n").unwrap().1.split_once("\n\n").unwrap().0;
