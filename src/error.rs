@@ -4,6 +4,7 @@ use std::io;
 
 use serde_json::{Value, json};
 
+use crate::exec::ApplyError;
 use crate::format_version::{NewerFormat, UPGRADE_HINT};
 use crate::plan::{OutdatedSecrets, UnmatchedPattern};
 use crate::problem::{self, Problem, Problems};
@@ -154,6 +155,23 @@ impl Failure {
             "hints": self.hints,
         });
         self.problems.iter().map(problems::json).chain([error]).collect()
+    }
+}
+
+impl From<ApplyError> for Failure {
+    fn from(error: ApplyError) -> Self {
+        match error {
+            ApplyError::Locked(busy) => Self::new(Reason::Locked, busy.to_string()),
+            ApplyError::Problems(problems) => problems.into(),
+            ApplyError::SplitBrain(_) => Self::new(Reason::SplitBrain, error.to_string()),
+            ApplyError::UnmanagedFiles(_) => Self::new(Reason::Foreign, error.to_string()),
+            ApplyError::StalePlan(_) => Self::new(Reason::StalePlan, error.to_string()),
+            ApplyError::Outdated(outdated) => outdated.into(),
+            ApplyError::NoLock { .. } => Self::new(Reason::Unreachable, error.to_string()),
+            ApplyError::NotRetired { .. } | ApplyError::Journal(_) => {
+                Self::new(Reason::Internal, error.to_string())
+            }
+        }
     }
 }
 

@@ -51,4 +51,8 @@ pub mod exec;
 pub mod report;
 pub mod error;
 pub mod cli;
+pub mod workspace;
+pub mod connection;
+pub mod preflight;
+pub mod pipeline;
 pub mod cmd;

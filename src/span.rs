@@ -21,7 +21,9 @@ impl Source {
 
     /// Creates the source of a playbook or template, without a byte order mark and with LF line ends.
     pub fn normalized(name: impl Into<String>, text: &str) -> Arc<Self> {
-        Self::new(name, text.trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+        let text = crate::plain_file::normalized(text);
+        // A file without any LF uses CR as its line end.
+        Self::new(name, if text.contains('\n') { text } else { text.replace('\r', "\n") })
     }
 
     /// Creates the source for the built-in file `name` in the directory `dir`.

@@ -134,7 +134,11 @@ fn each_built_in_warning_has_its_own_code() {
         }
     }
     let is_rule = |name: &str| {
-        !name.contains("tests") && (name.starts_with("inventory/check/") || name.starts_with("cmd/"))
+        !name.contains("tests")
+            && (name.starts_with("inventory/check/")
+                || ["workspace/", "connection/", "preflight/", "pipeline/", "cmd/"]
+                    .iter()
+                    .any(|dir| name.starts_with(dir)))
     };
     for (_, text) in crate::house::rust_files("src").into_iter().filter(|(name, _)| is_rule(name)) {
         let code = text.split("#[cfg(test)]").next().unwrap();

@@ -152,12 +152,12 @@ fn the_list_of_error_codes_is_complete() {
 }
 
 #[test]
-fn unknown_environment_variables_are_rejected() {
+fn unknown_environment_variables_get_a_warning() {
     let project = TestProject::new(VALID_INVENTORY);
     for arguments in [&["validate"][..], &["explain", "HAC-E035"], &["graph"]] {
         let misspelled =
             decode_output(project.command(arguments).env("HACLUSTER_TARGT", "x").output().unwrap());
-        assert_eq!((misspelled.code, misspelled.out.as_str()), (1, ""), "{arguments:?}");
+        assert_eq!(misspelled.code, 0, "{arguments:?}");
         assert!(misspelled.err.contains("did you mean HACLUSTER_TARGET?"), "{}", misspelled.err);
     }
     let suite =

@@ -48,7 +48,7 @@ fn component_graph_renders_in_every_format() {
     ];
     assert_eq!(edges, expected, "{dot}");
     let mermaid = render("mermaid");
-    assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 hosts, "), "{mermaid}");
+    assert!(mermaid.starts_with("flowchart LR\n  n0[\"base<br>3 nodes, "), "{mermaid}");
     let svg = render("svg");
     assert_eq!((svg.matches("<rect").count(), svg.matches("<path").count()), (9, 11), "{svg}");
 }

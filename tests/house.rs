@@ -142,16 +142,16 @@ fn only_reports_and_commands_print() {
 #[test]
 fn read_only_commands_hold_no_writable_connection() {
     for (name, text) in sources() {
-        if layer_of_path(&name) == "cmd"
+        if matches!(layer_of_path(&name), "workspace" | "connection" | "preflight" | "pipeline" | "cmd")
             && !matches!(
                 name.as_str(),
-                "cmd/apply.rs"
-                    | "cmd/backup_care.rs"
-                    | "cmd/free_hosts.rs"
-                    | "cmd/handover.rs"
-                    | "cmd/node_remove.rs"
-                    | "cmd/reach.rs"
-                    | "cmd/recovery_agent.rs"
+                "cmd/apply/mod.rs"
+                    | "cmd/backup/tasks.rs"
+                    | "connection/unlocked_hosts.rs"
+                    | "cmd/node/handover.rs"
+                    | "cmd/node/remove.rs"
+                    | "connection/connect.rs"
+                    | "connection/recovery_agent.rs"
                     | "cmd/restore/session.rs"
             )
             && !name.contains("tests")

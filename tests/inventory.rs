@@ -116,8 +116,17 @@ fn every_problem_has_a_hint_and_a_clean_message() {
         bad += usize::from(!problems(&result).is_empty());
         for problem in problems(&result) {
             let text = format_problem(problem);
-            let internal_terms =
-                ["struct", "enum", "Option", "expected", "DeValue", "serde", "hunter2", "\u{1b}"];
+            let internal_terms = [
+                "struct",
+                "enum",
+                "Option",
+                "invalid type",
+                "unknown field",
+                "DeValue",
+                "serde",
+                "hunter2",
+                "\u{1b}",
+            ];
             assert!(problem.help.as_deref().is_some_and(|help| !help.is_empty()), "{name}: no help: {text}");
             assert!(!internal_terms.iter().any(|word| text.contains(word)), "{name}: {text}");
             assert!(

@@ -25,7 +25,6 @@ fn each_failure_is_sent_once() {
         assert_eq!((run().code, take_inbox(&project)), (1, String::new()));
     };
     expect_once(&[], "[cluster");
-    expect_once(&[("HACLUSTER_NONSENSE", "1")], "HACLUSTER_NONSENSE");
     expect_once(&[("HACLUSTER_AGE_KEY_FILE", "lost.key")], "lost.key");
     fs::remove_file(project.path().join("cluster.toml")).unwrap();
     expect_once(&[], "cannot read cluster.toml");

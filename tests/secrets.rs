@@ -228,7 +228,7 @@ fn edit_leaves_no_temporary_files() {
     let before = fixture.file_names();
     let result = fixture.edit_with(r#"sh -c 'echo "shop = \"hunter2-hunter2\"" >>"$0"; touch "$0~"'"#);
     assert_eq!(result.code, 0, "{}", result.err);
-    assert!(result.out.contains("was changed: shop"), "{}", result.out);
+    assert!(result.out.contains("Changed shop"), "{}", result.out);
     assert_eq!(fixture.stored_secrets().get("shop").unwrap().expose(), "hunter2-hunter2");
     assert_eq!(fixture.file_names(), before);
     for (editor, expected) in [

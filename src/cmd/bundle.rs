@@ -10,14 +10,14 @@ use data_encoding::HEXLOWER;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-use super::bundle_folder::BUNDLE_DIR;
-use super::unlock::SecretsAccess;
-use super::world::World;
 use crate::cli::{BundleArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
 use crate::report::ui::Ui;
 use crate::resource::{ARCHITECTURES, Kind, PinnedFile, image_archive_name};
+use crate::workspace::bundle_dir::BUNDLE_DIR;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
 
 /// A download or container image that belongs in the offline bundle.
 #[derive(PartialEq, Eq)]

@@ -2,14 +2,14 @@
 //! configuration.
 
 use super::apply::{self, Consent};
-use super::reading::SnapshotOptions;
-use super::unlock::SecretsAccess;
-use super::world::World;
 use super::{block_on, consent};
 use crate::cli::{ApplyArgs, DestroyArgs, Globals};
 use crate::error::{Exit, Failure};
+use crate::pipeline::snapshot::SnapshotOptions;
 use crate::plan::{PlanPermissions, Selection};
 use crate::report::ui::Ui;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit, Failure> {
     let mut world = World::load(globals, SecretsAccess::Required)?;

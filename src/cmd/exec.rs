@@ -5,16 +5,17 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use serde_json::json;
 
-use super::tolerant_load;
-use super::unlock::SecretsAccess;
-use super::{block_on, reach};
+use super::block_on;
 use crate::cli::{ExecArgs, Globals};
+use crate::connection::connect;
 use crate::error::{Exit, Failure};
 use crate::plan::{Selection, Selector};
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::shell::words;
 use crate::transport::Output;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::tolerant_load;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, Failure> {
     let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
@@ -28,7 +29,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
     let timeout = Duration::from_secs(args.timeout.into());
     let reporter = Reporter::for_read_only(ui);
     let results = block_on(async {
-        let reached = reach::connect_hosts(&world, &names, &reporter).await?;
+        let reached = connect::connect_hosts(&world, &names, &reporter).await?;
         reporter.finish();
         let run = async |name: &&str| match (reached.ok.get(*name), reached.failed.get(*name)) {
             (Some(link), _) => link.run(&script, timeout, None).await.map_err(|error| error.to_string()),

@@ -5,8 +5,6 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::deprecations::{self, playbook_upgrade, variable_uses, variable_warnings};
-use super::user_files;
 use crate::alias::{Aliases, replay};
 use crate::cli::Globals;
 use crate::error::{Exit, Failure, Reason};
@@ -17,6 +15,9 @@ use crate::render::Renderer;
 use crate::replace::replace_file;
 use crate::report::ui::Ui;
 use crate::span::Source;
+use crate::workspace::deprecations;
+use crate::workspace::deprecations::{playbook_upgrade, variable_uses, variable_warnings};
+use crate::workspace::user_files;
 
 /// The prefix of the error codes for invalid TOML. Other errors do not prevent formatting.
 const SYNTAX_ERROR_PREFIX: &str = "HAC-E00";

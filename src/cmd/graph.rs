@@ -9,8 +9,6 @@ use petgraph::graph::{DiGraph, EdgeReference, NodeIndex};
 use petgraph::visit::EdgeRef as _;
 use serde_json::{Value, json};
 
-use super::unlock::SecretsAccess;
-use super::world::World;
 use crate::cli::{Globals, GraphArgs, GraphFormat};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
@@ -18,6 +16,8 @@ use crate::graph::{ComponentSummary, Edge, Graph, GraphNode};
 use crate::report::diagram::ComponentDiagram;
 use crate::report::ui::Ui;
 use crate::shared::Shared;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &GraphArgs) -> Result<Exit, Failure> {
     let world = World::load(globals, SecretsAccess::Skip)?;

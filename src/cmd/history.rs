@@ -1,14 +1,14 @@
 //! The `history` command, which lists earlier runs from this machine. It does not connect to any
 //! host.
 
-use super::state::{inventory_state_dir, recorded_runs};
-use super::tolerant_load;
 use crate::cli::Globals;
 use crate::error::{Exit, Failure};
 use crate::exec::{Operation, OperationOutcome, PastRun, operations};
 use crate::report::plan::tagged_json;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
+use crate::workspace::state_dir::{inventory_state_dir, recorded_runs};
+use crate::workspace::tolerant_load;
 
 /// The number of failed steps that are listed by name. The rest are only counted.
 const MAX_LISTED_FAILURES: usize = 2;

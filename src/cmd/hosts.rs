@@ -6,11 +6,9 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 
-use super::tolerant_load;
-use super::unlock::SecretsAccess;
-use super::world::World;
-use super::{block_on, place, reach};
+use super::block_on;
 use crate::cli::{Globals, HostsCommand, TrustArgs};
+use crate::connection::{connect, source_location};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::classify_unreachable;
 use crate::plan::{Unreachable, UnreachableKind};
@@ -18,6 +16,9 @@ use crate::report::ui::Ui;
 use crate::transport::{
     Dialer, OfferedKey, SshTarget, TransportError, pin_host_key, scan_host_keys, verify_host_key,
 };
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::tolerant_load;
+use crate::workspace::world::World;
 
 /// The result of comparing a host's key with the known-hosts files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,14 +51,15 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &HostsCommand) -> Result<
 /// Scans and trusts the keys of the hosts in `args`. Returns `Exit::Unreachable` if a host could
 /// not be scanned.
 pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Failure> {
-    let (targets, unknown_names) = block_on(reach::resolve_targets(world, &args.nodes))??;
+    let (targets, unknown_names) = block_on(connect::resolve_targets(world, &args.nodes))??;
     world.check_hosts(&unknown_names)?;
     let mut exit = Exit::Clean;
     // Hosts are handled one at a time. An unreachable host does not stop the others.
     for target in targets {
         let host = target.name.clone();
-        let with_location =
-            |failure| place::add_connection_hints(world, failure, &host, UnreachableKind::Untrusted);
+        let with_location = |failure| {
+            source_location::add_connection_hints(world, failure, &host, UnreachableKind::Untrusted)
+        };
         match block_on(scan_host(target, args))? {
             Ok(scan) => trust_scanned_host(ui, &scan, args).map_err(with_location)?,
             Err(error @ TransportError::HostKeyRevoked { .. }) => {
@@ -65,7 +67,7 @@ pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Fa
             }
             Err(error) => {
                 let mut hosts = BTreeMap::from([(host, classify_unreachable(&error))]);
-                place::annotate_unreachable(world, &mut hosts);
+                source_location::annotate_unreachable(world, &mut hosts);
                 print_unreachable(ui, &hosts)?;
                 exit = Exit::Unreachable;
             }

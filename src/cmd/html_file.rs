@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use super::saved;
 use crate::error::{Failure, Reason};
+use crate::pipeline::saved;
 use crate::plain_file;
 use crate::report::markup::PAGE_PREFIX;
 

@@ -3,16 +3,17 @@
 
 use std::collections::BTreeMap;
 
-use super::reading::reachability_exit;
-use super::tolerant_load;
-use super::unlock::SecretsAccess;
-use super::{block_on, reach};
+use super::block_on;
 use crate::cli::{Globals, LockCommand};
+use crate::connection::connect;
 use crate::error::{Exit, Failure};
 use crate::facts::Needs;
+use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::{ObservedState, UnreachableKind};
 use crate::report::ui::Ui;
 use crate::report::{Reporter, lock as lock_report};
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::tolerant_load;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<Exit, Failure> {
     let LockCommand::Status = command;
@@ -23,8 +24,8 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<E
         names.iter().map(|name| ((*name).to_owned(), Needs::default())).collect();
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = reach::connect_probers(&world, &names, &reporter).await?;
-        reach::observe(&world, &reached, &needs, &reporter).await
+        let reached = connect::connect_probers(&world, &names, &reporter).await?;
+        connect::observe(&world, &reached, &needs, &reporter).await
     });
     reporter.finish();
     let observed = observed??;

@@ -4,104 +4,40 @@
 //! `World` from the local files, connects to the nodes inside `block_on`, and prints through `Ui`. It
 //! returns an [`Exit`] code or a [`Failure`]; failures are printed here, as text or JSON.
 
+mod adopt;
 mod apply;
 mod backup;
-mod backup_care;
-mod user_files;
-mod blame;
 mod bundle;
-mod bundle_folder;
-mod cluster_files;
 mod completions;
 mod consent;
-mod crontab;
-mod deprecations;
-mod describe;
 mod destroy;
-mod explain_keys;
-mod disks;
-mod data_folders;
+mod drift;
 mod drill;
-mod drill_backups;
-mod dsn;
-mod drift_check;
-mod drift_metrics;
-mod drift_notify;
-mod drift_timer;
-mod drift_words;
 mod environment;
 mod exec;
 mod explain;
-mod first_look;
 mod fmt;
-mod requirements;
-mod existing_cluster;
-mod free_hosts;
 mod graph;
-mod guards;
-mod handover;
 mod history;
 mod hosts;
 mod init;
-mod keys;
 mod kubeconfig;
-mod kubectl;
-mod tolerance_warning;
-mod nas_machine;
-mod maintenance;
-mod members;
-mod moved;
-mod likely_causes;
-mod limits;
-mod known_drift;
 mod leader;
 mod lock;
-mod discovery;
-mod no_host;
 mod node;
-mod node_drain;
-mod node_remove;
-mod local_files;
-mod overrides;
-mod own_key;
-mod user_playbooks;
-mod ownership;
-mod package_trial;
-mod pins;
-mod place;
 mod plan;
 mod html_file;
-mod ports_taken;
-mod preview;
-mod possible_faults;
-mod preflight;
-mod reach;
-mod reading;
-mod reads;
-mod recovery_key;
 mod render;
-mod saved;
-mod scenario;
 mod secrets;
-mod services;
-mod recovery_agent;
 mod restore;
 mod rollback;
-mod shown;
 mod ssh;
-mod state;
 mod status;
-mod address_conflicts;
-mod adopt;
-mod tolerant_load;
-mod unlock;
 mod upgrade;
 mod validate;
-mod vault;
-mod world;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::ffi::OsString;
 use std::future::Future;
@@ -137,15 +73,15 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     }
     let ui = Ui::new(ui_options(&cli.globals));
     for message in &deprecated {
-        deprecations::print_for_argument(&ui, message);
+        crate::workspace::deprecations::print_for_argument(&ui, message);
     }
     let variables = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for warning in environment::warnings(variables) {
         ui.note(&warning);
     }
-    let result = match (local_files::check_identity_exists(&cli.globals), &cli.command) {
+    let result = match (crate::connection::local_files::check_identity_exists(&cli.globals), &cli.command) {
         (Ok(()), _) => run(&ui, &cli),
-        (Err(failure), Command::DriftCheck(args)) => drift_check::fail(&ui, &cli.globals, args, failure),
+        (Err(failure), Command::DriftCheck(args)) => drift::fail(&ui, &cli.globals, args, failure),
         (Err(failure), _) => Err(failure),
     };
     match result {
@@ -176,13 +112,13 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Plan(args) => plan::run(ui, globals, args),
         Command::Apply(args) => apply::run(ui, globals, args),
         Command::Destroy(args) => destroy::run(ui, globals, args),
-        Command::DriftCheck(args) => drift_check::run(ui, globals, args),
+        Command::DriftCheck(args) => drift::run(ui, globals, args),
         Command::Status { dsn } => status::run(ui, globals, *dsn),
         Command::Lock(command) => lock::run(ui, globals, command),
         Command::Hosts(command) => hosts::run(ui, globals, command),
         Command::Node(NodeCommand::Add(args)) => node::add(ui, globals, args),
-        Command::Node(NodeCommand::Remove(args)) => node_remove::run(ui, globals, args),
-        Command::Node(NodeCommand::Drain(args)) => node_drain::run(ui, globals, &args.name),
+        Command::Node(NodeCommand::Remove(args)) => node::remove::run(ui, globals, args),
+        Command::Node(NodeCommand::Drain(args)) => node::drain::run(ui, globals, &args.name),
         Command::Secrets(command) => secrets::run(ui, globals, command),
         Command::Backup(command) => backup::run(ui, globals, command),
         Command::Restore(args) => restore::run(ui, globals, args),
@@ -203,7 +139,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
         Command::Explain(args) => explain::run(ui, globals, args),
         Command::History => history::run(ui, globals),
         Command::Rollback { run, auto_approve } => rollback::run(ui, globals, run.as_deref(), *auto_approve),
-        Command::Schema => explain_keys::print_schema(ui, globals),
+        Command::Schema => explain::keys::print_schema(ui, globals),
         Command::Completions { shell } => completions::run(ui, *shell),
     }
 }

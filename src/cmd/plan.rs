@@ -3,16 +3,19 @@
 use std::path::PathBuf;
 use std::time::Instant;
 
-use super::describe::PlanReportBuilder;
-use super::reading::{self, SnapshotOptions};
-use super::unlock::SecretsAccess;
-use super::world::World;
-use super::{block_on_this_thread, html_file, ownership, reach, saved, validate};
+use super::{block_on_this_thread, html_file, validate};
 use crate::cli::{Globals, PlanArgs};
+use crate::connection::connect;
 use crate::error::{Exit, Failure};
+use crate::pipeline::describe::PlanReportBuilder;
+use crate::pipeline::snapshot;
+use crate::pipeline::snapshot::SnapshotOptions;
+use crate::pipeline::{ownership, saved};
 use crate::report::Reporter;
 use crate::report::plan::PlanReport;
 use crate::report::ui::Ui;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, Failure> {
     let start = Instant::now();
@@ -22,13 +25,13 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     let selection = world.select_with_aliases(ui, &args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
     let options = SnapshotOptions { diff, allowed, selection };
-    super::overrides::check(&world)?;
+    crate::workspace::overrides::check(&world)?;
     validate::warn(ui, &world)?;
     let reporter = Reporter::for_read_only(ui);
     let reading = block_on_this_thread(async {
-        let names = reading::managed_host_names(&world);
-        let reached = reach::connect_probers_lazily(&world, &names, &reporter).await?;
-        reading::take_snapshot(&mut world, ui, &reached, &options, &reporter).await
+        let names = snapshot::managed_host_names(&world);
+        let reached = connect::connect_probers_lazily(&world, &names, &reporter).await?;
+        snapshot::take_snapshot(&mut world, ui, &reached, &options, &reporter).await
     });
     reporter.finish();
     let reading = reading??;

@@ -5,10 +5,9 @@
 
 use std::sync::Arc;
 
-use super::unlock::SecretsAccess;
-use super::world::World;
-use super::{block_on, reach};
+use super::block_on;
 use crate::cli::{Globals, RenderArgs};
+use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::now;
 use crate::expand::{Resource, needs};
@@ -18,6 +17,8 @@ use crate::report::Reporter;
 use crate::report::sanitize::sanitize_text;
 use crate::report::ui::Ui;
 use crate::secrets::Secrets;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
 use serde_json::json;
 
 /// The template to render and the host to render it for.
@@ -101,9 +102,9 @@ fn may_use_facts(renderer: &Renderer, name: &str) -> bool {
 fn gather_facts(ui: &Ui, world: &World, host: &str) -> Result<Facts, Failure> {
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = reach::connect_probers(world, &[host], &reporter).await?;
+        let reached = connect::connect_probers(world, &[host], &reporter).await?;
         let needs = [(host.to_owned(), Needs::default())].into();
-        reach::observe(world, &reached, &needs, &reporter).await
+        connect::observe(world, &reached, &needs, &reporter).await
     });
     reporter.finish();
     let mut observed = observed??;

@@ -1,13 +1,14 @@
 //! `rollback`: restores the inventory of an earlier run and applies it.
 
-use super::state::recorded_runs;
-use super::{apply, consent, node, user_files};
+use super::{apply, consent, node};
 use crate::cli::{ApplyArgs, Globals};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::PastRun;
 use crate::replace::replace_file;
 use crate::report::diff::unified;
 use crate::report::ui::Ui;
+use crate::workspace::state_dir::recorded_runs;
+use crate::workspace::user_files;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, run: Option<&str>, yes: bool) -> Result<Exit, Failure> {
     let inventory = user_files::inventory(globals)?;

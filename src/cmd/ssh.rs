@@ -4,16 +4,17 @@ use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::Arc;
 
-use super::tolerant_load;
-use super::unlock::SecretsAccess;
-use super::world::World;
-use super::{block_on, reach, status};
+use super::{block_on, status};
 use crate::cli::{Globals, SshArgs};
+use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::group::GroupId;
 use crate::report::ui::Ui;
 use crate::shell::words;
 use crate::transport::SshTarget;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::tolerant_load;
+use crate::workspace::world::World;
 
 const LEADER: &str = "leader";
 
@@ -26,16 +27,16 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Fa
         args.node.clone()
     };
     world.check_hosts([&name])?;
-    let target = reach::ssh_targets(&world, &[&name], &Arc::default()).remove(0);
+    let target = connect::ssh_targets(&world, &[&name], &Arc::default()).remove(0);
     let key = world.inventory.ssh.key.as_ref();
-    let key = key.map(|key| reach::local_path(&world, key).to_string_lossy().into_owned());
+    let key = key.map(|key| connect::local_path(&world, key).to_string_lossy().into_owned());
     // `exec` replaces this process, so that ssh has full control of the terminal.
     let error = Command::new("ssh").args(ssh_arguments(&target, key.as_deref())).args(&args.command).exec();
     Err(Failure::new(Reason::Usage, format!("cannot run ssh: {error}")).hint("install openssh-client"))
 }
 
 fn find_primary(ui: &Ui, world: &World) -> Result<String, Failure> {
-    let (_, observed) = block_on(reach::connect_and_observe_all(ui, world, &status::group_needs(world)))??;
+    let (_, observed) = block_on(connect::connect_and_observe_all(ui, world, &status::group_needs(world)))??;
     let none = || {
         Failure::new(Reason::Unsafe, "PostgreSQL has no primary")
             .hint("check the members with `hacluster status`")

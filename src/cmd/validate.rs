@@ -2,15 +2,16 @@
 
 use serde_json::json;
 
-use super::unlock::SecretsAccess;
-use super::world::World;
-use super::{deprecations, local_files, overrides, preview, tolerance_warning};
 use crate::cli::Globals;
+use crate::connection::local_files;
 use crate::error::{Exit, Failure};
 use crate::inventory::Votes;
 use crate::problem::{Problem, Problems};
 use crate::report::problems;
 use crate::report::ui::Ui;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
+use crate::workspace::{deprecations, overrides, preview, tolerance_warning};
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let (world, mut problems) = World::examine(globals, SecretsAccess::Skip)?;

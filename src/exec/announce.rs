@@ -36,7 +36,7 @@ pub(super) async fn announce_handover(
 async fn prepare_host(host: &str, link: &Connection, script: &str, limit: Duration) -> Option<String> {
     let why = match link.run(script, limit, None).await {
         Ok(output) if output.success() => return None,
-        Ok(output) => output.redacted_stderr(),
+        Ok(output) => output.redacted_error_text(),
         Err(error) => error.to_string(),
     };
     Some(format!("{host}: cannot prepare for the switchover, so clients may see errors: {why}"))

@@ -131,7 +131,7 @@ async fn probe(prober: &Prober, needs: &Needs) -> Result<Facts, Unreachable> {
     let text = probe_program(needs, &nonce).map_or_else(script, ProbeScript::read_only_perl);
     let answer = prober.probe(&text, PROBE_TIMEOUT).await.map_err(|e| classify_unreachable(&e))?;
     let mut facts = parse_facts(&answer.output.stdout_text(), needs, &nonce).map_err(|error| {
-        let stderr = answer.output.redacted_stderr();
+        let stderr = answer.output.redacted_error_text();
         let last: String =
             stderr.lines().next_back().unwrap_or_default().chars().take(MAX_STDERR_CHARS).collect();
         let last = if last.is_empty() { "no output on stderr" } else { &last };

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::batch::step_result::BatchOutputParser;
 use super::error::ApplyError;
 use super::event::Event;
 use super::gather::{classify_unreachable, probe_all};
 use super::journal::{self, Journal, JournalRecord};
 use super::lock::{self, ClusterLock, describe_holder};
 use super::run::Apply;
-use super::step_result::BatchOutputParser;
 use super::summary::now;
 use crate::facts::RunningBatch;
 use crate::shell::quote;

@@ -56,7 +56,7 @@ impl Retirement {
     async fn run(&self, script: &str) -> Result<(), ApplyError> {
         let failed = |why: String| ApplyError::NotRetired { host: self.host.clone(), why };
         let output = self.hosts.run(&self.host, script, SCRIPT_TIMEOUT).await.map_err(failed)?;
-        if output.success() { Ok(()) } else { Err(failed(output.redacted_stderr())) }
+        if output.success() { Ok(()) } else { Err(failed(output.redacted_error_text())) }
     }
 }
 

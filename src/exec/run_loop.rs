@@ -13,8 +13,8 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::event::{Event, Outcome};
 use super::schedule::Schedule;
+use super::schedule::task::{NodeState, Work};
 use super::summary::{RunSummary, STOPPED};
-use super::task::{NodeState, Work};
 use super::worker::Worker;
 
 /// A channel that receives one message for each stop signal, such as Ctrl-C.

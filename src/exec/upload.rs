@@ -59,7 +59,7 @@ impl Upload {
         self.write(|receiver| receiver.send_line("whole"))?;
         match self.receiver.close().await {
             Ok(output) if output.success() => Ok(()),
-            Ok(output) => Err(output.redacted_stderr()),
+            Ok(output) => Err(output.redacted_error_text()),
             Err(error) => Err(error.to_string()),
         }
     }

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use serde_json::{Map, Value as Json};
 
-use super::declaration::{Declaration, Names, declaration, read_aliases};
+use super::declaration::{Declaration, Names, declaration, inherited_aliases, read_aliases, rename_settings};
 use super::key::Key;
 use super::model::{BuiltIn, TABLES};
 use super::port_map::{PORT_MAP, Row};
@@ -37,7 +37,12 @@ impl Catalog {
         let (mut components, mut problems) = (Vec::new(), Vec::new());
         let mut aliases = Aliases::built_in().clone();
         for source in playbooks.values() {
-            let (declared, errors) = declaration(source, &names);
+            let (mut declared, errors) = declaration(source, &names);
+            if let Some(copy) = declared.as_mut().filter(|_| !source.is_built_in) {
+                let built_in = Self::built_in().aliases();
+                rename_settings(copy, built_in);
+                aliases.extend(inherited_aliases(copy, built_in).into_iter().collect());
+            }
             match read_aliases(source, declared.as_ref()) {
                 Ok(declared) => aliases.extend(declared),
                 Err(problem) => problems.push(problem),

@@ -3,15 +3,15 @@
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
-use super::address::{AddressRange, Cidr};
-use super::choice::{Period, choice};
 use super::jump::JumpHost;
 use super::table::table;
-use super::text::{
+use super::value::Switch;
+use super::value::address::{AddressRange, Cidr};
+use super::value::choice::{Period, choice};
+use super::value::text::{
     DnsName, HostPath, Interface, LocalPath, Name, PackageVersion, Proxy, Recipient, RoleChange, TimeZone,
     User, Word,
 };
-use super::value::Switch;
 
 choice! {
     /// The policy for SSH host keys that are not in a known-hosts file.

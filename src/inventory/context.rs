@@ -9,8 +9,8 @@ use super::host::{Host, hosts};
 use super::ports::{ports, reach};
 use super::quorum::Votes;
 use super::reserved_memory::reserved_memory;
-use super::service_names::endpoint_authority;
 use super::tables::Tables;
+use super::value::service_names::endpoint_authority;
 use super::virtual_router::VirtualRouter;
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use super::address::Cidr;
-use super::choice::{Scalar, choice};
 use super::declared::{
     PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSlot, PostgresUser,
 };
-use super::major::Major;
 use super::table::table;
-use super::text::HostPath;
 use super::time_count::{Milliseconds, Seconds};
 use super::value::Switch;
+use super::value::address::Cidr;
+use super::value::choice::{Scalar, choice};
+use super::value::major::Major;
+use super::value::text::HostPath;
 
 choice! {
     /// A timing preset, which trades failure detection speed against tolerance of network jitter.

@@ -1,9 +1,9 @@
 //! The inventory tables for `PostgreSQL` users, databases, grants, `pg_hba` rules and replication slots.
 
-use super::address::Cidr;
-use super::choice::choice;
 use super::table::table;
-use super::text::{PostgresName, SecretName, Word};
+use super::value::address::Cidr;
+use super::value::choice::choice;
+use super::value::text::{PostgresName, SecretName, Word};
 
 choice! {
     /// The `PostgreSQL` instance that an object belongs to.

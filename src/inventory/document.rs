@@ -18,10 +18,11 @@ use super::file::Inventory;
 use super::host_hint::suggest_host_name;
 use super::legacy::Legacy;
 use super::reader::Reader;
+use super::syntax::{encoding, line_end};
 use super::tables::Tables;
-use super::{check, foreign, line_end, redact, syntax};
+use super::{check, redact, syntax};
 
-const INVENTORY: foreign::Wanted = foreign::Wanted {
+const INVENTORY: encoding::Wanted = encoding::Wanted {
     what: "an inventory",
     start: "start with a [cluster] line, followed by name = \"home\"",
 };
@@ -60,7 +61,7 @@ pub(super) fn read(
         let problem = Problem::error(&source, "HAC-W007", 0..3, message).warning();
         early.push(problem.help("save it as UTF-8 without BOM"));
     }
-    if let Some(problem) = foreign::language(&source, INVENTORY).or_else(|| check_line_lengths(&source)) {
+    if let Some(problem) = encoding::language(&source, INVENTORY).or_else(|| check_line_lengths(&source)) {
         return (None, vec![problem]);
     }
     let (mut document, errors) = DeTable::parse_recoverable(&source.text);
@@ -81,7 +82,7 @@ fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
         return Err(Problem::error(&source, "HAC-E005", 0..0, "the file exceeds the size limit of 1 MiB")
             .help("check that this is the right file; an inventory of 1000 nodes is about 100 KiB"));
     }
-    foreign::decode(name, bytes)
+    encoding::decode(name, bytes)
 }
 
 /// Returns an error if the document is empty or exceeds a size limit, in which case reading stops.

@@ -2,14 +2,14 @@
 
 use std::net::Ipv4Addr;
 
-use super::address::Cidr;
 use super::edit::node_block;
 use super::file::Inventory;
 use super::found::Found;
 use super::layout::format_inventory;
 use super::load::parse;
-use super::major::Major;
 use super::reader::Places;
+use super::value::address::Cidr;
+use super::value::major::Major;
 use crate::problem::Problems;
 
 /// A node of the new cluster.

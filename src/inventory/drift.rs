@@ -1,8 +1,8 @@
 //! The `[drift]` table: known drift that `drift-check` ignores until an expiry date.
 
-use super::date::Date;
 use super::table::table;
-use super::text::Text;
+use super::value::date::Date;
+use super::value::text::Text;
 
 table! {
     /// `[drift]`

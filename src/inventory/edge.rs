@@ -2,11 +2,11 @@
 
 use std::net::Ipv4Addr;
 
-use super::address::{AddressRange, Cidr};
-use super::choice::choice;
 use super::table::table;
-use super::text::{Cron, DnsName, Email, K3sRelease, Name, Release, SecretName, Size, Word};
 use super::value::Switch;
+use super::value::address::{AddressRange, Cidr};
+use super::value::choice::choice;
+use super::value::text::{Cron, DnsName, Email, K3sRelease, Name, Release, SecretName, Size, Word};
 
 choice! {
     /// The source of the ingress certificate.

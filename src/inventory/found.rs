@@ -5,8 +5,8 @@ use std::net::Ipv4Addr;
 
 use serde::Deserialize;
 
-use super::address::Cidr;
-use super::major::Major;
+use super::value::address::Cidr;
+use super::value::major::Major;
 
 /// Parameters that must not be set in `[postgres.parameters]`.
 const MANAGED_PARAMETERS: [&str; 14] = [

@@ -4,13 +4,13 @@ use std::net::Ipv4Addr;
 
 use serde::Serialize;
 
-use super::address::Cidr;
 use super::jump::JumpHost;
 use super::port_map::member_port;
 use super::role::NodeAttributes;
 use super::roles::roles;
 use super::tables::Tables;
-use super::text::Name;
+use super::value::address::Cidr;
+use super::value::text::Name;
 
 /// The host name and role of the TrueNAS system that runs the NAS node.
 const TRUENAS: &str = "truenas";

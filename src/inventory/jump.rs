@@ -5,14 +5,14 @@ use std::net::Ipv6Addr;
 
 use serde::{Serialize, Serializer};
 
-use super::address::parse_ipv4;
-use super::characters::{harmless, quoted};
-use super::dns_name::dns_name;
 use super::reader::Node;
 use super::reader::Reader;
-use super::system_names::user;
+use super::value::address::parse_ipv4;
+use super::value::characters::{harmless, quoted};
+use super::value::dns_name::dns_name;
+use super::value::invalid::Wrong;
+use super::value::system_names::user;
 use super::value::{Value, read_text};
-use super::wrong::Wrong;
 
 /// An SSH jump host.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -2,10 +2,10 @@
 
 use std::net::Ipv4Addr;
 
-use super::address::Cidr;
 use super::cluster::Network;
 use super::model::BuiltIn;
-use super::text::Name;
+use super::value::address::Cidr;
+use super::value::text::Name;
 
 /// The network of one site. Its nodes share a broadcast domain, so ARP reaches all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,7 +16,7 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use super::catalog::Catalog;
-use super::time_zone::time_zone;
+use super::value::time_zone::time_zone;
 use crate::alias::{Action, KeyPath, Rewriter, Scope, Segment, Upgrade, set_variable};
 use crate::problem::Problem;
 use crate::span::Source;

@@ -15,22 +15,16 @@
 //! all problems. Problems that only follow from an earlier one are suppressed. This module never connects
 //! to a node.
 
-mod address;
-mod characters;
 mod check;
-mod choice;
 mod cluster;
 mod catalog;
 mod codes;
-mod complaint;
 mod component;
 mod contents;
 mod context;
 mod database;
-mod date;
 mod declared;
 mod declaration;
-mod dns_name;
 mod drift;
 mod document;
 mod edge;
@@ -38,7 +32,6 @@ mod edit;
 mod example;
 mod fields;
 mod file;
-mod foreign;
 mod former;
 mod found;
 mod host;
@@ -49,16 +42,8 @@ mod key;
 mod lan;
 mod layout;
 mod legacy;
-mod letters;
-mod line;
-mod line_end;
 mod load;
-mod major;
-mod literal;
-mod mismatch;
-mod misfit;
 mod model;
-mod path;
 mod port_map;
 mod ports;
 mod preset;
@@ -71,33 +56,21 @@ mod secret_reference;
 mod role;
 mod roles;
 mod s3;
-mod schedule;
 mod schema;
-mod service_names;
-mod single;
 mod draft;
 mod suggest;
 mod syntax;
-mod syntax_line;
 mod table;
 mod tables;
-mod system_names;
-mod text;
 mod time_count;
-mod time_zone;
 mod value;
-mod versions;
 mod virtual_router;
-mod wrong;
 
-pub use address::{AddressRange, Cidr};
 pub use catalog::Catalog;
-pub use choice::{Period, Scalar};
 pub use cluster::{Cluster, HostKeys, Network, Node, Secrets, Site, Ssh, Truenas, Vip};
 pub use codes::{codes, explain};
 pub use component::{Component, components};
 pub use database::{Dcs, Etcd, Packages, Postgres, Preset, SynchronousMode, Watchdog};
-pub use date::Date;
 pub use declaration::{Declaration, Setting};
 pub use declared::{
     GrantOn, HbaType, PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSlot,
@@ -110,7 +83,6 @@ pub use edge::{
 };
 pub use edit::node_block;
 pub use file::Inventory;
-pub use foreign::{Wanted, decode, language};
 pub use found::Found;
 pub use host::{EtcdMember, Host, hosts};
 pub use jump::JumpHost;
@@ -119,8 +91,6 @@ pub use lan::Lan;
 pub use layout::format_inventory;
 pub use legacy::{FORMER_DEFAULTS, REMOVED_VARIABLES, formerly_ignored_setting};
 pub use load::{examine, examine_skipping, load, parse};
-pub use major::Major;
-pub use misfit::{PLAYBOOK_START, misfit};
 pub use port_map::{Row, Who};
 pub use ports::{Port, ports};
 pub use preset::Timing;
@@ -130,12 +100,18 @@ pub use schema::Schema;
 pub use secret_reference::SecretReference;
 pub use suggest::nearest;
 pub use syntax::document;
+pub use syntax::encoding::{Wanted, decode, language};
+pub use syntax::misfit::{PLAYBOOK_START, misfit};
 pub use tables::Tables;
-pub use text::{Bucket, Endpoint, Image, Quantity, Region, Url};
-pub use text::{
+pub use time_count::{Days, Milliseconds, Seconds};
+pub use value::Switch;
+pub use value::address::{AddressRange, Cidr};
+pub use value::choice::{Period, Scalar};
+pub use value::date::Date;
+pub use value::major::Major;
+pub use value::text::{Bucket, Endpoint, Image, Quantity, Region, Url};
+pub use value::text::{
     Calendar, Cron, DnsName, Email, HostOrTag, HostPath, Interface, K3sRelease, LocalPath, Name,
     PostgresName, Recipient, Release, RoleChange, SecretName, Size, Text, TimeZone, User, Word,
 };
-pub use time_count::{Days, Milliseconds, Seconds};
-pub use value::Switch;
 pub use virtual_router::VirtualRouter;

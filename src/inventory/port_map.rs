@@ -36,7 +36,7 @@ pub(super) enum Number {
 }
 
 /// One listening port in the port map.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Row {
     pub name: &'static str,
     pub service: &'static str,

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::address::Cidr;
 use super::host::Host;
 use super::port_map::{Number, Row, Who, member_port};
 use super::tables::Tables;
+use super::value::address::Cidr;
 
 /// A port on which a service of a node listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

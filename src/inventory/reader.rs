@@ -10,9 +10,9 @@ use toml::de::DeValue;
 use crate::problem::{MAX_PROBLEMS, Problem};
 use crate::span::Source;
 
-use super::mismatch;
 use super::schema::{self, Schema};
-use super::wrong::Wrong;
+use super::value::invalid::Wrong;
+use super::value::mismatch;
 
 /// The span of each value by its path, such as `vip.database` or `node[0].address`. The span of a table
 /// is its header.

@@ -6,8 +6,8 @@
 use std::ops::Range;
 
 use super::catalog::Catalog;
-use super::literal::{string_literals, value_span};
 use super::schema::Schema;
+use super::syntax::literal::{string_literals, value_span};
 use crate::redact::{self, Redactor, is_secret_name};
 
 /// A literal secret, with its key and the span that was redacted.

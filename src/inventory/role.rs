@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use super::model::BuiltIn;
-use super::text::Name;
+use super::value::text::Name;
 use super::virtual_router::VirtualRouter;
 
 /// The role that is added automatically if an enabled component needs it.

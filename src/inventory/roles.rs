@@ -4,7 +4,7 @@
 use super::declaration::{Declaration, Placement};
 use super::role::{IN_KUBERNETES, NodeAttributes, PKI, RULES};
 use super::tables::Tables;
-use super::text::RoleChange;
+use super::value::text::RoleChange;
 
 pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleChange]) -> Vec<&'static str> {
     let explicit = |role: &str| {

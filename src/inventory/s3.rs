@@ -1,8 +1,8 @@
 //! The `[s3]` table.
 
 use super::table::table;
-use super::text::{Bucket, Endpoint, Region, SecretName, Text};
 use super::value::Switch;
+use super::value::text::{Bucket, Endpoint, Region, SecretName, Text};
 
 table! {
     /// `[s3]`: a bucket at any S3-compatible service.

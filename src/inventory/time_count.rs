@@ -7,7 +7,7 @@ use toml::de::DeValue;
 
 use super::reader::{Node, Reader};
 use super::value::Value;
-use super::wrong::Wrong;
+use super::value::invalid::Wrong;
 use crate::duration::{self, Unit};
 
 /// The text by which the description of a type in this module can be recognised.

@@ -39,7 +39,7 @@ pub fn describe_effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec
             .into_iter()
             .partition(|a| group.is_client_facing() && a.has_pending_restart() && group.is_formed(view));
         messages.extend((!start.is_empty()).then(|| describe_group_steps(group, &start, resources, view)));
-        messages.extend(foresight::describe_patroni_restarts(&restart, resources, view));
+        messages.extend(foresight::describe_restarts(&restart, resources, view));
     }
     messages.extend(foresight::describe_postgres_restarts(plan, resources, view));
     messages.extend(member_removal::describe_removals(plan, resources, view));

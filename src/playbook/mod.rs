@@ -36,7 +36,7 @@ pub fn files(overrides: Option<&Path>) -> (SourceFiles, Vec<Problem>) {
     for path in user_files.map(|entry| entry.path()) {
         let name = path.file_name().map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
         let display_path = path.display().to_string();
-        if path.extension().is_none_or(|extension| extension != "toml") {
+        if path.extension().is_none_or(|extension| !extension.eq_ignore_ascii_case("toml")) {
             continue;
         }
         let text = plain_file::read_limited(&path, MAX_FILE_BYTES)

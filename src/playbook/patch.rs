@@ -12,7 +12,8 @@ use super::check::check_steps;
 use super::model::{Body, Playbook, ReadBody, Step};
 use super::read::{RawStep, read_step};
 use crate::alias::{Aliases, Scope, upgrade_playbook};
-use crate::inventory::{document, misfit, nearest};
+use crate::inventory::misfit;
+use crate::inventory::{document, nearest};
 use crate::problem::{Problem, Problems};
 use crate::span::{Source, SourceLocation};
 

@@ -98,7 +98,7 @@ impl HeldProcess {
             Ok(output) => TransportError::Io {
                 node,
                 what: "start a long-running script".into(),
-                why: format!("it exited with status {}: {}", output.status, output.redacted_stderr()),
+                why: format!("it exited with status {}: {}", output.status, output.redacted_error_text()),
             },
         }
     }

@@ -42,7 +42,7 @@ impl Output {
 
     /// Returns the end of standard error for display, with anything that looks like a secret
     /// redacted.
-    pub fn redacted_stderr(&self) -> String {
+    pub fn redacted_error_text(&self) -> String {
         let from = self.stderr.len().saturating_sub(STDERR_DISPLAY_LIMIT);
         redact_text(String::from_utf8_lossy(&self.stderr[from..]).trim())
     }

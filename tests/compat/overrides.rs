@@ -65,6 +65,14 @@ fn copies_keep_working() {
 }
 
 #[test]
+fn a_copy_accepts_the_former_names_of_its_settings() {
+    let inventory =
+        format!("{VALID_INVENTORY}figures = 9190\n[redis]\nloss = \"1s\"\npolicy = \"noeviction\"\n");
+    let ended = with_copies(&inventory, "112e3be", |path| path.starts_with("playbooks/")).run(&["validate"]);
+    assert_eq!(ended.code, 0, "{}", ended.err);
+}
+
+#[test]
 fn a_copy_under_a_former_name_replaces_the_built_in_playbook() {
     let inventory = VALID_INVENTORY.replace("[etcd]", "[etcd]\nlast_man_standing = true");
     for (old, new) in [("keeper", "etcd-auto-evict"), ("leaders", "leader-placement")] {

@@ -75,7 +75,7 @@ fn hints_keep_what_the_user_meant() {
         ("[redis]\nhosts = [\"192.168.15.103\"]\n", "hosts = [\"node3\"]"),
         ("[postgres.parameters]\nrandom_page_cost = 1,5\n", "random_page_cost = 1.5"),
         ("[redis]\nport = 6,380\n", "port = 6380"),
-        ("[Redis]\nPolicy = \"NoEviction\"\n", "[redis]\npolicy = \"noeviction\""),
+        ("[Redis]\nMaxmemory_Policy = \"NoEviction\"\n", "[redis]\nmaxmemory_policy = \"noeviction\""),
     ] {
         let (text, left) = follow_hints(errors(format!("{VALID_INVENTORY}{wrong}").as_bytes())).unwrap();
         assert!(left.is_empty() && text.contains(right), "{text}");

@@ -56,6 +56,7 @@ const ALTERNATIVE_VALUES: &str = include_str!("../cases/words.toml");
 /// The keys that affect no resource, host or validation rule, each with the purpose that it serves
 /// instead.
 const EXEMPT_KEYS: &[(&str, &str)] = &[
+    ("cluster.acknowledged_warnings", "which warnings are printed"),
     ("ssh.key", "how commands log in"),
     ("ssh.known_hosts", "how commands know a host"),
     ("ssh.host_keys", "how commands know a host"),

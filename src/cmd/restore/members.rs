@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::cmd::recovery_agent::RecoveryAgent;
+use crate::connection::recovery_agent::RecoveryAgent;
 use crate::error::{Failure, Reason};
 
 /// The state of the instance on one host.

@@ -22,12 +22,12 @@ mod switch;
 use self::session::Session;
 use super::backup::require_backup_hosts;
 use super::block_on;
-use super::unlock::SecretsAccess;
-use super::world::World;
 use crate::cli::{Globals, RestoreArgs};
 use crate::component::pgbackrest::Instance;
 use crate::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {
     let world = World::load(globals, SecretsAccess::Skip)?;

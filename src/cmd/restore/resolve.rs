@@ -7,15 +7,15 @@ use jiff::{Timestamp, ToSpan as _};
 use serde_json::json;
 
 use super::session::Session;
-use crate::cmd::recovery_agent::RecoveryAgent;
-use crate::cmd::world::World;
 use crate::component::pgbackrest::{
     Catalog, History, Lsn, RecoveryPlan, RecoveryStop, Target, Unresolvable, cluster_zone, format_time,
 };
+use crate::connection::recovery_agent::RecoveryAgent;
 use crate::error::{Failure, Reason};
 use crate::exec::{Event, EventSink as _};
 use crate::report::Reporter;
 use crate::shell::quote;
+use crate::workspace::world::World;
 
 /// The number of segments that one search request downloads.
 const BATCH: usize = 8;

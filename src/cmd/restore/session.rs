@@ -7,11 +7,9 @@ use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 use super::members::{MemberState, Members};
-use crate::cmd::recovery_agent::RecoveryAgent;
-use crate::cmd::state::inventory_state_dir;
-use crate::cmd::world::World;
-use crate::cmd::{apply, no_host, reach};
 use crate::component::pgbackrest::Instance;
+use crate::connection::recovery_agent::RecoveryAgent;
+use crate::connection::{connect, no_host_error};
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::{
     Event, EventSink as _, LockedHosts, Operation, OperationOutcome, StopSignals, listen_for_stop_signals,
@@ -19,13 +17,15 @@ use crate::exec::{
 };
 use crate::report::Reporter;
 use crate::report::ui::Ui;
+use crate::workspace::state_dir::inventory_state_dir;
+use crate::workspace::world::World;
 
 pub(super) struct Session<'a> {
     pub ui: &'a Ui,
     pub world: &'a World,
     pub instance: Instance,
     pub members: Members,
-    reached: reach::HostConnections,
+    reached: connect::HostConnections,
     /// The lock on the hosts, which `begin` acquires.
     pub locked: Option<LockedHosts>,
     operation: Option<Operation>,
@@ -39,11 +39,11 @@ impl<'a> Session<'a> {
         let names: Vec<&str> =
             world.hosts.iter().filter(is_involved).map(|host| host.name.as_str()).collect();
         let reporter = Reporter::for_read_only(ui);
-        let reached = reach::connect_hosts(world, &names, &reporter).await;
+        let reached = connect::connect_hosts(world, &names, &reporter).await;
         reporter.finish();
         let reached = reached?;
         if reached.ok.is_empty() {
-            return Err(no_host::no_usable_host_error(world, &reached.failed));
+            return Err(no_host_error::no_usable_host_error(world, &reached.failed));
         }
         let hosts: Vec<_> = world.hosts.iter().filter(|host| instance.runs_on(host)).collect();
         let inspections = hosts.iter().map(|host| async {
@@ -76,7 +76,7 @@ impl<'a> Session<'a> {
     /// Takes the lock and records the run. From here on, Ctrl-C is delivered through the returned
     /// signals.
     pub(super) async fn begin(&mut self, arguments: &str) -> Result<StopSignals, Failure> {
-        self.locked = Some(LockedHosts::lock(&self.reached, "restore").await.map_err(apply::failure)?);
+        self.locked = Some(LockedHosts::lock(&self.reached, "restore").await?);
         for begun in
             join_all(self.members.agents.iter_mut().map(|agent| agent.call::<()>("begin", json!({})))).await
         {

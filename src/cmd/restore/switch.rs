@@ -8,8 +8,8 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::session::Session;
-use crate::cmd::backup_care::repository_host;
-use crate::cmd::recovery_agent::RecoveryAgent;
+use crate::cmd::backup::tasks::repository_host;
+use crate::connection::recovery_agent::RecoveryAgent;
 use crate::error::{Exit, Failure};
 use crate::exec::{StopSignals, wait_for_signals};
 use crate::shell::quote;
@@ -137,7 +137,7 @@ impl Switch {
         let replicas = rejoin(session.members.others(self.member).collect(), fields);
         let backup = async {
             let output = session.locked.as_ref()?.run(&backup_host, &script, BACKUP_TIMEOUT).await;
-            output.map_or_else(Some, |output| (!output.success()).then(|| output.redacted_stderr()))
+            output.map_or_else(Some, |output| (!output.success()).then(|| output.redacted_error_text()))
         };
         let (replicas, backup_error) = join(replicas, backup).await;
         let rejoined = replicas.iter().filter(|result| result.is_ok()).count();

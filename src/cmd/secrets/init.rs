@@ -1,14 +1,17 @@
 //! `secrets init`: creates the secrets file, or encrypts an existing plaintext one.
 
 use crate::cli::Globals;
-use crate::cmd::unlock::SecretsAccess;
-use crate::cmd::world::World;
-use crate::cmd::{block_on, own_key, reach, reading, recovery_key};
+use crate::cmd::block_on;
+use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::needs;
+use crate::pipeline::snapshot;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::secrets::SecretsFileForm;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
+use crate::workspace::{operator_key, recovery_key};
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let world = World::load(globals, SecretsAccess::Required)?;
@@ -45,7 +48,7 @@ fn encrypt(ui: &Ui, world: &World) -> Result<Exit, Failure> {
 
 /// Returns a `[secrets]` table that the user can paste into the inventory.
 fn recipients_hint() -> String {
-    let key = own_key::default_public_key().unwrap_or_else(|| "age1...".to_owned());
+    let key = operator_key::default_public_key().unwrap_or_else(|| "age1...".to_owned());
     format!("add to the inventory:\n[secrets]\nrecipients = [\"{key}\"]")
 }
 
@@ -54,8 +57,9 @@ fn recipients_hint() -> String {
 fn create_secrets(ui: &Ui, mut world: World) -> Result<Exit, Failure> {
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = reach::connect_probers(&world, &reading::managed_host_names(&world), &reporter).await?;
-        reach::observe(&world, &reached, &needs(&world.resources), &reporter).await
+        let reached =
+            connect::connect_probers(&world, &snapshot::managed_host_names(&world), &reporter).await?;
+        connect::observe(&world, &reached, &needs(&world.resources), &reporter).await
     });
     reporter.finish();
     let observed = observed??;

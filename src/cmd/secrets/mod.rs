@@ -24,7 +24,7 @@ use crate::inventory::{Inventory, nearest};
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsStore};
 
-use super::unlock;
+use crate::workspace::secrets_access;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &SecretsCommand) -> Result<Exit, Failure> {
     match command {
@@ -60,8 +60,8 @@ struct LoadedSecrets {
 
 impl LoadedSecrets {
     fn open(ui: &Ui, globals: &Globals, is_for_writing: bool) -> Result<Self, Failure> {
-        let inventory = crate::cmd::tolerant_load::inventory(ui, globals)?;
-        let store = unlock::secrets_store(globals, &inventory);
+        let inventory = crate::workspace::tolerant_load::inventory(ui, globals)?;
+        let store = secrets_access::secrets_store(globals, &inventory);
         let guard = if is_for_writing { Some(store.lock()?) } else { None };
         let Some(secrets) = store.load()? else {
             let message = format!("{} does not exist", store.path().display());

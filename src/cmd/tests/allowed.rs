@@ -4,11 +4,11 @@ use std::fs;
 
 use super::saved::{FILE_EDITED, PACKAGE_GONE, SavedPlanFixture};
 use super::{TestProject, converged_sections, fake_host_with, fake_probers};
-use crate::cmd::guards::observe;
-use crate::cmd::world::World;
-use crate::cmd::{ownership, saved};
+use crate::cmd::drift::guards::observe;
 use crate::ledger::Ledger;
+use crate::pipeline::{ownership, saved};
 use crate::plan::PlanPermissions;
+use crate::workspace::world::World;
 
 /// Returns a ledger that has an orphaned data directory and does not own the existing `/etc/route`.
 fn ledger_with_orphan(world: &World) -> String {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::{TestProject, converged_sections, fake_host_with, fake_probers};
-use crate::cmd::drift_check::{assess_drift, exit_status};
-use crate::cmd::guards::observe;
+use crate::cmd::drift::guards::observe;
+use crate::cmd::drift::{assess_drift, exit_status};
 use crate::cmd::lock::run_in_progress;
 use crate::error::Exit;
 use crate::exec::HostResults;

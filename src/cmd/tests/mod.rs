@@ -28,16 +28,16 @@ use std::sync::Arc;
 
 use tempfile::TempDir;
 
-use super::reach;
-use super::unlock::SecretsAccess;
-use super::world::World;
 use crate::cli::{Color, Globals};
+use crate::connection::connect;
 use crate::exec::HostResults;
 use crate::ledger::Ledger;
 use crate::report::ui::{Ui, UiOptions};
 use crate::secrets::{DecryptionPaths, Secrets, SecretsStore};
 use crate::transport::fake::FakeConnection;
 use crate::transport::{Connection, Output, Prober};
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
 
 const INVENTORY: &str = r#"[cluster]
 name = "tiny"
@@ -89,12 +89,12 @@ unit  = { name = "router", state = "started", enabled = true, on_change = "resta
 const ROUTE: &str = "via {{ network.gateway }}\npassword {{ secret('patroni.rest') }}\n";
 
 /// A temporary directory with an inventory, playbooks and templates, which is removed on drop.
-pub(super) struct TestProject {
+pub(crate) struct TestProject {
     dir: TempDir,
 }
 
 impl TestProject {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
         let put = |name: &str, text: &str| {
             let path = dir.path().join(name);
@@ -107,36 +107,36 @@ impl TestProject {
         Self { dir }
     }
 
-    pub(super) fn file(&self) -> PathBuf {
+    pub(crate) fn file(&self) -> PathBuf {
         self.dir.path().join("cluster.toml")
     }
 
     /// Replaces `from` with `to` in the inventory.
-    pub(super) fn edit(&self, from: &str, to: &str) {
+    pub(crate) fn edit(&self, from: &str, to: &str) {
         edit(&self.file(), from, to);
     }
 
-    pub(super) fn edit_playbook(&self, from: &str, to: &str) {
+    pub(crate) fn edit_playbook(&self, from: &str, to: &str) {
         edit(&self.dir.path().join("playbooks/base.toml"), from, to);
     }
 
     /// Generates and stores the cluster's secrets.
-    pub(super) fn with_secrets(self) -> Self {
+    pub(crate) fn with_secrets(self) -> Self {
         let secrets = Secrets::generate("tiny", 1_790_000_000).unwrap();
         self.store().create(&secrets).unwrap();
         self
     }
 
-    pub(super) fn store(&self) -> SecretsStore {
+    pub(crate) fn store(&self) -> SecretsStore {
         SecretsStore::for_inventory(&self.file(), Vec::new(), DecryptionPaths::default())
     }
 
-    pub(super) fn workspace(&self) -> World {
+    pub(crate) fn workspace(&self) -> World {
         load_workspace(self.file())
     }
 
     /// Removes the path of the temporary directory from `text`.
-    pub(super) fn strip_dir(&self, text: &str) -> String {
+    pub(crate) fn strip_dir(&self, text: &str) -> String {
         text.replace(&format!("{}/", self.dir.path().display()), "")
     }
 }
@@ -147,7 +147,7 @@ fn edit(file: &Path, from: &str, to: &str) {
     fs::write(file, text.replace(from, to)).unwrap();
 }
 
-pub(super) fn load_workspace(file: PathBuf) -> World {
+pub(crate) fn load_workspace(file: PathBuf) -> World {
     let globals = Globals {
         file,
         templates: None,
@@ -204,7 +204,7 @@ pub(super) fn fake_probers(hosts: &[(&str, FakeConnection)]) -> HostResults<Prob
         ((*name).to_owned(), Arc::new(Connection::Fake(fake.clone())))
     };
     let connections = HostResults { ok: hosts.iter().map(connection).collect(), failed: BTreeMap::new() };
-    reach::probers_for(&connections)
+    connect::probers_for(&connections)
 }
 
 /// Returns the probe sections, including the ledger, of a host that matches the configuration.

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use super::{TestProject, converged_sections, disconnecting_host, fake_host_with, fake_probers, quiet_ui};
 use crate::cli::SelectArgs;
-use crate::cmd::describe::PlanReportBuilder;
-use crate::cmd::reach::check_single_cluster;
-use crate::cmd::reading::{PlanSnapshot, SnapshotOptions, reachability_exit, take_snapshot};
 use crate::component::etcd::facts::EtcdFact;
 use crate::component::services::ServiceFacts;
+use crate::connection::connect::check_single_cluster;
 use crate::error::{Exit, Reason};
 use crate::exec::HostResults;
 use crate::facts::{Fact, Facts};
+use crate::pipeline::describe::PlanReportBuilder;
+use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, reachability_exit, take_snapshot};
 use crate::plan::{ObservedState, Unreachable, UnreachableKind};
 use crate::report::plan::PlanReport;
 use crate::report::ui::OutputStyle;

@@ -1,7 +1,7 @@
 //! Tests of the diff of a single field in a plan.
 
 use super::TestProject;
-use crate::cmd::describe::field_diff;
+use crate::pipeline::describe::field_diff;
 use crate::resource::FieldChange;
 
 /// Fields are redacted like files: current secrets, earlier secrets and values that look like

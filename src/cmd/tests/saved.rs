@@ -7,13 +7,13 @@ use std::path::PathBuf;
 
 use super::{TestProject, converged_sections, fake_host_with, fake_probers, quiet_ui};
 use crate::cli::SelectArgs;
-use crate::cmd::reading::{PlanSnapshot, SnapshotOptions, take_snapshot};
-use crate::cmd::world::World;
-use crate::cmd::{ownership, saved};
 use crate::error::{Failure, Reason};
+use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions, take_snapshot};
+use crate::pipeline::{ownership, saved};
 use crate::plan::{PlanPermissions, Selection};
 use crate::secrets::Secrets;
 use crate::transport::fake::FakeConnection;
+use crate::workspace::world::World;
 
 /// Two host names, each with the probe sections that differ from a converged host.
 pub(super) type HostOverrides<'a> = [(&'a str, &'a [(&'a str, &'a str)]); 2];

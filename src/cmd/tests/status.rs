@@ -6,16 +6,16 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{load_workspace, quiet_ui};
-use crate::cmd::reading::reachability_exit;
 use crate::cmd::status::{build_status, exit_and_text};
-use crate::cmd::world::World;
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
 use crate::component::patroni::facts::PatroniFact;
 use crate::component::services::ServiceFacts;
 use crate::error::Exit;
 use crate::facts::{Fact, Facts, Interface, UnitFact};
+use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::{self, ObservedState};
 use crate::report::ui::OutputStyle;
+use crate::workspace::world::World;
 
 pub(super) type FactsByHost = BTreeMap<String, Facts>;
 /// The unreachable hosts, each with its cause.
@@ -215,7 +215,7 @@ fn service_is_healthy_if_it_runs_and_passes_its_check() {
     let redis_status = |active: &str, check: i32| {
         let found = observed(|all, unreachable| {
             let mut needs = crate::facts::Needs::default();
-            crate::cmd::services::add_status_needs(&world, "n1", &mut needs, &|_| true);
+            crate::cmd::status::services::add_status_needs(&world, "n1", &mut needs, &|_| true);
             let unit = UnitFact { active: active.to_owned(), ..UnitFact::default() };
             let facts = all.get_mut("n1").unwrap();
             facts.units.extend(needs.units.into_iter().map(|name| (name, Fact::Present(unit.clone()))));

@@ -150,7 +150,7 @@ pub(crate) fn describe_postgres_restarts(plan: &Plan, resources: &[Resource], vi
 }
 
 /// Describes the planned restarts of Patroni itself.
-pub(crate) fn describe_patroni_restarts(
+pub(crate) fn describe_restarts(
     restarting: &[&Assessment],
     resources: &[Resource],
     view: &View,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::TestModel;
-use crate::exec::compose::compose_batch;
+use crate::exec::batch::compose::compose_batch;
 use crate::plan::Assessment;
 use crate::resource::{Change, FieldChange, Kind};
 

@@ -8,7 +8,7 @@ use proptest::test_runner::RngSeed;
 use super::TestModel;
 use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::event::Outcome;
-use crate::exec::task::Work;
+use crate::exec::schedule::task::Work;
 use crate::facts::View;
 use crate::group::GroupId;
 use crate::playbook;

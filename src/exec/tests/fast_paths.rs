@@ -2,7 +2,7 @@
 
 use super::applies::ids;
 use super::test_cluster::TestCluster;
-use crate::exec::compose::ordered_batch;
+use crate::exec::batch::compose::ordered_batch;
 use crate::exec::mutex::lock;
 
 const STEPS: &str = r#"

@@ -9,8 +9,8 @@ use serde_json::json;
 use super::fake_host::MEMBER_URL;
 use super::fake_patroni::FakePatroni;
 use super::test_cluster::TestCluster;
-use crate::exec::crash_loop::CrashLoop;
 use crate::exec::event::Outcome;
+use crate::exec::worker::crash_loop::CrashLoop;
 use crate::group::GroupId;
 
 /// Returns a cluster with Patroni on both hosts and a changed file. `on_change` is the unit's

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::TestModel;
 use super::simulation::{Simulation, all_changing_tasks};
-use crate::exec::task::{Parallelism, Work};
+use crate::exec::schedule::task::{Parallelism, Work};
 
 /// The simulation asserts the limits whenever work starts.
 #[test]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::TestModel;
 use super::simulation::{Simulation, all_changing_tasks, set_group_formed, steps_of};
 use crate::exec::event::Outcome;
-use crate::exec::task::Work;
+use crate::exec::schedule::task::Work;
 use crate::facts::Facts;
 use crate::group::GroupId;
 use crate::plan::ObservedState;

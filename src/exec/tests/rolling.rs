@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use super::TestModel;
 use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::event::Outcome;
-use crate::exec::task::{Task, Work};
+use crate::exec::schedule::task::{Task, Work};
 use crate::group::GroupId;
 use crate::playbook;
 

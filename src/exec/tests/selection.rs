@@ -7,7 +7,7 @@ use super::applies::{STEPS, ids, ledger_ids};
 use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use super::test_cluster::TestCluster;
 use crate::exec::event::Outcome;
-use crate::exec::task::Work;
+use crate::exec::schedule::task::Work;
 use crate::facts::View;
 use crate::group::GroupId;
 use crate::plan::{Assessment, Plan, Selection, Selector};

@@ -4,8 +4,10 @@
 use std::fs;
 use std::process::Command;
 
+use crate::exec::batch::revert_timer;
 use crate::exec::batch::{BatchStep, batch_script, launch_script, reattach_script};
-use crate::exec::{ledgers, lock, retire, revert_timer};
+use crate::exec::worker::ledgers;
+use crate::exec::{lock, retire};
 use crate::facts::RunningBatch;
 use crate::ledger::Ledger;
 use crate::resource::Script;

@@ -11,7 +11,7 @@ use crate::component::etcd::facts::{EtcdRow, EtcdView};
 use crate::component::patroni::facts::PatroniRow;
 use crate::exec::event::Outcome;
 use crate::exec::schedule::Schedule;
-use crate::exec::task::{Task, Work};
+use crate::exec::schedule::task::{Task, Work};
 use crate::facts::View;
 use crate::group::GroupId;
 

@@ -6,7 +6,7 @@ use super::TestModel;
 use super::plans::{observe_empty_hosts, plan};
 use super::simulation::{Simulation, all_changing_tasks, set_group_formed};
 use crate::exec::schedule::Schedule;
-use crate::exec::task::{Task, Work};
+use crate::exec::schedule::task::{Task, Work};
 use crate::facts::View;
 use crate::group::GroupId;
 use crate::plan::Assessment;

@@ -8,7 +8,7 @@ use super::TestModel;
 use super::simulation::{SeededRng, Simulation, all_changing_tasks, set_group_formed, steps_of};
 use crate::component::etcd::facts::{EtcdRow, EtcdView};
 use crate::exec::event::Outcome;
-use crate::exec::task::Work;
+use crate::exec::schedule::task::Work;
 use crate::facts::View;
 use crate::group::GroupId;
 use crate::playbook;

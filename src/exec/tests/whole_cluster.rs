@@ -3,7 +3,7 @@
 
 use super::TestModel;
 use super::simulation::{SeededRng, Simulation, all_changing_tasks, set_group_formed};
-use crate::exec::task::Work;
+use crate::exec::schedule::task::Work;
 use crate::group::GroupId;
 use crate::playbook;
 

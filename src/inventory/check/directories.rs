@@ -1,7 +1,7 @@
 //! Rules for the data directories of PostgreSQL and etcd.
 
 use crate::inventory::Inventory;
-use crate::inventory::path::{normal, within};
+use crate::inventory::value::path::{normal, within};
 use crate::problem::Problem;
 
 /// Home directories that packages create: the path, the service, and the key that may point into it.

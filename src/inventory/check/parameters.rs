@@ -1,7 +1,7 @@
 //! Rules for the names and values in `[postgres.parameters]`.
 
 use crate::inventory::suggest::nearest;
-use crate::inventory::time_zone::{meant as meant_zone, renamed, time_zones};
+use crate::inventory::value::time_zone::{meant as meant_zone, renamed, time_zones};
 use crate::inventory::{Inventory, Scalar};
 use crate::postgres_settings::{PostgresSetting, find, majors, names};
 use crate::problem::Problem;

@@ -4,12 +4,11 @@ use std::sync::Arc;
 
 use toml::de::DeTable;
 
+use super::Declaration;
 use super::read::{before_steps, leak};
-use super::{Declaration, Setting, Validation};
 use crate::alias::{Alias, Aliases, Scope, declared_aliases};
-use crate::inventory::catalog::Catalog;
-use crate::inventory::misfit::misfit;
-use crate::inventory::port_map::{Number, Row};
+use crate::inventory::port_map::Number;
+use crate::inventory::syntax::misfit::misfit;
 use crate::problem::Problem;
 use crate::span::Source;
 
@@ -36,18 +35,11 @@ pub(in crate::inventory) fn read_aliases(
             );
         }
     }
-    let mut aliases: Vec<Alias> = aliases.into_iter().map(|(alias, _)| alias).collect();
-    if let Some(table) = table.filter(|_| !source.is_built_in) {
-        let inherited: Vec<Alias> =
-            inherited_aliases(table).filter(|alias| !aliases.contains(alias)).collect();
-        aliases.extend(inherited);
-    }
-    Ok(aliases.into_iter().collect())
+    Ok(aliases.into_iter().map(|(alias, _)| alias).collect())
 }
 
 /// Returns the aliases of a built-in playbook's settings that also fit the user's copy of it.
-fn inherited_aliases(table: &Declaration) -> impl Iterator<Item = Alias> {
-    let built_in = Catalog::built_in().aliases();
+pub(in crate::inventory) fn inherited_aliases(table: &Declaration, built_in: &Aliases) -> Vec<Alias> {
     let all = built_in.in_scope(Scope::InventoryKey).chain(built_in.in_scope(Scope::InventoryValue));
     all.filter(move |alias| {
         let (owner, old) = alias.old.split_once('.').unwrap_or_default();
@@ -57,19 +49,16 @@ fn inherited_aliases(table: &Declaration) -> impl Iterator<Item = Alias> {
         owner == table.name && !is_still_a_choice && alias_error(alias, Some(table)).is_none()
     })
     .cloned()
+    .collect()
 }
 
 /// Gives the settings in a copy of a built-in playbook their current names.
 ///
 /// Built-in templates and other playbooks read the current names. If an older copy kept the former
 /// name, they would silently use the default instead of the value in the inventory.
-pub(super) fn rename_settings(
-    table: &str,
-    settings: &mut [Setting],
-    ports: &mut [Row],
-    rules: &mut [Validation],
-) {
-    let aliases = Catalog::built_in().aliases();
+pub(in crate::inventory) fn rename_settings(copy: &mut Declaration, aliases: &'static Aliases) {
+    let (table, settings, rules) = (copy.name, &mut copy.settings, &mut copy.validations);
+    let mut ports = copy.ports.to_vec();
     let declared: Vec<&'static str> = settings.iter().map(|setting| setting.key.name).collect();
     for setting in settings {
         let old = setting.key.name;
@@ -94,6 +83,8 @@ pub(super) fn rename_settings(
             new.clone_into(&mut rule.at);
         }
     }
+    copy.ports = ports.leak();
+    copy.keys = copy.settings.iter().map(|setting| setting.key).collect::<Vec<_>>().leak();
 }
 
 fn alias_error(alias: &Alias, table: Option<&Declaration>) -> Option<String> {

@@ -6,17 +6,17 @@ use std::net::Ipv4Addr;
 use serde::Serialize;
 use serde_json::Value as Json;
 
-use crate::inventory::address::{AddressRange, Cidr};
-use crate::inventory::choice::{Period, Scalar};
 use crate::inventory::reader::{Node, Reader};
-use crate::inventory::service_names::{data_key, record_name, variable};
-use crate::inventory::text::{
+use crate::inventory::time_count::{Days, Milliseconds, Seconds};
+use crate::inventory::value::address::{AddressRange, Cidr};
+use crate::inventory::value::choice::{Period, Scalar};
+use crate::inventory::value::invalid::Wrong;
+use crate::inventory::value::service_names::{data_key, record_name, variable};
+use crate::inventory::value::text::{
     Bucket, Calendar, DnsName, Email, Endpoint, HostPath, Image, Name, Quantity, Release, SecretName, Size,
     Text, Url, User, Word,
 };
-use crate::inventory::time_count::{Days, Milliseconds, Seconds};
 use crate::inventory::value::{Value, accepts, tried};
-use crate::inventory::wrong::Wrong;
 
 /// The parser of a TOML value, with a description of the values that it accepts.
 #[derive(Debug, Clone, Copy)]

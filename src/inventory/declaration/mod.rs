@@ -33,7 +33,7 @@ use super::reader::{Node, Reader};
 use super::value::Value as _;
 use crate::span::Source;
 
-pub(super) use self::aliases::read_aliases;
+pub(super) use self::aliases::{inherited_aliases, read_aliases, rename_settings};
 pub(super) use self::read::{Names, declaration};
 pub(super) use self::validation::Validation;
 

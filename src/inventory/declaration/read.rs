@@ -8,16 +8,15 @@ use serde::de::IntoDeserializer;
 use toml::de::DeTable;
 use toml::{Spanned, Value};
 
-use super::aliases::rename_settings;
 use super::raw::{Body, Head, Header, RawValidation};
 use super::setting::{HOSTS, Setting};
 use super::validation::Validation;
 use super::{Declaration, Placement};
 use crate::alias::{Aliases, upgrade_playbook};
 use crate::inventory::key::Key;
-use crate::inventory::misfit::misfit;
 use crate::inventory::question::Question;
 use crate::inventory::suggest::nearest;
+use crate::inventory::syntax::misfit::misfit;
 use crate::problem::Problem;
 use crate::span::Source;
 
@@ -157,12 +156,9 @@ impl DeclarationParser<'_> {
         // After an error, skip the ports and rules: a reference to an invalid setting would be reported too.
         let (ports, validations) =
             if self.problems.is_empty() { (body.port, body.validation) } else { (Vec::new(), Vec::new()) };
-        let mut ports = ports.into_iter().filter_map(|port| self.port(port, &settings)).collect::<Vec<_>>();
-        let mut validations: Vec<Validation> =
+        let ports = ports.into_iter().filter_map(|port| self.port(port, &settings)).collect::<Vec<_>>();
+        let validations =
             validations.into_iter().filter_map(|rule| self.validation(rule, &settings)).collect();
-        if !self.source.is_built_in {
-            rename_settings(self.name, &mut settings, &mut ports, &mut validations);
-        }
         Declaration {
             name: self.name,
             title: leak(&header.title),

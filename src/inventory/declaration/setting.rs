@@ -4,10 +4,10 @@ use serde_json::{Value as Json, json};
 use toml::de::DeValue;
 
 use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, form};
-use crate::inventory::choice::none_of;
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
-use crate::inventory::text::HostOrTag;
+use crate::inventory::value::choice::none_of;
+use crate::inventory::value::text::HostOrTag;
 
 #[derive(Debug, Clone)]
 pub struct Setting {

@@ -9,7 +9,7 @@ use super::read::{DeclarationParser, is_valid_name, leak};
 use super::setting::{ENABLED, HOSTS, Setting};
 use crate::alias::Aliases;
 use crate::inventory::key::Key;
-use crate::inventory::text::Word;
+use crate::inventory::value::text::Word;
 
 /// The name of a type, its parser, and the default of a setting that declares none.
 type SettingType = (&'static str, Form, Json);

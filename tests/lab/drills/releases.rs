@@ -64,8 +64,9 @@ const PENDING: [(&str, &[&str], i32); 3] = [
 ];
 
 const PLAYBOOK: &str = r#"[playbook]
-name = "sample"
-on   = "patroni"
+name  = "sample"
+title = "a sample directory"
+on    = "patroni"
 
 [[step]]
 name      = "directory"

@@ -21,15 +21,18 @@ use survey::{Sighting, Survey};
 
 use crate::age::AgeError;
 use crate::cli::Globals;
-use crate::cmd::unlock::SecretsAccess;
-use crate::cmd::world::World;
-use crate::cmd::{block_on, own_key, reach, reading};
+use crate::cmd::block_on;
+use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::now;
+use crate::pipeline::snapshot;
 use crate::plan::ObservedState;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, Salvage, Secrets, SecretsError, generation_number};
+use crate::workspace::operator_key;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exit, Failure> {
     let world = World::load(globals, SecretsAccess::Skip)?;
@@ -39,8 +42,9 @@ pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exi
     let survey = Survey::new(&world);
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = reach::connect_probers(&world, &reading::managed_host_names(&world), &reporter).await?;
-        reach::observe(&world, &reached, &survey.needs(&world), &reporter).await
+        let reached =
+            connect::connect_probers(&world, &snapshot::managed_host_names(&world), &reporter).await?;
+        connect::observe(&world, &reached, &survey.needs(&world), &reporter).await
     });
     reporter.finish();
     let observed = observed??;
@@ -76,7 +80,7 @@ fn recipients_failure(world: &World, error: SecretsError) -> Failure {
         "cannot recover secrets: no key on this machine belongs to `recipients` in [secrets] of {}",
         world.file.display()
     );
-    Failure::new(Reason::Secrets, message).hint(match own_key::default_public_key() {
+    Failure::new(Reason::Secrets, message).hint(match operator_key::default_public_key() {
         Some(key) => format!("replace the lost key in that list with your new one: \"{key}\""),
         None => "create a key with `ssh-keygen -t ed25519`, and replace the lost key in that list with it"
             .to_owned(),

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use serde_json::json;
 
 use super::outcome::{Outcome, Recovery};
-use crate::cmd::world::World;
 use crate::error::{Exit, Failure};
 use crate::plan::ObservedState;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, CA_SECRET_NAME, CaRotationStage, Secrets};
+use crate::workspace::world::World;
 
 const NEW_CA: &str = "\nThe CA key is never stored on a host, so a new CA replaces the old one in three runs of `hacluster apply`.\n\
     The cluster stays available. After the first run, give /etc/hacluster/pki/ca.crt from any host to every\n\

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use super::extract::{candidates, placeholder};
-use crate::cmd::world::World;
 use crate::error::{Failure, Reason};
 use crate::expand::Resource;
 use crate::facts::{Fact, Facts, Needs};
@@ -14,6 +13,7 @@ use crate::render::Renderer;
 use crate::resource::{Kind, sha256};
 use crate::secret::Secret;
 use crate::secrets::CA_SECRET_NAME;
+use crate::workspace::world::World;
 
 /// A file on a host, with the template output that it corresponds to.
 struct Location<'w> {

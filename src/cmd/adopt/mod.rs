@@ -1,0 +1,169 @@
+//! The `adopt` command, which replaces an unmanaged Patroni while PostgreSQL keeps running.
+//!
+//! It applies everything that can coexist with the old Patroni, seeds the new etcd, stops the old
+//! Patroni, starts the new one, resumes failover, and ends with a full apply.
+
+pub(crate) mod existing_cluster;
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::{apply, block_on, consent};
+use crate::cli::{AllowArgs, ApplyArgs, Globals, SelectArgs};
+use crate::component::patroni::adopt;
+use crate::component::postgres::facts::PostgresServer;
+use crate::error::{Exit, Failure, Reason};
+use crate::facts::Facts;
+use crate::graph::Graph;
+use crate::pipeline::ownership;
+use crate::pipeline::snapshot::SnapshotOptions;
+use crate::report::ui::Ui;
+use crate::resource::Kind;
+use crate::scram;
+use crate::secret::Secret;
+use crate::secrets::Secrets;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
+use existing_cluster::{ExistingCluster, connect_for_adoption};
+
+/// The resources that conflict with the old Patroni or affect its etcd, and so wait until it is gone.
+/// A copy of the playbook from an earlier release has the assertion under its former name.
+const DEFERRED_RESOURCES: [&str; 3] =
+    ["assert:no-unmanaged-patroni", "assert:no other Patroni", "unit:etcd.service"];
+/// The step that overwrites the old Patroni's configuration.
+const SETTINGS_STEP: &str = "patroni/settings";
+/// The step that starts the new Patroni.
+const SERVICE_STEP: &str = "patroni/service";
+const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
+
+pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
+    let mut world = World::load(globals, SecretsAccess::Required)?;
+    crate::workspace::overrides::check(&world)?;
+    let existing = block_on(ExistingCluster::inspect(ui, &world))??;
+    ui.print(&existing.describe_adoption())?;
+    consent::confirm_cluster_name(ui, world.name(), confirm)?;
+    // First apply everything that can coexist with the old Patroni.
+    world.resources.retain(|resource| !DEFERRED_RESOURCES.iter().any(|id| resource.id.ends_with(id)));
+    world.graph = Graph::build(&world.resources, &world.playbooks)?;
+    let coexisting = SelectArgs { exclude: vec![SETTINGS_STEP.to_owned()], ..SelectArgs::default() };
+    let exit = apply_selected(ui, &mut world, coexisting)?;
+    if exit != Exit::Clean {
+        return Ok(exit);
+    }
+    let mut world = World::load(globals, SecretsAccess::Required)?;
+    block_on(replace_patroni(ui, &world, &existing))??;
+    // Reload, because the superuser password may have been added to the secrets.
+    world = World::load(globals, SecretsAccess::Required)?;
+    let exit = apply_selected(
+        ui,
+        &mut world,
+        SelectArgs { target: vec![SERVICE_STEP.to_owned()], ..SelectArgs::default() },
+    )?;
+    if exit != Exit::Clean {
+        return Ok(exit);
+    }
+    block_on(resume_failover(ui, &world, &existing.leader))??;
+    ui.print_success("PostgreSQL now runs under the Patroni that hacluster manages.\n")?;
+    apply::run(ui, globals, &apply_args(SelectArgs::default()))
+}
+
+fn apply_args(select: SelectArgs) -> ApplyArgs {
+    let allow = AllowArgs { adopt: vec!["all".to_owned()], ..AllowArgs::default() };
+    ApplyArgs { auto_approve: true, no_diff: true, allow, select, ..ApplyArgs::default() }
+}
+
+/// Applies the selected resources, overwriting files of the old installation.
+fn apply_selected(ui: &Ui, world: &mut World, select: SelectArgs) -> Result<Exit, Failure> {
+    let args = apply_args(select);
+    let allowed = ownership::plan_permissions(&args.allow);
+    ownership::mark_adopted(world, &allowed.adopt)?;
+    let options = SnapshotOptions { diff: false, allowed, selection: world.select(&args.select)? };
+    block_on(apply::plan_and_apply(ui, world, &args, options, None, &|_| Ok(())))?
+}
+
+/// Registers the existing data in the new etcd, and stops the old Patroni.
+async fn replace_patroni(ui: &Ui, world: &World, existing: &ExistingCluster) -> Result<(), Failure> {
+    let missing = || Failure::new(Reason::Secrets, "the cluster's secrets are not available");
+    let secrets = world.secrets.as_deref().ok_or_else(missing)?;
+    let (leader, port) = (&existing.leader, world.inventory.postgres.port);
+    let hosts = connect_for_adoption(ui, world).await?;
+    let kept = hosts.run(leader, &adopt::password_script(), COMMAND_TIMEOUT).await?;
+    store_superuser_password(world, kept.trim_end_matches('\n'))?;
+    hosts
+        .run(
+            leader,
+            adopt::create_roles_script(&server(world), &replication_roles(secrets)?).expose(),
+            COMMAND_TIMEOUT,
+        )
+        .await?;
+    hosts
+        .run(
+            leader,
+            &adopt::seed_script(port, &dcs_config(world, secrets, leader), &dynamic_config(world)?),
+            COMMAND_TIMEOUT,
+        )
+        .await?;
+    existing.stop_patroni(&hosts, port).await
+}
+
+/// Resumes automatic failover.
+async fn resume_failover(ui: &Ui, world: &World, leader: &str) -> Result<(), Failure> {
+    let resume = "patronictl -c /etc/patroni/config.yml resume --wait";
+    connect_for_adoption(ui, world).await?.run(leader, resume, COMMAND_TIMEOUT).await.map(drop)
+}
+
+/// Stores the existing superuser password, because applications may log in with it.
+fn store_superuser_password(world: &World, password: &str) -> Result<(), Failure> {
+    if scram::check_password(password).is_err() {
+        return Ok(());
+    }
+    let _lock = world.store.lock()?;
+    let secrets = world.store.load()?;
+    let kept = secrets.map(|secrets| secrets.set("postgres.superuser", Secret::new(password)));
+    Ok(kept.map_or(Ok(()), |kept| world.store.replace(&kept))?)
+}
+
+fn server(world: &World) -> PostgresServer {
+    let postgres = &world.inventory.postgres;
+    let psql = format!("/usr/lib/postgresql/{}/bin/psql", postgres.version);
+    PostgresServer { psql, port: postgres.port.to_string() }
+}
+
+/// Returns the roles that replicas connect as, with their SCRAM verifiers.
+fn replication_roles(secrets: &Secrets) -> Result<Vec<(&'static str, String)>, Failure> {
+    let role = |(name, secret): (&'static str, &str)| {
+        let password = secrets.get(secret)?;
+        let verifier = scram::desired_verifier(password, name, &secrets.authority.key_pem, None).ok()?;
+        Some((name, verifier.expose().to_owned()))
+    };
+    let all = [("replicator", "postgres.replication"), ("rewind_user", "postgres.rewind")].map(role);
+    all.into_iter().collect::<Option<_>>().ok_or_else(|| {
+        Failure::new(Reason::Secrets, "the replication or rewind password is missing or invalid")
+    })
+}
+
+/// Returns the Patroni configuration for connecting to etcd.
+fn dcs_config(world: &World, secrets: &Secrets, leader: &str) -> Value {
+    json!({
+        "scope": world.name(), "namespace": "/hac/", "name": leader, "ttl": 30, "loop_wait": 10, "retry_timeout": 10,
+        "etcd3": {
+            "hosts": world.inventory.context()["computed"]["etcd_endpoints"], "protocol": "https",
+            "cacert": "/etc/patroni/tls/ca.crt", "cert": "/etc/patroni/tls/patroni.crt",
+            "key": "/etc/patroni/tls/patroni.key", "username": "patroni",
+            "password": secrets.get("etcd.patroni").map(Secret::expose),
+        },
+    })
+}
+
+/// Renders Patroni's dynamic configuration, which is stored in etcd.
+fn dynamic_config(world: &World) -> Result<Value, Failure> {
+    let text = world.resources.iter().find_map(|resource| match &resource.kind {
+        Kind::PatroniConfig(config) => {
+            resource.render(&world.renderer, &config.template, &Facts::default()).ok()
+        }
+        _ => None,
+    });
+    let config = text.and_then(|text| serde_json::from_str(&text).ok());
+    config.ok_or_else(|| Failure::new(Reason::Internal, "cannot render Patroni's dynamic configuration"))
+}

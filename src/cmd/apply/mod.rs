@@ -1,0 +1,205 @@
+//! The `apply` command: shows the plan, asks for confirmation, executes it and reports the result.
+
+pub(crate) mod nas_machine;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use super::plan;
+use super::{block_on, consent, validate};
+use crate::cli::{ApplyArgs, Globals};
+use crate::connection::{connect, source_location};
+use crate::error::{Exit, Failure};
+use crate::exec::{Apply, EventSink, RunSummary};
+use crate::pipeline::describe::PlanReportBuilder;
+use crate::pipeline::ownership;
+use crate::pipeline::snapshot;
+use crate::pipeline::snapshot::{PlanSnapshot, SnapshotOptions};
+use crate::pipeline::{likely_causes, saved};
+use crate::plan::{SavedPlan, Selection};
+use crate::preflight::checks;
+use crate::report::component_progress::ComponentProgress;
+use crate::report::ui::Ui;
+use crate::report::{Reporter, run as run_report};
+use crate::transport::Connection;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::state_dir::inventory_state_dir;
+use crate::workspace::world::World;
+use crate::workspace::{bundle_dir, limits};
+use nas_machine::MissingNasMachine;
+
+/// Asks for confirmation before any change. The argument describes the data that would be destroyed.
+pub(super) type Consent<'a> = &'a dyn Fn(&str) -> Result<(), Failure>;
+
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, Failure> {
+    let mut world = World::load(globals, SecretsAccess::Required)?;
+    let saved = args.plan.as_deref().map(saved::read_plan).transpose()?;
+    let selection = match &saved {
+        Some(saved) => Selection::saved(saved.ids()),
+        None => world.select_with_aliases(ui, &args.select)?,
+    };
+    crate::workspace::overrides::check(&world)?;
+    validate::warn(ui, &world)?;
+    if let Some(saved) = &saved {
+        saved::check_inputs_unchanged(&world, saved)?;
+    }
+    let allowed = saved
+        .as_ref()
+        .map_or_else(|| ownership::plan_permissions(&args.allow), |saved| saved.allowed.clone());
+    ownership::mark_adopted(&mut world, &allowed.adopt)?;
+    let options = SnapshotOptions { diff: !args.no_diff, allowed, selection };
+    let is_full_apply = options.selection.is_everything();
+    // A saved plan has already been reviewed.
+    let approved = args.auto_approve || saved.is_some();
+    let confirm: Consent<'_> = &|lost| {
+        let question = format!("{lost}\nDo you want to perform these actions?");
+        if approved { Ok(()) } else { consent::confirm_yes(ui, &question) }
+    };
+    // Create a missing NAS machine first, because any other step may depend on it.
+    let missing = if is_full_apply { block_on(MissingNasMachine::detect(&world))?? } else { None };
+    if let Some(missing) = missing {
+        let options = options_with_selection(&options, missing.creation_steps(&world)?);
+        let exit = block_on(plan_and_apply(ui, &mut world, args, options, None, confirm))??;
+        if exit != Exit::Clean {
+            return Ok(exit);
+        }
+        missing.trust(ui, &world)?;
+    }
+    let exit = block_on(plan_and_apply(ui, &mut world, args, options, saved.as_ref(), confirm))??;
+    if is_full_apply && exit == Exit::Clean {
+        world.advance_secrets_rotation(ui)?;
+    }
+    Ok(exit)
+}
+
+/// Returns the options for applying `selection`, with the diff setting and permissions of `options`.
+fn options_with_selection(options: &SnapshotOptions, selection: Selection) -> SnapshotOptions {
+    SnapshotOptions { diff: options.diff, allowed: options.allowed.clone(), selection }
+}
+
+pub(super) async fn plan_and_apply(
+    ui: &Ui,
+    world: &mut World,
+    args: &ApplyArgs,
+    options: SnapshotOptions,
+    saved: Option<&SavedPlan>,
+    confirm: Consent<'_>,
+) -> Result<Exit, Failure> {
+    let start = Instant::now();
+    let reporter = Arc::new(Reporter::new(ui));
+    let reached = connect::connect_hosts(world, &snapshot::managed_host_names(world), &*reporter).await?;
+    let reading =
+        snapshot::take_snapshot(world, ui, &connect::probers_for(&reached), &options, &*reporter).await;
+    reporter.finish();
+    let reading = reading?;
+    if let Some(saved) = saved {
+        saved::check_hosts_unchanged(world, saved, &reading)?;
+    }
+    plan::show(ui, &PlanReportBuilder::new(world, &reading, ui.is_verbose()).report(start.elapsed()))?;
+    ownership::check_no_conflicts(reading.selected_changes())?;
+    checks::check_no_refusals(&reading.refusals)?;
+    let partial = reading.selection_exit(world, &options.selection);
+    if reading.selected_changes().next().is_none() {
+        return Ok(partial);
+    }
+    confirm(&data_loss_warning(&ownership::describe_destroyed_data(reading.selected_changes())))?;
+    reporter.start_heartbeat();
+    let sink = progress_sink(ui, world, &reading, Arc::clone(&reporter));
+    let apply = build_apply(world, reading, reached.ok, options.selection, args, Arc::clone(&sink));
+    let summary = apply.run().await.map_err(Failure::from);
+    sink.flush();
+    reporter.finish();
+    let mut summary = summary?;
+    likely_causes::append_likely_causes(world, &mut summary);
+    source_location::annotate_failed_steps(world, &mut summary);
+    ui.json(&run_report::json(&summary))?;
+    ui.print(&run_report::text(&summary, ui.paint()))?;
+    Ok(exit(&summary).max(partial))
+}
+
+/// Returns the sink for the run's events, which summarizes by component unless the output is verbose
+/// or JSON.
+fn progress_sink(
+    ui: &Ui,
+    world: &World,
+    snapshot: &PlanSnapshot,
+    reporter: Arc<Reporter>,
+) -> Arc<dyn EventSink> {
+    if ui.is_verbose() || ui.is_json() {
+        return reporter;
+    }
+    let components = world.resources.iter().map(|resource| (resource.id.clone(), resource.playbook.clone()));
+    let planned = snapshot.selected_changes().filter(|step| step.change.needs_work());
+    Arc::new(ComponentProgress::new(
+        reporter,
+        components.collect(),
+        planned.map(|step| step.id.clone()).collect(),
+    ))
+}
+
+fn build_apply<'a>(
+    world: &'a World,
+    reading: PlanSnapshot,
+    connections: BTreeMap<String, Arc<Connection>>,
+    selection: Selection,
+    args: &ApplyArgs,
+    sink: Arc<dyn EventSink>,
+) -> Apply<'a> {
+    Apply {
+        planner: world.planner(),
+        plan: reading.plan,
+        observed: reading.observed,
+        observed_at: reading.started_at,
+        connections,
+        cluster: world.name().to_owned(),
+        inventory_text: world.inventory.source().text.clone(),
+        inventory: world.flat_inventory(),
+        step_timeout: world.inventory.ssh.step_timeout.length(),
+        run_timeout: world.inventory.ssh.run_timeout.length(),
+        state_dir: inventory_state_dir(&world.file),
+        bundle: Some(world.file.with_file_name(bundle_dir::BUNDLE_DIR)),
+        selection,
+        parallelism: limits::parallelism(&world.inventory, args.parallelism),
+        auto_approve: args.auto_approve && args.plan.is_none(),
+        fail_fast: args.fail_fast,
+        sink,
+    }
+}
+
+fn data_loss_warning(data: &[String]) -> String {
+    let lines: String = data.iter().map(|data| format!("  - {data}\n")).collect();
+    if lines.is_empty() { lines } else { format!("\nThis data will be permanently deleted:\n{lines}") }
+}
+
+fn exit(summary: &RunSummary) -> Exit {
+    let failed = !summary.failed.is_empty() || !summary.unconverged.is_empty();
+    let partial = if summary.unreachable { Exit::Unreachable } else { Exit::Clean };
+    let ended = if failed { Exit::Error } else { partial };
+    match (summary.interrupted, summary.aborted) {
+        (_, true) => Exit::Aborted,
+        (true, _) => Exit::Interrupted,
+        (false, _) => ended,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exit_code_reflects_the_run_summary() {
+        let pair = vec![("n1/unit:a".to_owned(), "no".to_owned())];
+        let failed = || RunSummary { failed: pair.clone(), ..RunSummary::default() };
+        assert_eq!(exit(&RunSummary::default()), Exit::Clean);
+        assert_eq!(exit(&failed()), Exit::Error);
+        let partial = |summary| RunSummary { unreachable: true, ..summary };
+        assert_eq!(exit(&partial(RunSummary::default())), Exit::Unreachable);
+        assert_eq!(exit(&partial(failed())), Exit::Error);
+        assert_eq!(exit(&RunSummary { interrupted: true, ..failed() }), Exit::Interrupted);
+        assert_eq!(
+            exit(&RunSummary { interrupted: true, aborted: true, ..RunSummary::default() }),
+            Exit::Aborted
+        );
+    }
+}

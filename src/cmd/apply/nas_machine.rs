@@ -1,0 +1,68 @@
+//! Detects whether the NAS machine that TrueNAS hosts has yet to be created, and trusts its host
+//! key afterwards. A playbook creates the machine.
+
+use std::time::Duration;
+
+use crate::cli::TrustArgs;
+use crate::cmd::{block_on, hosts};
+use crate::connection::connect;
+use crate::error::{Failure, Reason};
+use crate::inventory::Host;
+use crate::plan::{Selection, Selector, UnmatchedPattern, UnreachableKind};
+use crate::report::ui::Ui;
+use crate::shell::quote;
+use crate::workspace::world::World;
+
+const FINGERPRINT_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// A NAS machine that is unreachable while its TrueNAS host is reachable, and so may not exist yet.
+pub(crate) struct MissingNasMachine {
+    truenas: String,
+    machine: String,
+}
+
+impl MissingNasMachine {
+    /// Returns the NAS machine if it may have to be created.
+    pub(crate) async fn detect(world: &World) -> Result<Option<Self>, Failure> {
+        let find_host =
+            |is: fn(&Host) -> bool| world.hosts.iter().find(|host| is(host)).map(|host| host.name.clone());
+        let (Some(truenas), Some(machine)) = (find_host(Host::is_truenas), find_host(|host| host.is_nas))
+        else {
+            return Ok(None);
+        };
+        let reached = connect::connect_hosts(world, &[&truenas, &machine], &()).await?;
+        let is_missing = reached.failed.get(&machine).is_some_and(|cause| might_be_missing(cause.kind));
+        Ok((is_missing && reached.ok.contains_key(&truenas)).then_some(Self { truenas, machine }))
+    }
+
+    /// Returns the selection of the steps that create the machine: those on the TrueNAS host.
+    pub(crate) fn creation_steps(&self, world: &World) -> Result<Selection, UnmatchedPattern> {
+        Selection::new(Selector { on: vec![self.truenas.clone()], ..Selector::default() }, &world.hosts)
+    }
+
+    /// Trusts the machine's host key, verified against the public key that is stored on TrueNAS.
+    pub(crate) fn trust(self, ui: &Ui, world: &World) -> Result<(), Failure> {
+        let fingerprint = vec![block_on(self.fingerprint(world))??];
+        let args = TrustArgs { nodes: vec![self.machine], fingerprint, accept_new: false };
+        hosts::trust(ui, world, &args).map(drop)
+    }
+
+    async fn fingerprint(&self, world: &World) -> Result<String, Failure> {
+        let key = format!("{}/machine/etc/ssh/ssh_host_ed25519_key.pub", world.inventory.truenas.dataset);
+        let failed = |why: String| Failure::new(Reason::Host, format!("{}: {why}", self.truenas));
+        let reached = connect::connect_hosts(world, &[&self.truenas], &()).await?;
+        let link = reached
+            .ok
+            .get(&self.truenas)
+            .ok_or_else(|| failed("the host is no longer reachable".to_owned()))?;
+        let result = link.run(&format!("ssh-keygen -lf {}", quote(&key)), FINGERPRINT_TIMEOUT, None).await;
+        let output = result.map_err(|why| failed(why.to_string()))?;
+        // The output has the form `256 SHA256:... comment (ED25519)`.
+        let text = output.stdout_text();
+        text.split(' ').nth(1).map(str::to_owned).ok_or_else(|| failed(output.redacted_error_text()))
+    }
+}
+
+fn might_be_missing(kind: UnreachableKind) -> bool {
+    matches!(kind, UnreachableKind::Silent | UnreachableKind::NoRoute | UnreachableKind::Untrusted)
+}

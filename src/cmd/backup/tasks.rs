@@ -1,0 +1,156 @@
+//! The long-running backup commands: `backup now`, `backup verify` and `backup expire`.
+//!
+//! The work is done on the hosts, by units and a script that `[backup]` installs.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::cmd::block_on;
+use crate::component::pgbackrest::{
+    MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
+};
+use crate::connection::connect;
+use crate::error::{Exit, Failure, Reason};
+use crate::exec::{Event, EventSink as _, LockedHosts};
+use crate::report::Reporter;
+use crate::report::ui::Ui;
+use crate::transport::{Connection, Output};
+use crate::workspace::world::World;
+
+/// The timeout of a backup operation, long enough for terabytes over a slow link.
+const OPERATION_TIMEOUT: Duration = Duration::from_hours(48);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
+const VERIFY: &str = "verify";
+
+/// Verifies all backups. Returns `Exit::Differs` if any is damaged.
+pub(crate) fn verify(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
+    let results = block_on(run_maintenance(ui, world, names, VERIFY))??;
+    for MaintenanceResult { name, messages: told } in &results {
+        ui.json(&json!({ "type": "verified", "name": name, "wrong": told }))?;
+        let success = format!("{name}: all backups passed verification\n");
+        let problems = || told.iter().map(|problem| format!("{name}: {problem}\n")).collect();
+        ui.print(&if told.is_empty() { success } else { problems() })?;
+    }
+    if results.iter().all(|result| result.messages.is_empty()) {
+        return Ok(Exit::Clean);
+    }
+    ui.note("Take a new backup with `hacluster backup now --full`, then remove the damaged ones with `hacluster backup expire`.");
+    Ok(Exit::Differs)
+}
+
+/// Removes expired backups and prints which were removed.
+pub(crate) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
+    for MaintenanceResult { name, messages: told } in block_on(run_maintenance(ui, world, names, "expire"))??
+    {
+        ui.json(&json!({ "type": "expired", "name": name, "removed": told }))?;
+        let removed = if told.is_empty() { "nothing".to_owned() } else { told.join(", ") };
+        ui.print(&format!("{name}: removed {removed}\n"))?;
+    }
+    Ok(Exit::Clean)
+}
+
+/// Starts a backup of the given `kind` (`full` or `diff`) and waits for it to finish.
+///
+/// The unit is started on every host, but only the repository host or the primary takes the backup;
+/// the others skip it. The backup continues if hacluster stops waiting.
+pub(crate) async fn run_backup(ui: &Ui, world: &World, names: &[&str], kind: &str) -> Result<(), Failure> {
+    let reached = connect_to_hosts(ui, world, names).await?;
+    require_repository_host(world, &reached)?;
+    let hosts = LockedHosts::lock(&reached, "backup now").await?;
+    for host in reached.keys() {
+        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
+        let output = hosts.run(host, &start_backup_script(kind), START_TIMEOUT).await.map_err(failed)?;
+        if !output.success() {
+            return Err(failed(output.redacted_error_text()));
+        }
+    }
+    drop(hosts);
+    for (host, link) in &reached {
+        let task = BackupTask { host, label: "backup now" };
+        let output = task.run(ui, link, &wait_for_backup_script(kind)).await?;
+        if !output.success() {
+            return Err(task.failure(&output.redacted_error_text()));
+        }
+    }
+    Ok(())
+}
+
+/// Runs the maintenance action `verb` and returns the results of the hosts that currently take
+/// backups.
+async fn run_maintenance(
+    ui: &Ui,
+    world: &World,
+    names: &[&str],
+    verb: &str,
+) -> Result<Vec<MaintenanceResult>, Failure> {
+    let mut results = Vec::new();
+    let reached = connect_to_hosts(ui, world, names).await?;
+    require_repository_host(world, &reached)?;
+    for (host, link) in &reached {
+        let task = BackupTask { host, label: &format!("backup {verb}") };
+        let output = task.run(ui, link, &maintenance_script(verb)).await?;
+        let host_results = MaintenanceResult::parse(&output.stdout_text());
+        // `verify` also exits with an error if it finds a corrupt backup, which is a result.
+        if !output.success() && (verb != VERIFY || host_results.is_empty()) {
+            return Err(task.failure(&output.redacted_error_text()));
+        }
+        results.extend(host_results);
+    }
+    if results.is_empty() {
+        return Err(Failure::new(Reason::Unreachable, "the host that takes the backups is unreachable"));
+    }
+    Ok(results)
+}
+
+/// Returns the host that stores the backups and starts them, if hacluster manages one.
+pub(crate) fn repository_host(world: &World) -> Option<String> {
+    let backup = &world.inventory.context()["backup"];
+    let is_managed = backup["enabled"] == true && backup["repository"] == "tls";
+    backup["host"].as_str().filter(|_| is_managed).map(str::to_owned)
+}
+
+fn require_repository_host(world: &World, reached: &connect::HostConnections) -> Result<(), Failure> {
+    match repository_host(world).filter(|host| !reached.contains_key(host)) {
+        Some(host) => Err(Failure::new(Reason::Unreachable, format!("backup host `{host}` is unreachable"))
+            .hint(format!("check the connection with `hacluster ssh {host}`"))),
+        None => Ok(()),
+    }
+}
+
+async fn connect_to_hosts(
+    ui: &Ui,
+    world: &World,
+    names: &[&str],
+) -> Result<BTreeMap<String, Arc<Connection>>, Failure> {
+    let reporter = Reporter::for_read_only(ui);
+    let reached = connect::connect_hosts(world, names, &reporter).await;
+    reporter.finish();
+    Ok(reached?.ok)
+}
+
+/// A long-running backup operation on one host, shown with a progress line.
+struct BackupTask<'w> {
+    host: &'w str,
+    label: &'w str,
+}
+
+impl BackupTask<'_> {
+    async fn run(&self, ui: &Ui, link: &Connection, script: &str) -> Result<Output, Failure> {
+        let reporter = Reporter::for_read_only(ui);
+        let host = self.host.to_owned();
+        reporter.event(Event::BatchStarted { host, steps: vec![self.label.to_owned()] });
+        let mut on_progress = |line: &str| {
+            reporter.event(Event::Progress { host: self.host.to_owned(), what: line.to_owned() });
+        };
+        let output = link.run(script, OPERATION_TIMEOUT, Some(&mut on_progress)).await;
+        reporter.finish();
+        output.map_err(|why| self.failure(&why.to_string()))
+    }
+
+    fn failure(&self, why: &str) -> Failure {
+        Failure::new(Reason::Host, format!("{}: {why}", self.host))
+    }
+}

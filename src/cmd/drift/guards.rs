@@ -1,0 +1,75 @@
+//! Runs playbook guards for `drift-check`.
+//!
+//! A guard is arbitrary shell code, so most guards run in a sandbox in which they cannot change the
+//! node.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::cmd::status::services;
+use crate::connection::connect;
+use crate::error::Failure;
+use crate::exec::{EventSink, HostResults, now, probe_all};
+use crate::expand::needs;
+use crate::facts::Needs;
+use crate::plan::ObservedState;
+use crate::resource::Kind;
+use crate::transport::Prober;
+use crate::workspace::world::World;
+
+/// Probes the nodes, and then runs the guards. Unless `trusted` is set, guards run only on nodes where
+/// the first probe confirmed that write protection works.
+pub(crate) async fn observe(
+    world: &World,
+    reached: &HostResults<Prober>,
+    trusted: bool,
+    sink: &dyn EventSink,
+) -> Result<ObservedState, Failure> {
+    let mut first = needs(&world.resources);
+    let untrusted = custom_queries(world);
+    for (host, needs) in &mut first {
+        needs.checks.clear();
+        needs.queries.retain(|ask| trusted || !untrusted.contains(&ask.as_str()));
+        services::add_status_needs(world, host, needs, &|resource| {
+            trusted || resource.place.source.is_built_in
+        });
+    }
+    let mut observed = connect::observe(world, reached, &first, sink).await?;
+    let mut guards = guards(world, trusted);
+    guards.retain(|host, _| observed.facts.get(host).is_some_and(|facts| trusted || facts.is_protected));
+    let guard_results = probe_all(&reached.ok, &guards, sink).await;
+    observed.unreachable.extend(guard_results.failed);
+    observed.update(guard_results.ok, now());
+    Ok(observed)
+}
+
+/// Returns the live queries of custom playbooks. They are not trusted to be read-only, and in the
+/// sandbox they could not reach their service.
+fn custom_queries(world: &World) -> BTreeSet<&str> {
+    let mut queries = BTreeSet::new();
+    for resource in world.resources.iter().filter(|resource| !resource.place.source.is_built_in) {
+        if let Kind::Unit(unit) = &resource.kind {
+            queries.extend(unit.live.iter().map(|live| &*live.command));
+        }
+    }
+    queries
+}
+
+/// Returns the sandboxed and unsandboxed guards of each node. A guard that opts out of the sandbox is
+/// skipped unless it is built-in or `trusted` is set.
+fn guards(world: &World, trusted: bool) -> BTreeMap<String, Needs> {
+    let mut guards: BTreeMap<String, Needs> = BTreeMap::new();
+    for resource in &world.resources {
+        let Some((text, confined)) = resource.kind.manage().guard() else { continue };
+        let is_unsandboxed = trusted || (confined == Some(false) && resource.place.source.is_built_in);
+        for host in &resource.hosts {
+            let needs = guards.entry(host.clone()).or_default();
+            if is_unsandboxed {
+                needs.checks.insert(text.to_owned());
+            } else if confined != Some(false) {
+                let counts = needs.confined.entry(text.to_owned()).or_default();
+                *counts |= confined == Some(true);
+            }
+        }
+    }
+    guards
+}

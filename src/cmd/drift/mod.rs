@@ -1,0 +1,343 @@
+//! The `drift-check` command, which compares the hosts with the last apply and with the current
+//! configuration.
+//!
+//! The check is read-only. It works without the secrets and never generates any.
+
+pub(crate) mod crontab;
+pub(crate) mod guards;
+pub(crate) mod known;
+pub(crate) mod messages;
+pub(crate) mod metrics;
+pub(crate) mod notify;
+pub(crate) mod timer;
+
+use std::time::Instant;
+
+use super::{block_on, lock};
+use super::{print_failure, status};
+use crate::cli::{DriftCheckArgs, DriftCommand, Globals};
+use crate::connection::connect;
+use crate::error::{Exit, Failure, Reason};
+use crate::expand::Resource;
+use crate::group::{PendingSetting, pending_settings};
+use crate::inventory::Date;
+use crate::pipeline::blame::ChangeExplainer;
+use crate::pipeline::describe::content_diff;
+use crate::pipeline::ownership;
+use crate::pipeline::ownership::describe_kept_orphans;
+use crate::pipeline::snapshot::{
+    FetchedContents, add_and_probe_orphans, fetch_contents, managed_host_names, reachability_exit,
+};
+use crate::plan::{Assessment, DriftVerdict, ObservedState, Plan, Selection, drift_verdict};
+use crate::redact::redact_value;
+use crate::report::ui::Ui;
+use crate::report::{Reporter, drift::DriftFinding, drift::DriftReport};
+use crate::resource::{Kind, Unit, parse_pending_action, parse_pending_reason};
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::tolerant_load;
+use crate::workspace::world::World;
+use messages::{describe_drift, describe_pending};
+use notify::Notifier;
+
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<Exit, Failure> {
+    if let Some(DriftCommand::Timer(args)) = &args.command {
+        return timer::install(ui, globals, args);
+    }
+    let notifier = notifier(globals, args);
+    if let Some(Err(failure)) = notifier.as_ref().map(Notifier::check_started) {
+        print_failure(ui, &failure);
+    }
+    let mut failures = Vec::new();
+    let mut checked = check(ui, globals, args, SecretsAccess::IfReadable);
+    // Health and most drift need no secrets, so stale or corrupt secrets must not hide an outage.
+    if checked.as_ref().is_err_and(|failure| failure.reason == Reason::Secrets) {
+        failures.extend(checked.err());
+        checked = check(ui, globals, args, SecretsAccess::Skip);
+    }
+    let report = match checked {
+        Ok(DriftCheckOutcome::Report(report)) => Some(report),
+        Ok(DriftCheckOutcome::Skipped { run, exit }) if failures.is_empty() => {
+            ui.print(&format!(
+                "Check skipped: a run is in progress on {run}, and its changes would look like drift.\n"
+            ))?;
+            return Ok(exit);
+        }
+        Ok(DriftCheckOutcome::Skipped { .. }) => None,
+        Err(failure) => {
+            failures.push(failure);
+            None
+        }
+    };
+    conclude(ui, globals, args, report.as_deref(), failures)
+}
+
+/// Ends a check that could not start, and notifies of the failure.
+pub(super) fn fail(
+    ui: &Ui,
+    globals: &Globals,
+    args: &DriftCheckArgs,
+    failure: Failure,
+) -> Result<Exit, Failure> {
+    conclude(ui, globals, args, None, vec![failure])
+}
+
+fn notifier<'a>(globals: &'a Globals, args: &'a DriftCheckArgs) -> Option<Notifier<'a>> {
+    args.notify.as_deref().map(|command| Notifier::new(command, &globals.file))
+}
+
+/// Prints the result, writes the metrics and notifies. A failure in one does not prevent the others.
+fn conclude(
+    ui: &Ui,
+    globals: &Globals,
+    args: &DriftCheckArgs,
+    report: Option<&DriftReport>,
+    mut failures: Vec<Failure>,
+) -> Result<Exit, Failure> {
+    let printed = report.map_or(Ok(Exit::Clean), |report| print(ui, report));
+    if let Some((report, file)) = report.zip(args.metrics.as_deref()) {
+        failures.extend(metrics::write(report, failures.len(), file).err());
+    }
+    if let Some(notifier) = notifier(globals, args) {
+        failures.extend(notifier.check_finished(report, &failures).err());
+    }
+    let Some(exit) = failures.iter().map(Failure::exit).max() else { return printed };
+    for failure in &failures {
+        print_failure(ui, failure);
+    }
+    Ok(exit)
+}
+
+fn print(ui: &Ui, report: &DriftReport) -> Result<Exit, Failure> {
+    report.json().iter().try_for_each(|line| ui.json(line))?;
+    let unreachable = if report.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable };
+    let exit = exit_status(report).max(unreachable);
+    if exit != Exit::Clean || !ui.is_quiet() {
+        ui.print(&report.text(ui.paint()))?;
+    }
+    Ok(exit)
+}
+
+enum DriftCheckOutcome {
+    Report(Box<DriftReport>),
+    /// Another run holds the lock, and its changes would look like drift.
+    Skipped {
+        run: String,
+        exit: Exit,
+    },
+}
+
+/// A component that was never planned has no secrets yet, which must not stop the check.
+fn load(ui: &Ui, globals: &Globals, vault: SecretsAccess) -> Result<World, Failure> {
+    let mut world = tolerant_load::world(ui, globals, vault)?;
+    if let Some(name) = world.missing_component_secret() {
+        world.renderer = world.renderer_with(None);
+        world.secrets = None;
+        world.secrets_unavailable =
+            Some(format!("the secret {name} does not exist yet; run `hacluster plan`"));
+    }
+    Ok(world)
+}
+
+fn check(
+    ui: &Ui,
+    globals: &Globals,
+    args: &DriftCheckArgs,
+    vault: SecretsAccess,
+) -> Result<DriftCheckOutcome, Failure> {
+    let start = Instant::now();
+    let mut world = load(ui, globals, vault)?;
+    let selection = world.select_with_aliases(ui, &args.select)?;
+    let reporter = Reporter::for_read_only(ui);
+    let read = block_on(async {
+        let reached = connect::connect_probers_lazily(&world, &managed_host_names(&world), &reporter).await?;
+        let mut observed = guards::observe(&world, &reached, args.trust_guards, &reporter).await?;
+        connect::check_single_cluster(&observed)?;
+        add_and_probe_orphans(&mut world, &mut observed, &reached, false, &reporter).await?;
+        world.check_selection(&selection, observed.unreachable.keys())?;
+        let plan = world.planner().plan(&observed)?;
+        let contents = fetch_contents(&plan, &reached).await;
+        Ok::<_, Failure>((observed, plan, contents))
+    });
+    reporter.finish();
+    let (observed, plan, contents) = read??;
+    if let Some(run) = lock::run_in_progress(&observed) {
+        return Ok(DriftCheckOutcome::Skipped { run, exit: reachability_exit(&observed) });
+    }
+    world.check_secrets_current(&observed)?;
+    let mut report = assess_drift(&world, &plan, &observed, &contents, &selection);
+    if selection.is_everything() {
+        report.unhealthy = status::build_status(&world, &observed).troubles;
+    }
+    report.seconds = start.elapsed().as_secs_f64();
+    Ok(DriftCheckOutcome::Report(Box::new(report)))
+}
+
+/// Returns the exit status for the findings. An unreadable resource makes the result incomplete, so
+/// it counts like an unreachable host.
+pub(super) fn exit_status(report: &DriftReport) -> Exit {
+    let if_any = |list: &[DriftFinding], exit: Exit| if list.is_empty() { Exit::Clean } else { exit };
+    let unhealthy = if report.unhealthy.is_empty() { Exit::Clean } else { Exit::Differs };
+    unhealthy
+        .max(if_any(&report.drift, Exit::Differs))
+        .max(if_any(&report.pending, Exit::Pending))
+        .max(if_any(&report.unreadable, Exit::Unreachable))
+}
+
+/// Builds the report by classifying each planned change as drift, pending or unreadable.
+pub(super) fn assess_drift(
+    world: &World,
+    plan: &Plan,
+    observed: &ObservedState,
+    contents: &FetchedContents,
+    selection: &Selection,
+) -> DriftReport {
+    let covers = |a: &&Assessment| selection.covers(&world.resources[a.index], &a.host);
+    let resources = plan.assessments.iter().filter(covers).count();
+    let mut report = DriftReport { resources, ..report_without_findings(world, plan, observed, selection) };
+    let explainer = ChangeExplainer::new(world, observed);
+    // Skip unchanged resources, so that the large ledgers are only parsed if necessary.
+    let is_unchanged = |a: &&Assessment| a.change.is_none() && !a.lacks_secrets;
+    for assessment in plan.assessments.iter().filter(covers).filter(|a| !is_unchanged(a)) {
+        let ledger = observed.ledger(&assessment.host);
+        let drift = || DriftFinding {
+            diff: content_diff(world, contents, assessment),
+            ..finding(assessment, describe_drift(world, assessment, ledger), String::new())
+        };
+        let pending =
+            || finding(assessment, describe_pending(world, assessment), explainer.reason(assessment, ledger));
+        match drift_verdict(assessment, ledger) {
+            DriftVerdict::InSync => {}
+            DriftVerdict::Unreadable(why) => report.unreadable.push(finding(assessment, Vec::new(), why)),
+            DriftVerdict::Drift => report.drift.push(drift()),
+            DriftVerdict::Pending => report.pending.push(pending()),
+            DriftVerdict::Both => {
+                report.drift.push(drift());
+                report.pending.push(pending());
+            }
+        }
+    }
+    report.drift.extend(unmanaged_overrides(world, observed, selection));
+    report.pending.extend(interrupted_restarts(world, observed, selection));
+    report.pending.extend(outdated_services(plan, observed));
+    let is_complete = selection.is_everything() && report.unreachable.is_empty();
+    let today = Date::at(observed.view.now);
+    known::separate_known_drift(&mut report, &world.inventory, &observed.renames, &today, is_complete);
+    report
+}
+
+/// Returns a report that has only the cluster name, the host count, the unreachable hosts and the remarks.
+fn report_without_findings(
+    world: &World,
+    plan: &Plan,
+    observed: &ObservedState,
+    selection: &Selection,
+) -> DriftReport {
+    let unreachable_hosts = observed.unreachable.clone().into_iter();
+    DriftReport {
+        cluster: world.name().to_owned(),
+        unreachable: unreachable_hosts
+            .filter(|(host, _)| selection.affects_host(host, &world.resources))
+            .collect(),
+        hosts: observed.facts.len(),
+        remarks: remarks(world, plan, observed),
+        ..DriftReport::default()
+    }
+}
+
+fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> DriftFinding {
+    DriftFinding { id: assessment.id.to_string(), host: assessment.host.to_string(), what, why, diff: None }
+}
+
+/// Returns a finding for each unmanaged file that overrides a managed unit.
+fn unmanaged_overrides(world: &World, observed: &ObservedState, selection: &Selection) -> Vec<DriftFinding> {
+    let found = ownership::unmanaged_overrides(world, observed).into_iter();
+    let chosen = found.filter(|(index, host, _)| selection.covers(&world.resources[*index], host));
+    let to_finding = |(index, host, path): (usize, String, String)| DriftFinding {
+        id: world.resources[index].id.to_string(),
+        host,
+        what: vec![format!("overridden by {path}, which hacluster does not manage")],
+        why: ownership::override_advice(&path),
+        diff: None,
+    };
+    chosen.map(to_finding).collect()
+}
+
+/// Returns the restarts and reloads that an interrupted apply left pending.
+fn interrupted_restarts(world: &World, observed: &ObservedState, selection: &Selection) -> Vec<DriftFinding> {
+    let is_selected = |host: &str, unit: &str| {
+        let is_same_unit = |resource: &&Resource| match &resource.kind {
+            Kind::Unit(other) => resource.host() == Some(host) && other.full_name() == unit,
+            _ => false,
+        };
+        selection.is_everything()
+            || world.resources.iter().filter(is_same_unit).any(|r| selection.covers(r, host))
+    };
+    let of_host = |(host, facts): (&String, &crate::facts::Facts)| -> Vec<DriftFinding> {
+        let to_finding = |(unit, action): (&String, &String)| DriftFinding {
+            id: format!("{host}/unit:{unit}"),
+            host: host.clone(),
+            what: vec![format!("pending {action}")],
+            why: "its configuration changed after it started".to_owned(),
+            diff: None,
+        };
+        facts.pending_restarts.iter().filter(|(unit, _)| is_selected(host, unit)).map(to_finding).collect()
+    };
+    observed.facts.iter().flat_map(of_host).collect()
+}
+
+/// Returns the services that still run with outdated settings or binaries.
+fn outdated_services(plan: &Plan, observed: &ObservedState) -> impl Iterator<Item = DriftFinding> {
+    let format_setting = |w: PendingSetting| {
+        format!("{} {} -> {}", w.setting, redact_value(&w.setting, &w.from), redact_value(&w.setting, &w.to))
+    };
+    plan.assessments.iter().filter_map(move |a| {
+        let configuration = a.have.as_ref()?.get(Unit::CONFIGURATION)?;
+        let settings = || {
+            let waiting =
+                pending_settings(&a.host, &observed.view.services.patroni).into_iter().map(format_setting);
+            matches!(a.kind, Kind::PatroniRestart(_)).then(|| waiting.collect::<Vec<_>>().join(", "))
+        };
+        let action = parse_pending_action(configuration)?;
+        let why = parse_pending_reason(configuration).map(str::to_owned).or_else(settings)?;
+        Some(finding(a, vec![format!("pending {action}")], why))
+    })
+}
+
+/// Returns notes on orphaned resources and on the limits of this check.
+fn remarks(world: &World, plan: &Plan, observed: &ObservedState) -> Vec<String> {
+    let mut remarks = describe_kept_orphans(plan);
+    let without_secrets = plan.assessments.iter().filter(|assessment| assessment.lacks_secrets).count();
+    if without_secrets > 0 {
+        let why = world.secrets_unavailable.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
+        remarks.push(format!(
+            "Without {}{why}, {} could only be compared with the last apply, so configuration changes may be missed",
+            world.secrets_path().display(),
+            crate::report::text::pluralize(without_secrets, "resource")
+        ));
+    }
+    let never_applied: Vec<&str> = observed
+        .facts
+        .iter()
+        .filter(|(_, facts)| facts.ledger.is_none())
+        .map(|(host, _)| host.as_str())
+        .collect();
+    if !never_applied.is_empty() {
+        remarks.push(format!(
+            "Nothing has been applied to {} yet, so all changes are pending",
+            never_applied.join(", ")
+        ));
+    }
+    let unprotected: Vec<&str> = observed
+        .facts
+        .iter()
+        .filter(|(_, facts)| !facts.is_protected)
+        .map(|(host, _)| host.as_str())
+        .collect();
+    if !unprotected.is_empty() {
+        remarks.push(format!(
+            "Probes cannot be made read-only on {}, so playbook guards only run there with --trust-guards",
+            unprotected.join(", ")
+        ));
+    }
+    remarks
+}

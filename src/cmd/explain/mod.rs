@@ -1,0 +1,107 @@
+//! The `explain` command, which describes error codes, inventory keys and the cluster's fault
+//! tolerance. It does not connect to any host.
+
+pub(crate) mod keys;
+
+use serde_json::json;
+
+use super::html_file;
+use super::status::services;
+use crate::cli::{ExplainArgs, Globals, Topic};
+use crate::component::sections::{LOSSES, outcomes_without};
+use crate::error::{Exit, Failure, Reason};
+use crate::report::faults::FaultsReport;
+use crate::report::host_loss::HostLossReport;
+use crate::report::ui::Ui;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
+
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit, Failure> {
+    if (args.html.is_some() || !args.without.is_empty()) && args.topic != Topic::Faults {
+        let failure = Failure::new(Reason::Usage, "--html and --without require `explain faults`");
+        return Err(failure.hint("omit these options, or run `hacluster explain faults`"));
+    }
+    if let Topic::Key(word) = &args.topic {
+        return keys::explain_key_or_table(ui, globals, word);
+    }
+    if let Topic::Code(code, rule) = args.topic {
+        ui.json(&json!({ "type": "code", "code": code, "rule": rule }))?;
+        ui.print(&format!("{code}: {rule}\n"))?;
+        return Ok(Exit::Clean);
+    }
+    let world = World::load(globals, SecretsAccess::Skip)?;
+    let faults = fault_tolerance(&world);
+    if !args.without.is_empty() {
+        return explain_host_loss(ui, &world, &faults, &args.without);
+    }
+    if let Some(path) = &args.html {
+        html_file::write_html(&faults.html(&html_file::current_time_text())?, path)?;
+    }
+    for line in faults.json() {
+        ui.json(&line)?;
+    }
+    ui.print(&faults.text(ui.paint()))?;
+    Ok(Exit::Clean)
+}
+
+fn fault_tolerance(world: &World) -> FaultsReport {
+    FaultsReport {
+        cluster: world.name().to_owned(),
+        components: LOSSES.iter().filter_map(|losses| losses(&world.inventory)).collect(),
+        services: services::placements(world),
+    }
+}
+
+/// Prints what happens to each component if the hosts in `names` are lost.
+fn explain_host_loss(
+    ui: &Ui,
+    world: &World,
+    faults: &FaultsReport,
+    names: &[String],
+) -> Result<Exit, Failure> {
+    let known: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
+        let failure = Failure::new(Reason::Usage, format!("the inventory has no node \"{name}\""));
+        return Err(failure.hint(format!("known nodes: {}", known.join(", "))));
+    }
+    let hosts: Vec<&str> = names.iter().map(String::as_str).collect();
+    let lost = HostLossReport { faults, outcomes: outcomes_without(&world.inventory, &hosts), hosts };
+    for line in lost.json() {
+        ui.json(&line)?;
+    }
+    ui.print(&lost.text())?;
+    Ok(Exit::Clean)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cmd::tests::load_workspace;
+
+    /// Compares the outcome for every subset of hosts with an independent count of the remaining
+    /// votes.
+    #[test]
+    fn outcome_of_every_host_loss_follows_the_quorum() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("cluster.toml");
+        std::fs::write(&file, include_str!("../../../inventories/lab.toml")).unwrap();
+        let world = load_workspace(file);
+        let faults = fault_tolerance(&world);
+        let votes = [("node1", 1), ("node2", 1), ("node3", 1), ("nas", 2)];
+        for set in 1..16_usize {
+            let is_lost = |at: usize| set & (1 << at) != 0;
+            let hosts: Vec<&str> = (0..4).filter(|at| is_lost(*at)).map(|at| votes[at].0).collect();
+            let left: i32 = (0..4).filter(|at| !is_lost(*at)).map(|at| votes[at].1).sum();
+            let outcomes = outcomes_without(&world.inventory, &hosts);
+            let rows = HostLossReport { faults: &faults, hosts: hosts.clone(), outcomes }.json();
+            let outcome_of =
+                |what: &str| rows.iter().find(|row| row["what"] == what).unwrap()["then"].clone();
+            assert_eq!(outcome_of("PostgreSQL") == "tolerated: writes continue", left >= 3, "{hosts:?}");
+            assert_eq!(
+                outcome_of("timescaledb") == "nothing changes",
+                !hosts.contains(&"node1"),
+                "{hosts:?}"
+            );
+        }
+    }
+}

@@ -1,0 +1,200 @@
+//! Read-only discovery for `init`: the machines' network, an existing Patroni cluster, and a free
+//! address for the VIP.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
+
+use crate::cmd::block_on;
+use crate::component::patroni::discovery;
+use crate::connection::connect;
+use crate::error::{Failure, Reason};
+use crate::exec::probe_all;
+use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
+use crate::inventory::{Cidr, Found, InventoryDraft};
+use crate::release::OsRelease;
+use crate::report::Reporter;
+use crate::report::ui::Ui;
+use crate::workspace::world::World;
+
+const NETWORK_PROBE: &str = "ip -o -4 addr show; ip -4 route show default";
+/// The last octets that are tried first for the VIP, because DHCP servers rarely assign them.
+const PREFERRED_OCTETS: std::ops::RangeInclusive<u8> = 200..=209;
+/// The number of candidate addresses that are probed.
+const MAX_CANDIDATES: usize = 10;
+
+/// The interface, subnet and gateway of a machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct HostInfo {
+    interface: String,
+    subnet: Cidr,
+    gateway: Option<Ipv4Addr>,
+}
+
+/// Probes the machines, records their network and a free VIP in `draft`, and returns their facts.
+pub(crate) fn discover(
+    ui: &Ui,
+    world: &World,
+    draft: &mut InventoryDraft,
+) -> Result<BTreeMap<String, Facts>, Failure> {
+    let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    let needs =
+        Needs { queries: [NETWORK_PROBE.to_owned(), discovery::probe_script()].into(), ..Needs::default() };
+    let needs = names.iter().map(|name| ((*name).to_owned(), needs.clone())).collect();
+    let reporter = Reporter::for_read_only(ui);
+    let result = block_on(async {
+        let reached = connect::connect_probers(world, &names, &reporter).await?;
+        let observed = connect::observe(world, &reached, &needs, &reporter).await?;
+        if let Some(failed_host) = observed.unreachable.values().next() {
+            let failure =
+                Failure::new(Reason::Unreachable, "cannot probe all nodes: the inventory was not written");
+            return Err(failure.hint(failed_host.why.clone()));
+        }
+        let network = record_network(draft, &observed.facts)?;
+        draft.found = find_existing_primary(&observed.facts)?;
+        let candidates = vip_candidates(draft, &observed.facts);
+        let addresses = candidates.iter().map(ToString::to_string).collect();
+        let lan = Some(LanNeeds { interface: network.interface, addresses });
+        let lan_needs = [(names[0].to_owned(), Needs { lan, ..Needs::default() })].into();
+        let scan = probe_all(&reached.ok, &lan_needs, &reporter).await.ok.remove(names[0]);
+        draft.vip = first_unused_address(&candidates, scan.and_then(|facts| facts.lan));
+        Ok(observed.facts)
+    });
+    reporter.finish();
+    result?
+}
+
+/// Records the shared subnet, the gateway and the default PostgreSQL version in `draft`, and
+/// returns the first machine's network settings.
+fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -> Result<HostInfo, Failure> {
+    let mut networks = Vec::new();
+    for machine in draft.all() {
+        let output = facts
+            .get(&machine.name)
+            .and_then(|facts| facts.query_outputs.get(NETWORK_PROBE))
+            .and_then(Fact::present);
+        let network = output.and_then(|said| HostInfo::parse(said, machine.address)).ok_or_else(|| {
+            let message = format!(
+                "no interface on {0} has the address {0}: the inventory was not written",
+                machine.address
+            );
+            Failure::new(Reason::Usage, message).hint("pass the node's own address on the LAN")
+        })?;
+        networks.push(network);
+    }
+    let network = networks.remove(0);
+    if let Some(other) = networks.iter().find(|other| other.subnet != network.subnet) {
+        let message = format!(
+            "the nodes are in different subnets ({}, {}): the inventory was not written",
+            network.subnet, other.subnet
+        );
+        return Err(Failure::new(Reason::Usage, message)
+            .hint("a VIP requires a single LAN; for several, write the inventory manually with [[site]]"));
+    }
+    (draft.subnet, draft.gateway) = (network.subnet, network.gateway);
+    let first = facts.get(&draft.machines[0].name);
+    let release = first.and_then(|facts| OsRelease::of(&facts.identity));
+    draft.postgres = release.map_or(draft.postgres, |release| release.postgres);
+    Ok(network)
+}
+
+/// Returns the primary of a Patroni cluster that already runs on the machines, if there is one.
+fn find_existing_primary(facts: &BTreeMap<String, Facts>) -> Result<Option<Found>, Failure> {
+    let query = discovery::probe_script();
+    let mut members = Vec::new();
+    for (host, facts) in facts {
+        let parsed = match facts.query_outputs.get(&query) {
+            Some(Fact::Unreadable(why)) => Err(why.clone()),
+            fact => fact.and_then(Fact::present).map_or(Ok(None), |said| discovery::parse_output(said)),
+        };
+        members.extend(parsed.map_err(|why| {
+            let message = format!("cannot inspect Patroni on {host}: the inventory was not written");
+            Failure::new(Reason::Host, message).hint(why)
+        })?);
+    }
+    let primary_index = members.iter().position(|found| found.leads);
+    if primary_index.is_none() && !members.is_empty() {
+        let failure =
+            Failure::new(Reason::Unsafe, "the Patroni cluster has no leader: the inventory was not written");
+        return Err(failure.hint("check the members with `patronictl list` on one of the nodes"));
+    }
+    Ok(primary_index.map(|at| members.remove(at)))
+}
+
+impl HostInfo {
+    /// Parses the output of `NETWORK_PROBE`. Returns `None` if no interface has `address`.
+    fn parse(output: &str, address: Ipv4Addr) -> Option<Self> {
+        let row = |line: &str| {
+            let columns: Vec<&str> = line.split_whitespace().collect();
+            let (assigned, prefix) = columns.get(3)?.split_once('/')?;
+            let interface = columns[1].split('@').next()?.to_owned();
+            (assigned.parse() == Ok(address)).then_some((interface, Cidr::new(address, prefix.parse().ok()?)))
+        };
+        let (interface, subnet) = output.lines().find_map(row)?;
+        let route = output
+            .lines()
+            .find_map(|line| line.strip_prefix("default via ")?.split(' ').next()?.parse().ok());
+        Some(Self { interface, subnet, gateway: route.filter(|gateway| subnet.contains(*gateway)) })
+    }
+}
+
+/// Returns candidate VIPs: addresses in the subnet that neither the gateway nor any of the machines
+/// holds, even temporarily.
+fn vip_candidates(draft: &InventoryDraft, facts: &BTreeMap<String, Facts>) -> Vec<Ipv4Addr> {
+    let (first, last) = (draft.subnet.network(), draft.subnet.broadcast());
+    let taken: BTreeSet<Ipv4Addr> =
+        draft.all().map(|machine| machine.address).chain(draft.gateway).chain([first, last]).collect();
+    let [a, b, c, _] = last.octets();
+    let preferred = PREFERRED_OCTETS.map(|number| Ipv4Addr::new(a, b, c, number));
+    let below = (1..=64).filter_map(|down| u32::from(last).checked_sub(down)).map(Ipv4Addr::from);
+    let is_assigned = |address: &Ipv4Addr| {
+        let address = address.to_string();
+        facts.values().any(|facts| facts.identity.interface_of(&address).is_some())
+    };
+    let is_available = |address: &Ipv4Addr| {
+        draft.subnet.contains(*address) && !taken.contains(address) && !is_assigned(address)
+    };
+    preferred.chain(below).filter(is_available).take(MAX_CANDIDATES).collect()
+}
+
+/// Returns the first candidate that no machine answers for and whose last octet is not in use as a
+/// VRRP router ID. Without a LAN scan, returns the first candidate.
+fn first_unused_address(candidates: &[Ipv4Addr], scan: Option<Fact<LanFact>>) -> Option<Ipv4Addr> {
+    let Some(Fact::Present(lan)) = scan else { return candidates.first().copied() };
+    let is_in_use = |address: &Ipv4Addr| lan.owners.iter().any(|(owned, _)| *owned == address.to_string());
+    let is_router_id_in_use =
+        |address: &Ipv4Addr| lan.routers.iter().any(|router| router.id == u32::from(address.octets()[3]));
+    candidates.iter().find(|address| !is_in_use(address) && !is_router_id_in_use(address)).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn network_settings_are_parsed_from_ip_output() {
+        let output = "1: lo    inet 127.0.0.1/8 scope host lo\\ valid_lft forever\n\
+                    3: eth0.15@eth0    inet 192.168.15.101/24 brd 192.168.15.255 scope global eth0.15\n\
+                    default via 192.168.15.1 dev eth0.15 proto static\n";
+        let network = HostInfo::parse(output, Ipv4Addr::new(192, 168, 15, 101)).unwrap();
+        assert_eq!(
+            (network.interface.as_str(), network.subnet.to_string()),
+            ("eth0.15", "192.168.15.0/24".to_owned())
+        );
+        assert_eq!(network.gateway, Some(Ipv4Addr::new(192, 168, 15, 1)));
+        assert_eq!(HostInfo::parse(output, Ipv4Addr::new(10, 0, 0, 1)), None);
+    }
+
+    #[test]
+    fn address_in_use_is_not_proposed() {
+        let address = |last| Ipv4Addr::new(192, 168, 15, last);
+        let scan = |owner: u8, id| {
+            let router = crate::facts::VrrpRouter { id, address: "x".into(), mac: "b".into() };
+            let owners = vec![(address(owner).to_string(), "a".to_owned())];
+            Some(Fact::Present(LanFact { owners, routers: vec![router] }))
+        };
+        let all = [200, 201, 202].map(address);
+        assert_eq!(first_unused_address(&all, scan(200, 201)), Some(address(202)));
+        assert_eq!(first_unused_address(&all[..1], scan(200, 9)), None);
+        assert_eq!(first_unused_address(&all, None), Some(address(200)));
+    }
+}

@@ -1,0 +1,238 @@
+//! The `init` command, which probes the machines at the given addresses and writes a first
+//! inventory.
+
+pub(crate) mod discovery;
+
+use std::collections::BTreeMap;
+use std::fs::{self, OpenOptions};
+use std::io::Write as _;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
+
+use serde_json::json;
+
+use super::hosts;
+use crate::cli::{Globals, InitArgs};
+use crate::error::{Exit, Failure, Reason};
+use crate::facts::Facts;
+use crate::inventory::{Cidr, InventoryDraft, Machine, Major};
+use crate::replace::parent_dir;
+use crate::report::table::format_table;
+use crate::report::ui::Ui;
+use crate::workspace::operator_key;
+use crate::workspace::recovery_key::RecoveryKey;
+use crate::workspace::world::World;
+
+/// The `.gitignore` entry that keeps unencrypted secrets out of git.
+const GITIGNORE_ENTRY: &str = "secrets.toml\n";
+/// Default hostnames, which do not identify a machine.
+const GENERIC_HOSTNAMES: [&str; 4] = ["localhost", "debian", "ubuntu", "raspberrypi"];
+
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, Failure> {
+    let file = &globals.file;
+    if file.exists() {
+        let failure = Failure::new(Reason::Usage, format!("{} already exists", file.display()));
+        return Err(
+            failure.hint("add a node with `hacluster node add`, or write a new file with `--file FILE`")
+        );
+    }
+    let machines = if args.machines.is_empty() { prompt_for_addresses(ui)? } else { args.machines.clone() };
+    check_addresses(&machines, args)?;
+    let mut draft = initial_draft(file, args, &machines);
+    check_recovery_recipient(&draft)?;
+    let world = World::from_draft(globals, &draft)?;
+    let names = draft.all().map(|machine| machine.name.clone()).collect();
+    if hosts::trust(ui, &world, &crate::cli::TrustArgs { nodes: names, ..args.trust() })? != Exit::Clean {
+        let message = "some nodes are unreachable: the inventory was not written";
+        return Err(Failure::new(Reason::Unreachable, message));
+    }
+    let facts = discovery::discover(ui, &world, &mut draft)?;
+    let table = apply_hostnames(&mut draft, &facts);
+    if let (Some(found), None) = (&draft.found, &args.name) {
+        draft.cluster = Some(found.scope.clone()).filter(|name| is_valid_name(name)).unwrap_or(draft.cluster);
+    }
+    draft.read()?;
+    let key = add_recovery_key(ui, &mut draft);
+    write_inventory(file, &draft.text())?;
+    ui.json(&json!({ "type": "inventory", "file": file, "recovery_key": key }))?;
+    ui.print(&format!("\n{table}\n{}\n", backup_advice(&draft, key.as_deref())))?;
+    let next = next_step(&draft);
+    ui.print_success(&format!("Wrote {}. Review it and edit it as needed.\n{next}", file.display()))?;
+    Ok(Exit::Clean)
+}
+
+fn next_step(draft: &InventoryDraft) -> String {
+    match &draft.found {
+        Some(found) => format!(
+            "These nodes already run the Patroni cluster {}.\n\
+             Next: `hacluster adopt`, which takes over the cluster while PostgreSQL keeps running.\n",
+            found.scope
+        ),
+        None => "Next: `hacluster plan`, then `hacluster apply`.\n".to_owned(),
+    }
+}
+
+/// A recovery recipient must be a second key, in addition to the user's own.
+fn check_recovery_recipient(draft: &InventoryDraft) -> Result<(), Failure> {
+    let Some(recovery) = &draft.recovery_recipient else { return Ok(()) };
+    let Some(own) = &draft.recipient else {
+        let message = "cannot use --recovery-recipient: the secrets cannot be encrypted on this machine";
+        return Err(Failure::new(Reason::Usage, message)
+            .hint("install `age`, and create ~/.ssh/id_ed25519 without a passphrase")
+            .hint("or omit the option, and list your keys in `recipients` in [secrets] afterwards"));
+    };
+    if own.split_whitespace().take(2).eq(recovery.split_whitespace().take(2)) {
+        return Err(Failure::new(Reason::Usage, "--recovery-recipient is this machine's own key")
+            .hint("pass a key that is stored elsewhere, or omit the option to create a recovery key"));
+    }
+    Ok(())
+}
+
+/// Creates a recovery key if the secrets will be encrypted to one key only, and returns its path.
+fn add_recovery_key(ui: &Ui, draft: &mut InventoryDraft) -> Option<PathBuf> {
+    if draft.recipient.is_none() || draft.recovery_recipient.is_some() {
+        return None;
+    }
+    let warn = |why: &String| ui.print_error(&format!("warning: no recovery key was created: {why}"));
+    let key = RecoveryKey::create(&draft.cluster).inspect_err(warn).ok()?;
+    draft.recovery_recipient = Some(key.recipient);
+    Some(key.path)
+}
+
+/// Returns advice on the files that must survive the loss of this machine.
+fn backup_advice(draft: &InventoryDraft, recovery_key: Option<&Path>) -> String {
+    let advice = match (&draft.recipient, &draft.recovery_recipient, recovery_key) {
+        (_, _, Some(path)) => format!(
+            "Created the recovery key {}\n\
+             Store it offline, for example in a password manager or on paper, then delete it here.\n\
+             Keep the inventory and secrets.age, which the first `plan` creates, in git or a backup.",
+            path.display()
+        ),
+        (_, Some(_), None) => "Store the recovery recipient's private key away from this machine.\n\
+             Keep the inventory and secrets.age, which the first `plan` creates, in git or a backup."
+            .to_owned(),
+        (Some(_), None, None) => {
+            "Store a copy of ~/.ssh/id_ed25519 offline. No other key can decrypt the secrets.\n\
+             Keep the inventory and secrets.age, which the first `plan` creates, in git or a backup."
+                .to_owned()
+        }
+        (None, None, None) => {
+            "The first `plan` creates secrets.toml, which is not encrypted and must stay out of git.\n\
+             Store a copy of it and of the inventory offline."
+                .to_owned()
+        }
+    };
+    format!(
+        "{advice}\nYou need these files to manage the cluster and read its backups if this machine is lost.\n"
+    )
+}
+
+fn prompt_for_addresses(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
+    let question = "IP addresses of the nodes, separated by spaces: ";
+    let usage = |message: String| {
+        Failure::new(Reason::Usage, message)
+            .hint("example: hacluster init 192.168.15.101 192.168.15.102 192.168.15.103")
+    };
+    let answer = ui.prompt(question)?.ok_or_else(|| usage("no addresses given".to_owned()))?;
+    let words = answer.split([' ', ',']).filter(|word| !word.is_empty());
+    let machines =
+        words.map(|word| word.parse().map_err(|_| usage(format!("invalid IPv4 address {word:?}"))));
+    let machines: Vec<Ipv4Addr> = machines.collect::<Result<_, _>>()?;
+    if machines.is_empty() { Err(usage("no addresses given".to_owned())) } else { Ok(machines) }
+}
+
+/// Rejects duplicate addresses, and a cluster of exactly two machines, which has no quorum after a
+/// network partition.
+fn check_addresses(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure> {
+    let all: Vec<&Ipv4Addr> = machines.iter().chain(&args.witness).chain(&args.nas).collect();
+    if let Some(duplicate) = all.iter().enumerate().find(|(at, one)| all[..*at].contains(one)) {
+        return Err(Failure::new(Reason::Usage, format!("address {} is listed twice", duplicate.1)));
+    }
+    if all.len() != 2 {
+        return Ok(());
+    }
+    let failure = Failure::new(Reason::Usage, "two nodes cannot keep a quorum if one of them fails");
+    Err(failure.hint("add a third node with --witness ADDRESS; it can be small and holds no database"))
+}
+
+/// Returns a draft of the inventory from the arguments alone, before any machine is probed.
+fn initial_draft(file: &Path, args: &InitArgs, machines: &[Ipv4Addr]) -> InventoryDraft {
+    let node =
+        |(at, address): (usize, &Ipv4Addr)| Machine { name: format!("node{}", at + 1), address: *address };
+    let named = |name: &str, address: Option<Ipv4Addr>| {
+        address.map(|address| Machine { name: name.to_owned(), address })
+    };
+    let dir = fs::canonicalize(parent_dir(file)).unwrap_or_default();
+    let dir_name = dir.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    let default_name = if is_valid_name(&dir_name) { dir_name } else { "home".to_owned() };
+    InventoryDraft {
+        cluster: args.name.clone().unwrap_or(default_name),
+        user: args.user.clone(),
+        subnet: Cidr::new(Ipv4Addr::UNSPECIFIED, 0),
+        gateway: None,
+        machines: machines.iter().enumerate().map(node).collect(),
+        witness: named("witness", args.witness),
+        nas: named("nas", args.nas),
+        vip: None,
+        postgres: *Major::default(),
+        recipient: operator_key::usable_public_key(),
+        recovery_recipient: args.recovery_recipient.clone(),
+        found: None,
+    }
+}
+
+fn is_valid_name(text: &str) -> bool {
+    let letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    text.starts_with(|c: char| c.is_ascii_lowercase()) && text.chars().all(letter) && !text.ends_with('-')
+}
+
+/// Names the machines after their hostnames if all are valid, specific and unique. Returns a table
+/// that describes the machines.
+fn apply_hostnames(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -> String {
+    let usable_hostname = |machine: &Machine| {
+        let name = facts.get(&machine.name)?.identity.hostname.split('.').next()?.to_lowercase();
+        (is_valid_name(&name) && !GENERIC_HOSTNAMES.contains(&&*name)).then_some(name)
+    };
+    let names: Option<Vec<String>> = draft.all().map(usable_hostname).collect();
+    let names = names.filter(|names| names.iter().enumerate().all(|(at, name)| !names[..at].contains(name)));
+    let mut rows = Vec::new();
+    let all = draft.machines.iter_mut().chain(&mut draft.witness).chain(&mut draft.nas);
+    for (at, machine) in all.enumerate() {
+        let identity = facts.get(&machine.name).map(|facts| facts.identity.clone()).unwrap_or_default();
+        if let Some(names) = &names {
+            machine.name.clone_from(&names[at]);
+        }
+        let memory = crate::report::size::format_bytes(identity.memory_mib << 20);
+        let cores = identity.cpus.to_string();
+        rows.push(vec![
+            machine.name.clone(),
+            machine.address.to_string(),
+            identity.os_display_name(),
+            cores,
+            memory,
+        ]);
+    }
+    format_table(&["NODE", "ADDRESS", "SYSTEM", "CORES", "MEMORY"], &rows)
+}
+
+/// Creates the inventory and adds the secrets file to `.gitignore`. An inventory that was created
+/// in the meantime is not overwritten.
+fn write_inventory(file: &Path, text: &str) -> Result<(), Failure> {
+    let failed = |path: &Path, error: std::io::Error| {
+        Failure::new(Reason::Usage, format!("cannot write {}: {error}", path.display()))
+    };
+    let new = OpenOptions::new().write(true).create_new(true).open(file);
+    new.and_then(|mut new| new.write_all(text.as_bytes())).map_err(|error| failed(file, error))?;
+    let ignore = file.with_file_name(".gitignore");
+    let bytes = fs::read(&ignore).unwrap_or_default();
+    let existing = String::from_utf8_lossy(&bytes);
+    if existing.lines().any(|line| line == GITIGNORE_ENTRY.trim_end()) {
+        return Ok(());
+    }
+    let newline = if existing.is_empty() || existing.ends_with('\n') { "" } else { "\n" };
+    // Appending keeps the existing bytes, whatever their encoding.
+    let opened = OpenOptions::new().append(true).create(true).open(&ignore);
+    opened
+        .and_then(|mut opened| writeln!(opened, "{newline}{GITIGNORE_ENTRY}*.toml.old"))
+        .map_err(|error| failed(&ignore, error))
+}

@@ -1,0 +1,255 @@
+//! The commands that send a request to Patroni: `switchover`, `restart`, `reinit` and
+//! `maintenance`.
+
+pub(crate) mod maintenance;
+
+use std::time::{Duration, Instant};
+
+use super::node::handover;
+use super::{block_on, consent, status};
+use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
+use crate::component::patroni::group::{ineligibility_reason, switchover_between};
+use crate::component::patroni::mount_guard;
+use crate::connection::connect;
+use crate::error::{Exit, Failure, Reason};
+use crate::exec::LockedHosts;
+use crate::group::{GroupId, Handover};
+use crate::plan::ObservedState;
+use crate::report::ui::Ui;
+use crate::shell::quote;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::tolerant_load;
+use crate::workspace::world::World;
+
+/// The timeout of a request. A switchover takes seconds, but `reinit` copies all the data.
+const REQUEST_TIMEOUT: Duration = Duration::from_hours(48);
+
+/// An operation that the user requests from Patroni.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum LeaderAction<'a> {
+    /// A switchover to the named node, or to the best candidate.
+    Switchover(Option<&'a str>),
+    Restart(&'a str),
+    Reinit(&'a str),
+    Maintenance(MaintenanceCommand),
+}
+
+pub(super) fn switchover_command(ui: &Ui, globals: &Globals, args: &SwitchoverArgs) -> Result<Exit, Failure> {
+    execute(ui, globals, LeaderAction::Switchover(args.to.as_deref()), args.auto_approve)
+}
+
+pub(super) fn reinit_command(ui: &Ui, globals: &Globals, args: &ReinitArgs) -> Result<Exit, Failure> {
+    execute(ui, globals, LeaderAction::Reinit(&args.name), args.auto_approve)
+}
+
+pub(super) fn run(ui: &Ui, globals: &Globals, action: LeaderAction<'_>) -> Result<Exit, Failure> {
+    execute(ui, globals, action, false)
+}
+
+fn execute(ui: &Ui, globals: &Globals, action: LeaderAction<'_>, is_approved: bool) -> Result<Exit, Failure> {
+    let world = tolerant_load::world(ui, globals, SecretsAccess::IfReadable)?;
+    block_on(send_request(ui, &world, action, is_approved))??;
+    Ok(Exit::Clean)
+}
+
+async fn send_request(
+    ui: &Ui,
+    world: &World,
+    action: LeaderAction<'_>,
+    is_approved: bool,
+) -> Result<(), Failure> {
+    let needs = status::group_needs(world);
+    let (reached, observed) = connect::connect_and_observe_all(ui, world, &needs).await?;
+    let leader = GroupId::PATRONI.leader_host(&observed.view);
+    // Maintenance mode must work without a leader, because the user may have stopped it manually.
+    let member =
+        || world.hosts.iter().find(|host| host.has("patroni") && reached.ok.contains_key(&host.name));
+    let fallback =
+        matches!(action, LeaderAction::Maintenance(..)).then(member).flatten().map(|host| host.name.clone());
+    let leader = leader.or(fallback).ok_or_else(|| unsafe_state_error("PostgreSQL has no primary"))?;
+    let request = action.to_request(world, &observed, &leader)?;
+    // Patroni rejects the request if the roles change while the question is open.
+    if let Some(question) = request.question.as_deref().filter(|_| !is_approved) {
+        consent::confirm_if_interactive(ui, question)?;
+    }
+    let hosts = LockedHosts::lock(&reached.ok, request.command_name).await?;
+    if let LeaderAction::Reinit(member) = action {
+        check_data_directory(&hosts, member).await?;
+    }
+    let started = Instant::now();
+    if let LeaderAction::Switchover(_) = action {
+        for remark in hosts.announce_handover(GroupId::PATRONI, &leader).await {
+            ui.print(&format!("{remark}\n"))?;
+        }
+    }
+    let failed = |why: &str| Failure::new(Reason::Host, format!("{leader}: {}", why.trim()));
+    let output = hosts.run(&leader, &request.script, REQUEST_TIMEOUT).await.map_err(|why| failed(&why))?;
+    // patronictl can exit with status 0 although the operation failed.
+    let stdout = output.stdout_text();
+    if !output.success() || !stdout.contains(request.success_marker) {
+        let last = stdout.lines().rfind(|line| !line.trim().is_empty());
+        return Err(failed(&last.map_or_else(|| output.redacted_error_text(), str::to_owned)));
+    }
+    if let LeaderAction::Maintenance(command) = action {
+        let members = world.hosts.iter().filter(|host| host.has("patroni"));
+        let members = members.map(|host| host.name.as_str()).filter(|name| reached.ok.contains_key(*name));
+        maintenance::reset_resume_timers(&hosts, members, command).await.map_err(|why| failed(&why))?;
+    }
+    let seconds = started.elapsed().as_secs_f64();
+    Ok(ui.print_success(&format!("{} ({seconds:.0} s)\n", request.success_message))?)
+}
+
+/// Fails if Patroni would delete unrelated files along with the member's data directory.
+async fn check_data_directory(hosts: &LockedHosts, member: &str) -> Result<(), Failure> {
+    let failure =
+        |reason, why: &str| Failure::new(reason, format!("cannot reinitialize {member}: {}", why.trim()));
+    let output = hosts.run(member, &mount_guard::command(), Duration::from_mins(1)).await;
+    let output = output.map_err(|why| failure(Reason::Host, &why))?;
+    if output.success() { Ok(()) } else { Err(failure(Reason::Unsafe, &output.redacted_error_text())) }
+}
+
+fn unsafe_state_error(why: &str) -> Failure {
+    Failure::new(Reason::Unsafe, why.to_owned()).hint("check the members with `hacluster status`")
+}
+
+fn patronictl(call: &str) -> String {
+    format!("patronictl -c /etc/patroni/config.yml {call} 2>&1")
+}
+
+/// A request to Patroni, with its confirmation prompt and success message.
+struct PatroniRequest {
+    command_name: &'static str,
+    script: String,
+    /// The text that the output contains if the request succeeded.
+    success_marker: &'static str,
+    success_message: String,
+    /// The confirmation to ask for on a terminal.
+    question: Option<String>,
+}
+
+impl PatroniRequest {
+    /// Returns a `patronictl` request that needs no confirmation.
+    fn patronictl(command_name: &'static str, call: &str, success_message: String) -> Self {
+        Self {
+            command_name,
+            script: patronictl(call),
+            success_marker: "Success",
+            success_message,
+            question: None,
+        }
+    }
+}
+
+impl LeaderAction<'_> {
+    fn to_request(
+        self,
+        world: &World,
+        observed: &ObservedState,
+        leader: &str,
+    ) -> Result<PatroniRequest, Failure> {
+        let require_replica = |name: &str| {
+            world.check_hosts([&name.to_owned()])?;
+            if name == leader { Err(unsafe_state_error(&format!("{name} is the primary"))) } else { Ok(()) }
+        };
+        Ok(match self {
+            Self::Switchover(to) => {
+                to.map_or(Ok(()), require_replica)?;
+                switchover_request(world, observed, leader, to)?
+            }
+            Self::Restart(name) => {
+                world.check_hosts([&name.to_owned()])?;
+                let call = format!("restart {} {} --force", quote(world.name()), quote(name));
+                PatroniRequest::patronictl("restart", &call, format!("Restarted PostgreSQL on {name}"))
+            }
+            Self::Reinit(name) => {
+                require_replica(name)?;
+                let call = format!("reinit {} {} --force --wait", quote(world.name()), quote(name));
+                let question = Some(format!(
+                    "This deletes the PostgreSQL data on {name} and copies it again from the primary, {leader}.\n\
+                     Reinitialize {name} in cluster {}?",
+                    world.name()
+                ));
+                PatroniRequest {
+                    question,
+                    ..PatroniRequest::patronictl("reinit", &call, format!("Reinitialized {name}"))
+                }
+            }
+            Self::Maintenance(MaintenanceCommand::On { minutes }) => {
+                let first = minutes.map_or_else(String::new, |minutes| format!("for {minutes} minutes, or "));
+                let done = format!("Failover is disabled {first}until `hacluster maintenance off`");
+                PatroniRequest::patronictl("maintenance", "pause --wait", done)
+            }
+            Self::Maintenance(MaintenanceCommand::Off) => {
+                let done = "Failover is enabled again".to_owned();
+                PatroniRequest::patronictl("maintenance", "resume --wait", done)
+            }
+        })
+    }
+}
+
+/// Builds the request for a switchover to `to`, or to the best candidate.
+fn switchover_request(
+    world: &World,
+    observed: &ObservedState,
+    leader: &str,
+    to: Option<&str>,
+) -> Result<PatroniRequest, Failure> {
+    let best = GroupId::PATRONI.plan_handover(leader, None, &observed.view);
+    let best = best.map_err(|refusal| unsafe_state_error(&refusal.message))?.map(|handover| handover.to);
+    if let Some((to, why)) = to.and_then(|to| Some((to, ineligibility_reason(to, &observed.view)?))) {
+        return Err(unsafe_state_error(&format!("cannot switch over to {to}: it {why}")));
+    }
+    let member = |host| observed.view.services.patroni.member_name(host).to_owned();
+    let Some(to) = to.map(member).or(best) else {
+        return Err(unsafe_state_error(&format!("cannot switch over: {leader} is the only member")));
+    };
+    let done = format!("{to} is now the primary");
+    let question = Some(format!(
+        "Writes stop for about 1 s, and connections to {leader} are closed.\n\
+         Switch the primary of cluster {} from {leader} to {to}?",
+        world.name()
+    ));
+    let script = switchover_script(world, observed, leader, &switchover_between(member(leader), to));
+    Ok(PatroniRequest {
+        command_name: "switchover",
+        script,
+        success_marker: "Successfully switched over",
+        success_message: done,
+        question,
+    })
+}
+
+/// Returns the script that performs the switchover.
+///
+/// The REST API is preferred, because patronictl takes a second to start while pooled clients are
+/// already paused. patronictl is the fallback, because it does not need the cluster's secrets.
+fn switchover_script(world: &World, observed: &ObservedState, leader: &str, wanted: &Handover) -> String {
+    let members = handover::group_resources(world, leader, None);
+    let (from, to) = (quote(&wanted.from), quote(&wanted.to));
+    handover::handover_script(world, &members, observed, GroupId::PATRONI, wanted).map_or_else(
+        |_| patronictl(&format!("switchover --leader {from} --candidate {to} --force")),
+        |script| script.expose().to_owned(),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::cmd::tests::load_workspace;
+    use crate::secrets::Secrets;
+
+    #[test]
+    fn switchover_uses_patronictl_only_without_secrets() {
+        let mut world = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
+        let wanted = switchover_between("node1".to_owned(), "node2".to_owned());
+        let mut script_with = |secrets: Option<Secrets>| {
+            world.secrets = secrets.map(Arc::new);
+            switchover_script(&world, &ObservedState::default(), "node1", &wanted)
+        };
+        assert_eq!(script_with(None), patronictl("switchover --leader node1 --candidate node2 --force"));
+        let direct = script_with(Some(Secrets::generate("cold", 1_790_000_000).unwrap()));
+        assert!(direct.contains("8008/switchover") && direct.contains(r#""candidate":"node2""#), "{direct}");
+    }
+}

@@ -1,0 +1,121 @@
+//! `node add`: appends a node to the inventory and trusts its host key.
+//!
+//! Also holds the helpers that validate and write an edited inventory for other commands.
+
+pub(crate) mod drain;
+pub(crate) mod handover;
+pub(crate) mod remove;
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::hosts;
+use crate::cli::{AddArgs, Globals, HostsCommand};
+use crate::error::{Exit, Failure, Reason};
+use crate::inventory::{Inventory, node_block};
+use crate::replace::replace_file;
+use crate::report::ui::Ui;
+use crate::span::Source;
+use crate::workspace::user_files;
+
+pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Failure> {
+    let (file, name) = (&globals.file, &args.name);
+    let file_name = file.display();
+    let inventory = user_files::inventory(globals)?;
+    if inventory.hosts().iter().any(|host| host.name == *name) {
+        let failure = Failure::new(Reason::Usage, format!("{name} is already in {file_name}"));
+        return Err(failure.hint(format!("to trust its host key, run `hacluster hosts trust {name}`")));
+    }
+    let block = node_block(name, args.address, &args.role);
+    let Some(text) = inventory.with_node(&block) else {
+        let message =
+            format!("cannot add {name}: {file_name} does not use [[node]] tables; nothing was changed");
+        return Err(Failure::new(Reason::Usage, message).hint(format!("add the node manually:\n{block}")));
+    };
+    let source = inventory.source();
+    let added = text.len() - source.text.len();
+    let at = text.find(&block).map_or(0, |at| at + block.len() - added);
+    let change = InventoryEdit { offset: at, added, removed: 0 };
+    write_inventory(&inventory, file, &text, &format!("with {name}"))
+        .map_err(|failure| add_even_votes_hint(change.map_spans_to_original(source, failure), args))?;
+    ui.print_success(&format!("Added a node to {file_name}:\n\n{block}\n"))?;
+    let trust = format!("`hacluster hosts trust {name}`");
+    let add_trust_hint = |failure: Failure| {
+        failure.hint(format!(
+            "{name} was added to {file_name}, but its host key is not trusted yet; run {trust}"
+        ))
+    };
+    let exit = hosts::run(ui, globals, &HostsCommand::Trust(args.trust())).map_err(add_trust_hint)?;
+    ui.print_success(&match exit {
+        Exit::Clean => "Next: `hacluster plan`, then `hacluster apply`.\n".to_owned(),
+        _ => format!("Next: {trust} once the node is reachable, then `hacluster plan`.\n"),
+    })?;
+    Ok(exit)
+}
+
+/// An insertion or deletion in the inventory text: its byte offset and the number of bytes added
+/// and removed.
+pub(super) struct InventoryEdit {
+    pub(super) offset: usize,
+    pub(super) added: usize,
+    pub(super) removed: usize,
+}
+
+impl InventoryEdit {
+    /// Maps the spans of problems in the edited text back to the unchanged file, where the user can
+    /// find them. A problem that points into the added bytes keeps its location in the edited text.
+    pub(super) fn map_spans_to_original(&self, file: &Arc<Source>, mut failure: Failure) -> Failure {
+        let original_offset = |at: usize| match at {
+            at if at < self.offset => Some(at),
+            at if at >= self.offset + self.added => Some(at - self.added + self.removed),
+            _ => None,
+        };
+        for problem in &mut failure.problems {
+            let labels = problem.labels.iter().map(|(span, label)| {
+                let start = original_offset(span.start)?;
+                Some((start..start + span.len(), label.clone()))
+            });
+            if let Some(labels) = labels.collect() {
+                problem.labels = labels;
+                problem.source = Arc::clone(file);
+            }
+        }
+        failure
+    }
+}
+
+/// Validates the edited inventory `text` and writes it to `file`.
+pub(super) fn write_inventory(
+    inventory: &Inventory,
+    file: &Path,
+    text: &str,
+    change: &str,
+) -> Result<(), Failure> {
+    validate_edit(inventory, text, change)?;
+    let file_name = file.display();
+    let failed = |error| Failure::new(Reason::Internal, format!("cannot write {file_name}: {error}"));
+    replace_file(file, text).map_err(failed)
+}
+
+/// Fails if the edited inventory `text` is invalid. `change` describes the edit in the error, for
+/// example "without node3".
+pub(super) fn validate_edit(inventory: &Inventory, text: &str, change: &str) -> Result<(), Failure> {
+    let file_name = &inventory.source().name;
+    let invalid = |problems| Failure {
+        message: format!("{file_name} would be invalid {change}; nothing was changed"),
+        ..Failure::from(problems)
+    };
+    inventory.edited(text).map(drop).map_err(invalid)
+}
+
+/// Suggests `--role=-etcd` if the new node would make the number of etcd votes even.
+fn add_even_votes_hint(failure: Failure, args: &AddArgs) -> Failure {
+    let has_even_votes = failure.problems.iter().any(|problem| problem.code == "HAC-E042");
+    if !has_even_votes || args.role.iter().any(|role| role == "-etcd") {
+        return failure;
+    }
+    failure.hint(format!(
+        "to add the node without an etcd member, run `hacluster node add {} {} --role=-etcd`",
+        args.name, args.address
+    ))
+}

@@ -1,0 +1,147 @@
+//! `status`: combines the facts of all hosts into a report of component health and pending
+//! restarts.
+//!
+//! The command uses only probers, so it cannot change a host.
+
+pub(crate) mod disks;
+pub(crate) mod dsn;
+pub(crate) mod services;
+
+use std::collections::BTreeMap;
+
+use super::block_on;
+use crate::cli::Globals;
+use crate::component::sections::SECTIONS;
+use crate::connection::connect;
+use crate::error::{Exit, Failure};
+use crate::expand::{Resource, needs};
+use crate::facts::{Facts, Health, Needs};
+use crate::inventory::Host;
+use crate::pipeline::snapshot::reachability_exit;
+use crate::plan::ObservedState;
+use crate::report::Reporter;
+use crate::report::section::{HealthFindings, StatusContext};
+use crate::report::status::{ClusterStatus, HostStatus, ServiceStatus};
+use crate::report::ui::Ui;
+use crate::resource::{ActualState, Kind, Unit, parse_pending_action, parse_pending_reason};
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::tolerant_load;
+use crate::workspace::world::World;
+use disks::nearly_full_warnings;
+
+pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool) -> Result<Exit, Failure> {
+    let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
+    if dsn {
+        dsn::print_urls(ui, &world)?;
+        return Ok(Exit::Clean);
+    }
+    let needs = group_needs(&world);
+    let reporter = Reporter::for_read_only(ui);
+    let observed = block_on(async {
+        let names: Vec<&str> = needs.keys().map(String::as_str).collect();
+        let reached = connect::connect_probers(&world, &names, &reporter).await?;
+        connect::observe(&world, &reached, &needs, &reporter).await
+    });
+    reporter.finish();
+    let observed = observed??;
+    let status = build_status(&world, &observed);
+    ui.json(&status.json())?;
+    let (exit, text) = exit_and_text(ui, &status, reachability_exit(&observed));
+    ui.print(&text)?;
+    Ok(exit)
+}
+
+/// Returns the exit status and the text to print. With `--quiet`, the text is empty for a healthy
+/// cluster.
+pub(super) fn exit_and_text(ui: &Ui, status: &ClusterStatus, reached: Exit) -> (Exit, String) {
+    let health = if status.troubles.is_empty() { Exit::Clean } else { Exit::Differs };
+    let known = if status.unknown.is_empty() { Exit::Clean } else { Exit::Unreachable };
+    let exit = health.max(known).max(reached);
+    let is_suppressed = exit == Exit::Clean && ui.is_quiet();
+    (exit, if is_suppressed { String::new() } else { status.text(ui.paint()) })
+}
+
+/// Returns the facts to probe on each host for group health and pending restarts. Every probe also
+/// includes the host's identity and ledger.
+pub(super) fn group_needs(world: &World) -> BTreeMap<String, Needs> {
+    let group = |(host, all): (String, Needs)| {
+        let mut needs = all.only_group_health();
+        packaged_services(world, &host).for_each(|server| server.kind.manage().add_needs(&mut needs));
+        services::add_status_needs(world, &host, &mut needs, &|_| true);
+        (host, needs)
+    };
+    needs(&world.resources).into_iter().map(group).collect()
+}
+
+/// Returns the resources on `host` that need a restart after their package is updated.
+fn packaged_services<'a>(world: &'a World, host: &'a str) -> impl Iterator<Item = &'a Resource> {
+    let here = world.resources.iter().filter(move |resource| resource.host() == Some(host));
+    here.filter(|resource| !resource.kind.manage().packages().is_empty())
+}
+
+/// Returns the restarts that are pending after a package update, each as the host, the service and
+/// a description.
+fn restarts_after_updates(world: &World, observed: &ObservedState) -> Vec<(String, String, String)> {
+    let of_host = |(host, facts): (&String, &Facts)| {
+        let pending_restart = |server: &Resource| {
+            let ActualState::Fields(have) = server.kind.manage().actual_state(facts, &observed.view) else {
+                return None;
+            };
+            let configuration = have.get(Unit::CONFIGURATION)?;
+            let name = match &server.kind {
+                Kind::Unit(unit) => unit.full_name(),
+                _ => "PostgreSQL".to_owned(),
+            };
+            Some((
+                host.clone(),
+                name,
+                format!("{}: {}", parse_pending_action(configuration)?, parse_pending_reason(configuration)?),
+            ))
+        };
+        packaged_services(world, host).filter_map(pending_restart).collect::<Vec<_>>()
+    };
+    observed.facts.iter().flat_map(of_host).collect()
+}
+
+pub(super) fn build_status(world: &World, observed: &ObservedState) -> ClusterStatus {
+    let (view, unreachable_hosts) = (&observed.view, &observed.unreachable);
+    let pending_restarts = observed.facts.iter().flat_map(|(host, facts)| {
+        facts.pending_restarts.iter().map(|(unit, action)| (host.clone(), unit.clone(), action.clone()))
+    });
+    let was_probed =
+        |host: &&Host| observed.facts.contains_key(&host.name) || unreachable_hosts.contains_key(&host.name);
+    let member = |host: &Host| HostStatus {
+        host: host.name.clone(),
+        answers: observed.facts.contains_key(&host.name),
+        health: Health::Well,
+        ..HostStatus::default()
+    };
+    let mut status = ClusterStatus {
+        cluster: world.name().to_owned(),
+        members: world.hosts.iter().filter(was_probed).map(member).collect(),
+        services: services::services(world, observed),
+        debts: pending_restarts.chain(restarts_after_updates(world, observed)).collect(),
+        troubles: view.services.split_brain_messages(),
+        unreachable: unreachable_hosts.iter().map(|(host, away)| (host.clone(), away.why.clone())).collect(),
+        absence: unreachable_hosts.iter().map(|(host, away)| (host.clone(), away.kind)).collect(),
+        ..ClusterStatus::default()
+    };
+    let routers = world.virtual_routers();
+    let (inventory, hosts, facts) = (&world.inventory, &world.hosts, &observed.facts);
+    let cluster = StatusContext { inventory, hosts, routers: &routers, view, facts };
+    for section in SECTIONS {
+        status.add(section(&cluster));
+    }
+    // An unreachable host is reported once. Its services are skipped, because their state is
+    // unknown.
+    let mut found = HealthFindings::default();
+    for ServiceStatus { host, unit, health, state, .. } in &status.services {
+        if !view.unreachable.contains(host) {
+            found.add(*health, format!("{unit} on {host} {state}"));
+        }
+    }
+    status.troubles.extend(found.problems);
+    status.troubles.extend(nearly_full_warnings(facts));
+    status.unknown.extend(found.unknown);
+    status
+}

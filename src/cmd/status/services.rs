@@ -1,0 +1,123 @@
+//! The health and placement of components that playbooks declare, for `status` and `explain faults`.
+
+use std::collections::BTreeMap;
+
+use crate::component::sections;
+use crate::expand::Resource;
+use crate::facts::{Fact, Facts, Health, Needs};
+use crate::plan::ObservedState;
+use crate::report::faults::ServicePlacement;
+use crate::report::status::ServiceStatus;
+use crate::resource::{Kind, Manifest, ResourceKind as _, Unit, UnitState};
+use crate::workspace::world::World;
+
+/// Returns each unit that must be running, with its component and node.
+fn units(world: &World) -> impl Iterator<Item = (&str, &str, &Unit)> {
+    unit_resources(world).map(|(resource, host, unit)| (resource.playbook.as_str(), host, unit))
+}
+
+fn unit_resources(world: &World) -> impl Iterator<Item = (&Resource, &str, &Unit)> {
+    let declared = world.resources.iter().filter(|resource| world.inventory.declares(&resource.playbook));
+    declared.filter_map(|resource| match &resource.kind {
+        Kind::Unit(unit) if unit.state == Some(UnitState::Started) => {
+            Some((resource, resource.host()?, &**unit))
+        }
+        _ => None,
+    })
+}
+
+/// Returns each Kubernetes manifest, with its component and the nodes that can query it.
+fn manifests(world: &World) -> impl Iterator<Item = (&str, &[String], &Manifest)> {
+    world.resources.iter().filter_map(|resource| match &resource.kind {
+        Kind::Manifest(manifest) => {
+            Some((resource.playbook.as_str(), resource.hosts.as_slice(), &**manifest))
+        }
+        _ => None,
+    })
+}
+
+/// The label shown instead of a node name for components that run in pods.
+const KUBERNETES: &str = "Kubernetes";
+
+/// Returns each component with its nodes and the effect of losing one of them.
+pub(crate) fn placements(world: &World) -> Vec<ServicePlacement> {
+    let pods = manifests(world).map(|(component, ..)| (component, KUBERNETES));
+    let mut places = BTreeMap::<_, Vec<_>>::new();
+    for (component, host) in units(world).map(|(component, host, _)| (component, host)).chain(pods) {
+        let hosts = places.entry(component).or_default();
+        if !hosts.contains(&host) {
+            hosts.push(host);
+        }
+    }
+    let outcomes = sections::single_loss_outcomes(&world.inventory);
+    let place = |(component, hosts): (&str, Vec<&str>)| {
+        let then = match &*hosts {
+            [KUBERNETES] => "starts on another node",
+            [_] => "unavailable until the node returns",
+            _ => "the other instances keep serving",
+        };
+        let specific = outcomes.iter().find(|outcome| outcome.component == component);
+        let then = specific.map_or_else(|| then.to_owned(), |outcome| outcome.description.clone());
+        let is_in_pods = hosts == [KUBERNETES];
+        let own = if is_in_pods { Vec::new() } else { hosts.iter().map(|host| (*host).to_owned()).collect() };
+        ServicePlacement { component: component.to_owned(), hosts: own, is_in_pods, outcome: then }
+    };
+    places.into_iter().map(place).collect()
+}
+
+/// Adds the probes for the services on `host`: unit states, manifests, and the health checks of
+/// `trusted` resources.
+pub(crate) fn add_status_needs(
+    world: &World,
+    host: &str,
+    needs: &mut Needs,
+    trusted: &dyn Fn(&Resource) -> bool,
+) {
+    for (resource, _, unit) in unit_resources(world).filter(|(_, on, _)| *on == host) {
+        needs.units.insert(unit.full_name());
+        needs.checks.extend(unit.healthy.clone().filter(|_| trusted(resource)));
+    }
+    for (.., manifest) in manifests(world).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host)) {
+        manifest.add_needs(needs);
+    }
+    if let Some(host) = world.hosts.iter().find(|known| known.name == host) {
+        sections::add_status_needs(&world.inventory, host, needs);
+    }
+}
+
+pub(crate) fn services(world: &World, observed: &ObservedState) -> Vec<ServiceStatus> {
+    let service = |(component, host, unit): (&str, &str, &Unit)| {
+        let (health, state) = observed.facts.get(host).map_or_else(unknown, |facts| state(unit, facts));
+        let (component, host) = (component.to_owned(), host.to_owned());
+        ServiceStatus { component, host, unit: unit.full_name(), health, state }
+    };
+    let objects = |(component, hosts, manifest): (&str, &[String], &Manifest)| {
+        let results = hosts.iter().filter_map(|host| Some(manifest.health(observed.facts.get(host)?)));
+        let known = results.clone().find(|(health, _)| *health != Health::Unknown);
+        let (health, state) = known.unwrap_or_else(unknown);
+        let (component, unit) = (component.to_owned(), manifest.name.clone());
+        ServiceStatus { component, host: KUBERNETES.to_owned(), unit, health, state }
+    };
+    units(world).map(service).chain(manifests(world).map(objects)).collect()
+}
+
+fn unknown() -> (Health, String) {
+    (Health::Unknown, "could not be checked".to_owned())
+}
+
+/// Returns the health of `unit`, and a description to print after its name.
+fn state(unit: &Unit, facts: &Facts) -> (Health, String) {
+    let check = unit.healthy.as_ref().map(|check| facts.checks.get(check));
+    let (health, state) = match (facts.units.get(&unit.full_name()), check) {
+        (Some(Fact::Present(fact)), _) if fact.active != "active" => {
+            return (Health::Broken, format!("is {}", fact.active));
+        }
+        (Some(Fact::Present(_)), None | Some(Some(Fact::Present(0)))) => (Health::Well, "runs"),
+        (Some(Fact::Present(_)), Some(Some(Fact::Present(_) | Fact::Absent))) => {
+            (Health::Broken, "runs and fails its check")
+        }
+        (Some(Fact::Absent), _) => (Health::Broken, "is not installed"),
+        _ => return unknown(),
+    };
+    (health, state.to_owned())
+}

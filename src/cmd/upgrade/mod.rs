@@ -1,0 +1,235 @@
+//! The `upgrade` command, which converts the data to a new PostgreSQL major version. It then runs
+//! `apply` to start the new version.
+
+pub(crate) mod members;
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::try_join_all;
+use serde_json::Value;
+
+use super::{apply, block_on, consent, status};
+use crate::cli::{ApplyArgs, Globals, UpgradeArgs};
+use crate::component::patroni::facts::PatroniFact;
+use crate::component::postgres::upgrade::{UpgradeMode, upgrade_script};
+use crate::connection::connect;
+use crate::error::{Exit, Failure, Reason};
+use crate::exec::LockedHosts;
+use crate::group::GroupId;
+use crate::report::ui::Ui;
+use crate::resource::{Kind, Package};
+use crate::shell::words;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::world::World;
+use members::PostgresMembers;
+
+/// The timeout for one script. It allows for slow package downloads and terabytes of data.
+const SCRIPT_TIMEOUT: Duration = Duration::from_hours(48);
+/// The component whose PostgreSQL instance is not managed by Patroni.
+const STANDALONE_COMPONENT: &str = "timescaledb";
+/// Rebuilds the planner statistics, which an upgrade does not preserve. Queries are slow without them.
+const ANALYZE_SCRIPT: &str = "systemctl reset-failed hacluster-analyze 2>/dev/null\n\
+    systemd-run -q --collect --unit=hacluster-analyze --uid=postgres --working-directory=/ vacuumdb --all --analyze-in-stages\n";
+
+pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit, Failure> {
+    let world = World::load(globals, SecretsAccess::Required)?;
+    crate::workspace::overrides::check(&world)?;
+    if !block_on(upgrade_data(ui, &world, args))?? {
+        return Ok(Exit::Clean);
+    }
+    let all = ApplyArgs { auto_approve: true, no_diff: true, ..ApplyArgs::default() };
+    let exit = apply::run(ui, globals, &all)?;
+    if exit == Exit::Clean {
+        block_on(start_analyze(ui, &world))??;
+    }
+    Ok(exit)
+}
+
+/// Returns true if the data was upgraded, in which case `apply` must start the new version.
+async fn upgrade_data(ui: &Ui, world: &World, args: &UpgradeArgs) -> Result<bool, Failure> {
+    let (reached, observed) =
+        connect::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
+    let wanted = *world.inventory.postgres.version;
+    let members: Vec<&str> =
+        world.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str()).collect();
+    if let Some(unreachable) = members.iter().find(|name| !reached.ok.contains_key(**name)) {
+        let message = format!("cannot upgrade: {unreachable} is unreachable, and all members are required");
+        return Err(Failure::new(Reason::Unreachable, message));
+    }
+    let no_primary = || {
+        Failure::new(Reason::Unsafe, "cannot upgrade: PostgreSQL has no primary")
+            .hint("check the members with `hacluster status`")
+    };
+    let primary = GroupId::PATRONI.leader_host(&observed.view).ok_or_else(no_primary)?;
+    let patroni = observed.facts.get(&primary).and_then(|facts| facts.services.patroni.as_ref()?.present());
+    let current = patroni.and_then(PatroniFact::major_version).ok_or_else(no_primary)?;
+    if current == wanted {
+        ui.print_success(&format!("The cluster already runs PostgreSQL {current}.\n"))?;
+        return Ok(false);
+    }
+    if current > wanted {
+        let message = format!("cannot downgrade the data from PostgreSQL {current} to {wanted}");
+        return Err(
+            Failure::new(Reason::Unsafe, message).hint(format!("set version = {current} in [postgres]"))
+        );
+    }
+    if let Some(failure) = unpinned_standalone_error(world, current) {
+        return Err(failure);
+    }
+    let hosts = LockedHosts::lock(&reached.ok, "upgrade").await?;
+    let replicas = members.iter().filter(|name| **name != primary).map(|name| (*name).to_owned()).collect();
+    let rest_port = world.inventory.postgres.rest_port;
+    let members = PostgresMembers { ui, hosts, primary, replicas, rest_port };
+    let from_to = format!("PostgreSQL {current} -> {wanted}");
+    Upgrade { world, members, from_to, context: world.inventory.context() }.run(args).await
+}
+
+/// Returns an error if the standalone instance does not pin its version. Its data is not upgraded, so it
+/// must not follow `postgres.version`.
+fn unpinned_standalone_error(world: &World, current: u32) -> Option<Failure> {
+    let host = world.hosts.iter().find(|host| host.has(STANDALONE_COMPONENT))?;
+    if world.inventory.written(&format!("{STANDALONE_COMPONENT}.version")).is_some() {
+        return None;
+    }
+    let message = format!(
+        "{STANDALONE_COMPONENT} on {} has a separate instance, which must stay on PostgreSQL {current}",
+        host.name
+    );
+    Some(
+        Failure::new(Reason::Unsafe, message)
+            .hint(format!("set version = {current} in [{STANDALONE_COMPONENT}]")),
+    )
+}
+
+struct Upgrade<'a> {
+    world: &'a World,
+    members: PostgresMembers<'a>,
+    from_to: String,
+    /// The template context.
+    context: Value,
+}
+
+impl Upgrade<'_> {
+    async fn run(&self, args: &UpgradeArgs) -> Result<bool, Failure> {
+        let (ui, primary, started) = (self.members.ui, &self.members.primary, Instant::now());
+        let untouched =
+            |failure: Failure| failure.hint("PostgreSQL is still running, and its data is unchanged");
+        self.install().await.map_err(untouched)?;
+        self.run_upgrade_script(UpgradeMode::Check).await.map_err(untouched)?;
+        self.members.report_done(&format!("{}: the data is compatible", self.from_to), started)?;
+        if args.check {
+            return Ok(false);
+        }
+        ui.print(&format!(
+            "\nThe database is unavailable while {primary} upgrades its data and the replicas copy it.\n\
+             The old data is kept on every node. All other changes in `hacluster plan` are also applied.\n"
+        ))?;
+        consent::confirm_cluster_name(ui, self.world.name(), args.confirm.as_deref())?;
+        let started = Instant::now();
+        self.members.stop().await?;
+        if let Err(failure) = self.run_upgrade_script(UpgradeMode::Upgrade).await {
+            self.members.start("true").await?;
+            return Err(failure.hint("the old version was restarted with its data intact"));
+        }
+        self.members.report_done(&format!("{}: upgraded the data", self.from_to), started)?;
+        self.upgrade_stanza().await;
+        Ok(true)
+    }
+
+    /// Upgrades the pgBackRest stanza, so that it accepts WAL from the new version and keeps the old
+    /// backups. A failure is only printed, because PostgreSQL must start regardless.
+    async fn upgrade_stanza(&self) {
+        let words = words([self.world.name(), &self.members.primary, self.data_dir()]);
+        let script = format!(
+            "[ ! -x /etc/pgbackrest/backup ] || runuser -u postgres -- /etc/pgbackrest/backup upgraded {words}"
+        );
+        for host in &self.world.hosts {
+            if let Err(failure) = self.run_on(host.name.clone(), script.clone()).await {
+                let message = failure.message;
+                self.members.ui.print_error(&format!(
+                    "{message}\nBackups will fail until you run this on that node: {script}"
+                ));
+            }
+        }
+    }
+
+    fn data_dir(&self) -> &str {
+        self.context["postgres"]["data"].as_str().unwrap_or_default()
+    }
+
+    /// Installs the packages of the new version alongside the old ones.
+    async fn install(&self) -> Result<(), Failure> {
+        let members = self.members.replicas.iter().chain([&self.members.primary]);
+        let proxy = self.world.inventory.network.proxy.as_deref();
+        let install = |host: &String| {
+            let of =
+                self.world.resources.iter().filter(|resource| {
+                    resource.playbook == "postgres" && resource.host() == Some(host.as_str())
+                });
+            let packages: Vec<&Package> = of
+                .filter_map(|resource| match &resource.kind {
+                    Kind::Package(package) => Some(&**package),
+                    _ => None,
+                })
+                .collect();
+            let script = Package::install_script(&packages, &[]);
+            self.run_on(host.clone(), script.standalone(proxy))
+        };
+        try_join_all(members.map(install)).await.map(drop)
+    }
+
+    async fn run_upgrade_script(&self, mode: UpgradeMode) -> Result<(), Failure> {
+        let script = upgrade_script(mode, self.data_dir(), *self.world.inventory.postgres.version);
+        self.run_on(self.members.primary.clone(), script).await
+    }
+
+    async fn run_on(&self, host: String, script: String) -> Result<(), Failure> {
+        let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
+        let output = self.members.hosts.run(&host, &script, SCRIPT_TIMEOUT).await.map_err(failed)?;
+        if output.success() { Ok(()) } else { Err(failed(output.redacted_error_text())) }
+    }
+}
+
+/// Starts rebuilding the planner statistics on the primary.
+async fn start_analyze(ui: &Ui, world: &World) -> Result<(), Failure> {
+    let (reached, observed) =
+        connect::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
+    let Some(leader) = GroupId::PATRONI.leader_host(&observed.view) else { return Ok(()) };
+    let hosts = LockedHosts::lock(&reached.ok, "upgrade").await?;
+    let failed = |why: String| {
+        Failure::new(
+            Reason::Host,
+            format!("PostgreSQL is running, but ANALYZE did not start on {leader}: {why}"),
+        )
+        .hint("queries are slow until you run `vacuumdb --all --analyze-in-stages` there, as postgres")
+    };
+    let output = hosts.run(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(failed)?;
+    if !output.success() {
+        return Err(failed(output.redacted_error_text()));
+    }
+    ui.print_success("ANALYZE is running in the background; see `journalctl -u hacluster-analyze`.\n")?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cmd::tests::load_workspace;
+
+    #[test]
+    fn timescaledb_keeps_its_version() {
+        let dir = tempfile::tempdir().unwrap();
+        let refused = |table: &str| {
+            let file = dir.path().join("cluster.toml");
+            let text = include_str!("../../../inventories/lab.toml").replace("[timescaledb]", table);
+            std::fs::write(&file, text).unwrap();
+            let failure = unpinned_standalone_error(&load_workspace(file), 15)?;
+            Some((failure.message, failure.hints))
+        };
+        assert!(refused("[timescaledb]\nenabled = false").is_none());
+        assert!(refused("[timescaledb]\nversion = 15").is_none());
+        let (message, hint) = refused("[timescaledb]").unwrap();
+        assert_eq!(message, "timescaledb on node1 has a separate instance, which must stay on PostgreSQL 15");
+        assert_eq!(hint, ["set version = 15 in [timescaledb]"]);
+    }
+}

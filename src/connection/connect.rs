@@ -1,0 +1,258 @@
+//! Connects to the inventory's hosts: builds their SSH targets, loads the keys and gathers facts.
+//!
+//! Read-only commands get a `Prober` for each host. Only commands that change hosts should keep the
+//! connections.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use super::keys;
+use super::keys::SshKeyFiles;
+use super::no_host_error;
+use super::source_location;
+use crate::component::peer_probe;
+use crate::error::{Failure, Reason};
+use crate::exec::{EventSink, HostResults, connect, now, probe_all};
+use crate::facts::{Facts, Needs};
+use crate::inventory::{Host, HostKeys, JumpHost};
+use crate::plan::ObservedState;
+use crate::report::Reporter;
+use crate::report::ui::Ui;
+use crate::transport::{Connection, Dialer, Keyring, Prober, SshTarget, expand_home};
+use crate::workspace::world::World;
+
+/// Open connections, by host name.
+pub(crate) type HostConnections = BTreeMap<String, Arc<Connection>>;
+
+/// The key files that are tried, in this order, if the inventory names none.
+const DEFAULT_KEYS: [&str; 3] = ["id_ed25519", "id_ecdsa", "id_rsa"];
+
+/// The system-wide file of trusted host keys.
+const GLOBAL_KNOWN_HOSTS: &str = "/etc/ssh/ssh_known_hosts";
+
+/// The maximum number of connections that a plan keeps open between probes. Each uses about 0.15
+/// MB.
+const MAX_OPEN_CONNECTIONS: usize = 32;
+
+/// The user's home directory and SSH agent socket.
+#[derive(Debug)]
+struct UserEnvironment {
+    home_dir: PathBuf,
+    agent_socket: Option<PathBuf>,
+}
+
+impl UserEnvironment {
+    fn from_env() -> Self {
+        let agent = std::env::var_os("SSH_AUTH_SOCK").filter(|path| !path.is_empty());
+        Self { home_dir: std::env::home_dir().unwrap_or_default(), agent_socket: agent.map(PathBuf::from) }
+    }
+}
+
+/// Returns the SSH targets of the named hosts, which authenticate with `keyring`.
+pub(crate) fn ssh_targets(world: &World, names: &[&str], keyring: &Arc<Keyring>) -> Vec<SshTarget> {
+    let home = UserEnvironment::from_env();
+    let wanted = |name: &str| names.contains(&name);
+    let hosts = world.hosts.iter().filter(|host| wanted(&host.name));
+    hosts.map(|host| target(world, host, &home, keyring)).collect()
+}
+
+fn target(world: &World, host: &Host, home: &UserEnvironment, keyring: &Arc<Keyring>) -> SshTarget {
+    let ssh = &world.inventory.ssh;
+    // A file named in the inventory replaces OpenSSH's default files.
+    let default_files = || vec![home.home_dir.join(".ssh/known_hosts"), PathBuf::from(GLOBAL_KNOWN_HOSTS)];
+    let known_hosts =
+        ssh.known_hosts.as_ref().map_or_else(default_files, |path| vec![resolve_path(world, home, path)]);
+    let hop = |name: String, address: String, port: u16, user: &str, via: Option<Arc<SshTarget>>| SshTarget {
+        name,
+        address,
+        port,
+        user: user.to_owned(),
+        keyring: Arc::clone(keyring),
+        known_hosts: known_hosts.clone(),
+        accept_new: ssh.host_keys == HostKeys::AcceptNew,
+        connect_timeout: ssh.connect_timeout.length(),
+        via,
+    };
+    let jump = |via: Option<Arc<SshTarget>>, jump: &JumpHost| {
+        let user = jump.user.as_deref().unwrap_or(&ssh.user);
+        Some(Arc::new(hop(jump.to_string(), jump.host.clone(), jump.port, user, via)))
+    };
+    let via = host.ssh_jump.iter().fold(None, jump);
+    hop(host.name.clone(), host.address.to_string(), host.ssh_port, &host.ssh_user, via)
+}
+
+/// Resolves names of hosts or jump hosts to SSH targets, and also returns the unknown names.
+/// Private keys are loaded only if a jump host requires a login.
+pub(crate) async fn resolve_targets(
+    world: &World,
+    names: &[String],
+) -> Result<(Vec<SshTarget>, Vec<String>), Failure> {
+    let has_jump_hosts = world.hosts.iter().any(|host| !host.ssh_jump.is_empty());
+    let keyring = if has_jump_hosts { load_keyring(world).await? } else { Arc::default() };
+    let hosts: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    let hops =
+        |target| std::iter::successors(Some(Arc::new(target)), |next: &Arc<SshTarget>| next.via.clone());
+    let known: Vec<Arc<SshTarget>> =
+        ssh_targets(world, &hosts, &keyring).into_iter().flat_map(hops).collect();
+    let find = |name: &String| {
+        known.iter().find(|target| &target.name == name).map(|target| SshTarget::clone(target))
+    };
+    let unknown_names = names.iter().filter(|name| find(name).is_none()).cloned().collect();
+    Ok((names.iter().filter_map(find).collect(), unknown_names))
+}
+
+/// Loads the private keys, prompting for a passphrase if necessary.
+async fn load_keyring(world: &World) -> Result<Arc<Keyring>, Failure> {
+    let (home, ssh) = (UserEnvironment::from_env(), &world.inventory.ssh);
+    let default_paths = || DEFAULT_KEYS.iter().map(|name| home.home_dir.join(".ssh").join(name)).collect();
+    let paths = ssh.key.as_ref().map_or_else(default_paths, |key| vec![resolve_path(world, &home, key)]);
+    let files = SshKeyFiles { paths, is_explicit: ssh.key.is_some() };
+    let keyring = keys::load_keyring(&files, home.agent_socket.clone().filter(|_| ssh.agent)).await;
+    keyring.map(Arc::new).map_err(|failure| source_location::add_key_hint(world, failure, "ssh.key"))
+}
+
+/// Resolves a path from the inventory to a file on this machine.
+pub(crate) fn local_path(world: &World, path: &str) -> PathBuf {
+    resolve_path(world, &UserEnvironment::from_env(), path)
+}
+
+fn resolve_path(world: &World, home: &UserEnvironment, path: &str) -> PathBuf {
+    relative_to_inventory(&world.file, &expand_home(Path::new(path), &home.home_dir))
+}
+
+/// Resolves `path` against the directory of the inventory `file`, whatever the working directory
+/// is.
+fn relative_to_inventory(file: &Path, path: &Path) -> PathBuf {
+    file.parent().map_or_else(|| path.to_owned(), |dir| dir.join(path))
+}
+
+/// Connects to the named hosts and returns only read-only handles.
+pub(crate) async fn connect_probers(
+    world: &World,
+    names: &[&str],
+    sink: &dyn EventSink,
+) -> Result<HostResults<Prober>, Failure> {
+    Ok(probers_for(&connect_hosts(world, names, sink).await?))
+}
+
+/// Returns probers for a command that probes every named host.
+///
+/// With more than `MAX_OPEN_CONNECTIONS` hosts, each is connected on demand, so an unreachable host
+/// is detected only when it is probed.
+pub(crate) async fn connect_probers_lazily(
+    world: &World,
+    names: &[&str],
+    sink: &dyn EventSink,
+) -> Result<HostResults<Prober>, Failure> {
+    if names.len() <= MAX_OPEN_CONNECTIONS {
+        return connect_probers(world, names, sink).await;
+    }
+    let (targets, dialer) = (ssh_targets(world, names, &load_keyring(world).await?), Dialer::default());
+    let prober = |target: SshTarget| (target.name.clone(), Prober::on_demand(target, &dialer));
+    Ok(HostResults { ok: targets.into_iter().map(prober).collect(), failed: BTreeMap::new() })
+}
+
+/// Returns a read-only prober for each open connection.
+pub(crate) fn probers_for(connections: &HostResults<Arc<Connection>>) -> HostResults<Prober> {
+    let prober =
+        |(host, connection): (&String, &Arc<Connection>)| (host.clone(), Prober::new(Arc::clone(connection)));
+    HostResults { ok: connections.ok.iter().map(prober).collect(), failed: connections.failed.clone() }
+}
+
+pub(crate) async fn connect_hosts(
+    world: &World,
+    names: &[&str],
+    sink: &dyn EventSink,
+) -> Result<HostResults<Arc<Connection>>, Failure> {
+    let keyring = load_keyring(world).await?;
+    let mut gathered = connect(&ssh_targets(world, names, &keyring), sink).await;
+    source_location::annotate_unreachable(world, &mut gathered.failed);
+    Ok(gathered)
+}
+
+/// Connects to every host, and returns the connections together with the gathered facts.
+pub(crate) async fn connect_and_observe_all(
+    ui: &Ui,
+    world: &World,
+    needs: &BTreeMap<String, Needs>,
+) -> Result<(HostResults<Arc<Connection>>, ObservedState), Failure> {
+    let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    let reporter = Reporter::for_read_only(ui);
+    let reached = connect_hosts(world, &names, &reporter).await;
+    let reached = reached.inspect_err(|_| reporter.finish())?;
+    let observed = observe(world, &probers_for(&reached), needs, &reporter).await;
+    reporter.finish();
+    Ok((reached, observed?))
+}
+
+/// Connects to a node that is no longer in the inventory, using the SSH settings of the first host.
+pub(crate) async fn connect_unlisted_node(
+    world: &World,
+    name: &str,
+    address: &str,
+    sink: &dyn EventSink,
+) -> Result<HostResults<Arc<Connection>>, Failure> {
+    let keyring = load_keyring(world).await?;
+    let first: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).take(1).collect();
+    let like = |like| SshTarget { name: name.to_owned(), address: address.to_owned(), ..like };
+    let target: Vec<SshTarget> = ssh_targets(world, &first, &keyring).into_iter().map(like).collect();
+    Ok(connect(&target, sink).await)
+}
+
+/// Probes each host once, then queries the reachable hosts about the unreachable ones. Fails if no
+/// host is reachable.
+pub(crate) async fn observe(
+    world: &World,
+    reached: &HostResults<Prober>,
+    needs: &BTreeMap<String, Needs>,
+    sink: &dyn EventSink,
+) -> Result<ObservedState, Failure> {
+    let probed: HostResults<Facts> = probe_all(&reached.ok, needs, sink).await;
+    let (mut unreachable, mut lost) = (reached.failed.clone(), probed.failed);
+    source_location::annotate_unreachable(world, &mut lost);
+    unreachable.extend(lost);
+    if probed.ok.is_empty() && !unreachable.is_empty() {
+        return Err(no_host_error::no_usable_host_error(world, &unreachable));
+    }
+    let mut observed = ObservedState::new(probed.ok, unreachable, now());
+    observed.renames = world.renames();
+    let peer_queries = peer_probe::peer_probes(&world.hosts, world.vip(), needs, &observed);
+    if !peer_queries.is_empty() {
+        observed.update(probe_all(&reached.ok, &peer_queries, sink).await.ok, now());
+    }
+    Ok(observed)
+}
+
+/// Fails on a split brain, because a plan would overwrite one of the two clusters. Also fails if a
+/// later release wrote a ledger.
+pub(crate) fn check_single_cluster(observed: &ObservedState) -> Result<(), Failure> {
+    observed.check_ledger_formats()?;
+    let split_brain = observed.view.services.split_brain_messages();
+    if split_brain.is_empty() {
+        return Ok(());
+    }
+    let failure = Failure::new(
+        Reason::SplitBrain,
+        "split brain: the hosts do not form a single cluster; nothing was changed",
+    );
+    let failure = split_brain.into_iter().fold(failure, Failure::hint);
+    Err(failure.hint(
+        "copy the data of the members that do not belong, stop them manually, then run this command again",
+    ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_are_relative_to_the_inventory() {
+        let resolved = |file: &str, path: &str| {
+            relative_to_inventory(Path::new(file), Path::new(path)).display().to_string()
+        };
+        assert_eq!(resolved("lab/cluster.toml", "keys/id"), "lab/keys/id");
+        assert_eq!(resolved("cluster.toml", "keys/id"), "keys/id");
+        assert_eq!(resolved("lab/cluster.toml", "/etc/key"), "/etc/key");
+    }
+}

@@ -1,0 +1,171 @@
+//! Writes the ledgers on the hosts: ownership before a run's first change, and the applied state
+//! after its last.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use data_encoding::HEXLOWER;
+use futures_util::future::join_all;
+
+use super::Worker;
+use crate::exec::event::Event;
+use crate::exec::mutex::lock;
+use crate::facts::{HOST_STATE_DIR, LEDGER_FILE, LEDGER_KEY_FILE};
+use crate::ledger::{Ledger, LedgerHeader, OwnedResource, VERSION};
+use crate::plan::{Assessment, Plan};
+use crate::resource::{Change, Kind, PRELUDE};
+use crate::shell::quote;
+
+/// The time limit for writing a ledger, which is only a few kilobytes.
+const WRITE_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
+
+impl Worker<'_> {
+    /// Records, before the first change, the resources that the run will create and the generation
+    /// of the secrets it uses. Both are then known even if the run is interrupted.
+    pub(crate) async fn claim_resources(&self, deferred: &BTreeMap<usize, String>) {
+        let assessments: Vec<Assessment> =
+            lock(&self.assessments).values().filter(|a| !deferred.contains_key(&a.index)).cloned().collect();
+        let ledgers = self.changed_ledgers(|host, ledger| {
+            for assessment in
+                assessments.iter().filter(|a| self.belongs_in_ledger(host, a) && a.change.needs_work())
+            {
+                if !ledger.owned.contains_key(&*assessment.id)
+                    && let Some(owned) = self.ownership_entry(assessment)
+                {
+                    ledger.owned.insert(assessment.id.to_string(), owned);
+                }
+            }
+        });
+        self.store_ledgers(ledgers).await;
+    }
+
+    /// Records the converged resources after the last change, and drops the entries of resources
+    /// that are no longer managed.
+    pub(crate) async fn write_ledgers(&self, plan: &Plan) {
+        let ledgers = self.changed_ledgers(|host, ledger| {
+            let mut is_converged = true;
+            for assessment in plan.assessments.iter().filter(|a| self.belongs_in_ledger(host, a)) {
+                if assessment.change.is_none() && !matches!(assessment.kind, Kind::Gone(_)) {
+                    self.record_converged(ledger, assessment);
+                }
+                is_converged &= !assessment.change.needs_work();
+            }
+            if ledger.cluster == self.cluster {
+                let retained = self.retained_ids(host, plan);
+                ledger.resources.retain(|id, _| retained.contains(id.as_str()));
+                ledger.owned.retain(|id, _| retained.contains(id.as_str()));
+            }
+            if is_converged {
+                ledger.inventory.clone_from(&self.inventory);
+            }
+        });
+        self.store_ledgers(ledgers).await;
+    }
+
+    /// Returns whether the resource is recorded in the ledger of `host`. A run-once resource is
+    /// recorded on every host where it may run, because the leader can change.
+    fn belongs_in_ledger(&self, host: &str, assessment: &Assessment) -> bool {
+        let resource = &self.planner.resources[assessment.index];
+        let may_run_here = || resource.once.is_some() && resource.hosts.iter().any(|other| other == host);
+        assessment.host == host || may_run_here()
+    }
+
+    fn ownership_entry(&self, assessment: &Assessment) -> Option<OwnedResource> {
+        let resource = &self.planner.resources[assessment.index];
+        OwnedResource::new(resource, &assessment.change, assessment.have.as_ref())
+    }
+
+    fn record_converged(&self, ledger: &mut Ledger, assessment: &Assessment) {
+        let want = assessment.desired_fields();
+        ledger.resources.insert(assessment.id.to_string(), ledger.protect_hashes(&want));
+        if let Some(newer) = self.ownership_entry(assessment) {
+            let known = ledger.owned.get(&*assessment.id);
+            let owned = known.map_or(newer.clone(), |known| known.updated_from(newer));
+            ledger.owned.insert(assessment.id.to_string(), owned);
+        }
+    }
+
+    /// Returns the ids that stay in the ledger: configured resources, and orphaned resources that
+    /// still exist.
+    fn retained_ids<'a>(&'a self, host: &str, plan: &'a Plan) -> BTreeSet<&'a str> {
+        let configured = self.planner.resources.iter().filter(|r| !matches!(r.kind, Kind::Gone(_)));
+        let existing = plan.assessments.iter().filter(|a| {
+            self.belongs_in_ledger(host, a) && a.have.is_some() && !matches!(a.change, Change::Forget(_))
+        });
+        configured.map(|r| r.id.as_str()).chain(existing.map(|a| a.id.as_str())).collect()
+    }
+
+    /// Applies `change` to the ledger of each selected host, and returns the ledgers that now
+    /// differ from the stored ones.
+    fn changed_ledgers(&self, change: impl Fn(&str, &mut Ledger)) -> BTreeMap<String, Ledger> {
+        let observed = lock(&self.observed);
+        let mut ledgers = BTreeMap::new();
+        for (host, facts) in &observed.facts {
+            if self.selected_hosts.as_ref().is_some_and(|touched| !touched.contains(host)) {
+                continue;
+            }
+            let old = Ledger::from_facts(facts);
+            // A later release may have run between the plan and the lock.
+            if old.is_none() && LedgerHeader::from_facts(facts).is_some_and(|head| head.version > VERSION) {
+                continue;
+            }
+            let upgraded = old.clone().map(|old| observed.renames.upgrade_ledger(old));
+            let mut ledger = upgraded.unwrap_or_else(|| Ledger::new(&self.cluster, String::new()));
+            ledger.version = VERSION;
+            if ledger.salt.is_empty() {
+                ledger.salt = HEXLOWER.encode(&rand::random::<[u8; 16]>());
+            }
+            change(host, &mut ledger);
+            if ledger == Ledger::new(&ledger.cluster, ledger.salt.clone()) {
+                continue;
+            }
+            // These secrets descend from those the host had, or the run would have been refused.
+            let current_generation = self.planner.secrets.and_then(|secrets| secrets.generation());
+            ledger.secrets = current_generation.map(str::to_owned).or(ledger.secrets);
+            if old.as_ref() != Some(&ledger) {
+                ledgers.insert(host.clone(), ledger);
+            }
+        }
+        ledgers
+    }
+
+    /// Writes the ledgers to their hosts.
+    async fn store_ledgers(&self, ledgers: BTreeMap<String, Ledger>) {
+        join_all(ledgers.iter().map(|(host, ledger)| self.store_ledger(host, ledger))).await;
+    }
+
+    async fn store_ledger(&self, host: &str, ledger: &Ledger) {
+        let Some(connection) = self.connections.get(host) else { return };
+        // A ledger is written only on hosts that this run has locked.
+        let Some(fence) = self.lock.fences.get(host) else { return };
+        let script = write_ledger_script(&self.run, *fence, ledger);
+        let why = match connection.run(&script, WRITE_TIMEOUT, None).await {
+            Ok(output) if output.success() => return,
+            Ok(output) => output.redacted_error_text(),
+            Err(error) => error.to_string(),
+        };
+        let text = format!("{host}: cannot write the ledger: {why}");
+        self.sink.event(Event::Note { text });
+    }
+}
+
+/// Returns the script that writes `ledger` if the fencing token is still current.
+///
+/// The ledger's key is stored in a separate file. Backup copies of ledgers in the older format
+/// contain the key, so all backup copies are deleted. So is the hash cache of earlier releases.
+pub(crate) fn write_ledger_script(run: &str, fence: u64, ledger: &Ledger) -> String {
+    let text = serde_json::to_string(ledger).unwrap_or_default();
+    format!(
+        "HAC_RUN={}\nread -r hac_fence <{HOST_STATE_DIR}/fence\n\
+         [ \"$hac_fence\" = {fence} ] || {{ echo 'another hacluster run took over' >&2; exit 1; }}\n\
+         umask 077\n{PRELUDE}\nhac_keep() {{ :; }}\nset -e\nkey={}\n\
+         if ! {{ read -r known <{HOST_STATE_DIR}/{LEDGER_KEY_FILE}; }} 2>/dev/null || [ \"$known\" != \"$key\" ]; then\n\
+         printf '%s\\n' \"$key\" >{HOST_STATE_DIR}/.{LEDGER_KEY_FILE}\nsync {HOST_STATE_DIR}/.{LEDGER_KEY_FILE}\n\
+         mv -fT {HOST_STATE_DIR}/.{LEDGER_KEY_FILE} {HOST_STATE_DIR}/{LEDGER_KEY_FILE}\nfi\n\
+         printf '%s\\n' {} | hac_put {HOST_STATE_DIR}/{LEDGER_FILE} 0600 root root\n\
+         for old in {HOST_STATE_DIR}/previous/*{HOST_STATE_DIR}/{LEDGER_FILE}; do [ ! -e \"$old\" ] || rm -f \"$old\"; done\n\
+         rm -f \"$HAC_RUNTIME/sums\"\n",
+        quote(run),
+        quote(&ledger.salt),
+        quote(&text)
+    )
+}

@@ -1,0 +1,71 @@
+//! A TOML parser error with its source line, and helpers for suggesting a correction.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use crate::problem::Problem;
+use crate::span::Source;
+
+use super::line::Line;
+use crate::inventory::catalog::Catalog;
+use crate::inventory::example;
+use crate::inventory::key::Key;
+use crate::inventory::schema::Schema;
+
+const CODE: &str = "HAC-E001";
+
+fn schema() -> &'static Schema {
+    Catalog::built_in().schema()
+}
+
+/// A TOML parser error and the line on which it occurred.
+pub(crate) struct Complaint<'s> {
+    pub(crate) source: &'s Arc<Source>,
+    pub(crate) text: &'s str,
+    pub(crate) start: usize,
+    pub(crate) line: Line<'s>,
+    pub(crate) span: Range<usize>,
+    pub(crate) message: &'s str,
+}
+
+impl Complaint<'_> {
+    pub(crate) fn error(&self, span: Range<usize>, message: String) -> Problem {
+        Problem::error(self.source, CODE, span, message)
+    }
+
+    /// Returns the span of the line without trailing whitespace, clamped to the end of the file.
+    pub(crate) fn whole(&self) -> Range<usize> {
+        let end = self.start + self.text.trim_end().len().max(1);
+        self.start..end.min(self.source.text.len())
+    }
+
+    /// Returns true if the error is in an unquoted value.
+    pub(crate) fn is_bare(&self) -> bool {
+        let value = self.line.value;
+        let is_unquoted = !value.is_empty() && !value.starts_with(['"', '\'', '[', '{']);
+        is_unquoted && self.line.place.contains(&self.span.start)
+    }
+
+    /// Returns the table name and schema entry of the key before the `=`.
+    pub(crate) fn known(&self) -> Option<(&'static str, &'static Key)> {
+        example::key_at(schema(), &self.source.text, self.start, self.line.key)
+    }
+
+    /// Returns a hint that suggests the first of `values` that `key` accepts, or else an example value.
+    pub(crate) fn write(&self, key: &str, values: &[String]) -> String {
+        let Some((table, known)) = example::key_at(schema(), &self.source.text, self.start, key) else {
+            return values
+                .first()
+                .map_or_else(|| format!("write {key} = ..."), |value| format!("write {key} = {value}"));
+        };
+        match values.iter().find(|value| (known.accepts)(value)) {
+            Some(value) => format!("write {key} = {value}"),
+            None => format!("write for example {}", example::line(schema(), table, known)),
+        }
+    }
+
+    /// Returns true if the line continues with a second key or value.
+    pub(crate) fn has_second(&self) -> bool {
+        self.line.value.contains(" = ") || self.message.starts_with("unexpected key or value")
+    }
+}

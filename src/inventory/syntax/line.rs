@@ -1,0 +1,70 @@
+//! Splitting of a single line, which may not be valid TOML, into its key and value.
+
+use std::ops::Range;
+
+/// The key and value of a line. A missing part is empty.
+pub(crate) struct Line<'t> {
+    pub(crate) key: &'t str,
+    pub(crate) value: &'t str,
+    /// The span of the value in the file, or of the whole line if it has no `=`.
+    pub(crate) place: Range<usize>,
+}
+
+impl<'t> Line<'t> {
+    pub(crate) fn new(text: &'t str, start: usize) -> Self {
+        let body = without_comment(text);
+        let Some(equals) = body.find('=') else {
+            return Self { key: body.trim(), value: "", place: start..start + body.trim_end().len() };
+        };
+        let after = &text[equals + 1..];
+        let value = without_comment(after).trim();
+        let at = start + equals + 1 + (after.len() - after.trim_start().len());
+        Self { key: text[..equals].trim(), value, place: at..at + value.len() }
+    }
+}
+
+pub(crate) fn without_comment(text: &str) -> &str {
+    let mut quote = None;
+    for (at, c) in text.char_indices() {
+        match quote {
+            None if c == '#' => return &text[..at],
+            None if c == '"' || c == '\'' => quote = Some(c),
+            Some(open) if c == open => quote = None,
+            _ => {}
+        }
+    }
+    text
+}
+
+/// Returns the characters outside strings and comments, with their offsets.
+pub(crate) fn bare_chars(text: &str) -> impl Iterator<Item = (usize, char)> {
+    let mut quote = None;
+    without_comment(text).char_indices().filter(move |(_, c)| match quote {
+        None if matches!(c, '"' | '\'') => {
+            quote = Some(*c);
+            false
+        }
+        Some(open) => {
+            if *c == open {
+                quote = None;
+            }
+            false
+        }
+        None => true,
+    })
+}
+
+/// Returns true if `text` is a valid TOML key: bare, dotted or quoted.
+pub(crate) fn is_key(text: &str) -> bool {
+    !text.is_empty() && toml::from_str::<toml::Table>(&format!("{text} = 0")).is_ok()
+}
+
+/// Returns `text` as a valid TOML value, adding quotes if it needs them.
+pub(crate) fn as_value(text: &str) -> Option<String> {
+    let parses = |text: &str| toml::from_str::<toml::Table>(&format!("a = {text}")).is_ok();
+    let quoted = || format!("\"{text}\"");
+    if text.is_empty() {
+        return None;
+    }
+    if parses(text) { Some(text.to_owned()) } else { Some(quoted()).filter(|text| parses(text)) }
+}

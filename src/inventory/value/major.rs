@@ -1,0 +1,62 @@
+//! The supported major versions of PostgreSQL.
+
+use std::fmt;
+use std::ops::{Deref, RangeInclusive};
+
+use serde::Serialize;
+use toml::de::DeValue;
+
+use super::Value;
+use super::invalid::Wrong;
+use crate::inventory::reader::Node;
+use crate::inventory::reader::Reader;
+
+/// Versions that have Patroni support, a Debian package and upstream maintenance.
+const SUPPORTED: RangeInclusive<u32> = 14..=18;
+const DEFAULT_VERSION: u32 = 17;
+
+/// A major version of `PostgreSQL`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+pub struct Major(u32);
+
+impl Default for Major {
+    fn default() -> Self {
+        Self(DEFAULT_VERSION)
+    }
+}
+
+impl Deref for Major {
+    type Target = u32;
+    fn deref(&self) -> &u32 {
+        &self.0
+    }
+}
+
+impl fmt::Display for Major {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl Value for Major {
+    const EXPECTS: &'static str = "one of the supported versions, 14 to 18";
+    fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+        let DeValue::Integer(number) = value.get_ref() else {
+            Self::mismatch(value, path, reader);
+            return None;
+        };
+        let Ok(number) = u32::from_str_radix(number.as_str(), number.radix()) else {
+            Self::mismatch(value, path, reader);
+            return None;
+        };
+        if !SUPPORTED.contains(&number) {
+            let wrong = Wrong::new("HAC-E055", format!("is {number}; the supported versions are 14 to 18"));
+            reader.wrong(wrong.help(format!("write version = {DEFAULT_VERSION}")), value.span(), path);
+        }
+        Some(Self(number))
+    }
+    fn placeholder() -> Self {
+        Self::default()
+    }
+}

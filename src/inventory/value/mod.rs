@@ -1,0 +1,239 @@
+//! The [`Value`] trait, which converts a TOML value to a typed one, and its implementations for scalars
+//! and collections.
+
+pub(crate) mod address;
+pub(crate) mod characters;
+pub(crate) mod choice;
+pub(crate) mod date;
+pub(crate) mod dns_name;
+pub(crate) mod invalid;
+pub(crate) mod major;
+pub(crate) mod mismatch;
+pub(crate) mod path;
+pub(crate) mod schedule;
+pub(crate) mod service_names;
+pub(crate) mod system_names;
+pub(crate) mod text;
+pub(crate) mod time_zone;
+pub(crate) mod versions;
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+
+use serde::Serialize;
+use toml::de::{DeTable, DeValue};
+
+use super::reader::{Node, Reader};
+use crate::span::Source;
+use address::{AddressRange, Cidr, parse_ipv4};
+use characters::harmless;
+use invalid::Wrong;
+
+/// A type that a key of the inventory can have.
+pub(super) trait Value: Sized {
+    /// Describes the accepted values in messages, such as "an integer from 0 to 255".
+    const EXPECTS: &'static str;
+    /// True if a key of this type is required unless it has a default.
+    const REQUIRED: bool = true;
+
+    /// Reads a value. On error, reports the problem to `reader` and returns `None`.
+    fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self>;
+
+    /// Returns the value that replaces a missing or rejected one, so that reading can continue.
+    fn placeholder() -> Self;
+
+    /// Reports that `value` has the wrong type.
+    fn mismatch(value: Node<'_, '_>, path: &str, reader: &mut Reader) {
+        reader.mismatch(value, path, Self::EXPECTS, accepts::<Self>);
+    }
+
+    /// Returns the value of a key that is omitted from a table that is present.
+    fn unset(default: Self) -> Self {
+        default
+    }
+}
+
+/// Reads `value`, given in TOML syntax, with `read`. Returns `None` if it is rejected.
+pub(super) fn tried<V>(
+    value: &str,
+    read: impl FnOnce(Node<'_, '_>, &str, &mut Reader) -> Option<V>,
+) -> Option<V> {
+    let source = Source::new("", format!("a = {value}"));
+    let document = DeTable::parse(&source.text).ok()?;
+    let mut reader = Reader::test_only(&source);
+    let read = read(document.get_ref().get("a")?, "a", &mut reader);
+    read.filter(|_| reader.problems.is_empty())
+}
+
+/// Returns true if a key of type `T` accepts `value`, given in TOML syntax.
+pub(super) fn accepts<T: Value>(value: &str) -> bool {
+    tried(value, T::read).is_some()
+}
+
+/// Reads a string through `parse`; any other TOML type is a mismatch.
+pub(super) fn read_text<T: Value>(
+    value: Node<'_, '_>,
+    path: &str,
+    reader: &mut Reader,
+    parse: impl Fn(&str) -> Result<T, Wrong>,
+) -> Option<T> {
+    let DeValue::String(text) = value.get_ref() else {
+        T::mismatch(value, path, reader);
+        return None;
+    };
+    parse(text).map_err(|wrong| reader.wrong(wrong, value.span(), path)).ok()
+}
+
+macro_rules! parsed {
+    ($($type:ty, $expects:literal, $parse:expr, $placeholder:expr;)+) => {$(
+        impl Value for $type {
+            const EXPECTS: &'static str = $expects;
+            fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+                read_text(value, path, reader, $parse)
+            }
+            fn placeholder() -> Self {
+                $placeholder
+            }
+        }
+    )+};
+}
+
+parsed! {
+    Ipv4Addr, "an IPv4 address in quotes", parse_ipv4, Ipv4Addr::UNSPECIFIED;
+    Cidr, "a network in quotes, such as \"192.168.15.0/24\"", Cidr::parse, Cidr::new(Ipv4Addr::UNSPECIFIED, 0);
+    AddressRange, "an address range in quotes, such as \"192.168.15.100-192.168.15.110\"",
+        AddressRange::parse, AddressRange::single(Ipv4Addr::UNSPECIFIED);
+}
+
+macro_rules! integer {
+    ($($type:ty, $least:literal, $expects:literal;)+) => {$(
+        impl Value for $type {
+            const EXPECTS: &'static str = $expects;
+            fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+                let DeValue::Integer(number) = value.get_ref() else {
+                    Self::mismatch(value, path, reader);
+                    return None;
+                };
+                let number = Self::from_str_radix(number.as_str(), number.radix());
+                let number = number.ok().filter(|number| ($least..=Self::MAX).contains(number));
+                if number.is_none() {
+                    Self::mismatch(value, path, reader);
+                }
+                number
+            }
+            fn placeholder() -> Self {
+                $least
+            }
+        }
+    )+};
+}
+
+integer! {
+    u8, 0, "an integer from 0 to 255";
+    u16, 1, "a port from 1 to 65535";
+    u32, 0, "a non-negative integer";
+    u64, 0, "a non-negative integer";
+}
+
+impl Value for bool {
+    const EXPECTS: &'static str = "true or false";
+    fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+        let DeValue::Boolean(boolean) = value.get_ref() else {
+            Self::mismatch(value, path, reader);
+            return None;
+        };
+        Some(*boolean)
+    }
+    fn placeholder() -> Self {
+        false
+    }
+}
+
+/// The `enabled` key of a table. Defaults to true if the table is present, and to false otherwise.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(transparent)]
+pub struct Switch(pub(super) bool);
+
+impl Switch {
+    pub fn on(self) -> bool {
+        self.0
+    }
+}
+
+impl Value for Switch {
+    const EXPECTS: &'static str = bool::EXPECTS;
+    const REQUIRED: bool = false;
+    fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+        bool::read(value, path, reader).map(Self)
+    }
+    fn placeholder() -> Self {
+        Self(false)
+    }
+    fn unset(_default: Self) -> Self {
+        Self(true)
+    }
+}
+
+impl<T: Value> Value for Option<T> {
+    const EXPECTS: &'static str = T::EXPECTS;
+    const REQUIRED: bool = false;
+    fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+        T::read(value, path, reader).map(Some)
+    }
+    fn placeholder() -> Self {
+        None
+    }
+}
+
+impl<T: Value> Value for Vec<T> {
+    const EXPECTS: &'static str = "a list";
+    const REQUIRED: bool = false;
+    fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+        let DeValue::Array(items) = value.get_ref() else {
+            reader.no_list(value, path, T::EXPECTS, accepts::<Self>);
+            // For `[table]` instead of `[[table]]`, read it as the only item so that its keys are
+            // checked.
+            let table = T::EXPECTS == "a table" && matches!(value.get_ref(), DeValue::Table(_));
+            let item = Some(format!("{path}[0]")).filter(|_| table && !reader.is_full())?;
+            reader.place(&item, value.span());
+            return T::read(value, &item, reader).map(|item| vec![item]);
+        };
+        let mut list = Self::new();
+        for (index, item) in items.iter().enumerate() {
+            let path = format!("{path}[{index}]");
+            reader.place(&path, item.span());
+            list.push(T::read(item, &path, reader).unwrap_or_else(T::placeholder));
+        }
+        Some(list)
+    }
+    fn placeholder() -> Self {
+        Self::new()
+    }
+}
+
+impl<T: Value> Value for BTreeMap<String, T> {
+    const EXPECTS: &'static str = "a table";
+    const REQUIRED: bool = false;
+    fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+        let DeValue::Table(entries) = value.get_ref() else {
+            Self::mismatch(value, path, reader);
+            return None;
+        };
+        let mut map = Self::new();
+        for (key, value) in entries {
+            if let Err(wrong) = harmless(key.get_ref()) {
+                reader.wrong(wrong, key.span(), &format!("{path}.{}", key.get_ref().escape_debug()));
+                continue;
+            }
+            let path = format!("{path}.{}", key.get_ref());
+            reader.place(&path, value.span());
+            if let Some(value) = T::read(value, &path, reader) {
+                map.insert(key.get_ref().to_string(), value);
+            }
+        }
+        Some(map)
+    }
+    fn placeholder() -> Self {
+        Self::new()
+    }
+}

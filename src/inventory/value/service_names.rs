@@ -1,0 +1,83 @@
+//! Syntax rules for values that are passed to S3, Kubernetes, DNS resolvers and web services.
+//!
+//! The rules accept everything that these services can use, which is often more than their
+//! documentation recommends.
+
+use super::characters::{at_most, only, quoted};
+use super::invalid::Wrong;
+
+fn invalid(text: &str, what: &str, example: &str) -> Wrong {
+    Wrong::new("HAC-E030", format!("is {}, which is not {what}", quoted(text)))
+        .help(format!("write for example \"{example}\""))
+}
+
+/// Checks a bucket or region. Ceph writes a tenant's bucket as `tenant:bucket`.
+pub(crate) fn s3_name(text: &str) -> Result<(), Wrong> {
+    only(text, |c| c.is_ascii_alphanumeric() || "-_.:".contains(c), "letters, digits and - _ . :")?;
+    at_most(text, 255, "a name in S3")
+}
+
+/// Returns the host and port of an endpoint.
+pub(crate) fn endpoint_authority(text: &str) -> &str {
+    let text = text.strip_prefix("https://").unwrap_or(text);
+    text.strip_suffix('/').unwrap_or(text)
+}
+
+/// Checks `host` or `host:port`, which may be written as an HTTPS URL without a path.
+pub(crate) fn endpoint(text: &str) -> Result<(), Wrong> {
+    let authority = endpoint_authority(text);
+    let host = match authority.rsplit_once(':') {
+        Some((host, port)) if port.parse::<u16>().is_ok() && !port.starts_with('+') => host,
+        _ => authority,
+    };
+    let is_valid = match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
+        None => !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c)),
+    };
+    if is_valid {
+        Ok(())
+    } else {
+        Err(invalid(text, "the host and port of an HTTPS service", "s3.example.org:9000"))
+    }
+}
+
+/// Refuses the characters that a URL cannot contain without percent-encoding.
+pub(crate) fn url(text: &str) -> Result<(), Wrong> {
+    let is_allowed = |c: char| c.is_alphanumeric() || "-._~:/?#[]@!$&'()*+,;=%".contains(c);
+    only(text, is_allowed, "the characters of a URL; write others as %XX")
+}
+
+pub(crate) fn image(text: &str) -> Result<(), Wrong> {
+    only(text, |c| c.is_ascii_alphanumeric() || "-_./:@[]".contains(c), "letters, digits and - _ . / : @ [ ]")
+}
+
+/// Checks a Kubernetes quantity, such as `50m`, `1.5Gi` or `1e9`.
+pub(crate) fn quantity(text: &str) -> Result<(), Wrong> {
+    const SUFFIXES: [&str; 16] =
+        ["", "n", "u", "m", "k", "M", "G", "T", "P", "E", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
+    let unsigned = text.trim_matches(' ').trim_start_matches('+');
+    let end = unsigned.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(unsigned.len());
+    let (number, suffix) = unsigned.split_at(end);
+    let is_exponent = suffix.strip_prefix(['e', 'E']).is_some_and(|power| power.parse::<i32>().is_ok());
+    if number.parse::<f64>().is_ok() && (SUFFIXES.contains(&suffix) || is_exponent) {
+        return Ok(());
+    }
+    Err(invalid(text, "a Kubernetes quantity", if suffix.contains(['b', 'B']) { "256Mi" } else { "1" }))
+}
+
+/// Checks the name of a DNS record, which unlike a host name may contain `_` and `*`.
+pub(crate) fn record_name(text: &str) -> Result<(), Wrong> {
+    only(text, |c| c.is_ascii_alphanumeric() || "-_.*".contains(c), "letters, digits and - _ . *")?;
+    at_most(text, 254, "a DNS name")
+}
+
+/// Checks the name of an environment variable in a pod.
+pub(crate) fn variable(text: &str) -> Result<(), Wrong> {
+    only(text, |c| c.is_ascii() && c != '=', "printable ASCII characters except =")
+}
+
+/// Checks a key of a Kubernetes Secret or `ConfigMap`.
+pub(crate) fn data_key(text: &str) -> Result<(), Wrong> {
+    only(text, |c| c.is_ascii_alphanumeric() || "-_.".contains(c), "letters, digits and - _ .")?;
+    at_most(text, 253, "a key in Kubernetes")
+}

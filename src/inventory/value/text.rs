@@ -1,0 +1,178 @@
+//! The string types of an inventory, each with its own validation rule.
+
+use std::fmt;
+use std::ops::Deref;
+
+use serde::Serialize;
+
+use crate::age::check_recipient;
+
+use super::characters::{harmless, not_empty, only, quoted};
+use super::dns_name::{dns_name, label};
+use super::invalid::Wrong;
+use super::path::{host_path, local_path, normal};
+use super::schedule::{calendar, cron};
+use super::service_names::{endpoint, image, quantity, s3_name, url};
+use super::system_names::{interface, package_version, postgres_name, proxy, user};
+use super::time_zone::time_zone;
+use super::versions::{email, k3s, release, size};
+use super::{Value, read_text};
+use crate::inventory::reader::Node;
+use crate::inventory::reader::Reader;
+
+macro_rules! text {
+    ($($(#[doc = $doc:literal])+ $name:ident, $expects:literal, $check:expr $(, $normal:expr)?;)+) => {$(
+        $(#[doc = $doc])+
+        #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+        #[serde(transparent)]
+        pub struct $name(String);
+
+        impl Deref for $name {
+            type Target = str;
+            fn deref(&self) -> &str {
+                &self.0
+            }
+        }
+
+        impl fmt::Display for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str(&self.0)
+            }
+        }
+
+        impl From<&str> for $name {
+            fn from(text: &str) -> Self {
+                Self(text.to_owned())
+            }
+        }
+
+        impl Value for $name {
+            const EXPECTS: &'static str = $expects;
+            fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
+                read_text(value, path, reader, |text| {
+                    harmless(text)?;
+                    $check(text)?;
+                    $(let text = &$normal(text);)?
+                    Ok(Self(text.to_owned()))
+                })
+            }
+            fn placeholder() -> Self {
+                Self(String::new())
+            }
+        }
+    )+};
+}
+
+text! {
+    /// A DNS label: the name of a cluster or a node.
+    Name, "a name in quotes", label;
+    /// A host name with dots, such as `app.example.org`.
+    DnsName, "a host name in quotes", dns_name;
+    /// A Unix account.
+    User, "a user name in quotes", user;
+    /// A role, database, schema or extension of `PostgreSQL`.
+    PostgresName, "a name in quotes", postgres_name;
+    /// A network interface.
+    Interface, "an interface name in quotes, such as \"eth0\"", interface;
+    /// An HTTP proxy.
+    Proxy, "a URL in quotes, such as \"http://192.168.15.1:3128\"", proxy;
+    /// An absolute path on a node.
+    HostPath, "an absolute path in quotes", host_path, normal;
+    /// A path on the control machine. `~` is the user's home directory.
+    LocalPath, "a path in quotes", local_path;
+    /// A role to add, or to remove if it starts with `-`.
+    RoleChange, "a role in quotes, such as \"redis\" or \"-k3s\"", role_change;
+    /// A node name, or `@name` for all nodes with that tag or role.
+    HostOrTag, "a node name in quotes, or a tag such as \"@db\"", host_or_tag;
+    /// A reference to a secret, `secret://name`. It never holds the secret's value.
+    SecretName, "a reference such as \"secret://name\"", secret_name;
+    /// A public key to which the secrets file is encrypted.
+    Recipient, "a public key in quotes, such as \"age1...\" or \"ssh-ed25519 ...\"", recipient;
+    /// A version of a Debian package.
+    PackageVersion, "a version in quotes, such as \"17.6-0+deb13u1\"", package_version;
+    /// A release of K3s.
+    K3sRelease, "a release in quotes, such as \"v1.36.3+k3s1\"", k3s;
+    /// A release of another program.
+    Release, "a release in quotes, such as \"v0.16.1\"", release;
+    /// A size in Redis syntax.
+    Size, "a size in quotes, such as \"256mb\"", size;
+    /// An email address, such as the contact address for a CA.
+    Email, "an email address in quotes, such as \"me@example.org\"", email;
+    /// A schedule as a systemd calendar event.
+    Calendar, "a calendar event in quotes, such as \"Sun 02:00\"", calendar;
+    /// A schedule as a cron expression.
+    Cron, "a cron schedule in quotes, such as \"0 * * * *\"", cron;
+    /// A zone of the tz database, such as `Europe/Berlin`.
+    TimeZone, "a time zone in quotes, such as \"Europe/Berlin\"", time_zone;
+    /// The name of an S3 bucket.
+    Bucket, "a bucket name in quotes, such as \"backups\"", s3_name;
+    /// The name of an S3 region.
+    Region, "a region in quotes, such as \"us-east-1\"", s3_name;
+    /// The host and optional port of an HTTPS service.
+    Endpoint, "a host name in quotes, such as \"s3.example.org\"", endpoint;
+    /// A URL.
+    Url, "a URL in quotes, such as \"https://192.168.15.2\"", url;
+    /// A reference to a container image.
+    Image, "an image in quotes, such as \"ghcr.io/you/shop:1.4\"", image;
+    /// An amount of CPU or memory, as Kubernetes writes it.
+    Quantity, "a Kubernetes quantity in quotes, such as \"1\"", quantity;
+    /// An identifier, such as the name of an object, an account or a method.
+    Word, "an identifier in quotes", word;
+    /// Any non-empty string.
+    Text, "a string in quotes", not_empty;
+}
+
+impl SecretName {
+    /// Builds a reference from a bare secret name, or returns why the name is not allowed.
+    pub fn of(name: &str) -> Result<Self, String> {
+        let reference = format!("secret://{name}");
+        harmless(&reference).and_then(|()| secret_name(&reference)).map_err(|wrong| wrong.message)?;
+        Ok(Self(reference))
+    }
+
+    /// Returns the name without `secret://`, as used in the secrets file.
+    pub fn name(&self) -> &str {
+        self.strip_prefix("secret://").unwrap_or(self)
+    }
+}
+
+fn word(text: &str) -> Result<(), Wrong> {
+    // The value becomes a command argument, where it could be mistaken for an option or a path.
+    if let Some(first) = text.chars().next().filter(|c| ['-', '/', '.', ':'].contains(c)) {
+        let message = format!("is {}; an identifier cannot start with {first}", quoted(text));
+        return Err(Wrong::new("HAC-E030", message).help("start it with a letter or digit"));
+    }
+    only(text, |c| c.is_ascii_alphanumeric() || "-_.+:/@".contains(c), "letters, digits and - _ . + : / @")
+}
+
+fn role_change(text: &str) -> Result<(), Wrong> {
+    role(text.strip_prefix('-').unwrap_or(text))
+}
+
+fn host_or_tag(text: &str) -> Result<(), Wrong> {
+    text.strip_prefix('@').map_or_else(|| label(text), role)
+}
+
+/// Checks a tag or a component name such as `node_exporter`.
+fn role(text: &str) -> Result<(), Wrong> {
+    let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_".contains(c);
+    if text.contains('_') { only(text, plain, "a-z, 0-9, - and _") } else { label(text) }
+}
+
+fn secret_name(text: &str) -> Result<(), Wrong> {
+    let Some(name) = text.strip_prefix("secret://") else {
+        // Do not quote the value in the message, because it may be the secret itself.
+        return Err(Wrong::new(
+            "HAC-E060",
+            "contains a literal value; secrets do not belong in the inventory",
+        )
+        .help("write \"secret://name\"; store the value with `hacluster secrets`"));
+    };
+    only(name, |c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_./".contains(c), "a-z, 0-9 and - _ . /")
+}
+
+fn recipient(text: &str) -> Result<(), Wrong> {
+    check_recipient(text).map_err(|error| {
+        Wrong::new("HAC-E062", format!("is {}, {}", quoted(text), error.why)).help(error.fix)
+    })
+}

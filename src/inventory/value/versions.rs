@@ -1,0 +1,123 @@
+//! Syntax rules for release versions, sizes and email addresses, which are later passed to other
+//! programs. Whether a release exists is not checked.
+
+use super::characters::quoted;
+use super::dns_name::dns_name;
+use super::invalid::Wrong;
+
+/// Returns the number of parts in a dotted version such as `1.33.4`, or `None` for any other text.
+fn count_version_parts(text: &str) -> Option<usize> {
+    let parts: Vec<&str> = text.split('.').collect();
+    let number =
+        |part: &&str| !part.is_empty() && part.len() <= 5 && part.bytes().all(|b| b.is_ascii_digit());
+    parts.iter().all(number).then_some(parts.len())
+}
+
+/// Checks a K3s release such as `v1.33.4+k3s1`. Channels are rejected, because their target changes.
+pub(crate) fn k3s(text: &str) -> Result<(), Wrong> {
+    let bare = text.trim_start_matches('v');
+    let (version, build) = bare.split_once('+').map_or((bare, None), |(v, build)| (v, Some(build)));
+    let (core, candidate) = version.split_once('-').map_or((version, None), |(core, rc)| (core, Some(rc)));
+    let is_numbered = |text: Option<&str>, prefix: &str| {
+        text.and_then(|text| text.strip_prefix(prefix))
+            .is_some_and(|number| count_version_parts(number) == Some(1))
+    };
+    let is_full_version = count_version_parts(core) == Some(3) && core.starts_with("1.");
+    let has_valid_suffix = candidate.is_none() || is_numbered(candidate, "rc");
+    if is_full_version && has_valid_suffix && is_numbered(build, "k3s") && text == format!("v{bare}") {
+        return Ok(());
+    }
+    let fix = match count_version_parts(core) {
+        Some(3) if is_full_version && has_valid_suffix => {
+            let build = build.filter(|build| is_numbered(Some(build), "k3s")).unwrap_or("k3s1");
+            format!("v{version}+{build}")
+        }
+        Some(2) if core.starts_with("1.") => format!("v{core}.1+k3s1"),
+        _ => "v1.36.3+k3s1".to_owned(),
+    };
+    let message = format!("is {}, which is not a K3s release such as v1.36.3+k3s1", quoted(text));
+    Err(Wrong::new("HAC-E019", message)
+        .help(format!("write for example \"{fix}\"; the version must be exact")))
+}
+
+/// Checks a release such as `v0.16.1` or `2026.8.2`.
+pub(crate) fn release(text: &str) -> Result<(), Wrong> {
+    let bare = text.strip_prefix('v').unwrap_or(text);
+    let core = bare.split_once('-').map_or(bare, |(core, _)| core);
+    let is_tag =
+        text.chars().all(|c| c.is_ascii_alphanumeric() || "-_.@:".contains(c)) && !text.ends_with(':');
+    if count_version_parts(core) == Some(3) && is_tag {
+        return Ok(());
+    }
+    let message = format!("is {}, which is not a release in the form X.Y.Z", quoted(text));
+    Err(Wrong::new("HAC-E019", message)
+        .help("write an exact release, such as \"v0.16.1\"; \"latest\" changes over time"))
+}
+
+/// Checks a size in Redis syntax, such as `256mb`.
+pub(crate) fn size(text: &str) -> Result<(), Wrong> {
+    let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
+    let unit = text[digits..].to_ascii_lowercase();
+    if (1..=15).contains(&digits) && ["", "b", "k", "kb", "m", "mb", "g", "gb"].contains(&unit.as_str()) {
+        return Ok(());
+    }
+    let message = format!("is {}, which is not a size", quoted(text));
+    Err(Wrong::new("HAC-E012", message).help("write an integer followed by kb, mb or gb, such as \"256mb\""))
+}
+
+/// Checks an email address such as `me@example.org`.
+pub(crate) fn email(text: &str) -> Result<(), Wrong> {
+    let plain = |c: char| c.is_ascii_alphanumeric() || "._+-".contains(c);
+    let is_valid = text.split_once('@').is_some_and(|(local_part, domain)| {
+        !local_part.is_empty()
+            && local_part.chars().all(plain)
+            && domain.contains('.')
+            && dns_name(domain).is_ok()
+    });
+    if is_valid {
+        return Ok(());
+    }
+    let message = format!("is {}, which is not an email address", quoted(text));
+    Err(Wrong::new("HAC-E030", message).help("use the form \"me@example.org\""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn validates_k3s_releases_and_suggests_fixes() {
+        for text in ["v1.36.3+k3s1", "v1.33.4+k3s1", "v1.34.0-rc1+k3s2"] {
+            assert!(k3s(text).is_ok(), "{text}");
+        }
+        let cases = [
+            ("v1.30", "v1.30.1+k3s1"),
+            ("latest", "v1.36.3+k3s1"),
+            ("/", "v1.36.3+k3s1"),
+            ("--help", "v1.36.3+k3s1"),
+            ("1.33.4+k3s1", "v1.33.4+k3s1"),
+            ("v1.33.4", "v1.33.4+k3s1"),
+            ("v1.33.4+k3s", "v1.33.4+k3s1"),
+            ("vv1.33.4+k3s2", "v1.33.4+k3s2"),
+            ("stable", "v1.36.3+k3s1"),
+            ("v1.33.4+rke2r1", "v1.33.4+k3s1"),
+        ];
+        for (text, fix) in cases {
+            let help = k3s(text).unwrap_err().help.unwrap();
+            assert_eq!(help.split('"').nth(1), Some(fix), "{text}");
+            assert!(k3s(fix).is_ok());
+        }
+    }
+
+    #[test]
+    fn validates_releases_sizes_and_email_addresses() {
+        for text in ["latest", "/", "--help", "v1", "1.2", "1.2.3.4", ""] {
+            assert!(release(text).is_err(), "{text}");
+        }
+        assert!(release("2026.8.2").is_ok() && release("v0.16.1").is_ok() && release("v0.16.1-rc.1").is_ok());
+        assert!(size("256mb").is_ok() && size("1GB").is_ok() && size("0").is_ok());
+        assert!(size("lots").is_err() && size("mb").is_err() && size("1 gb").is_err());
+        assert!(email("a.b+c@example.org").is_ok());
+        assert!(email("/").is_err() && email("a@b").is_err() && email("@example.org").is_err());
+    }
+}

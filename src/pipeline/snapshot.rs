@@ -1,0 +1,204 @@
+//! Takes a snapshot of all hosts and computes the plan from it.
+//!
+//! This module uses only probers, so it cannot change a host.
+
+use std::collections::{BTreeMap, HashSet};
+use std::time::Instant;
+
+use crate::connection::connect;
+use crate::error::{Exit, Failure};
+use crate::exec::{EventSink, HostResults, now, probe_all};
+use crate::expand::needs;
+use crate::facts::{Fact, Needs};
+use crate::plan::{Assessment, ExcludedChanges, ObservedState, Plan, PlanPermissions, Selection};
+use crate::preflight::{address_conflicts, checks, probe, requirements};
+use crate::problem::Problems;
+use crate::report::ui::Ui;
+use crate::resource::Change;
+use crate::transport::Prober;
+use crate::workspace::world::World;
+
+/// Current file contents, keyed by host and path, and dry-run output, keyed by host and query.
+pub(crate) type FetchedContents = BTreeMap<(String, String), String>;
+
+/// The observed state of the hosts and the plan computed from it.
+#[derive(Debug)]
+pub(crate) struct PlanSnapshot {
+    pub(crate) observed: ObservedState,
+    /// The time at which probing began.
+    pub(crate) started_at: Instant,
+    /// The plan for the whole cluster, regardless of the selection.
+    pub(crate) plan: Plan,
+    /// The changes that the selection excludes.
+    pub(crate) left_out: ExcludedChanges,
+    /// The effects of the selected changes on the cluster.
+    pub(crate) effects: Vec<String>,
+    /// The selection as shown to the user, or an empty string if everything is selected.
+    pub(crate) selection_text: String,
+    /// The current contents of the files that would change, and the output of dry runs.
+    pub(crate) contents: FetchedContents,
+    /// The reasons why the plan cannot be applied now.
+    pub(crate) refusals: Vec<String>,
+}
+
+impl PlanSnapshot {
+    /// Restricts the snapshot's changes and effects to `selection`.
+    fn select(mut self, world: &World, selection: &Selection) -> Self {
+        let (planner, view) = (world.planner(), &self.observed.view);
+        self.left_out = planner.excluded_changes(selection, &self.plan, view);
+        if !self.left_out.is_empty() {
+            self.effects = planner.filter_plan(&self.plan, &self.left_out, view).effects;
+        }
+        self.selection_text = selection.description();
+        self
+    }
+
+    /// Returns the selected changes.
+    pub(crate) fn selected_changes(&self) -> impl Iterator<Item = &Assessment> {
+        self.plan.selected_changes(&self.left_out)
+    }
+
+    /// Returns `Exit::Unreachable` if a host that the selection concerns is unreachable.
+    pub(crate) fn selection_exit(&self, world: &World, selection: &Selection) -> Exit {
+        let is_concerned = |host: &String| selection.affects_host(host, &world.resources);
+        if self.observed.unreachable.keys().any(is_concerned) { Exit::Unreachable } else { Exit::Clean }
+    }
+}
+
+/// The options for taking a snapshot.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct SnapshotOptions {
+    /// Whether to fetch file contents for diffs.
+    pub(crate) diff: bool,
+    pub(crate) allowed: PlanPermissions,
+    pub(crate) selection: Selection,
+}
+
+/// Probes the hosts, generates missing secrets, computes the plan and runs the preflight checks.
+/// Also fetches file contents if diffs are requested.
+pub(crate) async fn take_snapshot(
+    world: &mut World,
+    ui: &Ui,
+    reached: &HostResults<Prober>,
+    options: &SnapshotOptions,
+    sink: &dyn EventSink,
+) -> Result<PlanSnapshot, Failure> {
+    let started_at = Instant::now();
+    let mut needs = needs(&world.resources);
+    // Hosts without resources are probed too, because their ledgers may list orphans.
+    for name in managed_host_names(world) {
+        needs.entry(name.to_owned()).or_default();
+    }
+    let mut observed = connect::observe(world, reached, &needs, sink).await?;
+    drop(needs);
+    connect::check_single_cluster(&observed)?;
+    Problems::check(world.systems(&observed).errors())?;
+    Problems::check(requirements::unmet_requirements(world, &observed))?;
+    add_and_probe_orphans(world, &mut observed, reached, options.allowed.destroy, sink).await?;
+    world.check_selection(&options.selection, observed.unreachable.keys())?;
+    world.ensure_secrets(&observed, ui)?;
+    let mut plan = world.planner().plan(&observed)?;
+    let ownership_queries = plan.package_ownership_needs();
+    if !ownership_queries.is_empty() {
+        observed.update(probe_all(&reached.ok, &ownership_queries, &()).await.ok, now());
+        plan = world.planner().plan(&observed)?;
+    }
+    let contents = if options.diff { fetch_contents(&plan, reached).await } else { BTreeMap::new() };
+    let (left_out, effects, selection_text) = (ExcludedChanges::new(), plan.effects.clone(), String::new());
+    let refusals = Vec::new();
+    let reading =
+        PlanSnapshot { observed, started_at, plan, left_out, effects, selection_text, contents, refusals };
+    let mut reading = reading.select(world, &options.selection);
+    run_preflight_checks(world, &mut reading, reached, sink).await;
+    Ok(reading)
+}
+
+/// Runs the preflight checks on the selected changes, and stores the refusals and remarks in `reading`.
+async fn run_preflight_checks(
+    world: &World,
+    reading: &mut PlanSnapshot,
+    reached: &HostResults<Prober>,
+    sink: &dyn EventSink,
+) {
+    let (conflicts, first_run_refusals) = tokio::join!(
+        address_conflicts::find_conflicts(
+            world,
+            &reading.observed,
+            reading.selected_changes(),
+            reached,
+            sink
+        ),
+        probe::find_blockers(world, &reading.observed, reading.selected_changes(), reached),
+    );
+    reading.refusals = checks::failed_assertions(reading.plan.changes());
+    reading.refusals.extend(checks::host_blockers(&reading.observed, reading.selected_changes()));
+    reading.refusals.extend(conflicts.refusals);
+    reading.refusals.extend(requirements::missing_interfaces(
+        world,
+        &reading.observed,
+        reading.selected_changes(),
+    ));
+    reading.refusals.extend(first_run_refusals);
+    reading.refusals.extend(requirements::major_version_mismatch(
+        world,
+        &reading.observed,
+        reading.selected_changes(),
+    ));
+    reading.effects.extend(conflicts.remarks);
+}
+
+/// Adds the orphaned resources to the graph and probes their current state.
+pub(crate) async fn add_and_probe_orphans(
+    world: &mut World,
+    observed: &mut ObservedState,
+    reached: &HostResults<Prober>,
+    destroy: bool,
+    sink: &dyn EventSink,
+) -> Result<(), Failure> {
+    let needs = world.add_orphans(observed, destroy)?;
+    let probed = probe_all(&reached.ok, &needs, sink).await;
+    observed.mark_unreachable(probed.failed);
+    observed.update(probed.ok, now());
+    Ok(())
+}
+
+/// Returns the names of the hosts that have resources, or of all hosts if the cluster is being
+/// destroyed.
+pub(crate) fn managed_host_names(world: &World) -> Vec<&str> {
+    let holders: HashSet<&String> = world.resources.iter().flat_map(|resource| &resource.hosts).collect();
+    let hosts = world.hosts.iter().filter(|host| world.is_destroying || holders.contains(&host.name));
+    hosts.map(|host| host.name.as_str()).collect()
+}
+
+/// Fetches the current contents of the files that would change, and the output of dry runs.
+pub(crate) async fn fetch_contents(plan: &Plan, reached: &HostResults<Prober>) -> FetchedContents {
+    let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
+    for assessment in plan.changes() {
+        let written = matches!(assessment.change, Change::Create(_) | Change::Update(_));
+        if let Some((query, text)) = assessment.kind.manage().diff_query().filter(|_| written) {
+            needs.entry(assessment.host.to_string()).or_default().add_query_with_input(query, text);
+        }
+        let Some((path, _)) = assessment.kind.path_and_content() else { continue };
+        let differs =
+            |field: &crate::resource::FieldChange| field.name == "content" && !field.from.is_empty();
+        if assessment.change.fields().iter().any(differs) {
+            needs.entry(assessment.host.to_string()).or_default().contents.insert(path.to_owned());
+        }
+    }
+    // The plan is already computed, so a host that fails now only lacks its diffs.
+    let probed = probe_all(&reached.ok, &needs, &()).await;
+    let mut contents = BTreeMap::new();
+    for (host, facts) in probed.ok {
+        for (path, fact) in facts.contents.into_iter().chain(facts.query_outputs) {
+            if let Fact::Present(text) = fact {
+                contents.insert((host.clone(), path), text);
+            }
+        }
+    }
+    contents
+}
+
+/// Returns `Exit::Unreachable` if any host is unreachable.
+pub(crate) fn reachability_exit(observed: &ObservedState) -> Exit {
+    if observed.unreachable.is_empty() { Exit::Clean } else { Exit::Unreachable }
+}

@@ -1,0 +1,100 @@
+//! Simulates package installation with apt, to find blockers before the first change is made.
+
+use std::collections::BTreeSet;
+
+use crate::facts::{Fact, Facts};
+use crate::shell::words;
+
+/// A script that prints a line for each held package, then simulates the installation.
+///
+/// Packages that apt does not know yet are skipped, because a later step adds their repository.
+const DRY_RUN_SCRIPT: &str = r#"known=$(apt-cache policy "$@" 2>/dev/null | awk '/^[^ ]/ { name = $1; sub(/:$/, "", name) } $1 == "Candidate:" && $2 != "(none)" { print name }')
+apt-mark showhold | sed 's/^/held /'
+apt-get -s -q -y --no-install-recommends install $known 2>&1
+:"#;
+
+const HELD_HEADING: &str = "The following held packages will be changed:";
+const UNMET_HEADING: &str = "The following packages have unmet dependencies:";
+const UNREADABLE_SOURCES: &str = "E: The list of sources could not be read.";
+
+pub(crate) fn dry_run_query(packages: &[&str]) -> String {
+    format!("set -- {}\n{DRY_RUN_SCRIPT}", words(packages.iter().copied()))
+}
+
+/// Returns a message for each problem in apt's output that would make every `apply` fail.
+pub(crate) fn install_blockers(host: &str, packages: &[&str], facts: &Facts) -> Vec<String> {
+    let Some(output) = facts.query_outputs.get(&dry_run_query(packages)).and_then(Fact::present) else {
+        return Vec::new();
+    };
+    let mut blockers = Vec::new();
+    if output.contains(UNREADABLE_SOURCES) {
+        let first = output.lines().find_map(|line| line.strip_prefix("E: ")).unwrap_or_default();
+        blockers.push(format!("{host}: apt cannot read its sources: {first}. Correct or remove that entry"));
+    }
+    let unmet = lines_under_heading(output, UNMET_HEADING);
+    let names = |lines: &[&str]| -> BTreeSet<String> {
+        lines.iter().flat_map(|line| line.split([' ', ':', ','])).map(str::to_owned).collect()
+    };
+    let (changed, unmet_names) = (names(&lines_under_heading(output, HELD_HEADING)), names(&unmet));
+    let held = output.lines().filter_map(|line| line.strip_prefix("held "));
+    let held: Vec<&str> =
+        held.filter(|name| changed.contains(*name) || unmet_names.contains(*name)).collect();
+    let first_unmet = unmet.first().map(|line| line.trim()).unwrap_or_default();
+    if !held.is_empty() {
+        let held = held.join(" ");
+        let why = if first_unmet.is_empty() { String::new() } else { format!(" ({first_unmet})") };
+        blockers.push(format!(
+            "{host}: apt must change held packages: {held}{why}; run `apt-mark unhold {held}` on that host"
+        ));
+    } else if output.contains("--fix-broken install") {
+        blockers.push(format!(
+            "{host}: apt cannot install packages because of unmet dependencies ({first_unmet}); run `apt-get --fix-broken install` on that host"
+        ));
+    }
+    blockers
+}
+
+/// Returns the indented lines that follow `heading` in apt's output.
+fn lines_under_heading<'s>(output: &'s str, heading: &str) -> Vec<&'s str> {
+    let rest = output.lines().skip_while(|line| *line != heading).skip(1);
+    rest.take_while(|line| line.starts_with(' ')).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The samples are output of apt 3.0 on Debian 13.
+    #[test]
+    fn apt_blockers_are_reported_with_a_fix() {
+        let blockers = |output: &str| {
+            let answer = Fact::Present(output.to_owned());
+            let facts = Facts {
+                query_outputs: [(dry_run_query(&["etcd-server"]), answer)].into(),
+                ..Facts::default()
+            };
+            super::install_blockers("node1", &["etcd-server"], &facts).join("\n")
+        };
+        let fine = "held linux-image-amd64\nThe following NEW packages will be installed:\n  etcd-server\n\
+                    0 upgraded, 1 newly installed, 0 to remove and 0 not upgraded.\n1 not fully installed or removed.\n";
+        assert_eq!(blockers(fine), "");
+        let later = "Reading package lists...\nE: Unable to locate package etcd-server\n";
+        assert_eq!(blockers(later), "", "a later step adds its repository");
+        insta::assert_snapshot!(blockers(
+            "held etcd-server\nThe following NEW packages will be installed:\n  etcd-server patroni\n\
+             The following held packages will be changed:\n  etcd-server\n0 upgraded, 1 newly installed\n"
+        ), @"node1: apt must change held packages: etcd-server; run `apt-mark unhold etcd-server` on that host");
+        insta::assert_snapshot!(blockers(
+            "held libpq5\nThe following packages have unmet dependencies:\n postgresql-17 : Depends: libpq5 (>= 17) but 15.8 is to be installed\n\
+             E: Unable to correct problems, you have held broken packages.\n"
+        ), @"node1: apt must change held packages: libpq5 (postgresql-17 : Depends: libpq5 (>= 17) but 15.8 is to be installed); run `apt-mark unhold libpq5` on that host");
+        insta::assert_snapshot!(blockers(
+            "E: Malformed entry 1 in list file /etc/apt/sources.list.d/bad.list (Component)\nE: The list of sources could not be read.\n"
+        ), @"node1: apt cannot read its sources: Malformed entry 1 in list file /etc/apt/sources.list.d/bad.list (Component). Correct or remove that entry");
+        insta::assert_snapshot!(blockers(
+            "You might want to run 'apt --fix-broken install' to correct these.\nThe following packages have unmet dependencies:\n \
+             oddneeds : Depends: nosuchthing but it is not installable\n\
+             E: Unmet dependencies. Try 'apt --fix-broken install' with no packages (or specify a solution).\n"
+        ), @"node1: apt cannot install packages because of unmet dependencies (oddneeds : Depends: nosuchthing but it is not installable); run `apt-get --fix-broken install` on that host");
+    }
+}

@@ -1,0 +1,42 @@
+//! Collects the files that hosts keep a copy of, so that the cluster can be managed from a new
+//! control machine: the inventory and the user's playbooks and templates.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::builtin::SourceFiles;
+use crate::expand::Resource;
+use crate::plain_file::{self, MAX_FILE_BYTES};
+use crate::render::Renderer;
+use crate::resource::Kind;
+use crate::span::Source;
+
+/// Gives the file contents to each step that stores a copy on a host.
+pub(crate) fn attach_cluster_files(
+    resources: &mut [Resource],
+    file: &Path,
+    playbooks: &SourceFiles,
+    templates: &Renderer,
+) {
+    let copies = resources.iter_mut().filter_map(|resource| match &mut resource.kind {
+        Kind::ClusterFiles(copy) => Some(copy),
+        _ => None,
+    });
+    let mut contents = None;
+    for copy in copies {
+        copy.files = contents.get_or_insert_with(|| collect_files(file, playbooks, templates)).clone();
+    }
+}
+
+/// Returns the contents of the files, keyed by path relative to the inventory's directory.
+fn collect_files(file: &Path, playbooks: &SourceFiles, templates: &Renderer) -> BTreeMap<String, String> {
+    let user_file = |dir: &str, name: &str, source: &Source| {
+        (!source.is_built_in).then(|| (format!("{dir}/{name}"), source.text.clone()))
+    };
+    let playbooks = playbooks.iter().filter_map(|(name, source)| user_file("playbooks", name, source));
+    let templates = templates.sources().filter_map(|(name, source)| user_file("templates", name, source));
+    // The inventory has just been parsed, so a read error is unlikely.
+    let inventory = plain_file::read_text(file, MAX_FILE_BYTES).unwrap_or_default();
+    let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    playbooks.chain(templates).chain([(name, inventory)]).collect()
+}

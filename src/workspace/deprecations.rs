@@ -1,0 +1,122 @@
+//! Deprecation warnings for the user's files and selectors.
+//!
+//! They are single lines on standard error, also with `--json`, so that the output that scripts
+//! read stays the same.
+
+use std::sync::Arc;
+
+use toml::de::DeTable;
+
+use super::world::World;
+use crate::alias::{
+    Aliases, Upgrade, VariableUse, deprecation_message, find_variable_uses, upgrade_playbook,
+};
+use crate::cli::SelectArgs;
+use crate::error::Failure;
+use crate::inventory::REMOVED_VARIABLES;
+use crate::plan::{Selection, matches_resource};
+use crate::problem::Problem;
+use crate::renames::Renames;
+use crate::report::sanitize::sanitize_text;
+use crate::report::ui::Ui;
+use crate::span::Source;
+
+/// Prints one warning line, unless `--quiet` is set.
+pub(crate) fn print(ui: &Ui, line: &str) {
+    if !ui.is_quiet() {
+        ui.print_error(&sanitize_text(line));
+    }
+}
+
+pub(crate) fn print_for_argument(ui: &Ui, message: &str) {
+    const CODE: &str = "HAC-W127";
+    print(ui, &format!("warning[{CODE}]: {message}"));
+}
+
+/// Prints the deprecation warnings of the inventory and of the user's playbooks and templates.
+pub(crate) fn print_for_files(ui: &Ui, world: &World) {
+    let aliases = world.inventory.aliases();
+    let mut warnings = world.inventory.deprecations().to_vec();
+    for source in world.playbook_files.values().filter(|source| !source.is_built_in) {
+        warnings.extend(playbook_upgrade(source).deprecations);
+        warnings.extend(variable_warnings(source, aliases));
+    }
+    for (_, source) in world.renderer.sources().filter(|(_, source)| !source.is_built_in) {
+        warnings.extend(variable_warnings(&Arc::new(source.clone()), aliases));
+    }
+    warnings.retain(|warning| !world.inventory.acknowledges(warning));
+    for warning in &warnings {
+        print(ui, &warning.to_string());
+    }
+    if warnings.iter().any(|warning| warning.help.is_some()) {
+        print(ui, "hint: `hacluster fmt --upgrade` updates the files without changing their meaning");
+    }
+}
+
+/// A table that the translation disabled can explain an error, so the warnings are printed with it.
+pub(crate) fn print_on_error(ui: &Ui, world: &World) {
+    for warning in world.inventory.deprecations() {
+        print(ui, &warning.to_string());
+    }
+}
+
+pub(crate) fn playbook_upgrade(source: &Arc<Source>) -> Upgrade {
+    let (mut document, _) = DeTable::parse_recoverable(&source.text);
+    upgrade_playbook(document.get_mut(), source, Aliases::built_in())
+}
+
+/// Finds the deprecated variables in a template or playbook.
+pub(crate) fn variable_uses(text: &str, aliases: &Aliases) -> Vec<VariableUse> {
+    let removed = REMOVED_VARIABLES.iter().map(|(old, _)| ((*old).to_owned(), None));
+    let renamed =
+        aliases.variables().filter(|(old, _)| advice(old).is_none()).map(|(old, new)| (old, Some(new)));
+    find_variable_uses(text, &removed.chain(renamed).collect::<Vec<_>>())
+}
+
+fn advice(variable: &str) -> Option<&'static str> {
+    REMOVED_VARIABLES.iter().find(|(old, _)| *old == variable).map(|(_, advice)| *advice)
+}
+
+/// Returns one warning for each deprecated variable in a file, at its first use.
+pub(crate) fn variable_warnings(source: &Arc<Source>, aliases: &Aliases) -> Vec<Problem> {
+    let mut uses = variable_uses(&source.text, aliases);
+    let mut seen = std::collections::BTreeSet::new();
+    uses.retain(|found| seen.insert(found.old.clone()));
+    let warning = |VariableUse { span, old, new }| {
+        let warning = |message| Problem::error(source, "HAC-W126", span, message).warning();
+        match new {
+            Some(new) => warning(deprecation_message(&old, &new)).help("run `hacluster fmt --upgrade`"),
+            None => warning(format!("`{old}` is deprecated; {}", advice(&old).unwrap_or_default())),
+        }
+    };
+    uses.into_iter().map(warning).collect()
+}
+
+impl World {
+    /// Returns the former names of the declared resources.
+    pub(crate) fn renames(&self) -> Renames {
+        Renames::new(self.inventory.aliases(), &self.resources)
+    }
+
+    /// Like [`World::select`], but also accepts former names, with a warning.
+    pub(crate) fn select_with_aliases(&self, ui: &Ui, args: &SelectArgs) -> Result<Selection, Failure> {
+        if args.target.is_empty() && args.exclude.is_empty() {
+            return self.select(args);
+        }
+        let renames = self.renames();
+        let translate = |pattern: &String| {
+            let mut names: Vec<String> =
+                renames.current_names(pattern).into_iter().map(str::to_owned).collect();
+            if !names.is_empty() {
+                print_for_argument(ui, &deprecation_message(pattern, &names.join(",")));
+            }
+            if names.is_empty() || self.resources.iter().any(|resource| matches_resource(pattern, resource)) {
+                names.push(pattern.clone());
+            }
+            names
+        };
+        let [target, exclude] =
+            [&args.target, &args.exclude].map(|list| list.iter().flat_map(translate).collect());
+        self.select(&SelectArgs { target, exclude, on: args.on.clone() })
+    }
+}

@@ -1,0 +1,258 @@
+//! Generates missing secrets during `plan` and `apply`, and completes rotations afterwards.
+//!
+//! A secret is generated only if no host can have been set up with a different value. Otherwise it
+//! is reported as lost, because a new value would lock out the existing clients.
+
+use std::sync::Arc;
+
+use super::recovery_key;
+use super::world::World;
+use crate::error::{Failure, Reason};
+use crate::exec::now;
+use crate::expand::Resource;
+use crate::inventory::{SecretReference, nearest};
+use crate::ledger::Ledger;
+use crate::plan::ObservedState;
+use crate::problem::{Problem, Problems};
+use crate::report::debug_log;
+use crate::report::ui::Ui;
+use crate::secrets::{BUILTIN_SECRETS, RECOVER_HINT, Secrets, SecretsFileForm};
+
+/// Returns whether the inventory referred to `secret` when the host was last configured.
+fn was_referenced(ledger: &Ledger, secret: &str) -> bool {
+    let value = format!("\"secret://{secret}\"");
+    ledger.inventory.values().any(|applied| applied.contains(&value))
+}
+
+impl World {
+    /// Creates the secrets file if it is missing, then generates the values that the inventory
+    /// requires and the file lacks. Fails if the hosts have already received newer secrets.
+    pub(crate) fn ensure_secrets(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
+        if self.secrets.is_none() {
+            self.create_secrets_file(observed, ui)?;
+        }
+        self.check_secrets_current(observed)?;
+        self.generate_missing_secrets(observed, ui)?;
+        if let Some(stage) = self.secrets.as_ref().and_then(|secrets| secrets.ca_rotation_stage()) {
+            ui.note(&format!("CA rotation is in progress, {}.", stage.description()));
+        }
+        for weak in self.secrets.iter().flat_map(|secrets| secrets.weakness_warnings()) {
+            ui.note(&format!("warning: {weak}"));
+        }
+        recovery_key::warn_if_local(ui, &self.inventory);
+        Ok(())
+    }
+
+    /// Creates the secrets file even if externally supplied values are still missing, because
+    /// `secrets set` needs a file to store them in.
+    pub(crate) fn init_secrets(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
+        self.create_secrets_file(observed, ui)?;
+        let stored = self.secrets.iter().flat_map(|secrets| secrets.iter()).map(|(name, _)| name);
+        let stored: Vec<&str> = stored.collect();
+        let mut given = self.inventory.secrets_given();
+        given.retain(|one| !stored.contains(&one.name.as_str()));
+        for SecretReference { name, path, .. } in &given {
+            ui.note(&format!(
+                "`{path}` cannot be generated. Enter its value with `hacluster secrets set {name}`."
+            ));
+        }
+        if given.is_empty() { self.ensure_secrets(observed, ui) } else { Ok(()) }
+    }
+
+    /// Creates the secrets file, provided that most hosts are reachable and none of them has a
+    /// ledger.
+    fn create_secrets_file(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
+        let path = self.secrets_path();
+        let file_name = path.display();
+        if let Some((host, _)) = observed.facts.iter().find(|(_, facts)| facts.ledger.is_some()) {
+            return Err(
+                self.lost_secrets_error(format!("{file_name} is missing, but {host} was set up with it"))
+            );
+        }
+        if observed.facts.len() <= observed.unreachable.len() {
+            let (down, total) = (observed.unreachable.len(), self.hosts.len());
+            return Err(self.lost_secrets_error(format!(
+                "{file_name} is missing and may be in use on unreachable hosts ({down} of {total})"
+            )));
+        }
+        let _lock = self.store.lock()?;
+        let secrets = Secrets::generate(self.name(), now())?;
+        self.store.create(&secrets)?;
+        let advice = match self.store.form()? {
+            Some(SecretsFileForm::Encrypted) => "It is encrypted, so keep it with the inventory",
+            _ => "Keep it safe and out of git",
+        };
+        ui.note(&format!("Created {file_name} with the cluster's secrets. {advice}."));
+        recovery_key::warn_if_single_recipient(ui, &self.inventory);
+        self.use_secrets(secrets);
+        Ok(())
+    }
+
+    /// Generates the values that the secrets file lacks. Fails if a host was already set up with
+    /// such a value, because another operator's copy of the file must then have it.
+    fn generate_missing_secrets(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
+        let Some(secrets) = &self.secrets else { return Ok(()) };
+        let given = self.inventory.secrets_given();
+        let not_given = given.iter().filter(|one| secrets.get(&one.name).is_none());
+        Problems::check(not_given.filter_map(|one| self.missing_external_secret(one)).collect())?;
+        let component_secrets = self.inventory.secrets_of_components();
+        let needs = |resource: &'_ Resource| -> Vec<(String, String)> {
+            let own = resource.kind.manage().generated_secret_name().map(str::to_owned);
+            let read = component_secrets.iter().filter(|(component, _)| *component == resource.playbook);
+            let names = own.into_iter().chain(read.map(|(_, name)| name.clone()));
+            names.map(|name| (name, resource.id.to_string())).collect()
+        };
+        let mut missing: Vec<(String, String)> = self.resources.iter().flat_map(needs).collect();
+        missing.retain(|(name, _)| secrets.get(name).is_none());
+        let mut names: Vec<&str> = missing.iter().map(|(name, _)| name.as_str()).collect();
+        names.sort_unstable();
+        names.dedup();
+        if names.is_empty() {
+            return Ok(());
+        }
+        let path = self.secrets_path();
+        for (host, facts) in &observed.facts {
+            let ledger = observed.read_ledger(facts).unwrap_or_default();
+            let was_applied = |(name, id): &&(String, String)| {
+                // A component may have started to use a secret that was not needed before.
+                let is_new =
+                    component_secrets.iter().any(|(_, read)| read == name) && !was_referenced(&ledger, name);
+                ledger.resources.contains_key(id) && !is_new
+            };
+            if let Some((name, id)) = missing.iter().find(was_applied) {
+                return Err(self.lost_value_error(name, host, id));
+            }
+        }
+        let stored: Vec<&str> = secrets.iter().map(|(name, _)| name).collect();
+        Problems::check(self.unknown_secret_problems(&names, &stored))?;
+        let _lock = self.store.lock()?;
+        let updated = self.store.load()?.unwrap_or_else(|| secrets.as_ref().clone()).with_generated(&names);
+        self.store.replace(&updated)?;
+        ui.note(&format!("Generated {} in {}.", names.join(", "), path.display()));
+        self.use_secrets(updated);
+        Ok(())
+    }
+
+    /// Returns a secret that a component needs and that the open secrets file does not hold yet.
+    pub(crate) fn missing_component_secret(&self) -> Option<String> {
+        let secrets = self.secrets.as_ref()?;
+        let given = self.inventory.secrets_given().into_iter().map(|secret| secret.name);
+        let generated = self.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
+        given.chain(generated).find(|name| secrets.get(name).is_none())
+    }
+
+    fn missing_external_secret(&self, reference: &SecretReference) -> Option<Problem> {
+        let (location, path, name) =
+            (self.inventory.place_of(&reference.path)?, self.secrets_path(), &reference.name);
+        let message =
+            format!("`{}` cannot be generated and is missing from {}", reference.path, path.display());
+        let help = format!("enter its value with `hacluster secrets set {name}`");
+        Some(Problem::error(&location.source, "HAC-E063", location.span, message).help(help))
+    }
+
+    /// Returns a problem for each secret that the inventory refers to and that does not exist.
+    ///
+    /// An encrypted file is not decrypted, so in that case only near misses of built-in names are
+    /// reported.
+    pub(crate) fn undefined_secret_problems(&self) -> Vec<Problem> {
+        let referred = self.inventory.secrets_referred();
+        let names = referred.iter().map(|one| one.name.as_str());
+        let missing =
+            |stored: &[&str]| names.clone().filter(|name| !stored.contains(name)).collect::<Vec<_>>();
+        match self.store.form() {
+            Ok(Some(SecretsFileForm::Plain)) => {
+                let Ok(Some(secrets)) = self.store.load() else { return Vec::new() };
+                let stored: Vec<&str> = secrets.iter().map(|(name, _)| name).collect();
+                self.unknown_secret_problems(&missing(&stored), &stored)
+            }
+            Ok(None) => self.unknown_secret_problems(&missing(&BUILTIN_SECRETS), &BUILTIN_SECRETS),
+            Ok(Some(SecretsFileForm::Encrypted)) => {
+                let typos = missing(&BUILTIN_SECRETS)
+                    .into_iter()
+                    .filter(|name| nearest(name, BUILTIN_SECRETS.into_iter()).is_some());
+                self.unknown_secret_problems(&typos.collect::<Vec<_>>(), &BUILTIN_SECRETS)
+            }
+            Err(_) => Vec::new(),
+        }
+    }
+
+    /// Fails if the hosts have received newer secrets, because applying the older ones would revert
+    /// them.
+    pub(crate) fn check_secrets_current(&self, observed: &ObservedState) -> Result<(), Failure> {
+        let outdated = self.secrets.as_ref().and_then(|secrets| observed.find_outdated_secrets(secrets));
+        let Some(outdated) = outdated else { return Ok(()) };
+        let mut failure = Failure::from(outdated);
+        failure.message = format!("{}: {}", self.secrets_path().display(), failure.message);
+        Err(failure)
+    }
+
+    /// Returns a problem for each missing secret that the inventory names explicitly. These are
+    /// never generated, so that a misspelled name does not become a new password.
+    fn unknown_secret_problems(&self, missing: &[&str], known: &[&str]) -> Vec<Problem> {
+        let referred = self.inventory.secrets_referred();
+        let written = referred.iter().filter(|one| one.written && missing.contains(&one.name.as_str()));
+        let problem = |one: &SecretReference| {
+            let location = self.inventory.place_of(&one.path)?;
+            let path = self.secrets_path();
+            let message = format!("`{}` refers to a secret that is not in {}", one.path, path.display());
+            let help = match nearest(&one.name, known.iter().copied()) {
+                Some(near) => format!("did you mean \"secret://{near}\"?"),
+                None => format!(
+                    "enter a value with `hacluster secrets set {0}`, or generate one with `hacluster secrets rotate {0}`",
+                    one.name
+                ),
+            };
+            Some(Problem::error(&location.source, "HAC-E063", location.span, message).help(help))
+        };
+        written.filter_map(problem).collect()
+    }
+
+    /// Discards the previous values and advances a CA rotation to its next stage. Call this once
+    /// every host has the new secrets.
+    pub(crate) fn advance_secrets_rotation(&self, ui: &Ui) -> Result<(), Failure> {
+        if self.secrets.as_ref().is_none_or(|secrets| secrets.after_rollout().is_none()) {
+            return Ok(());
+        }
+        let _lock = self.store.lock()?;
+        // If the file changed during the run, its new values have not reached any host yet.
+        if let Some(now) = self.store.load()?.filter(|now| Some(now) == self.secrets.as_deref())
+            && let Some(settled) = now.after_rollout()
+        {
+            self.store.replace(&settled)?;
+            let file_name = self.secrets_path().display().to_string();
+            match now.ca_rotation_stage() {
+                Some(stage) => ui.note(&format!("{} Updated {file_name}.", stage.completion_message())),
+                None => ui.note(&format!(
+                    "Every host has the new secrets. Removed the previous values from {file_name}."
+                )),
+            }
+        }
+        Ok(())
+    }
+
+    fn use_secrets(&mut self, secrets: Secrets) {
+        let secrets = Arc::new(secrets);
+        self.renderer = self.renderer_with(Some(Arc::clone(&secrets)));
+        self.mask = secrets.mask();
+        debug_log::register_secrets(&secrets);
+        self.secrets = Some(secrets);
+    }
+
+    fn lost_value_error(&self, name: &str, host: &str, id: &str) -> Failure {
+        let path = self.secrets_path();
+        self.lost_secrets_error(format!(
+            "{} does not contain {name}, but {host} was set up with it ({id})",
+            path.display()
+        ))
+        .hint(format!("if you know the value, enter it with `hacluster secrets set {name}`"))
+    }
+
+    fn lost_secrets_error(&self, message: String) -> Failure {
+        Failure::new(Reason::Secrets, message)
+            .hint(format!(
+                "copy {} from the machine that set up this cluster; new secrets would lock out all clients",
+                self.secrets_path().display()
+            ))
+            .hint(RECOVER_HINT)
+    }
+}

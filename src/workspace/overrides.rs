@@ -1,0 +1,180 @@
+//! Checks of the user's copies and patches of built-in playbooks and templates.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::preview::Preview;
+use super::secrets_access;
+use super::world::World;
+use crate::builtin;
+use crate::error::Failure;
+use crate::expand::{Resource, expand};
+use crate::origin::outdated_copy_warning;
+use crate::playbook::{self, Playbook};
+use crate::problem::{Problem, Problems};
+use crate::resource::Kind;
+use crate::span::Source;
+
+/// Returns a warning for each copy of a built-in file that has changed since.
+pub(crate) fn outdated_copies(world: &World) -> Vec<Problem> {
+    let playbooks = world.playbooks.iter().filter(|playbook| !playbook.source.is_built_in);
+    let playbooks = playbooks.map(|playbook| (format!("playbooks/{}.toml", playbook.name), &playbook.source));
+    let templates = world.renderer.overrides().map(|(name, source)| (format!("templates/{name}"), source));
+    let warning = |(path, copy): (String, _)| outdated_copy_warning(&path, copy, builtin::text(&path)?);
+    playbooks.chain(templates).filter_map(warning).collect()
+}
+
+/// Refuses to go on if a rendered file needs a file that an override no longer installs.
+///
+/// Only commands that roll out configuration call this, so that `status`, `switchover` and
+/// `restore` work during an outage.
+pub(crate) fn check(world: &World) -> Result<(), Failure> {
+    let mut problems = missing_files(world);
+    if !problems.is_empty() {
+        problems.extend(world.warnings());
+    }
+    Problems::check(problems)?;
+    Ok(())
+}
+
+/// Returns an error for each file that a rendered file refers to, that the built-in playbook would
+/// install on that host, and that no step installs there.
+pub(crate) fn missing_files(world: &World) -> Vec<Problem> {
+    let originals = original_resources(world);
+    let dropped = dropped_files(world, &originals);
+    if dropped.is_empty() {
+        return Vec::new();
+    }
+    let preview = Preview::new(world);
+    let mut problems = BTreeMap::new();
+    for resource in &world.resources {
+        let Some(dropped) = resource.host().and_then(|host| dropped.get(host)) else { continue };
+        // Rendering errors are reported by `validate` and by the planner.
+        let templates = resource.kind.manage().templates().into_iter();
+        let mut texts: Vec<String> =
+            templates.filter_map(|name| preview.render(resource, name).ok()).collect();
+        if let Kind::File(file) = &resource.kind {
+            texts.extend(file.content.clone());
+        }
+        for (path, original) in dropped.iter().filter(|(path, _)| texts.iter().any(|text| needs(text, path)))
+        {
+            problems.entry(*path).or_insert_with(|| missing_file_error(world, resource, path, original));
+        }
+    }
+    problems.into_values().collect()
+}
+
+/// Expands the built-in versions of the playbooks that the user has replaced or patched.
+fn original_resources(world: &World) -> Vec<Resource> {
+    let is_overridden = |name: &str| {
+        let in_use = world.playbooks.iter().find(|playbook| playbook.name == name);
+        in_use.is_none_or(|playbook| !playbook.source.is_built_in || !playbook.patches.is_empty())
+    };
+    let has_overrides = world.playbooks.iter().any(|playbook| is_overridden(&playbook.name));
+    if !has_overrides {
+        return Vec::new();
+    }
+    let context = secrets_access::template_context(&world.inventory, None);
+    let built_in = playbook::built_in().unwrap_or_default();
+    let overridden = built_in.iter().filter(|playbook| is_overridden(&playbook.name));
+    // A built-in playbook cannot be expanded if the copy gave its settings other types. Such a
+    // copy is a component of its own.
+    let expanded = |playbook: &Playbook| expand(std::slice::from_ref(playbook), &context, &world.renderer);
+    overridden.flat_map(|playbook| expanded(playbook).unwrap_or_default()).collect()
+}
+
+/// Returns, by host, the paths that only the original resources install, each with its resource.
+fn dropped_files<'a>(
+    world: &World,
+    originals: &'a [Resource],
+) -> BTreeMap<&'a str, BTreeMap<&'a str, &'a Resource>> {
+    let mut dropped: BTreeMap<&str, BTreeMap<&str, &Resource>> = BTreeMap::new();
+    // The path of a command is usually a marker, which no other file depends on.
+    for original in originals.iter().filter(|original| !matches!(original.kind, Kind::Command(_))) {
+        let Some(host) = original.host() else { continue };
+        dropped.entry(host).or_default().extend(installed(original).into_iter().map(|path| (path, original)));
+    }
+    for resource in &world.resources {
+        let Some(paths) = resource.host().and_then(|host| dropped.get_mut(host)) else { continue };
+        let installed = installed(resource);
+        let is_asserted =
+            |path: &str| matches!(&resource.kind, Kind::Assert(one) if mentions(&one.check, path));
+        let is_own = !resource.place.source.is_built_in;
+        paths.retain(|path, _| !(installed.contains(path) || is_own && is_asserted(path)));
+    }
+    dropped.retain(|_, paths| !paths.is_empty());
+    dropped
+}
+
+fn installed(resource: &Resource) -> BTreeSet<&str> {
+    match &resource.kind {
+        Kind::File(file) if !file.absent => [file.path.as_str()].into(),
+        Kind::Block(block) => [block.path.as_str()].into(),
+        Kind::Link(link) => [link.path.as_str()].into(),
+        Kind::Download(download) => [download.path.as_str()].into(),
+        Kind::Certificate(certificate) => [certificate.cert.as_str(), certificate.key.as_str()].into(),
+        Kind::Command(command) => command.creates.as_deref().into_iter().collect(),
+        _ => BTreeSet::new(),
+    }
+}
+
+/// Returns whether `text` uses `path` outside comments, without testing that it exists.
+fn needs(text: &str, path: &str) -> bool {
+    let is_tested = |line: &str| {
+        let mut guards =
+            ["test", "["].into_iter().flat_map(|test| ["e", "f", "r", "s", "x"].map(|f| (test, f)));
+        guards.any(|(test, flag)| mentions(line, &format!("{test} -{flag} {path}")))
+    };
+    let lines = || text.lines().filter(|line| !line.trim_start().starts_with('#') && mentions(line, path));
+    lines().next().is_some() && !lines().any(is_tested)
+}
+
+/// Returns whether `text` contains `path`, and not only as a part of a longer path.
+fn mentions(text: &str, path: &str) -> bool {
+    let is_path_character = |c: char| c.is_alphanumeric() || "._/".contains(c);
+    text.match_indices(path).any(|(start, _)| {
+        let (before, after) = (&text[..start], &text[start + path.len()..]);
+        !before.ends_with(is_path_character) && !after.starts_with(|c| is_path_character(c) || c == '-')
+    })
+}
+
+fn missing_file_error(world: &World, user: &Resource, path: &str, original: &Resource) -> Problem {
+    let (playbook, step) = (&original.playbook, &original.step);
+    let message = format!(
+        "{} needs {path}, but no step installs it: this override omits step {step:?} of the built-in \
+         playbook {playbook}",
+        user.id
+    );
+    let hint = format!(
+        "restore that step, or change the template that refers to the file; if you install the file in \
+         another way, add a step with assert = {{ check = \"test -e {path}\", message = \"file is missing\" }}"
+    );
+    let overriding = world.playbooks.iter().find(|one| one.name == *playbook);
+    let names_step = |file: &&Arc<Source>| file.text.contains(step.as_str());
+    let (source, span) = match overriding.map(|one| (one, one.patches.iter().find(names_step))) {
+        Some((_, Some(file))) => {
+            let start = file.text.find(step.as_str()).unwrap_or_default();
+            (file, start..start + step.len())
+        }
+        Some((copy, None)) => (&copy.source, copy.span.clone()),
+        None => (&user.place.source, user.place.span.clone()),
+    };
+    Problem::error(source, "HAC-E152", span, message).help(hint)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::needs;
+
+    #[test]
+    fn only_an_unconditional_use_of_the_whole_path_counts() {
+        for text in ["hook: /etc/a/run", "{on_start: /etc/a/run, b: c}", "script \"/etc/a/run soon\""] {
+            assert!(needs(text, "/etc/a/run"), "{text}");
+        }
+        for text in
+            ["# /etc/a/run", "/etc/a/run-2", "/usr/etc/a/run", "if test -x /etc/a/run; then\n/etc/a/run"]
+        {
+            assert!(!needs(text, "/etc/a/run"), "{text}");
+        }
+    }
+}

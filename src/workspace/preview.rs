@@ -1,0 +1,124 @@
+//! Rendering of templates without contacting a host or reading secrets.
+
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::path::Path;
+
+use super::world::World;
+use crate::expand::Resource;
+use crate::facts::{Facts, HostIdentity, Interface};
+use crate::inventory::Host;
+use crate::problem::{MAX_PROBLEMS, Problem, Problems};
+use crate::render::{RenderError, Renderer};
+use crate::span::SourceLocation;
+
+const PLACEHOLDER_SECRET: &str = "placeholder0placeholder0placehol";
+
+/// Renders templates with placeholders for host facts and secrets.
+pub(crate) struct Preview<'w> {
+    renderer: Renderer,
+    hosts: HashMap<&'w str, &'w Host>,
+}
+
+impl<'w> Preview<'w> {
+    pub(crate) fn new(world: &'w World) -> Self {
+        Self {
+            renderer: world.renderer_with(None).with_secret_lookup(|_| PLACEHOLDER_SECRET.to_owned()),
+            hosts: world.hosts.iter().map(|host| (host.name.as_str(), host)).collect(),
+        }
+    }
+
+    pub(crate) fn render(&self, resource: &Resource, template: &str) -> Result<String, RenderError> {
+        resource.render(&self.renderer, template, &self.facts(resource))
+    }
+
+    fn host(&self, resource: &Resource) -> Option<&'w Host> {
+        self.hosts.get(resource.hosts.first()?.as_str()).copied()
+    }
+
+    fn facts(&self, resource: &Resource) -> Facts {
+        self.host(resource).map(placeholder_facts).unwrap_or_default()
+    }
+
+    /// Turns an error into a warning if the real facts of the host may avoid it.
+    fn assess(&self, resource: &Resource, template: &str, problem: Problem) -> Problem {
+        let SourceLocation { source, span } = problem.place();
+        let failing = self.renderer.sources().find(|(_, one)| one.name == source.name);
+        let failing = failing.map_or(template, |(name, _)| name);
+        if !source.text.contains("facts") || self.renderer.compile(failing).is_err() {
+            return problem;
+        }
+        let line = source.text.lines().nth(source.line_column(span.start).0 - 1).unwrap_or_default();
+        let context = resource.template_context(&self.facts(resource));
+        let is_undefined = |name: &String| {
+            let value = self.renderer.expression(name, &resource.place, &context);
+            value.ok().is_none_or(|value| value.is_undefined())
+        };
+        if self.renderer.reads(failing).iter().filter(|name| line.contains(*name)).any(is_undefined) {
+            return problem;
+        }
+        let message = format!("cannot render {template} with placeholder facts: {}", problem.message);
+        let hint =
+            format!("check it with real facts: `hacluster render {template} --host {}`", resource.hosts[0]);
+        Problem::error(&source, "HAC-W153", span, message).warning().help(hint)
+    }
+}
+
+/// Renders the templates that steps use, and compiles the user's other templates.
+pub(crate) fn template_problems(world: &World) -> Vec<Problem> {
+    let preview = Preview::new(world);
+    let own: BTreeSet<&str> = world.renderer.overrides().map(|(name, _)| name).collect();
+    let (mut seen, mut problems) = (HashSet::new(), Vec::<Problem>::new());
+    let mut failed = HashSet::new();
+    for resource in &world.resources {
+        for template in resource.kind.manage().templates() {
+            // Many built-in templates loop over all hosts, so rendering them for every host would
+            // take quadratic time. One host per combination of roles covers their branches.
+            let roles = preview.host(resource).map(|host| &host.roles);
+            let is_new = own.contains(template) || seen.insert((template, roles, &resource.item));
+            if !is_new
+                || !world.renderer.has(template)
+                || failed.contains(template)
+                || problems.len() > MAX_PROBLEMS
+            {
+                continue;
+            }
+            if let Err(RenderError::Problems(Problems(found))) = preview.render(resource, template) {
+                failed.insert(template);
+                problems.extend(found.into_iter().map(|problem| preview.assess(resource, template, problem)));
+            }
+        }
+    }
+    for name in own.into_iter().filter(|name| Path::new(name).extension().is_some_and(|end| end == "j2")) {
+        let Err(problem) = world.renderer.compile(name) else { continue };
+        if !problems.iter().any(|other| other.source.name == problem.source.name) {
+            let hint = "no step uses this template at present; correct it or remove it";
+            problems.push(Problem { code: "HAC-W154", ..problem }.warning().help(hint));
+        }
+    }
+    let mut places = HashSet::new();
+    problems.retain(|problem| places.insert(problem.to_string()));
+    problems
+}
+
+fn placeholder_facts(host: &Host) -> Facts {
+    let interface =
+        |name: &str, address: String| Interface { name: name.to_owned(), addresses: vec![address] };
+    let identity = HostIdentity {
+        hostname: host.name.clone(),
+        os: "debian".to_owned(),
+        os_version: "13".to_owned(),
+        codename: "trixie".to_owned(),
+        arch: "x86_64".to_owned(),
+        cpus: 4,
+        memory_mib: 8192,
+        machine_id: "0".repeat(32),
+        systemd: true,
+        can_set_clock: true,
+        interfaces: vec![
+            interface("lo", "127.0.0.1".to_owned()),
+            interface(host.interface.as_deref().unwrap_or("eth0"), host.address.to_string()),
+        ],
+        ..HostIdentity::default()
+    };
+    Facts { identity, ..Facts::default() }
+}

@@ -1,0 +1,69 @@
+//! Loading for commands that operate a running cluster, such as `status` and `switchover`.
+//!
+//! The first release accepted settings that it did not install, and checked them less strictly. An
+//! error in such a setting stops `plan` and `apply`, but must not stop an operator during an
+//! outage. These commands skip the setting with a warning.
+
+use super::deprecations;
+use super::secrets_access::SecretsAccess;
+use super::user_files;
+use super::world::World;
+use crate::cli::Globals;
+use crate::error::Failure;
+use crate::inventory::{self, Inventory, formerly_ignored_setting};
+use crate::problem::{Problem, Problems, Severity};
+use crate::report::ui::Ui;
+
+const CODE: &str = "HAC-W128";
+
+pub(crate) fn world(ui: &Ui, globals: &Globals, vault: SecretsAccess) -> Result<World, Failure> {
+    let loaded = load(ui, globals, |skipped| {
+        let (world, errors) = World::examine_skipping(globals, vault, skipped)?;
+        Ok((Some(world), errors))
+    })?;
+    loaded.map_or_else(|| World::load(globals, vault), Ok)
+}
+
+pub(crate) fn inventory(ui: &Ui, globals: &Globals) -> Result<Inventory, Failure> {
+    let (_, catalog, problems) = user_files::read_playbooks(globals)?;
+    Problems::check(problems)?;
+    let loaded =
+        load(ui, globals, |skipped| Ok(inventory::examine_skipping(&globals.file, catalog, skipped)))?;
+    loaded.map_or_else(|| user_files::inventory(globals), Ok)
+}
+
+/// Calls `examine` with more and more settings skipped until no error is left. Returns `None` if an
+/// error is left that skipping cannot avoid.
+fn load<T>(
+    ui: &Ui,
+    globals: &Globals,
+    examine: impl Fn(&[&str]) -> Result<(Option<T>, Vec<Problem>), Failure>,
+) -> Result<Option<T>, Failure> {
+    let file = globals.file.display().to_string();
+    let (mut skipped, mut warnings) = (Vec::new(), Vec::<String>::new());
+    loop {
+        let (loaded, mut errors) = examine(&skipped)?;
+        errors.retain(|problem| problem.severity == Severity::Error);
+        if errors.is_empty() {
+            for line in &warnings {
+                deprecations::print(ui, line);
+            }
+            return Ok(loaded);
+        }
+        let count = skipped.len();
+        for error in errors.iter().filter(|error| error.source.name == file) {
+            let Some(setting) = formerly_ignored_setting(error).filter(|new| !skipped.contains(new)) else {
+                continue;
+            };
+            skipped.push(setting);
+            warnings.push(format!(
+                "{}: warning[{CODE}]: this command skips `{setting}`, which `plan` refuses: {}",
+                error.place(),
+                error.message
+            ));
+        }
+        if skipped.len() == count {
+            return Ok(None);
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Loads the user's playbook and template directories, by default from next to the inventory.
+
+use std::path::{Path, PathBuf};
+
+use super::{bundle_dir, cluster_files};
+use crate::builtin::SourceFiles;
+use crate::cli::Globals;
+use crate::error::{Failure, Reason};
+use crate::expand::Resource;
+use crate::inventory::{self, Catalog, Inventory};
+use crate::playbook;
+use crate::problem::{Problem, Problems};
+use crate::render::Renderer;
+
+/// Returns the playbook files, the catalog of inventory tables that they define, and their problems.
+pub(crate) fn read_playbooks(
+    globals: &Globals,
+) -> Result<(SourceFiles, &'static Catalog, Vec<Problem>), Failure> {
+    let custom_dir = resolve_dir(globals.playbooks.as_deref(), &globals.file, "playbooks")?;
+    let (files, mut problems) = playbook::files(custom_dir.as_deref());
+    // Most runs have no custom playbooks, and can reuse the built-in catalog.
+    if custom_dir.is_none() {
+        return Ok((files, Catalog::built_in(), problems));
+    }
+    let (catalog, catalog_problems) = Catalog::of(&files);
+    problems.extend(catalog_problems);
+    Ok((files, catalog, problems))
+}
+
+/// Loads only the inventory, including the tables that custom playbooks define.
+pub(crate) fn inventory(globals: &Globals) -> Result<Inventory, Failure> {
+    let (_, catalog, problems) = read_playbooks(globals)?;
+    Problems::check(problems)?;
+    Ok(inventory::load(&globals.file, catalog)?)
+}
+
+/// Attaches the user's local files to the resources that need them.
+pub(crate) fn attach_local_files(
+    resources: &mut [Resource],
+    file: &Path,
+    playbooks: &SourceFiles,
+    templates: &Renderer,
+) {
+    bundle_dir::attach_bundled_images(resources, file);
+    cluster_files::attach_cluster_files(resources, file, playbooks, templates);
+}
+
+/// Returns the `named` directory, which must exist, or else the directory `default` next to `file` if
+/// there is one.
+pub(crate) fn resolve_dir(
+    named: Option<&Path>,
+    file: &Path,
+    default: &str,
+) -> Result<Option<PathBuf>, Failure> {
+    if let Some(path) = named {
+        if path.is_dir() {
+            return Ok(Some(path.to_owned()));
+        }
+        return Err(Failure::new(Reason::Usage, format!("{} is not a directory", path.display())));
+    }
+    let default_dir = file.with_file_name(default);
+    Ok(default_dir.is_dir().then_some(default_dir))
+}

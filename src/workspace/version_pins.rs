@@ -1,0 +1,86 @@
+//! Checks the versions pinned in the inventory against the packages and downloads in the playbooks.
+
+use std::collections::BTreeSet;
+
+use crate::expand::Resource;
+use crate::inventory::{Inventory, nearest};
+use crate::problem::Problem;
+use crate::resource::Kind;
+use crate::span::SourceLocation;
+
+/// Returns a problem for each entry of `packages.versions` whose package no step installs.
+pub(crate) fn unused_version_pins(inventory: &Inventory, resources: &[Resource]) -> Vec<Problem> {
+    let package = |resource: &Resource| match &resource.kind {
+        Kind::Package(package) => Some(package.name.clone()),
+        _ => None,
+    };
+    let known: BTreeSet<String> = resources.iter().filter_map(package).collect();
+    let unknown = inventory.packages.versions.keys().filter(|name| !known.contains(*name));
+    let problem = |name: &String| {
+        let path = format!("packages.versions.{name}");
+        let location = inventory.name_of(&path, name)?;
+        let message = format!("`{path}` has no effect: no step installs {name:?}");
+        let help = match nearest(name, known.iter().map(String::as_str)) {
+            Some(near) => format!("did you mean {near:?}?"),
+            None => format!(
+                "the playbooks install these packages: {}",
+                known.iter().cloned().collect::<Vec<_>>().join(", ")
+            ),
+        };
+        Some(Problem::error(&location.source, "HAC-E043", location.span, message).help(help))
+    };
+    unknown.filter_map(problem).collect()
+}
+
+/// Returns a problem for each requested version that has no pinned download, once per inventory
+/// key.
+pub(crate) fn unpinned_downloads(inventory: &Inventory, resources: &[Resource]) -> Vec<Problem> {
+    let mut reported = BTreeSet::new();
+    let problem = |resource: &Resource| {
+        let Kind::Download(download) = &resource.kind else { return None };
+        let (requested, path) = (&download.version, format!("{}.version", resource.playbook));
+        if download.files_for_version().next().is_some() || !reported.insert(path.clone()) {
+            return None;
+        }
+        let location = inventory.written(&path).unwrap_or_else(|| SourceLocation::clone(&resource.place));
+        let mut available: Vec<&str> = download.files.iter().map(|file| &*file.version).collect();
+        available.dedup();
+        let message = format!(
+            "cannot download version {requested}: step \"{}\" has no pinned checksum for it",
+            resource.step
+        );
+        let help =
+            format!("use one of {}, or add this version's SHA-256 to the playbook", available.join(", "));
+        Some(Problem::error(&location.source, "HAC-E099", location.span, message).help(help))
+    };
+    resources.iter().filter_map(problem).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::expand::expand;
+    use crate::render::Renderer;
+    use crate::{inventory, playbook};
+
+    fn expand_with_versions(versions: &str) -> (Inventory, Vec<Resource>) {
+        let text = format!("{}{versions}", include_str!("../../inventories/lab.toml"));
+        let inventory = inventory::parse("cluster.toml", text.as_bytes()).unwrap();
+        let renderer = Renderer::new(None, None);
+        let resources = expand(&playbook::built_in().unwrap(), &inventory.context(), &renderer).unwrap();
+        (inventory, resources)
+    }
+
+    #[test]
+    fn a_pin_for_an_unknown_package_is_an_error() {
+        let (inventory, resources) =
+            expand_with_versions("postgresql-17 = \"17.6-0+deb13u1\"\n\"etcd-sever\" = \"3.5.16-4\"\n");
+        let [problem] = &unused_version_pins(&inventory, &resources)[..] else { panic!("not one problem") };
+        insta::assert_snapshot!(problem, @r#"cluster.toml:121:2: error[HAC-E043]: `packages.versions.etcd-sever` has no effect: no step installs "etcd-sever""#);
+        assert_eq!(problem.help.as_deref(), Some("did you mean \"etcd-server\"?"));
+        let pinned = |r: &&Resource| matches!(&r.kind, Kind::Package(p) if p.version.as_deref() == Some("17.6-0+deb13u1"));
+        let found: Vec<&str> = resources.iter().filter(pinned).map(|r| r.id.as_str()).collect();
+        let hosts = ["node1", "node2", "node3", "nas"].map(|host| format!("{host}/package:postgresql-17"));
+        assert_eq!(found, hosts);
+    }
+}
