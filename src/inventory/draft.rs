@@ -210,7 +210,7 @@ mod tests {
     #[test]
     fn generates_a_commented_inventory() {
         insta::assert_snapshot!(InventoryDraft { postgres: 15, ..draft(2, true, false) }.text(), @r#"
-        # One file for the whole cluster. `hacluster explain TABLE` lists what a table may have.
+        # Inventory of the whole cluster. `hacluster explain TABLE` lists the keys of a table.
 
         [cluster]
         name = "cold"
@@ -230,22 +230,22 @@ mod tests {
         name    = "node2"
         address = "192.168.15.102"
 
-        # It has a vote and no data.
+        # Witness: has an etcd vote but stores no data.
         [[node]]
         name    = "witness"
         address = "192.168.15.13"
         roles   = ["-postgres", "-patroni", "-keepalived"]
 
-        # Applications connect here: it is always on the machine that leads. Keep it out of
-        # the addresses that your router hands out (DHCP).
+        # Applications connect to this virtual IP, which follows the primary. Keep it outside
+        # your router's DHCP range.
         [vip]
         database = "192.168.15.200"
 
         [postgres]
-        preset  = "fast"                  # how soon a standby takes over: `hacluster explain postgres.preset`
+        preset  = "fast"                  # failover speed: see `hacluster explain postgres.preset`
         version = 15
 
-        # An application of yours: `hacluster status --dsn` says how it connects.
+        # Example application. `hacluster status --dsn` prints its connection string.
         [[postgres.user]]
         name = "app"
 

@@ -224,7 +224,7 @@ mod tests {
         max_wal_senders = "10"
         work_mem = "8MB"
 
-        # MD5 keeps its password: set it anew, or it cannot log in.
+        # This role has an MD5 password and cannot log in until you reset the password.
         [[postgres.user]]
         name = "app"
         set_password = false

@@ -139,6 +139,7 @@ async fn run_preflight_checks(
         reading.selected_changes(),
     ));
     reading.refusals.extend(first_run_refusals);
+    reading.refusals.extend(requirements::lost_timescaledb_extension(world, &reading.observed));
     reading.refusals.extend(requirements::major_version_mismatch(
         world,
         &reading.observed,

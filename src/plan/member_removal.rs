@@ -131,10 +131,10 @@ mod tests {
             describe(&[(patroni, "node1", true, unit()), (etcd, "node1", true, member("node1"))]),
             describe(&[(patroni, "node1", false, unit())]),
         ].join("\n"), @"
-        etcd does without nas-a, nas-b; votes: 5 before, 3 after; votes that may be lost: 1 before, 0 after
-        patroni does without nas; standbys that stream: 3 before, 2 after
-        etcd does without node1; votes: 5 before, 4 after; votes that may be lost: 1 before, 0 after
-        patroni does without node1; node1 leads: another takes over, some seconds without writes; standbys that stream: 3 before, 2 after
+        etcd loses nas-a, nas-b; voting members: 5 before, 3 after; member failures tolerated: 1 before, 0 after
+        Patroni loses nas; streaming replicas: 3 before, 2 after
+        etcd loses node1; voting members: 5 before, 4 after; member failures tolerated: 1 before, 0 after
+        Patroni loses node1; node1 is the primary, so writes stop for a few seconds while a replica takes over; streaming replicas: 3 before, 2 after
         patroni is removed entirely, with all its members
         ");
         assert_eq!(describe(&[]), "");

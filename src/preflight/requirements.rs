@@ -48,6 +48,24 @@ pub(crate) fn major_version_mismatch<'a>(
     ))
 }
 
+/// Returns a refusal if `[timescaledb]` installed the extension in the release that last applied the
+/// cluster. The same table now describes a separate server, so `apply` would stop loading the extension.
+pub(crate) fn lost_timescaledb_extension(world: &World, observed: &ObservedState) -> Option<String> {
+    let had_extension = |(_, ledger): (&str, Ledger)| {
+        let has = |key: &str, value: &str| ledger.inventory.get(key).is_some_and(|stored| stored == value);
+        has("timescaledb.enabled", "true") && has("timescaledb.mode", "\"cluster\"")
+    };
+    // Only the ledgers of the first release have these keys, and reading headers is much cheaper.
+    let is_first_release = observed.ledger_heads().any(|(_, header)| header.version < 3);
+    let is_lost =
+        is_first_release && !world.inventory.postgres.timescaledb && observed.ledgers().any(had_extension);
+    is_lost.then(|| {
+        "the cluster uses the TimescaleDB extension, but [timescaledb] now describes a separate server; \
+         replace the table with `timescaledb = true` in [postgres]"
+            .to_owned()
+    })
+}
+
 /// Returns a message for each host that has selected changes and lacks its configured network
 /// interface.
 pub(crate) fn missing_interfaces<'a>(
@@ -133,6 +151,23 @@ mod tests {
         assert!(refused(None, "15", false).is_some(), "all servers are stopped");
         assert_eq!(refused(None, "15", true), None, "`upgrade` took it over");
         assert_eq!(refused(Some(17), "17", true), None);
+    }
+
+    #[test]
+    fn the_timescaledb_extension_of_the_first_release_is_not_dropped() {
+        let refusal = |mode: &str, setting: &str| {
+            let dir = tempfile::tempdir().unwrap();
+            let file = dir.path().join("cluster.toml");
+            let text = include_str!("../../inventories/lab.toml");
+            std::fs::write(&file, text.replace("[postgres]\n", &format!("[postgres]\n{setting}\n"))).unwrap();
+            let ledger = include_str!("../../tests/compat/d008000/ledger.json").replace("separate", mode);
+            let facts = Facts { ledger: Some(ledger), ..Facts::default() };
+            let observed = ObservedState::new([("node1".to_owned(), facts)].into(), BTreeMap::new(), 1);
+            lost_timescaledb_extension(&load_workspace(file), &observed)
+        };
+        assert!(refusal("cluster", "").is_some());
+        assert_eq!(refusal("cluster", "timescaledb = true"), None);
+        assert_eq!(refusal("separate", ""), None);
     }
 
     #[test]

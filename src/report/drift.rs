@@ -217,7 +217,7 @@ mod tests {
           file:/etc/a on n1, n2: its content was edited
 
         Pending: not applied yet
-          unit:b.service on n1: owes a restart (an apply was cut)
+          unit:b.service on n1: pending restart (an apply was cut)
 
         Unreadable: the current state could not be determined
           unit:c.service on n1 (systemctl did not answer)

@@ -55,9 +55,9 @@ mod tests {
         let left = HostIdentity { running, ..HostIdentity::default() };
         let lines = [None, Some(&held), Some(&left), Some(&HostIdentity::default())]
             .map(|who| text("n1", who, UnreachableKind::Untrusted));
-        insta::assert_snapshot!(lines.concat(), @r"
+        insta::assert_snapshot!(lines.concat(), @"
         n1: lock state unknown: the node presents an untrusted host key
-        n1: held by eve on laptop, hacluster apply, for 4 s, now at n1/package:a
+        n1: held by eve on laptop, hacluster apply, for 4 s, currently applying n1/package:a
         n1: free, but interrupted run r1 left n1/package:a running; the next run will wait for it
         n1: free
         ");

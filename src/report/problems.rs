@@ -111,7 +111,20 @@ mod tests {
             .label("one")
             .also(6..15, "the other")
             .help("make them equal");
-        insta::assert_snapshot!(text(std::slice::from_ref(&problem), OutputStyle::default()), @"");
+        insta::assert_snapshot!(text(std::slice::from_ref(&problem), OutputStyle::default()), @r#"
+        HAC-E010
+
+          × a and b differ
+           ╭─[cluster.toml:1:1]
+         1 │ a = 1
+           · ──┬──
+           ·   ╰── one
+         2 │ b = "?[31m"
+           · ────┬────
+           ·     ╰── the other
+           ╰────
+          help: make them equal
+        "#);
         assert_eq!(json(&problem)["places"][1]["line"], 2);
         let many = |count| text(&vec![problem.clone(); count], OutputStyle::default());
         assert!(many(23).ends_with("and 3 more\n\n"));

@@ -68,7 +68,7 @@ async fn orphaned_resource_can_be_targeted() {
     let failure = case.save_allowed("directory:/srv/dat", allowed(), &hosts).await.unwrap_err();
     let error = failure.text(crate::report::ui::OutputStyle::default());
     insta::assert_snapshot!(error, @"
-    error: --target directory:/srv/dat: nothing in this cluster is called so
+    error: --target directory:/srv/dat: no resource, step or playbook matches
     hint: did you mean directory:/srv/data?
     ");
 }

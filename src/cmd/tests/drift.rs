@@ -153,13 +153,13 @@ async fn failure_of_a_confined_guard_is_inconclusive() {
         lines(&report).join("\n")
     };
     let no = "NONCE item 0\nready\nNONCE done 1";
-    insta::assert_snapshot!(findings_for(no, "").await, @"unreadable n1/command:guarded  (its guard says no where it can ask no service: it may need one. --trust-guards lets it; `sandboxed = true` in the step says that it needs none)");
+    insta::assert_snapshot!(findings_for(no, "").await, @"unreadable n1/command:guarded  (the guard failed in the sandbox, where it cannot reach any service; pass --trust-guards if it needs one, or set `sandboxed = true` in the step if it does not)");
     insta::assert_snapshot!(findings_for(no, ", sandboxed = true").await, @"drift n1/command:guarded is missing ()");
-    insta::assert_snapshot!(findings_for("NONCE item 0\n\nNONCE done 1", ", sandboxed = true").await, @"unreadable n1/command:guarded  (this host cannot keep its guard from changing anything (that takes unshare, setpriv and lsns); --trust-guards runs it all the same)");
+    insta::assert_snapshot!(findings_for("NONCE item 0\n\nNONCE done 1", ", sandboxed = true").await, @"unreadable n1/command:guarded  (this host cannot run the guard in a sandbox (requires unshare, setpriv and lsns); pass --trust-guards to run it without the sandbox)");
     // `sandboxed = false` is not trusted in a user's playbook, so the guard does not run.
     insta::assert_snapshot!(findings_for("", ", sandboxed = false").await, @"
-    unreadable n2/command:guarded  (its guard was not run: --trust-guards runs it)
-    unreadable n1/command:guarded  (its guard was not run: --trust-guards runs it)
+    unreadable n2/command:guarded  (the guard was not run: pass --trust-guards to run it)
+    unreadable n1/command:guarded  (the guard was not run: pass --trust-guards to run it)
     ");
     assert_eq!(findings_for("NONCE item 0\nready\nNONCE done 0", "").await, "");
 }
@@ -188,8 +188,8 @@ async fn unit_running_with_other_settings_is_drift() {
     let report = check(&project, &fake_probers(&hosts), true).await;
     insta::assert_snapshot!(lines(&report).join("\n"), @"
     drift n1/unit:router has read nothing since /etc/router changed; port is 2, not 1 ()
-    drift n1/unit:router overridden by /etc/systemd/system/router.service.d/x.conf, which hacluster does not manage (`apply --adopt /etc/systemd/system/router.service.d/x.conf` removes it; a step `file` of your own keeps it)
-    unreadable n2/unit:router  (what it uses is not known: the question failed with status 1)
+    drift n1/unit:router overridden by /etc/systemd/system/router.service.d/x.conf, which hacluster does not manage (remove the file with `apply --adopt /etc/systemd/system/router.service.d/x.conf`, or keep it by declaring it in a `file` step)
+    unreadable n2/unit:router  (the effective settings are unknown: the query failed with status 1)
     ");
     // Queries from a user's playbook do not run without --trust-guards.
     let quiet = fake_host_with(&converged_sections(&world, "n1"), &[]);

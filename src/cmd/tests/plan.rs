@@ -43,7 +43,7 @@ async fn a_converged_cluster_has_no_changes() {
     insta::assert_snapshot!(text(&project, &report), @"
     playbook base comes from playbooks/base.toml.
 
-    No changes. The cluster matches the configuration. (0.4 s, 2 hosts)
+    No changes. The cluster matches the configuration. (0.4 s, 2 nodes)
     ");
     assert_eq!(reachability_exit(&snapshot.observed), Exit::Clean);
 }
@@ -69,19 +69,20 @@ async fn each_change_has_a_reason_and_shows_no_secret() {
     let output: String = report.json().iter().map(ToString::to_string).chain([text.clone()]).collect();
     assert_eq!((world.masked(&output) == output, output.contains("older")), (true, false), "{output}");
     insta::assert_snapshot!(text, @r"
+
     base: what every host has
       ~ file:/etc/route, on n2 (because network.gateway changed (cluster.toml:6))
           @@ -1,2 +1,2 @@
-          -via (earlier value)
+          -via 10.0.0.1
           +via 10.0.0.2
            password (patroni.rest)
       ~ unit:router will restart, on n1, n2 (because file:/etc/route changes)
-      + package:curl, on n1 (the host moved away from what was last applied)
+      + package:curl, on n1 (drift: changed outside hacluster)
       ? command:guarded, on n1 (known after n1/phase:packages)
-      ~ file:/etc/route, on n1 (because network.gateway changed (cluster.toml:6); the host moved too)
+      ~ file:/etc/route, on n1 (because network.gateway changed (cluster.toml:6); also changed outside hacluster)
           mode: 0600 -> 0640
           @@ -1,2 +1,2 @@
-          -via (earlier value)
+          -via 10.0.0.1
           -password (earlier value)
           \ No newline at end of file
           +via 10.0.0.2
@@ -89,7 +90,7 @@ async fn each_change_has_a_reason_and_shows_no_secret() {
 
     playbook base comes from playbooks/base.toml.
 
-    Plan: 1 to add, 4 to change, 0 to remove. 1 known only later. (0.4 s, 2 hosts)
+    Plan: 1 to add, 4 to change, 0 to remove. 1 known after apply. (0.4 s, 2 nodes)
     ");
 }
 
@@ -101,17 +102,18 @@ async fn unreachable_host_defers_only_its_own_steps() {
         plan(&project, &fake_probers(&[("n1", bare), ("n2", disconnecting_host())])).await;
     assert_eq!(reachability_exit(&snapshot.observed), Exit::Unreachable);
     insta::assert_snapshot!(text(&project, &report), @r#"
+
     base: what every host has
-      + package:curl, on n1 (the host moved away from what was last applied)
+      + package:curl, on n1 (drift: changed outside hacluster)
       ? command:guarded, on n1 (known after n1/phase:packages)
 
-    ! n2 does not answer: 4 steps deferred
-        n2: the connection was lost during a script: its outcome is unknown, probe again
+    ! n2 is unreachable: 4 steps deferred
+        n2: the connection was lost while a script was running: its outcome is unknown, so check the state of the host
         cluster.toml:14: address = "10.0.0.12"
 
     playbook base comes from playbooks/base.toml.
 
-    Plan: 1 to add, 0 to change, 0 to remove. 1 known only later. (0.4 s, 1 host)
+    Plan: 1 to add, 0 to change, 0 to remove. 1 known after apply. (0.4 s, 1 node)
     "#);
 }
 
@@ -134,11 +136,12 @@ async fn a_selection_is_counted_and_the_rest_is_deferred() {
     };
     let (text, summary) = plan_selection("package:curl", "n1", true).await;
     insta::assert_snapshot!(text, @"
+
     base: what every host has
-      + package:curl, on n1 (the host moved away from what was last applied)
+      + package:curl, on n1 (drift: changed outside hacluster)
           installed = yes
 
-    Deferred, because not selected:
+    Deferred (not selected):
       n1/command:guarded (not selected with --target)
       n2/package:curl (n2 was not selected with --on)
       n2/command:guarded (n2 was not selected with --on)
@@ -146,14 +149,14 @@ async fn a_selection_is_counted_and_the_rest_is_deferred() {
     playbook base comes from playbooks/base.toml.
 
     1 of 4 changes selected (--target package:curl --on n1), 3 deferred.
-    Plan: 1 to add, 0 to change, 0 to remove. (0.4 s, 2 hosts)
+    Plan: 1 to add, 0 to change, 0 to remove. (0.4 s, 2 nodes)
     ");
     assert_eq!((&summary["selected"], &summary["left_out"]), (&1.into(), &3.into()));
     insta::assert_snapshot!(plan_selection("unit:router", "", false).await.0, @"
     playbook base comes from playbooks/base.toml.
 
     0 of 4 changes selected (--target unit:router), 4 deferred.
-    No changes. Nothing to do in what was selected. (0.4 s, 2 hosts)
+    No changes. Nothing to do for the selected resources. (0.4 s, 2 nodes)
     ");
     assert!(
         plan_selection("", "", true).await.0.contains("\nPlan: 2 to add"),
@@ -206,13 +209,14 @@ async fn untrusted_host_is_distinguished_from_an_unreachable_one() {
             .await;
     assert_eq!(reachability_exit(&snapshot.observed), Exit::Unreachable);
     insta::assert_snapshot!(text(&project, &report), @"
-    ! n2 shows a host key that is not trusted: 4 steps deferred
+
+    ! n2 presents an untrusted host key: 4 steps deferred
         n2: its key has changed
         trust it
 
     playbook base comes from playbooks/base.toml.
 
-    No changes. Nothing to do on the hosts that answered. (0.4 s, 1 host)
+    No changes. Nothing to do on the reachable nodes. (0.4 s, 1 node)
     ");
     let mut world = project.workspace();
     let none = with_untrusted(fake_probers(&[]), &["n1", "n2"]);

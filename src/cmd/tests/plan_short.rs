@@ -13,10 +13,11 @@ async fn short_plan_groups_hosts_with_the_same_changes() {
     let hosts = ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&world, name), &[])));
     let (_, alike) = plan(&project, &fake_probers(&hosts)).await;
     insta::assert_snapshot!(alike.short_text(OutputStyle::default()), @"
-    COMPONENT  HOSTS   SERVICES         CHANGES
+
+    COMPONENT  NODES   SERVICES         CHANGES
     base       n1, n2  router restarts  ~ file:/etc/route
 
-    Plan: 0 to add, 4 to change, 0 to remove. (0.4 s, 2 hosts)
+    Plan: 0 to add, 4 to change, 0 to remove. (0.4 s, 2 nodes)
     ");
     let hosts = [
         ("n1", fake_host_with(&converged_sections(&world, "n1"), &bare)),
@@ -24,20 +25,22 @@ async fn short_plan_groups_hosts_with_the_same_changes() {
     ];
     let (_, other) = plan(&project, &fake_probers(&hosts)).await;
     insta::assert_snapshot!(other.short_text(OutputStyle::default()), @"
-    COMPONENT  HOSTS  SERVICES         CHANGES
-    base       n2     router restarts  ~ file:/etc/route
-    base       n1     router restarts  1 to add, 2 to change, 1 known only later
 
-    Plan: 1 to add, 4 to change, 0 to remove. 1 known only later. (0.4 s, 2 hosts)
+    COMPONENT  NODES  SERVICES         CHANGES
+    base       n2     router restarts  ~ file:/etc/route
+    base       n1     router restarts  1 to add, 2 to change, 1 known after apply
+
+    Plan: 1 to add, 4 to change, 0 to remove. 1 known after apply. (0.4 s, 2 nodes)
     ");
     let (_, with_unreachable) =
         plan(&project, &fake_probers(&[hosts[0].clone(), ("n2", disconnecting_host())])).await;
     insta::assert_snapshot!(with_unreachable.short_text(OutputStyle::default()), @"
-    COMPONENT  HOSTS  SERVICES         CHANGES
-    base       n1     router restarts  1 to add, 2 to change, 1 known only later
 
-    ! n2 does not answer
+    COMPONENT  NODES  SERVICES         CHANGES
+    base       n1     router restarts  1 to add, 2 to change, 1 known after apply
 
-    Plan: 1 to add, 2 to change, 0 to remove. 1 known only later. (0.4 s, 1 host)
+    ! n2 is unreachable
+
+    Plan: 1 to add, 2 to change, 0 to remove. 1 known after apply. (0.4 s, 1 node)
     ");
 }

@@ -118,7 +118,7 @@ async fn change_to_a_planned_resource_makes_the_plan_stale() {
     let case = SavedPlanFixture::new();
     case.save("", &[("n1", FILE_EDITED), ("n2", &[])]).await;
     let error = case.apply(&[("n1", FILE_EDITED_AGAIN), ("n2", &[])]).await.unwrap_err();
-    insta::assert_snapshot!(error, @"the saved plan is stale, nothing was done: what it would change is otherwise by now: n1/file:/etc/route");
+    insta::assert_snapshot!(error, @"the saved plan is stale, so nothing was changed: these resources have changed since it was saved: n1/file:/etc/route");
 }
 
 #[tokio::test]
@@ -148,7 +148,7 @@ async fn configuration_change_makes_the_plan_stale_but_a_comment_does_not() {
     case.project.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
     let template = case.project.file().with_file_name("templates/own/route.j2");
     fs::write(&template, "via {{ network.gateway }}\n").unwrap();
-    insta::assert_snapshot!(case.apply(&hosts).await.unwrap_err(), @"the saved plan is stale, nothing was done: the configuration changed since it was made: network.gateway (cluster.toml:8), template own/route.j2");
+    insta::assert_snapshot!(case.apply(&hosts).await.unwrap_err(), @"the saved plan is stale, so nothing was changed: the configuration has changed since it was created: network.gateway (cluster.toml:8), template own/route.j2");
 }
 
 #[tokio::test]
@@ -185,7 +185,7 @@ async fn modified_plan_file_is_rejected() {
     }
     check(&right).unwrap();
     let more = String::from_utf8(right).unwrap().replace("\"destroy\": false", "\"destroy\": true");
-    insta::assert_snapshot!(check(more.as_bytes()).unwrap_err().message, @"the saved plan is stale, nothing was done: it is not as it was saved: somebody changed the file, or it was damaged");
+    insta::assert_snapshot!(check(more.as_bytes()).unwrap_err().message, @"the saved plan is stale, so nothing was changed: the file was modified or corrupted after it was saved");
 }
 
 #[tokio::test]
@@ -224,9 +224,9 @@ async fn other_files_are_neither_overwritten_nor_read_as_plans() {
     let errors =
         [refused("x"), refused("{}"), refused(r#"{"hacluster_plan":1}"#), refused(r#"{"hacluster_plan":3}"#)];
     insta::assert_snapshot!(errors.join("\n"), @"
-    plan.json: it is no saved plan
-    plan.json: it is no saved plan
-    plan.json: it is a saved plan of version 1; this hacluster reads 3
-    plan.json: it is a damaged plan: missing field `program`
+    plan.json: not a saved plan
+    plan.json: not a saved plan
+    plan.json: unsupported saved plan format version 1 (expected 3)
+    plan.json: corrupt saved plan: missing field `program`
     ");
 }

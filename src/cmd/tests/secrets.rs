@@ -153,8 +153,8 @@ fn stale_secrets_are_rejected_after_any_rotation() {
     let failure = project.workspace().ensure_secrets(&given(&rotated_secrets), &quiet_ui()).unwrap_err();
     assert_eq!(failure.reason, Reason::Secrets);
     insta::assert_snapshot!(project.strip_dir(&failure.text(OutputStyle::default())), @"
-    error: secrets.toml: generation 0 of the secrets is here, and n2 was given generation 1: somebody changed them since; nothing was done
-    hint: take the newest secrets file: `git pull` where it is in git, else copy it from whoever applied last
+    error: secrets.toml: the local secrets (generation 0) are older than those applied to n2 (generation 1); nothing was changed
+    hint: get the latest secrets file with `git pull`, or copy it from the machine that ran the last apply
     hint: if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts
     ");
     assert_eq!(std::fs::read(project.store().path()).unwrap(), before);

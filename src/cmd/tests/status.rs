@@ -116,16 +116,16 @@ fn healthy_cluster_is_reported_as_healthy() {
     });
     let status = build_status(&three_node_workspace(), &found);
     insta::assert_snapshot!(status.text(OutputStyle::default()), @"
-    HOST  ETCD     PATRONI  STATE      TIMELINE  LAG      VIP
-    n1    healthy  leader   running    3         -        holds
+    NODE  ETCD     PATRONI  STATE      TIMELINE  LAG      VIP
+    n1    healthy  leader   running    3         -        yes
     n2    healthy  replica  streaming  3         0 B      -
     n3    leader   replica  streaming  3         3.0 MiB  -
 
     etcd leader     n3
-    votes           3 of 3 alive: 1 more vote can be lost
+    etcd quorum     3 of 3 alive: tolerates 1 more failure
     Patroni leader  n1
     VIP             10.0.0.200 on n1
-    owes            n2: keepalived.service owes a reload
+    action needed   n2: keepalived.service has a pending reload
 
     cold: healthy.
     ");
@@ -234,7 +234,7 @@ fn service_is_healthy_if_it_runs_and_passes_its_check() {
         assert!(!status.unknown.iter().any(|unknown| unknown.contains("redis")), "{:?}", status.unknown);
         format!("{line} | {}", troubles.join("; "))
     };
-    insta::assert_snapshot!(redis_status("active", 0), @"redis           1 of 2 well: n2 could not be looked at |");
-    insta::assert_snapshot!(redis_status("active", 1), @"redis           0 of 2 well | redis-server.service on n1 runs and fails its check");
-    insta::assert_snapshot!(redis_status("failed", 0), @"redis           0 of 2 well: n1 is failed, n2 could not be looked at | redis-server.service on n1 is failed");
+    insta::assert_snapshot!(redis_status("active", 0), @"redis           1 of 2 healthy: n2 could not be checked |");
+    insta::assert_snapshot!(redis_status("active", 1), @"redis           0 of 2 healthy | redis-server.service on n1 runs and fails its check");
+    insta::assert_snapshot!(redis_status("failed", 0), @"redis           0 of 2 healthy: n1 is failed, n2 could not be checked | redis-server.service on n1 is failed");
 }

@@ -90,16 +90,16 @@ fn certificate_expiring_in(days: u64) -> impl Fn(&mut KubernetesFact, &mut Facts
 fn healthy_cluster_shows_nodes_vip_and_certificate() {
     let status = cluster_status("self-signed", &[], certificate_expiring_in(60));
     insta::assert_snapshot!(status.text(OutputStyle::default()), @"
-    HOST  K3S
+    NODE  K3S
     n1    leader
     n2    healthy
     n3    healthy
     n4    agent
 
-    K3s servers     3 of 3 alive: 1 more vote can be lost
+    K3s servers     3 of 3 alive: tolerates 1 more failure
     K3s nodes       4 of 4 ready
     ingress VIP     10.0.0.100 on n2
-    its certificate until 2027-02-19
+    ingress cert    valid until 2027-02-19
 
     web: healthy.
     ");
@@ -123,23 +123,23 @@ fn nodes_that_are_not_ready_are_named() {
         nodes.insert("n9".into(), Health::Broken);
     });
     insta::assert_snapshot!(status.text(OutputStyle::default()), @"
-    HOST  K3S
+    NODE  K3S
     n1    leader
     n2    healthy
     n3    healthy
     n4    agent, DOWN
 
-    K3s servers     3 of 3 alive: 1 more vote can be lost
-    K3s nodes       1 of 4 ready, 1 not known
-    ingress VIP     10.0.0.100 on a host that is not known
-    its certificate until 2027-02-19
-    owes            n9 is not in the file: `kubectl delete node n9`
+    K3s servers     3 of 3 alive: tolerates 1 more failure
+    K3s nodes       1 of 4 ready, 1 unknown
+    ingress VIP     10.0.0.100 on an unknown node
+    ingress cert    valid until 2027-02-19
+    action needed   n9 is not in the inventory: run `kubectl delete node n9`
 
     web: unhealthy
-      n2 is not ready for pods
+      Kubernetes node n2 is not ready
       n4 has not joined Kubernetes
-      whether n3 is ready for pods is not known
-      who carries the VIP 10.0.0.100 is not known
+      the readiness of Kubernetes node n3 is unknown
+      the holder of the VIP 10.0.0.100 is unknown
     ");
 }
 
@@ -148,34 +148,34 @@ fn missing_facts_are_reported_as_unknown() {
     let status = cluster_status("dns01", &[], |kubernetes, _| *kubernetes = KubernetesFact::default());
     assert_eq!(status.troubles, [""; 0]);
     insta::assert_snapshot!(status.unknown.join("\n"), @"
-    whether n4 is ready for pods is not known
-    who carries the VIP 10.0.0.100 is not known
-    how long the certificate of the ingress is good is not known
+    the readiness of Kubernetes node n4 is unknown
+    the holder of the VIP 10.0.0.100 is unknown
+    the expiry date of the ingress certificate is unknown
     ");
     // Kubernetes takes almost a minute to notice that a node is down.
     let status = cluster_status("self-signed", &["n2", "n4"], certificate_expiring_in(60));
     insta::assert_snapshot!(status.text(OutputStyle::default()), @"
-    HOST       K3S
-    n1         leader
-    n2 (away)  not known
-    n3         healthy
-    n4 (away)  not known
+    NODE              K3S
+    n1                leader
+    n2 (unreachable)  unknown
+    n3                healthy
+    n4 (unreachable)  unknown
 
-    K3s servers     2 of 3 alive, 1 not known: the next loss may stop writes
-    K3s nodes       2 of 4 ready, 2 not known
-    ingress VIP     10.0.0.100 on a host that is not known
-    its certificate until 2027-02-19
+    K3s servers     2 of 3 alive, 1 unknown: one more failure may stop writes
+    K3s nodes       2 of 4 ready, 2 unknown
+    ingress VIP     10.0.0.100 on an unknown node
+    ingress cert    valid until 2027-02-19
 
-    ! n2 does not answer
+    ! n2 is unreachable
         no answer
 
-    ! n4 does not answer
+    ! n4 is unreachable
         no answer
 
-    web: not known whether it is healthy
-      how K3s on n2 is, nobody could say
-      whether n4 is ready for pods is not known
-      who carries the VIP 10.0.0.100 is not known
+    web: health unknown
+      the health of K3s on n2 is unknown
+      the readiness of Kubernetes node n4 is unknown
+      the holder of the VIP 10.0.0.100 is unknown
     ");
 }
 
@@ -215,14 +215,14 @@ fn certificate_is_a_warning_before_expiry_and_a_problem_after() {
         })),
     ];
     insta::assert_snapshot!(all.join("\n"), @"
-    until 2027-01-21 | Some(Calm) | 
-    ends on 2027-01-20: `hacluster apply` renews it | Some(Warning) | 
-    ends on 2027-01-02: bring a new one | Some(Warning) | 
-    expired on 2026-12-21: bring a new one | Some(Alarm) | the certificate of the ingress expired on 2026-12-21
-    until 2027-01-20 | Some(Calm) | 
-    ends on 2027-01-18: cert-manager did not renew it | Some(Warning) | 
-    expired on 2026-12-20: cert-manager did not renew it | Some(Alarm) | the certificate of the ingress expired on 2026-12-20
-     | None | cert-manager has no certificate for the ingress yet
+    valid until 2027-01-21 | Some(Normal) | 
+    expires on 2027-01-20: run `hacluster apply` to renew it | Some(Warning) | 
+    expires on 2027-01-02: provide a new certificate | Some(Warning) | 
+    expired on 2026-12-21: provide a new certificate | Some(Critical) | the ingress certificate expired on 2026-12-21
+    valid until 2027-01-20 | Some(Normal) | 
+    expires on 2027-01-18: cert-manager did not renew it | Some(Warning) | 
+    expired on 2026-12-20: cert-manager did not renew it | Some(Critical) | the ingress certificate expired on 2026-12-20
+     | None | cert-manager has not issued the ingress certificate yet
      | None | the ingress has no certificate on n1; the ingress has no certificate on n2; the ingress has no certificate on n3; the ingress has no certificate on n4
     ");
 }

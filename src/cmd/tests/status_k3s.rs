@@ -37,13 +37,13 @@ fn status_text(change: impl Fn(&str, &mut EtcdFact)) -> String {
 #[test]
 fn healthy_servers_are_reported_as_healthy() {
     insta::assert_snapshot!(status_text(|_, _| ()), @"
-    HOST   K3S
+    NODE   K3S
     node1  leader
     node2  healthy
     node3  healthy
 
-    K3s servers     3 of 3 alive: 1 more vote can be lost
-    K3s address     192.168.15.99 on node2
+    K3s servers     3 of 3 alive: tolerates 1 more failure
+    K3s API VIP     192.168.15.99 on node2
 
     kube: healthy.
     ");
@@ -57,17 +57,17 @@ fn down_server_orphaned_member_and_alarm_are_all_reported() {
         server.members.push(EtcdRow { id: "9".into(), name: "node9".into(), ..EtcdRow::default() });
     });
     insta::assert_snapshot!(text, @"
-    HOST   K3S
+    NODE   K3S
     node1  leader
     node2  DOWN
     node3  healthy
 
-    K3s servers     2 of 4 alive, 1 not known: whether they are a majority is not known
-    K3s address     192.168.15.99 on node2
+    K3s servers     2 of 4 alive, 1 unknown: quorum state is unknown
+    K3s API VIP     192.168.15.99 on node2
 
     kube: unhealthy
-      K3s's etcd takes no writes, its alarm is NOSPACE: make room with `etcdctl compact REVISION` and `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (CORRUPT: remove that member, and `hacluster apply` joins it anew)
-      K3s's etcd member node9 is not in the file: `hacluster apply` takes it out
+      K3s etcd rejects writes (alarm NOSPACE): free space with `etcdctl compact REVISION` and `etcdctl defrag --cluster`, then `etcdctl alarm disarm` (for CORRUPT, remove the affected member and run `hacluster apply` to rejoin it)
+      K3s etcd member node9 is not in the inventory: run `hacluster apply` to remove it
       K3s on node2 is not ready
     ");
 }
@@ -75,16 +75,16 @@ fn down_server_orphaned_member_and_alarm_are_all_reported() {
 #[test]
 fn unformed_cluster_is_unhealthy() {
     insta::assert_snapshot!(status_text(|_, server| *server = EtcdFact::default()), @"
-    HOST   K3S
+    NODE   K3S
     node1  DOWN
     node2  DOWN
     node3  DOWN
 
-    K3s servers     0 of 3 alive: no cluster was formed yet
-    K3s address     192.168.15.99 on nobody
+    K3s servers     0 of 3 alive: the cluster is not bootstrapped yet
+    K3s API VIP     192.168.15.99 on no node
 
     kube: unhealthy
-      K3s's etcd is not formed
-      nobody carries the VIP 192.168.15.99
+      K3s etcd is not bootstrapped
+      no node holds the VIP 192.168.15.99
     ");
 }

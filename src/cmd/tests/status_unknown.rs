@@ -47,20 +47,20 @@ fn unreachable_host_is_healthy_if_a_peer_reports_so() {
         with_unreachable_leader(Some(&peer(Some(true), Some(member_status("n1", true)))), Some(&leads), &[]);
     let status = build_status(&three_node_workspace(), &found);
     insta::assert_snapshot!(status.text(OutputStyle::default()), @"
-    HOST               ETCD     PATRONI  STATE      TIMELINE  LAG      VIP
-    n1 (by n2's word)  healthy  leader   streaming  3         -        holds
-    n2                 healthy  replica  streaming  3         0 B      -
-    n3                 leader   replica  streaming  3         3.0 MiB  -
+    NODE                 ETCD     PATRONI  STATE      TIMELINE  LAG      VIP
+    n1 (reported by n2)  healthy  leader   streaming  3         -        yes
+    n2                   healthy  replica  streaming  3         0 B      -
+    n3                   leader   replica  streaming  3         3.0 MiB  -
 
     etcd leader     n3
-    votes           3 of 3 alive: 1 more vote can be lost
-    Patroni leader  n1, by n2's word
-    VIP             10.0.0.200 on n1, by n2's word
+    etcd quorum     3 of 3 alive: tolerates 1 more failure
+    Patroni leader  n1 (reported by n2)
+    VIP             10.0.0.200 on n1 (reported by n2)
 
-    ! n1 does not answer
+    ! n1 is unreachable
         no route
 
-    cold: healthy, as far as hosts answered.
+    cold: healthy, but some nodes could not be checked.
     ");
     assert_eq!((status.troubles.len(), status.unknown.len()), (0, 0));
     assert_eq!(status.json()["members"][0]["by"], "n2");
@@ -73,23 +73,23 @@ fn unreachable_host_is_healthy_if_a_peer_reports_so() {
 fn host_without_a_peer_report_is_unknown() {
     let status = build_status(&three_node_workspace(), &with_unreachable_leader(None, None, &[]));
     insta::assert_snapshot!(status.text(OutputStyle::default()), @"
-    HOST       ETCD       PATRONI  STATE      TIMELINE  LAG      VIP
-    n1 (away)  not known  leader   not known  -         -        -
-    n2         healthy    replica  streaming  3         0 B      -
-    n3         leader     replica  streaming  3         3.0 MiB  -
+    NODE              ETCD     PATRONI  STATE      TIMELINE  LAG      VIP
+    n1 (unreachable)  unknown  leader   unknown    -         -        -
+    n2                healthy  replica  streaming  3         0 B      -
+    n3                leader   replica  streaming  3         3.0 MiB  -
 
     etcd leader     n3
-    votes           2 of 3 alive, 1 not known: the next loss may stop writes
-    Patroni leader  n1, by etcd's word alone
-    VIP             10.0.0.200 on a host that is not known
+    etcd quorum     2 of 3 alive, 1 unknown: one more failure may stop writes
+    Patroni leader  n1 (according to etcd only)
+    VIP             10.0.0.200 on an unknown node
 
-    ! n1 does not answer
+    ! n1 is unreachable
         no route
 
-    cold: not known whether it is healthy
-      how etcd member n1 is, nobody could say
-      how PostgreSQL on n1 is, nobody could say
-      who carries the VIP 10.0.0.200 is not known
+    cold: health unknown
+      the health of etcd member n1 is unknown
+      the health of PostgreSQL on n1 is unknown
+      the holder of the VIP 10.0.0.200 is unknown
     ");
     assert_eq!(status.troubles, Vec::<String>::new());
     assert_eq!(status.json()["members"][0]["health"], "unknown");
@@ -100,23 +100,23 @@ fn leader_that_peers_cannot_reach_is_unhealthy() {
     let found = with_unreachable_leader(Some(&peer(Some(false), None)), Some(&peer(None, None)), &[8, 2, 1]);
     let status = build_status(&three_node_workspace(), &found);
     insta::assert_snapshot!(status.text(OutputStyle::default()), @"
-    HOST               ETCD     PATRONI         STATE      TIMELINE  LAG      VIP
-    n1 (by n2's word)  DOWN     leader 8 s ago  no answer  -         -        -
-    n2                 healthy  replica         streaming  3         0 B      -
-    n3                 leader   replica         streaming  3         3.0 MiB  -
+    NODE                 ETCD     PATRONI         STATE        TIMELINE  LAG      VIP
+    n1 (reported by n2)  DOWN     leader 8 s ago  no response  -         -        -
+    n2                   healthy  replica         streaming    3         0 B      -
+    n3                   leader   replica         streaming    3         3.0 MiB  -
 
     etcd leader     n3
-    votes           2 of 3 alive: the next loss stops writes
-    Patroni leader  n1 8 s ago: it does not answer, and its lock has not expired yet
-    VIP             10.0.0.200 on nobody, by n2's word
+    etcd quorum     2 of 3 alive: one more failure stops writes
+    Patroni leader  n1 8 s ago: not responding, but its leader lock has not expired yet
+    VIP             10.0.0.200 on no node (reported by n2)
 
-    ! n1 does not answer
+    ! n1 is unreachable
         no route
 
     cold: unhealthy
-      etcd member n1 does not answer n2
-      Patroni on n1 does not answer n2: it was the leader 8 s ago
-      nobody carries the VIP 10.0.0.200
+      etcd member n1 is unhealthy or unreachable (reported by n2)
+      Patroni on n1 is not responding to n2: it was the leader 8 s ago
+      no node holds the VIP 10.0.0.200
     ");
     assert_eq!(status.unknown, Vec::<String>::new());
     assert_eq!(status.json()["patroni_leader"]["ago"], "8 s ago");

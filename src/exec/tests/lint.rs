@@ -39,10 +39,10 @@ fn invalid_template_is_reported_with_its_line() {
     let message = plan_result(&TestModel::tiny(steps, Some(dir.path())))
         .replace(&dir.path().display().to_string(), "templates");
     insta::assert_snapshot!(message, @r#"
-    templates/unit.j2:3:1: error[HAC-E096]: n2/file:/etc/x.service, line 3, would be wrong: Restart is "sometimes"
-      write one of no, on-success, on-failure, on-abnormal, on-watchdog, on-abort, always
-    templates/unit.j2:3:1: error[HAC-E096]: n1/file:/etc/x.service, line 3, would be wrong: Restart is "sometimes"
-      write one of no, on-success, on-failure, on-abnormal, on-watchdog, on-abort, always
+    templates/unit.j2:3:1: error[HAC-E096]: n2/file:/etc/x.service would be invalid at line 3: Restart is "sometimes"
+      use one of no, on-success, on-failure, on-abnormal, on-watchdog, on-abort, always
+    templates/unit.j2:3:1: error[HAC-E096]: n1/file:/etc/x.service would be invalid at line 3: Restart is "sometimes"
+      use one of no, on-success, on-failure, on-abnormal, on-watchdog, on-abort, always
     "#);
 }
 

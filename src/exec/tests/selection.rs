@@ -148,13 +148,13 @@ fn unknown_selector_is_reported_with_a_suggestion() {
         error_for("", "@etcd"),
         error_for("", "web*"),
     ].join("\n"), @"
-    --target n1/unit:b: nothing in this cluster is called so | did you mean n1/unit:a?
-    --target bas: nothing in this cluster is called so | did you mean base?
-    --target */unit:c*: nothing in this cluster is called so | it takes an id as plan prints it (NODE/KIND:NAME), KIND:NAME, PLAYBOOK/STEP, or a playbook (base); * and ? stand for any text
-    --on n3: there is no host n3 | did you mean n1? Known here: n1, n2
-    --on @node_exporterb: no host has the role node_exporterb | did you mean node_exporter? Known here: base, node_exporter
-    --on @etcd: no host has the role etcd | known here: base, node_exporter
-    --on web*: there is no host web* | known here: n1, n2
+    --target n1/unit:b: no resource, step or playbook matches | did you mean n1/unit:a?
+    --target bas: no resource, step or playbook matches | did you mean base?
+    --target */unit:c*: no resource, step or playbook matches | use a resource id as shown by plan (NODE/KIND:NAME), KIND:NAME, PLAYBOOK/STEP, or a playbook (base); * and ? are wildcards
+    --on n3: no node matches n3 | did you mean n1? Valid values: n1, n2
+    --on @node_exporterb: no node has the role node_exporterb | did you mean node_exporter? Valid values: base, node_exporter
+    --on @etcd: no node has the role etcd | valid values: base, node_exporter
+    --on web*: no node matches web* | valid values: n1, n2
     ");
 }
 

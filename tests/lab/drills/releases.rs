@@ -191,7 +191,11 @@ fn record(stage: &mut Stage, directory: &Path) -> Result {
     files.push(("saved.plan".to_owned(), read(&stage.workdir.path("old.plan"))?));
     files.push(("stored-secrets.toml".to_owned(), read(&stage.workdir.path("secrets.toml"))?));
     fs::create_dir_all(directory.join("json")).map_err(|error| error.to_string())?;
-    files.iter().try_for_each(|(name, text)| fs::write(directory.join(name), text).map_err(|e| e.to_string()))
+    let cache = stage.lab.cache.to_string_lossy();
+    files.iter().try_for_each(|(name, text)| {
+        let text = text.replace(&*cache, "~/.cache/hacluster-lab");
+        fs::write(directory.join(name), text).map_err(|error| error.to_string())
+    })
 }
 
 /// Returns the number of acknowledged rows and the longest time without a write.
