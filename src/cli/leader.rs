@@ -27,7 +27,7 @@ pub struct RestartArgs {
     pub name: String,
 }
 
-/// Delete a replica's data and copy it again from the primary.
+/// Delete a replica's data and copy it again from another member.
 ///
 /// Use this for a replica that can no longer catch up. Asks for confirmation on a terminal; without
 /// one, it proceeds.

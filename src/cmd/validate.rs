@@ -8,6 +8,7 @@ use crate::error::{Exit, Failure};
 use crate::inventory::Votes;
 use crate::problem::{Problem, Problems};
 use crate::report::problems;
+use crate::report::text::pluralize;
 use crate::report::ui::Ui;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::world::World;
@@ -43,8 +44,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     }
     let valid = ui.paint().green("valid");
     ui.print(&format!(
-        "{}: {valid}. {hosts} nodes, {resources} resources{}.",
+        "{}: {valid}. {}, {}{}.",
         world.name(),
+        pluralize(hosts, "node"),
+        pluralize(resources, "resource"),
         describe_votes(&votes)
     ))?;
     Ok(Exit::Clean)

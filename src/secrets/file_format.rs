@@ -9,8 +9,8 @@ use crate::pki::CertificateAuthority;
 use crate::secret::Secret;
 use crate::{format_version, plain_file};
 
-const FILE_HEADER: &str = "# The cluster's secrets. Keep this file safe and out of git: without it no host\n\
-    # can be added or rebuilt. Made by hacluster; 0600. `hacluster secrets` changes it.\n";
+const FILE_HEADER: &str = "# The cluster's secrets. Keep this file safe and out of git: without it, no node\n\
+    # can be added or rebuilt. Keep its mode at 0600, and change it with `hacluster secrets`.\n";
 
 /// The newest format of the file that this program reads, and the one it writes.
 pub(super) const VERSION: u32 = 1;

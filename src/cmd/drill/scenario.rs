@@ -80,7 +80,7 @@ impl<'w> DrillScenario<'w> {
             Fault::PauseLeader => format!("will have Patroni and PostgreSQL frozen for {duration} s"),
             Fault::PauseEtcd => format!("will have etcd frozen for {duration} s"),
             Fault::WipeStandby => {
-                "will have its data directory wiped and cloned again from the primary".to_owned()
+                "will have its data directory wiped and cloned from another member".to_owned()
             }
             Fault::FillDisk => {
                 format!(

@@ -165,7 +165,7 @@ impl LeaderAction<'_> {
                 require_replica(name)?;
                 let call = format!("reinit {} {} --force --wait", quote(world.name()), quote(name));
                 let question = Some(format!(
-                    "This deletes the PostgreSQL data on {name} and copies it again from the primary, {leader}.\n\
+                    "This deletes the PostgreSQL data on {name} and copies it again from {leader} or a replica.\n\
                      Reinitialize {name} in cluster {}?",
                     world.name()
                 ));
