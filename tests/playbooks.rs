@@ -137,7 +137,7 @@ impl Cluster {
     /// Returns the rendered and redacted content of a file, after `change` has adjusted the facts
     /// of its host.
     fn file_text_with_facts(&self, id: &str, change: impl FnOnce(&mut Facts)) -> String {
-        let Kind::File(file) = self.resolved_kind(id, change) else { panic!("{id} is no file") };
+        let Kind::File(file) = self.resolved_kind(id, change) else { panic!("{id} is not a file") };
         self.secrets.mask().redact(file.text.as_ref().unwrap().expose())
     }
 }
@@ -245,7 +245,7 @@ fn clock_and_watchdog_follow_the_facts() {
             facts.identity.can_set_clock = true;
             facts.identity.watchdog = true;
         }) else {
-            panic!("{id} is no file")
+            panic!("{id} is not a file")
         };
         file.text.as_ref().unwrap().expose().to_owned()
     };

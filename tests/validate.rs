@@ -1,4 +1,4 @@
-//! Owns the tests of what `validate` finds beside the inventory's own rules: playbooks,
+//! Tests of the checks that `validate` runs in addition to the inventory rules: playbooks,
 //! limits, pins, keys and secrets, all in one run. No test here contacts a host.
 
 use std::fs;
@@ -7,7 +7,7 @@ use hacluster::secrets::{DecryptionPaths, Secrets, SecretsStore};
 
 use crate::cli::{TestProject, VALID_INVENTORY};
 
-/// `CODE place: sentence | help` of each problem, as JSON tells it.
+/// Returns each problem in the JSON output as `CODE location: message | help`.
 fn said(place: &TestProject) -> Vec<String> {
     let ended = place.run(&["validate", "--json"]);
     let lines = ended.out.lines().chain(ended.err.lines());
@@ -132,7 +132,7 @@ fn a_release_that_hosts_cannot_fetch_is_told_at_once() {
     insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.3+k3s1: step "airgap-images" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
 }
 
-/// The component of docs/guides/writing-playbooks.md, beside a file that asks for it.
+/// The component of docs/guides/writing-playbooks.md, with an inventory that enables it.
 #[test]
 fn a_component_of_the_users_own_has_a_table_like_any_other() {
     let page = include_str!("../docs/guides/writing-playbooks.md");

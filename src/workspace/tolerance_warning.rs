@@ -58,7 +58,7 @@ mod tests {
         assert_eq!(
             reduced_components(&parse("cluster.toml", LAB.as_bytes()).unwrap(), &fewer),
             [],
-            "more is no loss"
+            "a higher tolerance causes no warning"
         );
     }
 }

@@ -145,7 +145,7 @@ fn a_power_cut_during_a_change_rolls_back_at_boot() {
         assert_rolled_back(dir);
         if finished {
             assert!(!dir.join("units/hacluster-revert.service").exists());
-            assert!(!dir.join("state/debt/x.service").exists(), "it was paid by the start");
+            assert!(!dir.join("state/debt/x.service").exists(), "the start clears the marker");
             assert_eq!(run_with_unit("dash", dir, "hac_confirm id1").0, "reverted\n");
         }
         finished

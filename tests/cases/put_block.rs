@@ -39,7 +39,7 @@ fn a_block_is_added_updated_and_removed() {
         }
         assert_eq!(fs::metadata(&file).unwrap().permissions().mode() & 0o7777, 0o604);
         fs::write(&file, "# BEGIN hacluster\nours\ntheirs\n").unwrap();
-        assert!(!block("a\n").status.success(), "nobody knows where ours ends");
+        assert!(!block("a\n").status.success(), "the block has no end marker");
         assert_eq!(fs::read_to_string(&file).unwrap(), "# BEGIN hacluster\nours\ntheirs\n");
     }
 }

@@ -38,7 +38,7 @@ impl Artifact {
     /// Returns all artifacts with this name in index order, which is oldest first. Fails if there
     /// are none.
     pub fn all_named(name: &str) -> Result<Vec<Self>> {
-        let index = directory().ok_or("HACLUSTER_LAB_ARTIFACTS names no folder")?.join("index.toml");
+        let index = directory().ok_or("HACLUSTER_LAB_ARTIFACTS is not a directory")?.join("index.toml");
         let index: ArtifactIndex =
             toml::from_str(&read(&index)?).map_err(|e| format!("{}: {e}", index.display()))?;
         let found: Vec<Self> = index.program.into_iter().filter(|program| program.name == name).collect();

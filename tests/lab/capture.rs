@@ -63,7 +63,7 @@ impl PacketCapture {
             line.split(' ').next()?.parse::<u64>().ok()
         };
         let (Some(packets), Some(dropped)) = (count(" captured"), count(" dropped by kernel")) else {
-            return Err(format!("tcpdump does not say how much it saw: {}", output.describe()));
+            return Err(format!("tcpdump printed no packet count: {}", output.describe()));
         };
         ensure!(dropped == 0, "{dropped} of {packets} packets were not seen");
         Ok(FinishedCapture { packets, dir: self.dir })

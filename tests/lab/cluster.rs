@@ -77,7 +77,8 @@ impl ClusterClient {
     /// life of a cluster.
     pub fn identifiers(&self, host: &str) -> Result<(u64, String)> {
         let status: Value = parse_json(&self.etcdctl(host, "endpoint status -w json")?)?;
-        let etcd = status[0]["Status"]["header"]["cluster_id"].as_u64().ok_or("etcd tells no cluster id")?;
+        let etcd =
+            status[0]["Status"]["header"]["cluster_id"].as_u64().ok_or("etcd reports no cluster id")?;
         let response: Value = parse_json(&self.patroni_get(address(host), "/patroni")?)?;
         Ok((etcd, string_field(&response, "database_system_identifier")))
     }
@@ -177,7 +178,11 @@ impl ClusterClient {
         ensure!(healthy.len() >= expected && learners == 0, "etcd: {healthy:?} healthy, {learners} learners");
         self.patroni_get(VIP, "/primary")?;
         let holders = self.vip_holders(hosts)?;
-        ensure!(holders == [leaders[0].name.clone()], "{VIP} is on {holders:?}, {} leads", leaders[0].name);
+        ensure!(
+            holders == [leaders[0].name.clone()],
+            "{VIP} is on {holders:?}, {} is the leader",
+            leaders[0].name
+        );
         Ok(leaders[0].name.clone())
     }
 
@@ -192,7 +197,7 @@ impl ClusterClient {
         let host = HOSTS[0];
         let (_, leader) = self.etcd_health(host)?;
         let voters = self.etcd_members(host)?;
-        let current = voters.iter().find(|v| v.name == leader).ok_or("etcd's leader is no member")?;
+        let current = voters.iter().find(|v| v.name == leader).ok_or("etcd's leader is not a member")?;
         if is_wanted(current) {
             return Ok(leader);
         }
@@ -202,7 +207,7 @@ impl ClusterClient {
             self.etcdctl_at(host, &current.client_url, &format!("move-leader {:x} 2>&1", target.id))?;
         wait_for("etcd's leader", seconds(10), Duration::from_millis(200), || {
             let (_, leader) = self.etcd_health(host)?;
-            if leader == target.name { Ok(leader) } else { Err(format!("{leader} leads; {output}")) }
+            if leader == target.name { Ok(leader) } else { Err(format!("{leader} is the leader; {output}")) }
         })
     }
 }

@@ -67,7 +67,7 @@ impl Output {
         let found = ["panicked at", "stack backtrace", "\u{1b}"]
             .iter()
             .find(|marker| self.combined().contains(**marker));
-        found.map_or(Ok(()), |marker| Err(format!("{marker:?} in what was said: {}", self.describe())))
+        found.map_or(Ok(()), |marker| Err(format!("{marker:?} in the output: {}", self.describe())))
     }
 
     /// Returns stdout followed by stderr.

@@ -122,7 +122,7 @@ fn check_invariants(samples: &SamplesByHost, allowed_down: &[&str]) -> Result<f6
     for host in HOSTS {
         let coverage =
             coverage_percent(samples.get(host).map_or(&[], Vec::as_slice), allowed_down.contains(&host));
-        ensure!(coverage >= MIN_COVERAGE, "looks cover only {coverage:.0} % of the time of {host}");
+        ensure!(coverage >= MIN_COVERAGE, "polls cover only {coverage:.0} % of the time of {host}");
         lowest = lowest.min(coverage);
     }
     let mut times: Vec<f64> = samples.values().flatten().map(|sample| sample.at).collect();
@@ -194,7 +194,7 @@ fn self_test() -> Result {
     };
     ensure!(error_for(row('P', true, 1), row('S', false, 0)).is_empty(), "a healthy cluster is refused");
     for (expected, node1, node2) in [
-        ("looks cover only 0 %", rows(0.95, 'P', true, 1), rows(0.95, 'P', true, 1)),
+        ("polls cover only 0 %", rows(0.95, 'P', true, 1), rows(0.95, 'P', true, 1)),
         ("two primaries", row('P', false, 1), row('P', false, 1)),
         ("two holders", row('P', true, 1), row('S', true, 1)),
         ("two members of Patroni", row('-', false, 1), row('-', false, 1)),

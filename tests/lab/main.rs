@@ -17,9 +17,9 @@
     clippy::print_stdout,
     clippy::print_stderr,
     clippy::exit,
-    reason = "a table for people and an exit code are what this program is for"
+    reason = "this program prints a table and sets an exit code"
 )]
-#![allow(unreachable_pub, reason = "nothing of a program can be reached from outside")]
+#![allow(unreachable_pub, reason = "a binary exports nothing")]
 
 mod artifacts;
 mod browser;
@@ -59,17 +59,17 @@ use runner::{Drill, Tier, coverage_problems, run_suite, should_keep_lab};
 
 const HELP: &str = "cargo test --test lab [-- NAME...]
 
-Runs the drills of these names, or whose name contains one of NAME, or that show a case
-of the matrix of faults of that NAME (F23); all of the tier without NAME.
-HACLUSTER_LAB=full      also the slow ones
-HACLUSTER_LAB=vagrant   on virtual machines; what Vagrant cannot do is skipped
-HACLUSTER_LAB_SLOWER=5  all limits of time are so many times as long: for emulated machines
-HACLUSTER_LAB_KEEP=1    leave the lab as it is at the end
-HACLUSTER_LAB_TIMES=3   each drill so many times
-HACLUSTER_LAB_RECORD=1  add what was measured to tests/lab/figures.toml
-HACLUSTER_LAB_FROM=DIR  start from the snapshot in a lab that was left; DIR has its secrets
-HACLUSTER_LAB_BINARY=F  another hacluster than the one just built
-HACLUSTER_LAB_ARTIFACTS=DIR  K3s and others that no registry has, with an index.toml";
+Runs the drills that match a NAME: a drill name, part of one, or the ID of a case in the
+fault matrix (F23). Without NAME, runs all drills of the tier.
+HACLUSTER_LAB=full      include the slow drills
+HACLUSTER_LAB=vagrant   use virtual machines, and skip drills that Vagrant cannot run
+HACLUSTER_LAB_SLOWER=5  multiply all time limits, for emulated machines
+HACLUSTER_LAB_KEEP=1    leave the lab running at the end
+HACLUSTER_LAB_TIMES=3   repeat each drill
+HACLUSTER_LAB_RECORD=1  add the measurements to tests/lab/figures.toml
+HACLUSTER_LAB_FROM=DIR  start from the snapshot of a kept lab; DIR contains its secrets
+HACLUSTER_LAB_BINARY=F  test this hacluster binary instead of the one just built
+HACLUSTER_LAB_ARTIFACTS=DIR  K3s and other files that no registry has, with an index.toml";
 
 const COVERAGE_TEST: &str = "every_case_of_the_matrix_is_in_one_place";
 
@@ -95,7 +95,7 @@ fn main() {
     let names: Vec<String> = args.into_iter().filter(|a| !a.starts_with("--")).collect();
     let problems = coverage_problems(&[drills::lanes().concat(), drills::LAST.to_vec()].concat());
     if !problems.is_empty() {
-        exit_with_error(&format!("the matrix of faults:\n{}", problems.join("\n")));
+        exit_with_error(&format!("the fault matrix is inconsistent:\n{}", problems.join("\n")));
     }
     if names != [COVERAGE_TEST] {
         run_selected_drills(&names);

@@ -36,65 +36,65 @@ const fn case(id: &'static str, expected: &'static str, coverage: Coverage) -> F
 
 /// All cases, sorted by ID.
 pub const MATRIX: [FaultCase; 58] = [
-    blocker("F01", "control killed at every boundary: resumed, equal to a twin", Drill),
+    blocker("F01", "control killed at every boundary: resumes to the same result", Drill),
     blocker("F02", "Ctrl-C: no new steps, exit 5, lock free, resumable", Drill),
-    case("F04", "terminal closed: as Ctrl-C; a closed pipe is no panic", Drill),
-    case("F05", "control's disk full: nothing is done that no journal holds", Drill),
-    blocker("F07", "two operators at once: one runs, the other names him (exit 1)", Drill),
-    blocker("F08", "stale lock: free in 35 s, the next run adopts and says so", Drill),
+    case("F04", "terminal closed: like Ctrl-C; a closed pipe does not panic", Drill),
+    case("F05", "control disk full: no change without a journal record", Drill),
+    blocker("F07", "two operators: one runs, the other names the holder (exit 1)", Drill),
+    blocker("F08", "stale lock: free in 35 s; the next run adopts and reports it", Drill),
     blocker("F10", "host edited after the plan: refused (exit 1), named, 0 effects", Drill),
     case("F11", "saved plan tampered with: refused, 0 effects", Drill),
-    case("F13", "holder returns as a zombie: 0 effects by it", Drill),
+    case("F13", "former lock holder returns: its steps have no effect", Drill),
     case("F14", "leader moves after the plan: order recomputed, leader last", Drill),
-    blocker("F16", "link drops in a silent step: found again, done once", Drill),
-    blocker("F17", "link drops in a printing step: found again, done once", Drill),
-    case("F19", "sshd restarted by our own step: reconnected, confirmed, gone on", Drill),
-    blocker("F20", "sshd locks us out: taken back, login works in <= 40 s", Drill),
+    blocker("F16", "link drops in a quiet step: reconnected, done once", Drill),
+    blocker("F17", "link drops in a printing step: reconnected, done once", Drill),
+    case("F19", "sshd restarted by a step: reconnected, confirmed, continued", Drill),
+    blocker("F20", "sshd lockout: rolled back, login works in <= 40 s", Drill),
     blocker("F22", "many steps at once: one connection a host, 0 refused", Drill),
-    blocker("F23", "changed host key: refused (exit 4), both prints, way to pin", Drill),
-    case("F25", "unknown host: refused (exit 4), way to pin", Drill),
+    blocker("F23", "changed host key: exit 4, both fingerprints, pin command shown", Drill),
+    case("F25", "unknown host: refused (exit 4), pin command shown", Drill),
     case("F26", "revoked host key: refused (exit 4)", Drill),
     case("F28", "10 % of packets lost: done, or a clean second try", Drill),
-    case("F29", "sudo broken: that host left out (exit 4), the line that helps", Drill),
+    case("F29", "sudo fails: host skipped (exit 4), sudoers line shown", Drill),
     case("F31", "hostile output: capped, escaped", Test("a_hundred_megabytes_cost_no_memory")),
     blocker("F32", "host reboots in a step: seen, read again, resumed", Drill),
-    blocker("F34", "disk full: refused before; in the middle the old file stays", Drill),
+    blocker("F34", "disk full: refused up front; mid-run, the old file is kept", Drill),
     case("F35", "no inodes: as with a full disk", Drill),
-    case("F37", "/tmp full and noexec: no matter", Drill),
-    blocker("F38", "apt locked: waited for with the holder named, given up in time", Drill),
-    blocker("F40", "mirror down: told, no service's file before its package", Drill),
+    case("F37", "/tmp full and noexec: no effect", Drill),
+    blocker("F38", "apt locked: waits, names the holder, and times out", Drill),
+    blocker("F40", "mirror down: reported; no service file before its package", Drill),
     case("F41", "repository's signature wrong or expired: refused, 0 packages", Drill),
-    case("F43", "a package asks about its file: no question, ours stays", Drill),
+    case("F43", "dpkg conffile conflict: no prompt, the managed file is kept", Drill),
     blocker(
         "F44",
         "download cut or flipped: never executed",
         Later("downloads come with K3s and cloudflared"),
     ),
-    case("F46", "clock wrong: refused; no time server: no matter", Drill),
+    case("F46", "clock wrong: refused; no time server: no effect", Drill),
     blocker("F47", "DNS dead on hosts: no write missed, apply goes on", Drill),
     case("F49", "cloned machines: refused before anything", Test("each_blocker_is_reported_with_a_fix")),
     case("F50", "immutable file: the attribute is named", Test("what_cannot_be_changed_is_named")),
-    case("F52", "mask 000: modes exact", Drill),
-    case("F53", "leftovers of a run: gone or adopted", Drill),
+    case("F52", "umask 000: modes exact", Drill),
+    case("F53", "leftovers of a run: removed or adopted", Drill),
     blocker("F55", "invalid keepalived file: stopped before the swap, gap 0", Drill),
     blocker("F56", "keepalived file cut at any line: never swapped", Drill),
     blocker("F58", "service does not start: old file and process in 15 s, exit 1", Drill),
-    case("F59", "starts, crashes in the 3 s it is watched (page: 8 s): put back", Drill),
+    case("F59", "service crashes within 3 s of its start: rolled back", Drill),
     case("F61", "reload is enough: same process, 0 connections dropped", Drill),
     case("F62", "bad Redis directive: caught before", Later("Redis")),
     blocker("F64", "member dies in a rolling change: the next is not touched", Drill),
     blocker("F65", "restart of all: standbys, switchover, old leader; gap <= 5 s", Drill),
-    case("F67", "nobody to switch over to: refused, leader untouched", Drill),
-    case("F68", "Patroni paused: refused with the way to resume", Drill),
+    case("F67", "no switchover candidate: refused, primary untouched", Drill),
+    case("F68", "Patroni paused: refused, resume command shown", Drill),
     blocker("F70", "wiped node, same address: key refused, pinned, member again", Drill),
-    blocker("F71", "address in use by a stranger: refused with his MAC", Drill),
-    blocker("F73", "NAS away: the rest converges (exit 4), gap 0", Drill),
-    case("F74", "Cloudflare's errors: waited out; a bad token told early", Later("Cloudflare")),
-    blocker("F76", "primary frozen: another leads, the old one steps back, 0 lost", Drill),
-    case("F77", "etcd's alarm: refused with the way out", Drill),
+    blocker("F71", "VIP used by another machine: refused with its MAC", Drill),
+    blocker("F73", "NAS unreachable: the rest converges (exit 4), gap 0", Drill),
+    case("F74", "Cloudflare errors: retried; a bad token reported early", Later("Cloudflare")),
+    blocker("F76", "primary frozen: failover, the old one is demoted, 0 lost", Drill),
+    case("F77", "etcd alarm: refused with a fix", Drill),
     blocker("F79", "corrupt backup: does not count", Drill),
     case("F80", "restore onto a running cluster: refused", Drill),
-    blocker("F82", "power cut of all: the address answers in 75 s, nothing lost", Drill),
+    blocker("F82", "power cut on all hosts: the VIP responds in 75 s, nothing lost", Drill),
     case("F83", "certificates expired: renewed without losing quorum", Drill),
     blocker("F85", "malicious inventory and facts: rejected or inert, nothing run", Drill),
     case(
@@ -112,7 +112,7 @@ pub fn find_problems(claims: &[(&'static str, &'static str)]) -> io::Result<Vec<
         problems.push(format!("{} comes after {}", pair[1].id, pair[0].id));
     }
     for (drill, id) in claims.iter().filter(|(_, id)| MATRIX.iter().all(|case| case.id != *id)) {
-        problems.push(format!("{drill} shows {id}, which is no case"));
+        problems.push(format!("{drill} covers {id}, which is not a case"));
     }
     let sources = [read_sources(Path::new("src"))?, read_sources(Path::new("tests"))?].concat();
     for case in MATRIX {
@@ -123,10 +123,7 @@ pub fn find_problems(claims: &[(&'static str, &'static str)]) -> io::Result<Vec<
             Test(name) if drills.is_empty() && sources.contains(&format!("fn {name}(")) => {}
             Later(feature) if drills.is_empty() && !feature.is_empty() => {}
             coverage => {
-                problems.push(format!(
-                    "{}: {coverage:?}, and these drills say they show it: {drills:?}",
-                    case.id
-                ));
+                problems.push(format!("{}: {coverage:?}, and these drills claim it: {drills:?}", case.id));
             }
         }
     }

@@ -1,5 +1,5 @@
-# The floor: what somebody would write by hand to learn, in one go, whether one
-# host of the lab is as inventories/lab.toml wants it. Reads only.
+# The speed baseline: a minimal read-only script that checks in one pass whether a
+# lab host matches inventories/lab.toml.
 # shellcheck shell=sh
 LC_ALL=C
 export LC_ALL
@@ -19,7 +19,7 @@ files='/etc/hosts /etc/security/limits.d/60-hacluster.conf /etc/chrony/conf.d/ha
         /var/lib/etcd-patroni /var/lib/etcd-patroni/* /var/lib/postgresql/17
     sha256sum $files
 }
-# shellcheck disable=SC2016 # dpkg-query's own words
+# shellcheck disable=SC2016 # dpkg-query expands these variables
 dpkg-query -W -f '${Package} ${db:Status-Abbrev}\n' curl ca-certificates openssl chrony procps \
     iproute2 etcd-server etcd-client postgresql-17 postgresql-client-17 patroni python3-etcd keepalived
 systemctl show -p Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload \
@@ -27,14 +27,14 @@ systemctl show -p Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload \
 sysctl net.core.somaxconn net.ipv4.tcp_keepalive_time net.ipv4.tcp_keepalive_intvl \
     net.ipv4.tcp_keepalive_probes vm.swappiness vm.dirty_background_bytes vm.dirty_bytes
 getent passwd keepalived_script
-# What the host is, and whether it has room.
+# The host's identity and free space.
 cat /etc/os-release /proc/meminfo
 df / /var/lib
 date
-# Who has the database's address, and whether the leader answers there.
+# The holder of the database VIP, and whether the primary responds on it.
 ip -o addr | grep 192.168.15.200
 curl -s -o /dev/null -w '%{http_code}' --cacert /etc/patroni/tls/ca.crt https://192.168.15.200:8008/primary
-# Whether etcd runs with what its file says.
+# Whether etcd runs with the settings in its file.
 etcd=$(systemctl show -P MainPID 'etcd-patroni@*')
 [ ! -e "/proc/$etcd/environ" ] || tr '\0' '\n' <"/proc/$etcd/environ"
 curl -s --cacert /etc/patroni/tls/ca.crt https://127.0.0.1:8008/patroni \
@@ -43,7 +43,7 @@ curl -s --cacert /etc/patroni/tls/ca.crt https://127.0.0.1:8008/patroni \
     --next -s http://127.0.0.1:2481/health \
     --next -s --cacert /etc/hacluster/pki/ca.crt --cert /etc/hacluster/pki/client.crt \
     --key /etc/hacluster/pki/client.key -d '{}' https://127.0.0.1:2479/v3/cluster/member/list
-# What the lab has beside the cluster of PostgreSQL: its own rules of SSH and the firewall, names,
+# The lab's components other than PostgreSQL: SSH hardening, the firewall, DNS,
 # Redis and TimescaleDB.
 more=$(ls -d /etc/ssh/sshd_config.d/*.conf /etc/hacluster-firewall.nft /etc/dnsmasq.d/hacluster.conf \
     /etc/redis/* /etc/timescaledb/* /etc/hacluster/ingress/* /etc/sysctl.d/60-hacluster-* 2>/dev/null)
@@ -73,6 +73,6 @@ curl -s --cacert etcd/server-ca.crt --cert etcd/client.crt --key etcd/client.key
     https://127.0.0.1:2382/v3/cluster/member/list
 curl -s --cacert server-ca.crt --cert client-admin.crt --key client-admin.key https://127.0.0.1:6443/readyz
 curl -s http://127.0.0.1:2381/metrics | grep -qx 'etcd_server_is_leader 1' || exit 0
-# What was applied, and how its objects are.
+# The applied manifests and the state of their objects.
 kubectl -n kube-system get configmap -l app.kubernetes.io/managed-by=hacluster -o yaml
 kubectl get -A --show-managed-fields -o json deployments,daemonsets,services,ingresses,configmaps,secrets

@@ -44,16 +44,16 @@ enum Monitoring {
 
 /// The drills that use reduced checks, each with the reason.
 const EXCEPTIONS: [(&str, Monitoring, &str); 3] = [
-    ("vip-occupied", Monitoring::Disabled, "hosts as new: no member is there, and none may be made"),
+    ("vip-occupied", Monitoring::Disabled, "fresh hosts: no member exists, and none may be created"),
     (
         "killed-again-and-again",
         Monitoring::SplitBrainOnly,
-        "hosts as new: first members start together, and nobody can write before there is a cluster",
+        "fresh hosts: the first members start together, and writes need a cluster",
     ),
     (
         "rebuilt-node1",
         Monitoring::WithoutInserter,
-        "it takes the leader away itself; writes have to go on from when another leads",
+        "the drill removes the primary; writes must resume after the failover",
     ),
 ];
 
@@ -124,7 +124,7 @@ fn run_under_load(stage: &mut Stage, work: fn(&mut Stage) -> Result<String>) -> 
     let gap = log.longest_gap(started_at)?;
     ensure!(
         stage.outage_limits.max_downtime.is_none_or(|max_seconds| gap <= max_seconds),
-        "nobody could write for {gap:.1} s, more than {:?} s ({summary})",
+        "writes were down for {gap:.1} s, more than {:?} s ({summary})",
         stage.outage_limits.max_downtime
     );
     stage.figure("without a write", gap);

@@ -140,7 +140,7 @@ impl OperatorDir {
 
     pub fn secrets(&self) -> Result<Secrets> {
         let text = read(&self.path("secrets.toml"))?;
-        let table: toml::Table = text.parse().map_err(|_| "secrets.toml is no TOML".to_owned())?;
+        let table: toml::Table = text.parse().map_err(|_| "secrets.toml is not valid TOML".to_owned())?;
         let text_of = |table: &toml::Table, name: &str| {
             table.get(name).and_then(toml::Value::as_str).map(str::to_owned)
         };

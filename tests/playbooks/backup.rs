@@ -115,7 +115,7 @@ fn a_host_that_lost_its_backups_does_not_delete_their_copy() {
     fs::write(path_of("there"), format!("backup/cold/20261213-1F/backup.manifest\n{newest}\n")).unwrap();
     let (copied, message) = run();
     assert!(
-        !copied && message.contains("the bucket has backup/cold/20261220-1F, and this host has lost it"),
+        !copied && message.contains("the bucket has backup/cold/20261220-1F, which is missing on this node"),
         "{message}"
     );
     assert_eq!(
@@ -210,7 +210,7 @@ fn old_backups_expire_only_if_a_valid_one_remains() {
     let newer = format!("{corrupt}{}", VALID_VERIFY_OUTPUT.replace("20200913", "20200914"));
     let cases: [(&str, &[&str], &str, &str, bool); 7] = [
         ("full", &complete, VALID_VERIFY_OUTPUT, "", true),
-        ("full", &complete, &corrupt, "the backup 20200913-122640F is not as it was written", false),
+        ("full", &complete, &corrupt, "the backup 20200913-122640F is corrupt", false),
         ("full", &complete[1..], VALID_VERIFY_OUTPUT, "the archive lacks 0000000100000000000000FE", false),
         ("full", &complete, "No usable backup.info file", "no backup can be read", false),
         ("expire", &complete, &corrupt, "nothing was removed", false),
@@ -248,9 +248,9 @@ fn backups_of_another_cluster_are_detected() {
     assert!(check_passes(), "there are no backups yet");
     fs::create_dir_all(path_of("srv/postgres/backup/cold")).unwrap();
     fs::write(path_of("srv/postgres/backup/cold/backup.info"), "").unwrap();
-    assert!(!check_passes(), "nobody answers, and this host never made a backup");
+    assert!(!check_passes(), "PostgreSQL is down, and this node never made a backup");
     fs::write(path_of("patroni"), r#"{"state": "running", "database_system_identifier": "7123"}"#).unwrap();
-    assert!(check_passes(), "nobody can read them here yet");
+    assert!(check_passes(), "the backups cannot be read here yet");
     for (id, same) in [("7123", true), ("71234", false)] {
         fs::write(
             path_of("info"),

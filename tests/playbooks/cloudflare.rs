@@ -73,7 +73,7 @@ fn the_tunnel_and_its_record_are_created_once() {
     api.server.stop();
     assert!(api.run("check", "right").0);
     fs::remove_file(api.dir.path().join("kept")).unwrap();
-    assert!(!api.run("check", "right").0, "nobody can tell, and the cluster has no token");
+    assert!(!api.run("check", "right").0, "the state is unknown, and the cluster has no token");
 }
 
 #[test]
@@ -93,7 +93,7 @@ fn an_existing_foreign_record_is_not_replaced() {
         CloudflareFixture::new(&["--record", "TXT=a", "--record", "TXT=b", "--record", "A=203.0.113.7"]);
     let (succeeded, stderr) = api.run("make", "right");
     assert!(
-        !succeeded && stderr.contains("app.ailakshya.in has a record already: A 203.0.113.7"),
+        !succeeded && stderr.contains("app.ailakshya.in already has a DNS record: A 203.0.113.7"),
         "{stderr}"
     );
     assert_eq!(api.kubectl_log(), "");

@@ -121,13 +121,13 @@ fn verify_reports_a_modified_dump() {
     // A dump from an older release has no recorded checksum.
     let older = dir.join("own/redis.2026-12-01T030000.age");
     fs::write(&older, "").unwrap();
-    assert!(stdout_of("verify").contains("nobody knows yet"));
+    assert!(stdout_of("verify").contains("no checksums are recorded yet"));
     fs::remove_file(older).unwrap();
     assert!(dump(dir, TODAY) && dump(dir, TODAY + DAY));
     assert_eq!((stdout_of("list").lines().count(), stdout_of("verify")), (2, "dumps on node1:\n".to_owned()));
     fs::write(dir.join("own/redis.2026-12-21T030000.age"), "spoiled").unwrap();
     assert!(dump(dir, TODAY + 2 * DAY));
-    let wrong = "dumps on node1:\ndumps on node1: redis.2026-12-21T030000.age is not as it was written\n";
+    let wrong = "dumps on node1:\ndumps on node1: redis.2026-12-21T030000.age is corrupt\n";
     assert_eq!(stdout_of("verify"), wrong);
 }
 

@@ -21,7 +21,7 @@ fn k3s_cluster(from: &str, to: &str) -> Cluster {
 
 /// Returns whether the assertion `id` passes on a host whose root directory is `root`.
 fn assertion_passes(cluster: &Cluster, id: &str, root: &tempfile::TempDir) -> bool {
-    let Kind::Assert(assertion) = cluster.resolved_kind(id, |_| ()) else { panic!("{id} is no assert") };
+    let Kind::Assert(assertion) = cluster.resolved_kind(id, |_| ()) else { panic!("{id} is not an assert") };
     let mut check = assertion.check.clone();
     for path in ["/usr/local/bin", "/etc/rancher", "/etc/resolv.conf", "/run/systemd", "/var/lib/rancher"] {
         check = check.replace(path, &format!("{}{path}", root.path().display()));
@@ -81,7 +81,7 @@ fn pods_get_a_reachable_name_server() {
     set_nameserver("etc/resolv.conf", "192.168.15.1");
     assert!(assertion_passes(&k3s_cluster("", ""), NAMES, &host));
     set_nameserver("etc/resolv.conf", "127.0.0.53");
-    assert!(!assertion_passes(&k3s_cluster("", ""), NAMES, &host), "pods would ask themselves");
+    assert!(!assertion_passes(&k3s_cluster("", ""), NAMES, &host), "pods would query themselves");
     set_nameserver("run/systemd/resolve/resolv.conf", "192.168.15.1");
     assert!(assertion_passes(&k3s_cluster("", ""), NAMES, &host), "K3s takes that file");
     let named = k3s_cluster("[k3s]\n", "[k3s]\nnameservers = [\"192.168.15.1\", \"192.168.15.2\"]\n");

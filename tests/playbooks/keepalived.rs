@@ -37,7 +37,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         interface host0
         virtual_router_id 200
         priority 100
-        # All others are in FAULT, so there is nobody to wait for.
+        # All other nodes are in FAULT, so there is no election to wait for.
         advert_int 0.1
         down_timer_adverts 1
         nopreempt

@@ -67,7 +67,7 @@ fn inventory_names_are_added_next_to_the_piholes_own() {
     // While the Pi-hole is unreachable, the check passes for the names that were last registered.
     node.pihole.stop();
     assert!(node.run("check", other, "right").0);
-    assert!(!node.run("check", one, "right").0, "it was never told of these names");
+    assert!(!node.run("check", one, "right").0, "these names were never applied");
 }
 
 /// Otherwise a cluster that uses this Pi-hole could never see the public ACME challenge record.

@@ -1,5 +1,5 @@
-# Reads a Vagrantfile without Vagrant: prints each setting as a line, after the name of
-# the machine or provider that it is for. Must not know what a setting means.
+# Evaluates a Vagrantfile without Vagrant. Prints each setting on one line, prefixed with the
+# name of its machine or provider.
 class Settings < BasicObject
   def initialize(*path) = @path = path
 

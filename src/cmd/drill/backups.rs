@@ -148,8 +148,8 @@ mod tests {
     #[test]
     fn only_a_problem_in_the_corrupted_backup_counts() {
         let found = |problem: &str| MaintenanceResult::parse(&format!("shop:\nshop: {problem}\n"));
-        assert!(assess_detection("2026F", &found("the backup 2026F is not as it was written")).has_passed);
-        assert!(!assess_detection("2026F", &found("the backup 2025F is not as it was written")).has_passed);
+        assert!(assess_detection("2026F", &found("the backup 2026F is corrupt")).has_passed);
+        assert!(!assess_detection("2026F", &found("the backup 2025F is corrupt")).has_passed);
         assert!(!assess_detection("2026F", &MaintenanceResult::parse("shop:\n")).has_passed);
     }
 }

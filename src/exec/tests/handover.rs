@@ -92,7 +92,7 @@ async fn other_members_are_probed_only_for_rolling_steps() {
     let mut probe_counts = BTreeMap::new();
     for id in ["n1/file:/hac-test-root/file", "n1/patroni_restart:restart"] {
         let before = lab.fakes["n2"].calls().len();
-        assert_eq!(worker.reprobe("n1", &[lab.model.find(id)]).await, Ok(()), "it is connected anew");
+        assert_eq!(worker.reprobe("n1", &[lab.model.find(id)]).await, Ok(()), "the host is reconnected");
         probe_counts.insert(id, lab.fakes["n2"].calls().len() - before);
     }
     assert_eq!(probe_counts.into_values().collect::<Vec<_>>(), [0, 1]);

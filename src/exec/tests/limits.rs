@@ -45,6 +45,6 @@ fn a_limited_step_ends_its_script() {
         sim.schedule = sim.schedule.with_parallelism(Parallelism { hosts: 64, named });
         sim.run().log.len()
     };
-    assert_eq!(scripts(BTreeMap::new()), 2, "one a host: nothing is said of that limit");
+    assert_eq!(scripts(BTreeMap::new()), 2, "one per host if the limit is not set");
     assert_eq!(scripts([("line".to_owned(), 1)].into()), 4);
 }

@@ -158,7 +158,7 @@ fn disconnected_waiter_releases_the_lock_immediately() {
     let mut third = Contender::new(host.path(), "eve");
     assert_eq!(third.line(), "waits ");
     batch.unlock().unwrap();
-    assert_eq!(third.line(), "held 1", "whoever left raised no counter");
+    assert_eq!(third.line(), "held 1", "the run that left did not raise the counter");
     third.disconnect();
 }
 

@@ -137,7 +137,7 @@ fn plan_after_edit(world: &TestModel, id: &str) -> Plan {
     let mut observed = observe_empty_hosts(world);
     let first = plan(world, &observed);
     converge(&first, &mut observed);
-    let Kind::File(file) = &find_assessment(&first, id).kind else { panic!("{id} is no file") };
+    let Kind::File(file) = &find_assessment(&first, id).kind else { panic!("{id} is not a file") };
     add_file(observed.facts.get_mut("n1").unwrap(), file, Some("0000"));
     plan(world, &observed)
 }
@@ -146,7 +146,7 @@ fn plan_after_edit(world: &TestModel, id: &str) -> Plan {
 fn plan_for_new_hosts_adds_resources_and_assesses_commands_late() {
     let world = TestModel::tiny(STEPS, None);
     let first = plan(&world, &observe_empty_hosts(&world));
-    assert_eq!(first.counts(), [6, 4, 0, 2], "a unit that nobody installed yet has a state to change");
+    assert_eq!(first.counts(), [6, 4, 0, 2], "a unit that is not installed yet has a state to change");
     let Change::Late(why) = &find_assessment(&first, "n2/command:guarded").change else { panic!() };
     assert_eq!(why, "known after n2/file:/etc/a");
 }

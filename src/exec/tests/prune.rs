@@ -76,7 +76,7 @@ async fn orphans_are_removed_and_data_is_kept_until_destroy_is_allowed() {
     assert_eq!((order.len(), order.last().map(String::as_str)), (3, Some("directory:/app")), "{order:?}");
     assert!(!lab.path("n1", "root/app").exists());
     assert_eq!(owned_ids(&lab, "n1"), ["directory:/data", "file:/other"]);
-    assert!(lab.plan().await.is_empty(), "what is kept is no change");
+    assert!(lab.plan().await.is_empty(), "a kept resource is not a change");
 
     lab.set_steps(REDUCED_STEPS, true).await;
     assert_eq!(lab.run().await.unwrap().changed, 2);

@@ -78,7 +78,7 @@ fn group_is_not_stopped_if_a_member_runs_or_has_other_changes() {
     assert!(!is_etcd_stopped(true, |tasks| tasks.get_mut(&unit(tasks)).unwrap().starts_unit = false));
     let other = |(index, task): &(&usize, &mut Task)| is_etcd_member_step(**index) && !task.starts_unit;
     assert!(!is_etcd_stopped(true, |tasks| tasks.iter_mut().find(other).unwrap().1.has_change = true));
-    assert!(is_etcd_stopped(true, |tasks| drop(tasks.remove(&unit(tasks)))), "nobody knows of its host");
+    assert!(is_etcd_stopped(true, |tasks| drop(tasks.remove(&unit(tasks)))), "its host is unknown");
 }
 
 /// The other members are healthy.

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stands in for systemctl on a host that is a folder: a unit is active where ../units has its name.
+# A systemctl stub for a fake host. A unit is active if ../units contains a file with its name.
 units=${0%/*}/../units
 
 # state UNIT

@@ -136,7 +136,7 @@ async fn unassessed_steps_fail_and_their_dependents_are_skipped() {
     let outcomes = worker.run_batch("n1", &steps).await;
     let failed = |why: &str| Outcome::Failed { why: why.to_owned() };
     let skipped = Outcome::Skipped { because: "n1/file:/etc/a".to_owned() };
-    assert!(matches!(outcomes[3], (last, Outcome::Failed { .. }) if last == good), "nobody is connected");
+    assert!(matches!(outcomes[3], (last, Outcome::Failed { .. }) if last == good), "no host is connected");
     assert_eq!(
         outcomes[..3],
         [
@@ -233,5 +233,5 @@ async fn unhealthy_group_is_polled_alone() {
     let [etcd, patroni] = [GroupId::ETCD, GroupId::PATRONI].map(|group| all.probes_for_group(group.name()));
     assert_eq!([&etcd, &patroni].map(|own| (own.etcd.len(), own.patroni.is_some())), [(1, false), (0, true)]);
     let waits = [all, &patroni].map(|needs| format!("{:?}", needs.sections(1)).contains(":8008/patroni"));
-    assert_eq!(waits, [true, false], "a glance does not wait for a server that starts");
+    assert_eq!(waits, [true, false], "a quick probe does not wait for a server that starts");
 }

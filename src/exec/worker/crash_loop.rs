@@ -141,7 +141,7 @@ k3s.service: Main process exited, code=exited, status=1/FAILURE\nk3s.service: Fa
     #[test]
     fn crashing_service_is_reported_with_its_last_log_line() {
         let status = |exits| crash_loop(exits).append_to("0 of 3".to_owned());
-        assert_eq!(status(1), "0 of 3", "a restart is no news");
+        assert_eq!(status(1), "0 of 3", "a restart is not reported");
         assert_eq!(
             status(2),
             "0 of 3; k3s.service on node1 exited 2 times, last log line: level=fatal msg=\"Error: no token\""

@@ -86,10 +86,14 @@ fn ensure_refused(stage: &mut Stage, messages: &[&str]) -> Result {
     for message in messages {
         ensure!(
             planned.stdout.contains(message),
-            "the plan does not say '{message}': {}",
+            "the plan does not contain '{message}': {}",
             planned.describe()
         );
-        ensure!(applied.combined().contains(message), "'{message}' is not said: {}", applied.describe());
+        ensure!(
+            applied.combined().contains(message),
+            "'{message}' is not in the output: {}",
+            applied.describe()
+        );
     }
     ensure!(applied.combined().contains("nothing was changed"), "{}", applied.describe());
     let touched = "ls -d /var/lib/hacluster /etc/keepalived/keepalived.conf /run/hacluster 2>/dev/null; pgrep -x keepalived || :";

@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Fresh,
     modifies_hosts: true,
-    expected: "another Patroni makes room: no PostgreSQL restarts, no connection is lost",
+    expected: "an existing cluster is adopted with no PostgreSQL restart or lost connection",
     run: adopts_without_restart,
 }];
 

@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Synchronous,
     modifies_hosts: true,
-    expected: "16 s: done; for ever: given up in time, pid named",
+    expected: "a 16 s lock is waited for; a permanent one times out and its PID is named",
     run: |stage| stage.as_second_operator(apply_waits_for_apt_lock),
 }];
 
@@ -58,7 +58,11 @@ fn apply_waits_for_apt_lock(stage: &mut Stage) -> Result<String> {
     let messages =
         [format!("waiting for apt on {HOST} ({held_by} for "), format!("apt on {HOST}: available after ")];
     for message in &messages {
-        ensure!(waited.combined().contains(message), "'{message}' is not said: {}", waited.describe());
+        ensure!(
+            waited.combined().contains(message),
+            "'{message}' is not in the output: {}",
+            waited.describe()
+        );
     }
     ensure!(took < 60.0, "done only after {took:.0} s");
 
@@ -68,7 +72,11 @@ fn apply_waits_for_apt_lock(stage: &mut Stage) -> Result<String> {
     let (holder, held_by) = hold_apt_lock(stage, 60)?;
     let refused = stage.expect(1, &apply)?;
     let message = format!("timed out after 6 s waiting for the apt lock, {held_by}");
-    ensure!(refused.combined().contains(&message), "'{message}' is not said: {}", refused.describe());
+    ensure!(
+        refused.combined().contains(&message),
+        "'{message}' is not in the output: {}",
+        refused.describe()
+    );
     let kill_holder = format!("kill $(cat /run/drill-holder) && stat -c %i {LOCK}");
     ensure!(stage.lab.sh(HOST, &kill_holder)? == inode, "the lock file is another one");
     holder.wait()?;

@@ -39,7 +39,7 @@ const FAULTS: [BackupFault; 5] = [
         undo: "cat /root/spoiled >$(cat /root/name)
             runuser -u postgres -- pgbackrest --stanza=cold --set=$(basename $backups/backup/cold/2*F) --annotation=spoiled= annotate",
         expected: &[
-            (VERIFY, 2, "F is not as it was written"),
+            (VERIFY, 2, "F is corrupt"),
             (&["backup", "list"], 2, "There is no backup yet."),
             (EXPIRE, 1, NOTHING_REMOVED),
         ],

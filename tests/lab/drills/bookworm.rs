@@ -26,7 +26,7 @@ fn database_works_on_debian_12(stage: &mut Stage) -> Result<String> {
     let planned = stage.expect(0, &["plan"])?.stdout;
     let remark =
         "Patroni 3.0 (node1, node2, node3, nas) does not support failover_priority, which was added in 3.2";
-    ensure!(planned.contains(remark), "the plan does not say '{remark}':\n{planned}");
+    ensure!(planned.contains(remark), "the plan does not contain '{remark}':\n{planned}");
     let applied = stage.apply()?;
     let versions = check_versions(stage)?;
     let sql = stage.sql()?;
@@ -53,7 +53,7 @@ fn database_works_on_debian_12(stage: &mut Stage) -> Result<String> {
     ensure!(failover.gap <= 30.0, "writes stopped for {:.1} s, more than 30 s", failover.gap);
     stage.expect_converged()?;
     Ok(format!(
-        "{versions}; ssh-audit passes; applied in {:.1} s; {leader} killed: gap {:.1} s, {} lost, {} leads",
+        "{versions}; ssh-audit passes; applied in {:.1} s; {leader} killed: gap {:.1} s, {} lost, {} is the leader",
         applied.took.as_secs_f64(),
         failover.gap,
         failover.lost,

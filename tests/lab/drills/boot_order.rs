@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "6 orders of boot, twice without the NAS: writes through the address within 2 minutes",
+    expected: "6 boot orders, 2 without the NAS: writes through the VIP within 2 minutes",
     run: recovers_in_any_boot_order,
 }];
 
@@ -48,7 +48,7 @@ fn recovers_in_any_boot_order(stage: &mut Stage) -> Result<String> {
         wait_for("a write through the address", seconds(180), seconds(1), || sql.run(&row).map(drop))
             .map_err(|error| format!("{}: {error}", order.join(", ")))?;
         let took = start.elapsed().as_secs_f64();
-        ensure!(took <= MAX_RECOVERY_SECONDS, "{}: nobody could write for {took:.0} s", order.join(", "));
+        ensure!(took <= MAX_RECOVERY_SECONDS, "{}: writes were down for {took:.0} s", order.join(", "));
         stage.figure("until somebody can write", took);
         durations.push(format!("{took:.0}"));
         let late: Vec<&str> = HOSTS.into_iter().filter(|host| !order.contains(host)).collect();
@@ -60,5 +60,5 @@ fn recovers_in_any_boot_order(stage: &mut Stage) -> Result<String> {
     let rows = sql.run("select count(distinct number) from booted")?;
     ensure!(rows == "6", "{rows} of 6 rows are there");
     stage.expect_converged()?;
-    Ok(format!("somebody could write after {} s, all rows there", durations.join(", ")))
+    Ok(format!("writes resumed after {} s, all rows there", durations.join(", ")))
 }

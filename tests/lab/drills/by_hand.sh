@@ -48,7 +48,7 @@ X
 chown postgres /etc/patroni/config.yml
 chmod 600 /etc/patroni/config.yml
 systemctl enable --now --no-block etcd
-# Whoever has node2 leads.
+# node2 becomes the primary.
 test "$name" = node2 || until curl -qsf -o /dev/null http://192.168.15.102:8008/primary; do sleep 1; done
 systemctl enable --now patroni
 until curl -qsf -o /dev/null http://127.0.0.1:8008/health; do sleep 1; done

@@ -145,7 +145,11 @@ fn check_skewed_hosts(stage: &mut Stage) -> Result<String> {
         "node3: the clock is ",
         "s behind the local clock",
     ] {
-        ensure!(output.combined().contains(expected), "'{expected}' is not said: {}", output.describe());
+        ensure!(
+            output.combined().contains(expected),
+            "'{expected}' is not in the output: {}",
+            output.describe()
+        );
     }
     ensure!(!output.combined().contains("node1: the clock"), "{}", output.describe());
     Ok("node2, node3".to_owned())

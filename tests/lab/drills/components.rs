@@ -68,9 +68,9 @@ fn check_redis(stage: &Stage) -> Result {
     let password = Some(secrets.value("redis")?);
     redis(password, &["set", "greeting", "hello"])?;
     let stored = redis(password, &["get", "greeting"])?;
-    ensure!(stored == "hello", "Redis says '{stored}'");
+    ensure!(stored == "hello", "Redis returned '{stored}'");
     let anonymous = redis(None, &["get", "greeting"])?;
-    ensure!(anonymous.starts_with("NOAUTH"), "without a password Redis says '{anonymous}'");
+    ensure!(anonymous.starts_with("NOAUTH"), "without a password Redis returned '{anonymous}'");
     Ok(())
 }
 
@@ -95,7 +95,7 @@ fn check_metrics(stage: &Stage) -> Result {
         {
             let url = format!("http://{}:{port}/metrics", address(host));
             let page = run_client(stage, &["curl", "-sf", "-m", "5", &url])?;
-            ensure!(page.lines().any(|metric| metric.starts_with(line)), "{url} does not say '{line}'");
+            ensure!(page.lines().any(|metric| metric.starts_with(line)), "{url} does not contain '{line}'");
         }
     }
     Ok(())
@@ -126,7 +126,7 @@ fn check_proxies_during_switchover(stage: &Stage) -> Result<String> {
     }
     switching.wait()?.ok()?;
     let new_leader = cluster.leader("node1")?;
-    ensure!(new_leader == next, "{new_leader} leads, not {next}");
+    ensure!(new_leader == next, "{new_leader} is the leader, not {next}");
     Ok(format!("longest write at a switchover: PgBouncer {:.1} s, HAProxy {:.1} s", gaps[0], gaps[1]))
 }
 

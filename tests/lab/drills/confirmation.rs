@@ -11,7 +11,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "on a terminal, nothing happens without a yes or a flag; a script is not asked",
+    expected: "a terminal requires confirmation or a flag; a script gets no prompt",
     run: prompts_only_on_a_terminal,
 }];
 
@@ -58,5 +58,5 @@ fn prompts_only_on_a_terminal(stage: &mut Stage) -> Result<String> {
         let is_kept = stage.lab.try_sh("nas", seconds(30), &format!("test -e {marker}"))?.status == 0;
         ensure!(is_kept == (*status == 1), "{}", ended.describe());
     }
-    Ok("declined, confirmed and forced; a pipe was not asked".to_owned())
+    Ok("declined, confirmed and forced; no prompt on a pipe".to_owned())
 }

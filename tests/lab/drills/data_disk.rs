@@ -9,7 +9,7 @@ use crate::runner::{Drill, Tier};
 use crate::stage::{Stage, StartState};
 
 const fn drill(name: &'static str, run: fn(&mut Stage) -> Result<String>) -> Drill {
-    let expected = "another member leads, nothing is lost, and the old leader follows once there is room";
+    let expected = "a failover without data loss; the old primary rejoins once it has space";
     Drill {
         name,
         cases: &[],
@@ -84,7 +84,7 @@ fn fill_primary_disk(stage: &mut Stage, fill_script: &str) -> Result<String> {
     wait_for("another leader", seconds(180), seconds(1), || {
         stage.lab.sh(victim, SWITCH_WAL)?;
         let leader = cluster.leader("nas")?;
-        ensure!(leader != victim, "{victim} still leads");
+        ensure!(leader != victim, "{victim} is still the leader");
         Ok(())
     })?;
     inserter.wait_acks(unix_time(), 10, seconds(60))?;
@@ -95,7 +95,7 @@ fn fill_primary_disk(stage: &mut Stage, fill_script: &str) -> Result<String> {
     let log = inserter.finish()?;
     let ((lost, _), gap) = (log.lost(started_at), log.longest_gap(started_at)?);
     ensure!(lost == 0, "{lost} of {} acknowledged rows are lost", log.acked());
-    ensure!(gap <= MAX_DOWNTIME_SECS, "nobody could write for {gap:.1} s");
+    ensure!(gap <= MAX_DOWNTIME_SECS, "writes were down for {gap:.1} s");
     stage.figure("without a write", gap);
-    Ok(format!("nobody could write for {gap:.1} s, {} rows acknowledged, 0 lost", log.acked()))
+    Ok(format!("writes were down for {gap:.1} s, {} rows acknowledged, 0 lost", log.acked()))
 }

@@ -104,7 +104,7 @@ fn check_etcd_voters(stage: &mut Stage) -> Result<String> {
         codes.len() == 2 && !codes.contains(&"0"),
         "{url} answered a client without certificate or TLS: {codes:?}"
     );
-    Ok(format!("5 healthy voters ({leader} leads), strangers refused"))
+    Ok(format!("5 healthy voters ({leader} is the leader), strangers refused"))
 }
 
 fn check_sql_through_vip(stage: &mut Stage) -> Result<String> {

@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "made, drift named and mended, no password seen",
+    expected: "created, drift reported and repaired, no password leaked",
     run: manage_declared_objects,
 }];
 
@@ -74,7 +74,7 @@ fn manage_declared_objects(stage: &mut Stage) -> Result<String> {
     let log_lines = check_logs_for_passwords(stage)?;
     check_removal(stage, &original_inventory)?;
     Ok(format!(
-        "made in {:.1} s; 5 drifts named, mended in {:.1} s; followed a switchover; rotated; 0 in {log_lines} log lines; left the file and went",
+        "created in {:.1} s; 5 drifts named, repaired in {:.1} s; followed a switchover; rotated; 0 in {log_lines} log lines; removed when undeclared",
         first.took.as_secs_f64(),
         repair.took.as_secs_f64()
     ))
@@ -100,7 +100,7 @@ fn check_privileges(stage: &Stage) -> Result {
     app.run("create table if not exists orders (id serial, what text)")?;
     app.run("insert into orders (what) values ('a book')")?;
     let is_similar = app.run("select similarity('book', 'books') > 0.5")?;
-    ensure!(is_similar == "t", "pg_trgm says '{is_similar}'");
+    ensure!(is_similar == "t", "pg_trgm returned '{is_similar}'");
     let reader = reporter_client(stage, "shop")?;
     let rows = reader.run("select count(*) > 0 from orders")?;
     ensure!(rows == "t", "the reporter sees '{rows}'");
@@ -153,7 +153,11 @@ fn ensure_all_drift_reported(output: &Output) -> Result {
     for (id, message) in EXPECTED_DRIFT {
         let line = output.stdout.lines().find(|line| line.contains(&format!("{id} ")) || line.ends_with(id));
         let Some(line) = line else { return Err(format!("{id} is not named: {}", output.describe())) };
-        ensure!(output.stdout.contains(message), "'{message}' is not said of {line}: {}", output.describe());
+        ensure!(
+            output.stdout.contains(message),
+            "'{message}' is not reported for {line}: {}",
+            output.describe()
+        );
     }
     Ok(())
 }
@@ -188,7 +192,7 @@ fn check_password_rotation(stage: &mut Stage) -> Result {
     stage.workdir.write("secrets.toml", &text)?;
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
     ensure!(plan_counts(&planned.stdout)? == Some([0, 1, 0]), "not one change: {}", planned.describe());
-    ensure!(planned.stdout.contains("password"), "the plan does not say what: {}", planned.describe());
+    ensure!(planned.stdout.contains("password"), "the plan does not name the change: {}", planned.describe());
     ensure!(
         ![&*old_password, &*new_password].iter().any(|secret| planned.combined().contains(secret)),
         "the plan shows a password"

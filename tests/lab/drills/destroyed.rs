@@ -30,12 +30,12 @@ pub const DRILLS: &[Drill] = &[
     ),
     drill(
         "destroyed",
-        "no service, file or package of ours is left; the next apply has every row",
+        "no managed service, file or package remains; the next apply keeps every row",
         destroy_and_reapply,
     ),
     drill(
         "etcd-forgot-all",
-        "apply founds another etcd, and PostgreSQL has every row",
+        "apply creates a new etcd cluster, and PostgreSQL keeps every row",
         recover_from_etcd_loss,
     ),
 ];
@@ -103,7 +103,7 @@ fn check_dumps(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &["backup", "verify"])?;
     stage.lab.sh("node1", &format!("printf spoiled >>/srv/dumps/{file}"))?;
     let verify_output = stage.expect(2, &["backup", "verify"])?.stdout;
-    ensure!(verify_output.contains(&format!("{file} is not as it was written")), "{verify_output}");
+    ensure!(verify_output.contains(&format!("{file} is corrupt")), "{verify_output}");
     stage.expect_converged()?;
     Ok(format!("{} files, here and in a bucket; 1000 rows came back", files.lines().count() - 2))
 }

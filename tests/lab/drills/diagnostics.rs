@@ -19,7 +19,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "each fault is told as it is, and nothing that is not so",
+    expected: "each fault is reported accurately, with no false findings",
     run: check_diagnostics,
 }];
 
@@ -41,7 +41,7 @@ fn check_diagnostics(stage: &mut Stage) -> Result<String> {
     ensure!(problems.is_empty(), "{}", problems.join("\n\n"));
     check_login_errors(stage)?;
     apply_motd_example(stage)?;
-    Ok(format!("{} faults told as they are; 3 ways of no login; the motd of docs applied", FAULTS.len()))
+    Ok(format!("{} faults reported correctly; 3 login failures; the motd of docs applied", FAULTS.len()))
 }
 
 /// Runs each command during a fault and returns the ways in which its output is wrong.

@@ -17,7 +17,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Fresh,
     modifies_hosts: true,
-    expected: "applied, nothing more to do, changed, a host replaced; what is theirs stays",
+    expected: "applied, converged, changed, a host replaced; unmanaged state is kept",
     run: apply_to_dirty_hosts,
 }];
 
@@ -67,7 +67,7 @@ fn apply_to_dirty_hosts(stage: &mut Stage) -> Result<String> {
 
 /// Waits until `status` succeeds. The quirks would also break the harness's own health queries.
 fn wait_until_healthy(stage: &Stage) -> Result {
-    wait_for("all are well", seconds(60), seconds(1), || {
+    wait_for("all members are healthy", seconds(60), seconds(1), || {
         stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
     })
 }

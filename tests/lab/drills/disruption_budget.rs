@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "PostgreSQL restarts nowhere while a server of K3s that fell is down",
+    expected: "PostgreSQL does not restart while a failed K3s server is down",
     run: |stage| stage.as_second_operator(k3s_failure_pauses_restarts),
 }];
 
@@ -51,7 +51,7 @@ fn k3s_failure_pauses_restarts(stage: &mut Stage) -> Result<String> {
     ensure!(after.len() < 4, "all had restarted before K3s was down: {after:?}");
     ensure!(
         output.combined().contains("became unhealthy during this run"),
-        "nobody says why: {}",
+        "no reason is given: {}",
         output.describe()
     );
     stage.expect_converged()?;

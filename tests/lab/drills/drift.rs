@@ -25,10 +25,10 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("drift-file", "exit 2, diff shown, mended", |s| detect_and_repair(s, &FILE)),
-    drill("drift-unit", "exit 2, named, mended", |s| detect_and_repair(s, &UNIT)),
-    drill("drift-package", "exit 2, named, mended", |s| detect_and_repair(s, &PACKAGE)),
-    drill("drift-sysctl", "exit 2, diff shown, mended", |s| detect_and_repair(s, &SYSCTL)),
+    drill("drift-file", "exit 2, diff shown, repaired", |s| detect_and_repair(s, &FILE)),
+    drill("drift-unit", "exit 2, named, repaired", |s| detect_and_repair(s, &UNIT)),
+    drill("drift-package", "exit 2, named, repaired", |s| detect_and_repair(s, &PACKAGE)),
+    drill("drift-sysctl", "exit 2, diff shown, repaired", |s| detect_and_repair(s, &SYSCTL)),
     drill("pending-configuration", "exit 3, 2 with drift", check_pending_change),
 ];
 
@@ -107,11 +107,11 @@ fn detect_and_repair(stage: &mut Stage, case: &DriftCase) -> Result<String> {
         case.max_changes
     );
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
-    stage.lab.sh(case.host, case.verify_script).map_err(|why| format!("not mended: {why}"))?;
+    stage.lab.sh(case.host, case.verify_script).map_err(|why| format!("not repaired: {why}"))?;
     ensure_nothing_else_changed(stage, case, &paths, &units)?;
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
-    Ok(format!("named, {changes} change, mended in {:.1} s", applied.took.as_secs_f64()))
+    Ok(format!("named, {changes} change, repaired in {:.1} s", applied.took.as_secs_f64()))
 }
 
 /// Lists the configuration and program files of all hosts, as lines of host, ctime and path.
@@ -168,7 +168,7 @@ fn ensure_pending_change_reported(stage: &mut Stage) -> Result<String> {
     let checked = stage.expect(3, &["drift-check"])?;
     ensure!(
         checked.stdout.contains("max_connections"),
-        "drift-check does not say what: {}",
+        "drift-check does not name the change: {}",
         checked.describe()
     );
     stage.expect(2, &["plan", "--detailed-exitcode"])?;

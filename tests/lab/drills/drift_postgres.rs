@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "15 changes named with host, value and place, mended without a restart, 0 rows lost",
+    expected: "15 changes reported with host, value and location, repaired without a restart, 0 rows lost",
     run: detect_and_repair,
 }];
 
@@ -137,7 +137,7 @@ fn detect_and_repair(stage: &mut Stage) -> Result<String> {
     let (lost, _) = log.lost(unix_time());
     ensure!(lost == 0, "{lost} acknowledged rows are gone");
     Ok(format!(
-        "{} named, mended in {:.1} s, no restart; a refused value named; longest gap {:.1} s, 0 of {} rows lost",
+        "{} named, repaired in {:.1} s, no restart; a refused value named; longest gap {:.1} s, 0 of {} rows lost",
         SETTINGS.len() + ROLES.len(),
         applied.took.as_secs_f64(),
         log.longest_gap(since)?,
@@ -199,7 +199,8 @@ fn check_invalid_value(stage: &mut Stage) -> Result {
     let name = "templates/patroni/dcs.json.j2";
     let text = read(&repository_root().join(name))?;
     let override_path = stage.workdir.path(name);
-    std::fs::create_dir_all(override_path.parent().ok_or("no folder")?).map_err(|e| e.to_string())?;
+    std::fs::create_dir_all(override_path.parent().ok_or("no parent directory")?)
+        .map_err(|e| e.to_string())?;
     stage.workdir.write(name, &text.replace("\"4GB\"", "\"4Gb\""))?;
     let applied = stage.hacluster(&["apply", "--auto-approve"]);
     std::fs::remove_file(&override_path).map_err(|e| e.to_string())?;
@@ -207,7 +208,7 @@ fn check_invalid_value(stage: &mut Stage) -> Result {
     let expected = "invalid value for parameter \"max_slot_wal_keep_size\": \"4Gb\"";
     ensure!(
         applied.status == 1 && applied.combined().contains(expected),
-        "a refused value is not told: {}",
+        "a refused value is not reported: {}",
         applied.describe()
     );
     stage.expect(0, &["apply", "--auto-approve"])?;

@@ -18,7 +18,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: false,
-    expected: "all kinds named, one apply mends them, nothing left",
+    expected: "all kinds named, one apply repairs them, nothing left",
     run: detect_and_repair_all,
 }];
 
@@ -64,7 +64,7 @@ fn detect_and_repair_all(stage: &mut Stage) -> Result<String> {
     let applied = stage.expect(0, &["apply", "--auto-approve", "--adopt", "all"])?;
     stage.expect(0, &["drift-check"])?;
     stage.expect_converged()?;
-    Ok(format!("{} kinds named, mended in {:.0} s", kinds.len(), applied.took.as_secs_f64()))
+    Ok(format!("{} kinds named, repaired in {:.0} s", kinds.len(), applied.took.as_secs_f64()))
 }
 
 fn is_reported(kind: &ManualChange, findings: &[Value]) -> bool {

@@ -10,7 +10,7 @@ use crate::runner::{Drill, Tier};
 use crate::stage::{Stage, StartState};
 
 const fn drill(name: &'static str, tier: Tier, run: fn(&mut Stage) -> Result<String>) -> Drill {
-    let expected = "the drill of the product ends as it expects";
+    let expected = "`hacluster drill` passes";
     Drill { name, cases: &[], tier, start_state: StartState::Applied, modifies_hosts: true, expected, run }
 }
 

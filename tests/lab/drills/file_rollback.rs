@@ -147,14 +147,14 @@ fn check_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Result<f64> {
     let text = read(&repository_root().join("templates").join(bad.template))?;
     ensure!(text.contains(bad.from), "{} has no '{}'", bad.template, bad.from);
     let override_path = stage.workdir.path("templates").join(bad.template);
-    fs::create_dir_all(override_path.parent().ok_or("no folder")?).map_err(|e| e.to_string())?;
+    fs::create_dir_all(override_path.parent().ok_or("no parent directory")?).map_err(|e| e.to_string())?;
     fs::write(&override_path, text.replace(bad.from, bad.to)).map_err(|e| e.to_string())?;
     let hash_files = format!("cat {} | sha256sum", bad.file);
     if !bad.check_error.is_empty() {
         let refused = stage.expect(1, &["plan"])?.combined();
         ensure!(
             refused.contains(bad.check_error),
-            "our own check does not say '{}': {refused}",
+            "our own check does not contain '{}': {refused}",
             bad.check_error
         );
     }
@@ -164,7 +164,11 @@ fn check_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Result<f64> {
 
     let (applied, outage) = apply_and_measure_outage(stage, bad)?;
     for expected in [bad.failure_message, "restored the previous content of", "with its previous files"] {
-        ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
+        ensure!(
+            applied.combined().contains(expected),
+            "'{expected}' is not in the output: {}",
+            applied.describe()
+        );
     }
     ensure!(!applied.combined().contains("not idempotent"), "{}", applied.describe());
     ensure!(outage <= bad.max_outage_secs, "away for {outage:.1} s");
@@ -187,7 +191,7 @@ fn check_state_after_rollback(stage: &mut Stage, bad: &BadTemplateEdit) -> Resul
         stage.lab.on_all(&HOSTS, "ls /var/lib/hacluster/debt /var/lib/hacluster/undo 2>/dev/null || :")?;
     ensure!(
         pending_restarts.iter().all(|d| !d.contains(".service\n")),
-        "debts are left: {pending_restarts:?}"
+        "pending restarts remain: {pending_restarts:?}"
     );
     stage.lab.on_all(
         &HOSTS,

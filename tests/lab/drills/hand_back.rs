@@ -13,7 +13,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "the NAS leads without nodes, and a node after five good minutes",
+    expected: "the NAS takes over, and hands back after five healthy minutes",
     run: check_hand_back,
 }];
 
@@ -26,12 +26,12 @@ fn check_hand_back(stage: &mut Stage) -> Result<String> {
     stage.lab.on_all(&NODES, "systemctl stop patroni")?;
     wait_for("the NAS to lead", seconds(60), seconds(1), || {
         let leader = cluster.leader("nas")?;
-        ensure!(leader == "nas", "{leader} leads");
+        ensure!(leader == "nas", "{leader} is the leader");
         Ok(())
     })?;
     stage.lab.on_all(&NODES, "systemctl start patroni")?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
-    ensure!(cluster.leader("nas")? == "nas", "somebody took over already");
+    ensure!(cluster.leader("nas")? == "nas", "the leader changed");
 
     let inserter = Inserter::start(stage)?;
     let started_at = unix_time();
@@ -41,7 +41,7 @@ fn check_hand_back(stage: &mut Stage) -> Result<String> {
     inserter.wait_acks(unix_time(), 10, seconds(30))?;
     let log = inserter.finish()?;
     let ((lost, _), gap) = (log.lost(started_at), log.longest_gap(started_at)?);
-    ensure!(leader != "nas" && lost == 0, "{leader} leads, {lost} rows are lost");
+    ensure!(leader != "nas" && lost == 0, "{leader} is the leader, {lost} rows are lost");
     stage.figure("without a write", gap);
-    Ok(format!("{leader} leads again; nobody could write for {gap:.1} s, 0 lost"))
+    Ok(format!("{leader} is the leader again; writes were down for {gap:.1} s, 0 lost"))
 }

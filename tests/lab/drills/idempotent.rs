@@ -59,7 +59,7 @@ fn ensure_json_plan_empty(stage: &mut Stage) -> Result {
     let output = stage.expect(0, &["plan", "--json"])?;
     let rows: Vec<_> = output.stdout.lines().map(parse_json).collect::<Result<_>>()?;
     let unexpected = rows.iter().find(|r| matches!(r["type"].as_str(), Some("planned_change" | "deferred")));
-    ensure!(unexpected.is_none(), "a plan that is empty for people says: {unexpected:?}");
+    ensure!(unexpected.is_none(), "the text plan is empty, but the JSON has: {unexpected:?}");
     let summary = rows.iter().find(|r| r["type"] == "plan_summary").ok_or("no plan_summary")?;
     let numbers = ["add", "change", "remove", "later"].map(|n| summary[n].as_u64());
     ensure!(numbers == [Some(0); 4], "plan_summary: {summary}");
@@ -81,7 +81,7 @@ fn fresh_clone(stage: &mut Stage) -> Result<String> {
 }
 
 fn ensure_clone_converged(stage: &mut Stage) -> Result<String> {
-    ensure!(!stage.workdir.path("state").exists(), "the clone has a state folder");
+    ensure!(!stage.workdir.path("state").exists(), "the clone has a state directory");
     stage.expect_converged()?;
     stage.expect(0, &["drift-check"])?;
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;

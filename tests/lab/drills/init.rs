@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Quick,
     start_state: StartState::Applied,
     modifies_hosts: false,
-    expected: "a sound file, with an address that nobody has",
+    expected: "a valid inventory with an unused VIP",
     run: check_generated_inventory,
 }];
 

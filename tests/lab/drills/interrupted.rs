@@ -30,7 +30,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Synchronous,
         modifies_hosts: true,
-        expected: "exit 1, nothing done that no journal holds",
+        expected: "exit 1, no change without a journal record",
         run: |stage| stage.as_second_operator(fill_journal_disk),
     },
 ];
@@ -92,7 +92,7 @@ fn interrupt_with_signals(stage: &mut Stage) -> Result<String> {
     let last = stage.expect(0, &APPLY)?;
     ensure!(
         last.combined().contains("was interrupted at"),
-        "the next run does not say what was cut: {}",
+        "the next run does not name the interrupted step: {}",
         last.describe()
     );
     stage.expect_converged()?;

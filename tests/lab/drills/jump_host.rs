@@ -69,8 +69,8 @@ fn check_untrusted_bastion(stage: &mut Stage) -> Result {
     let before = count_logins(stage, BASTION, "")?;
     let refused = stage.expect(4, &["plan"])?.combined();
     let expected = ["cannot be reached through their jump host", &format!("hacluster hosts trust {name}")];
-    ensure!(expected.iter().all(|part| refused.contains(part)), "not told how to go on:\n{refused}");
-    ensure!(count_logins(stage, BASTION, "")? == before, "somebody logged in on a bastion nobody trusts");
+    ensure!(expected.iter().all(|part| refused.contains(part)), "no hint is given:\n{refused}");
+    ensure!(count_logins(stage, BASTION, "")? == before, "hacluster logged in to an untrusted bastion");
     let key = cache.join(format!("hostkeys/{BASTION}.pub")).display().to_string();
     let fingerprint = TimedCommand::new(seconds(5), ["ssh-keygen", "-lf", &key]).run()?.ok()?.stdout;
     let fingerprint = fingerprint.split(' ').nth(1).ok_or("no fingerprint")?.to_owned();
@@ -102,11 +102,11 @@ fn check_sudo_password(stage: &mut Stage, usual_secs: f64) -> Result {
         "node3: ops cannot become root: sudo requires a password",
         "`ops ALL=(root) NOPASSWD: ALL` to /etc/sudoers.d/zz-hacluster",
     ] {
-        ensure!(output.contains(expected), "'{expected}' is not said: {}", applied.describe());
+        ensure!(output.contains(expected), "'{expected}' is not in the output: {}", applied.describe());
     }
     let count_edits = format!("grep -c drill {FILE} || :");
-    ensure!(stage.lab.sh("node2", &count_edits)?.trim() == "0", "node2 answers and was not mended");
-    ensure!(stage.lab.sh("node3", &count_edits)?.trim() == "1", "node3 was mended without root");
+    ensure!(stage.lab.sh("node2", &count_edits)?.trim() == "0", "node2 is reachable but was not repaired");
+    ensure!(stage.lab.sh("node3", &count_edits)?.trim() == "1", "node3 was repaired without root");
     // The sudoers line that the error suggests must fix the problem.
     stage.lab.sh("node3", "echo 'ops ALL=(root) NOPASSWD: ALL' >/etc/sudoers.d/zz-hacluster")?;
     stage.expect(0, &["apply", "--auto-approve"])?;

@@ -18,7 +18,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Artifacts,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
-        expected: "three servers and their pods come up, and back from a power cut and an empty disk; then all of it goes",
+        expected: "three servers and their pods start, survive a power cut and an empty disk, and are removed",
         run: check_server_lifecycle,
     },
     Drill {
@@ -45,7 +45,7 @@ pub(super) fn write_k3s_inventory(stage: &Stage, version: &str) -> Result {
 /// returns the seconds that this took. Also checks cluster DNS.
 pub(super) fn wait_until_serving(stage: &Stage) -> Result<f64> {
     let start = Instant::now();
-    wait_for("K3s is well", seconds(180), seconds(1), || {
+    wait_for("K3s is healthy", seconds(180), seconds(1), || {
         stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok()
     })?;
     let mut responses = BTreeSet::new();

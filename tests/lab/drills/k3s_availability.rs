@@ -22,7 +22,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 const API_VIP: &str = "192.168.15.99";
 
 pub(super) fn wait_until_healthy(stage: &Stage) -> Result {
-    wait_for("K3s is well", seconds(240), seconds(1), || {
+    wait_for("K3s is healthy", seconds(240), seconds(1), || {
         stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
     })
 }
@@ -47,7 +47,7 @@ fn measure_vip_failover(stage: &mut Stage) -> Result<f64> {
     let gap = start.elapsed().as_secs_f64();
     stage.lab.control(&["boot", &holder])?;
     wait_until_healthy(stage)?;
-    ensure!(gap < 20.0, "the API was away for {gap:.1} s");
+    ensure!(gap < 20.0, "the API was unreachable for {gap:.1} s");
     Ok(gap)
 }
 

@@ -19,7 +19,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Artifacts,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
-    expected: "a pod that could take over its node is refused, who asked is written down, and a bucket brings back what all disks lost",
+    expected: "a privileged pod is rejected, requests are audited, and S3 restores the cluster after losing all disks",
     run: check_hardening_and_restore,
 }];
 

@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Quick,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
-    expected: "three servers form one cluster, an empty one joins it; objects are foretold, made, mended and deleted",
+    expected: "three servers form one cluster and an empty one joins; objects are planned, created, repaired and deleted",
     run: check_cluster_and_objects,
 }];
 
@@ -107,7 +107,7 @@ fn check_ownership_conflict(stage: &mut Stage) -> Result {
     let conflict = "@@ ConfigMap shop app: conflict with kubectl-create @@";
     ensure_plan_shows(stage, &[conflict, "-data.colour: red", "+data.colour: blue"])?;
     let refused = stage.expect(1, &["apply", "--auto-approve"])?.combined();
-    ensure!(refused.contains("kubectl-create"), "nobody is named: {refused}");
+    ensure!(refused.contains("kubectl-create"), "no field manager is named: {refused}");
     let colour = stage.lab.sh("node3", READ_COLOUR)?;
     ensure!(colour.trim() == "red", "it is {colour} now");
     stage.lab.sh("node3", "kubectl -n shop delete configmap app").map(drop)

@@ -20,7 +20,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Fresh,
     modifies_hosts: true,
-    expected: "25 times killed, the same as a twin",
+    expected: "killed 25 times, same result as an uninterrupted run",
     run: kill_repeatedly,
 }];
 
@@ -59,7 +59,7 @@ fn kill_repeatedly(stage: &mut Stage) -> Result<String> {
         }
     }
     let is_resumed = last.combined().contains("was interrupted at");
-    ensure!(is_resumed, "the last run does not say that one before was cut: {}", last.describe());
+    ensure!(is_resumed, "the last run does not report the interrupted run: {}", last.describe());
     Ok(format!(
         "{kills} times killed in {} goes, the last done in {:.1} s; each ended as the twin in {} things (seed {seed})",
         final_states.len(),

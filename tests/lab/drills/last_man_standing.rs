@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "two nodes at once, then the third: the NAS leads alone, and all join again without a hand",
+    expected: "two nodes fail, then the third: the NAS runs alone, and all rejoin automatically",
     run: fail_all_nodes,
 }];
 
@@ -55,7 +55,7 @@ fn fail_all_nodes(stage: &mut Stage) -> Result<String> {
     stage.lab.control(&["kill", third])?;
     inserter.wait_acks(unix_time() + 0.5, 10, seconds(60))?;
     let new_leader = cluster.leader("nas")?;
-    ensure!(new_leader == "nas", "{new_leader} leads");
+    ensure!(new_leader == "nas", "{new_leader} is the leader");
     let log = inserter.finish()?;
 
     stage.lab.control(&["boot", &leader, other, third])?;
@@ -65,7 +65,7 @@ fn fail_all_nodes(stage: &mut Stage) -> Result<String> {
     let ((lost, _), longest_gap, last_gap) =
         (log.lost(second_failure), log.longest_gap(first_failure)?, log.longest_gap(second_failure)?);
     ensure!(lost <= MAX_LOST_ROWS, "{lost} acknowledged rows are lost");
-    ensure!(longest_gap <= MAX_DOWNTIME_SECS, "nobody could write for {longest_gap:.1} s");
+    ensure!(longest_gap <= MAX_DOWNTIME_SECS, "writes were down for {longest_gap:.1} s");
     stage.figure("without a write", longest_gap);
     Ok(format!(
         "the NAS alone wrote {last_gap:.1} s after the third loss, {longest_gap:.1} s at most; {lost} rows lost"

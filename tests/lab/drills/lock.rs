@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Synchronous,
         modifies_hosts: false,
-        expected: "500 times taken, never twice at once",
+        expected: "acquired 500 times, never by two holders",
         run: race_for_lock,
     },
     Drill {

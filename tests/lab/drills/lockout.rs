@@ -20,7 +20,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Synchronous,
     modifies_hosts: true,
-    expected: "taken back in <= 40 s, one host touched; a good one stays, sshd anew is no matter",
+    expected: "rolled back in <= 40 s, one host touched; a valid change survives an sshd restart",
     run: |stage| stage.as_second_operator(check_lockout_protection),
 }];
 
@@ -154,7 +154,11 @@ fn check_rollback(stage: &mut Stage, path: &str, playbook: &str) -> Result<f64> 
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
     let took = applied.took.as_secs_f64();
     let expected = "nas rolled back the change and is reachable again";
-    ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
+    ensure!(
+        applied.combined().contains(expected),
+        "'{expected}' is not in the output: {}",
+        applied.describe()
+    );
     ensure!(took <= MAX_ROLLBACK_SECS, "it took {took:.0} s: {}", applied.describe());
     ensure!(change_markers(stage, &NODES)? == before, "another host was touched: {}", applied.describe());
     ensure_absent(stage, path)?;
@@ -173,7 +177,11 @@ fn check_firewall_rollback(stage: &mut Stage) -> Result<f64> {
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
     let took = applied.took.as_secs_f64();
     let expected = "rolled back the change and is reachable again";
-    ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
+    ensure!(
+        applied.combined().contains(expected),
+        "'{expected}' is not in the output: {}",
+        applied.describe()
+    );
     ensure!(took <= MAX_ROLLBACK_SECS, "it took {took:.0} s: {}", applied.describe());
     ensure!(
         stage.lab.on_all(&HOSTS, rules)? == before,
@@ -232,7 +240,7 @@ fn check_rollback_at_boot(stage: &mut Stage) -> Result<f64> {
         test -L /etc/systemd/system/sysinit.target.wants/hacluster-revert.service
         ! journalctl -q -o cat -u hacluster-revert.service | grep -q Finished";
     let lockout_check = format!("set -e\n{lockout_check}");
-    wait_for("the nas lets nobody in", seconds(20), seconds(1), || {
+    wait_for("the NAS rejects logins", seconds(20), seconds(1), || {
         stage.lab.enter("nas", &lockout_check).map(drop)
     })?;
     let killed_at = unix_time();

@@ -105,7 +105,7 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     let backups = stage.lab.sh("nas", "runuser -u postgres -- pgbackrest info")?;
     ensure!(backups.contains("(17)") && backups.matches("full backup").count() > 1, "{backups}");
     stage.figure("without a write", gap);
-    Ok(format!("{:.0} s, nobody wrote for {gap:.0} s", upgraded.took.as_secs_f64()))
+    Ok(format!("{:.0} s, writes were down for {gap:.0} s", upgraded.took.as_secs_f64()))
 }
 
 /// Checks the row totals and the server version. `phase` is the prefix of the error message.

@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "another leader within 5 s, a standby anew, and a pause that ends by itself",
+    expected: "a new primary within 5 s, a reinitialized replica, and a pause that expires",
     run: member_commands_work,
 }];
 
@@ -29,7 +29,7 @@ fn member_commands_work(stage: &mut Stage) -> Result<String> {
     cluster.wait_healthy(&HOSTS, seconds(60))?;
     let gap = ensure_writes_continued(inserter, started_at)?;
     let leader = cluster.leader("node1")?;
-    ensure!(leader != old, "{old} still leads");
+    ensure!(leader != old, "{old} is still the leader");
     let refused = stage.expect(1, &["switchover", &leader])?;
     ensure!(refused.combined().contains(&format!("{leader} is the primary")), "{}", refused.describe());
 
@@ -56,7 +56,10 @@ fn member_commands_work(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &["maintenance", "off"])?;
     stage.lab.on_all(&HOSTS, "! systemctl is-active hacluster-maintenance.timer")?;
     stage.expect_converged()?;
-    Ok(format!("gap {gap:.1} s; {old} anew in {:.0} s; paused for {paused_for} s", reinit.took.as_secs_f64()))
+    Ok(format!(
+        "gap {gap:.1} s; {old} reinitialized in {:.0} s; paused for {paused_for} s",
+        reinit.took.as_secs_f64()
+    ))
 }
 
 /// Checks that `node drain` moves the PostgreSQL and etcd leadership off a host, as is needed

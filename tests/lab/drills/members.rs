@@ -109,7 +109,7 @@ fn replace_dead_node(stage: &mut Stage, cluster: &ClusterClient) -> Result<Strin
     let inserter = Inserter::start(stage)?;
     let started_at = unix_time();
     let old_id =
-        cluster.etcd_members("node1")?.iter().find(|v| v.name == "node4").ok_or("node4 is no voter")?.id;
+        cluster.etcd_members("node1")?.iter().find(|v| v.name == "node4").ok_or("node4 is not a voter")?.id;
     stage.lab.control(&["kill", "node4"])?;
     stage.workdir.edit(&node_table("node4"), &node_table("node3"))?;
     let planned = stage.expect(0, &["plan"])?.stdout;

@@ -17,7 +17,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "a table as it was, beside the data; four empty machines have every row again from a bucket",
+    expected: "a clone has the old table; four empty machines restore every row from S3",
     run: recover_from_offsite_copy,
 }];
 
@@ -87,7 +87,7 @@ fn recover_from_offsite_copy(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit(BACKUP_SETTINGS, "[backup]\nrepository = \"s3\"")?;
     let start = Instant::now();
     let refusal = stage.expect(1, &["apply", "--auto-approve"])?.combined();
-    ensure!(refusal.contains("These are backups of data that was here before"), "{refusal}");
+    ensure!(refusal.contains("holds backups of an earlier database"), "{refusal}");
     let restore = stage.expect(0, &["restore", "latest", "--confirm", "cold"])?;
     stage.expect(0, &["restore", "latest", "--component", "timescaledb", "--confirm", "cold"])?;
     stage.expect(0, &["apply", "--auto-approve"])?;
@@ -97,6 +97,6 @@ fn recover_from_offsite_copy(stage: &mut Stage) -> Result<String> {
     let restore_secs = restore.took.as_secs_f64();
     stage.figure("until four empty machines are as before", total_secs);
     Ok(format!(
-        "four empty machines: all well after {total_secs:.0} s, {restore_secs:.0} s of it for the data"
+        "four empty machines: all healthy after {total_secs:.0} s, {restore_secs:.0} s of it for the data"
     ))
 }

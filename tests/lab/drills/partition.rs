@@ -25,7 +25,7 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
 pub const DRILLS: &[Drill] = &[
     drill(
         "cut-off",
-        "the leader, the NAS, or the leader while a node is dead: others write in 30 s, never two leaders",
+        "primary, NAS, or primary with a node down isolated: writes in 30 s, no split brain",
         |stage| {
             run_scenarios(
                 stage,
@@ -35,7 +35,7 @@ pub const DRILLS: &[Drill] = &[
     ),
     drill(
         "half-cut-off",
-        "the leader is deaf, or mute, or lost one other node: somebody writes in 30 s, never two leaders",
+        "the primary cannot receive, send, or reach one node: writes in 30 s, no split brain",
         |stage| {
             run_scenarios(
                 stage,
@@ -114,7 +114,7 @@ fn run_scenarios(stage: &mut Stage, scenarios: &[PartitionScenario]) -> Result<S
         min_coverage = min_coverage.min(coverage);
     }
     Ok(format!(
-        "0 lost, never two leaders (looks cover {min_coverage:.0} % of the time); nobody could write for {} s",
+        "0 lost, never two leaders (polls cover {min_coverage:.0} % of the time); writes were down for {} s",
         gaps.join(", ")
     ))
 }
@@ -155,6 +155,6 @@ fn measure_partition(
     let coverage = monitor.finish(&HOSTS)?;
     let ((lost, _), gap) = (log.lost(started_at), log.longest_gap(started_at)?);
     ensure!(lost == 0, "{lost} acknowledged rows are lost");
-    ensure!(gap <= MAX_DOWNTIME, "nobody could write for {gap:.1} s");
+    ensure!(gap <= MAX_DOWNTIME, "writes were down for {gap:.1} s");
     Ok((gap, coverage))
 }

@@ -15,7 +15,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "20 moments by lot: every row up to then and none after it, no transaction by half",
+    expected: "20 random targets: every earlier row, no later row, no partial transaction",
     run: restore_random_points,
 }];
 

@@ -81,7 +81,7 @@ impl ExpectedPortMap {
 
     /// Returns the TCP ports of `host` that the address `from` may reach.
     fn open_ports(&self, from: &str, host: &str) -> Result<Ports> {
-        let from: Ipv4Addr = from.parse().map_err(|_| format!("{from} is no address"))?;
+        let from: Ipv4Addr = from.parse().map_err(|_| format!("{from} is not an address"))?;
         let is_allowed = |networks: &[Cidr]| networks.iter().any(|network| network.contains(from));
         Ok(self
             .ports_of(host, "tcp")
@@ -126,7 +126,7 @@ fn parse_network(text: &str) -> Result<Cidr> {
     let (address, prefix) = text.split_once('/').unwrap_or((text, "32"));
     match (address.parse(), prefix.parse()) {
         (Ok(address), Ok(prefix)) => Ok(Cidr::new(address, prefix)),
-        _ => Err(format!("{text} is no network")),
+        _ => Err(format!("{text} is not a network")),
     }
 }
 
@@ -180,9 +180,9 @@ fn scan(stage: &Stage, map: &ExpectedPortMap, listening: &[Ports]) -> Result<Str
             open += compare_with_map(&mut mismatches, map, (address(peer), host), &found)?;
         }
     }
-    ensure!(mismatches.is_empty(), "open is not what the map says:{mismatches}");
+    ensure!(mismatches.is_empty(), "open ports differ from the map:{mismatches}");
     Ok(format!(
-        "client: 65535 ports of 4 hosts in {:.0} s, 12 pairs of peers: {} ports each; {open} open, as the map says",
+        "client: 65535 ports of 4 hosts in {:.0} s, 12 pairs of peers: {} ports each; {open} open, matching the map",
         client_scan_time.as_secs_f64(),
         ports.len()
     ))

@@ -18,10 +18,10 @@ const fn drill(
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("leader-killed", Tier::Quick, "etcd is led elsewhere by then: writes in <= 25 s", |s| {
+    drill("leader-killed", Tier::Quick, "etcd's leader is elsewhere: writes in <= 25 s", |s| {
         kill_primary(s, EtcdLeaderPlacement::MovedAway, 1, 25.0)
     }),
-    drill("two-killed", Tier::Quick, "survivor leads, VIP follows", |s| kill_two_nodes(s, 45.0)),
+    drill("two-killed", Tier::Quick, "survivor promoted, VIP follows", |s| kill_two_nodes(s, 45.0)),
     Drill {
         cases: &["F82"],
         start_state: StartState::Synchronous,
@@ -80,8 +80,8 @@ pub fn cut_power(stage: &Stage, victims: &[&str]) -> Result<PowerCutResult> {
     inserter.wait_acks(killed_at + 0.5, 10, seconds(100))?;
     let leader = cluster.leader(survivors[0])?;
     let holders = cluster.vip_holders(&survivors)?;
-    ensure!(survivors.contains(&leader.as_str()), "{leader} leads, and has no power");
-    ensure!(holders == [leader.clone()], "{leader} leads, the address is on {holders:?}");
+    ensure!(survivors.contains(&leader.as_str()), "{leader} is the leader, and has no power");
+    ensure!(holders == [leader.clone()], "{leader} is the leader, the address is on {holders:?}");
     let log = inserter.finish()?;
     let (lost, oldest) = log.lost(started_at);
     ensure!(
@@ -118,16 +118,16 @@ fn kill_primary(
         if placement == EtcdLeaderPlacement::MovedAway {
             stage.lab.sh(&victim, "systemctl start etcd-leader")?;
             let moved_to = cluster.etcd_health(&victim)?.1;
-            ensure!(moved_to != etcd_leader, "{victim} leads PostgreSQL, and etcd too");
+            ensure!(moved_to != etcd_leader, "{victim} is the leader PostgreSQL, and etcd too");
             etcd_leader = moved_to;
         }
         let cut = cut_power(stage, &[&victim])?;
         println!(
-            "    {victim} killed, etcd's leader was {etcd_leader}: gap {:.1} s, {} acked, {} lost, {} leads, rejoined in {:.1} s",
+            "    {victim} killed, etcd's leader was {etcd_leader}: gap {:.1} s, {} acked, {} lost, {} is the leader, rejoined in {:.1} s",
             cut.gap, cut.acked, cut.lost, cut.leader, cut.rejoin_secs
         );
         ensure!(cut.gap <= limit, "writes stopped for {:.1} s, more than {limit} s", cut.gap);
-        ensure!(cut.leader != "nas", "the NAS leads while nodes live");
+        ensure!(cut.leader != "nas", "the NAS is the primary although nodes are up");
         stage.figure("without a write", cut.gap);
         results.push(cut);
     }
@@ -149,12 +149,12 @@ fn kill_two_nodes(stage: &mut Stage, limit: f64) -> Result<String> {
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
     let other = NODES.into_iter().find(|n| *n != leader).ok_or("no other node")?;
     let cut = cut_power(stage, &[&leader, other])?;
-    ensure!(cut.leader != "nas", "the NAS leads while a node lives");
+    ensure!(cut.leader != "nas", "the NAS is the primary although a node is up");
     ensure!(cut.gap <= limit, "writes stopped for {:.1} s, more than {limit} s", cut.gap);
     stage.figure("without a write", cut.gap);
     stage.expect_converged()?;
     Ok(format!(
-        "{} leads; gap {:.1} s, {} lost, rejoined in {:.1} s",
+        "{} is the leader; gap {:.1} s, {} lost, rejoined in {:.1} s",
         cut.leader, cut.gap, cut.lost, cut.rejoin_secs
     ))
 }
@@ -173,7 +173,7 @@ pub fn kill_all_hosts(stage: &mut Stage) -> Result<String> {
     let healthy = killed_at.elapsed().as_secs_f64();
     stage.figure("until all members are well", healthy);
     stage.expect_converged()?;
-    Ok(format!("booted in {booted:.1} s, {leader} leads, all well after {healthy:.1} s"))
+    Ok(format!("booted in {booted:.1} s, {leader} is the leader, all healthy after {healthy:.1} s"))
 }
 
 /// Applies the `normal` preset to the running cluster and then runs `kill_primary`.

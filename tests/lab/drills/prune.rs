@@ -25,7 +25,7 @@ const fn drill(name: &'static str, expected: &'static str, run: fn(&mut Stage) -
 }
 
 pub const DRILLS: &[Drill] = &[
-    drill("prune-and-refuse", "all of it gone in order, data and others' things stay", prune_resources),
+    drill("prune-and-refuse", "removed in order; data and unmanaged files kept", prune_resources),
     drill("prune-members", "leave one at a time, majority kept, come back", prune_members),
 ];
 
@@ -142,7 +142,7 @@ fn check_removal(stage: &mut Stage) -> Result<f64> {
         ensure!(planned.stdout.contains(expected), "no '{expected}' in {}", planned.describe());
     }
     let drift = stage.expect(3, &["drift-check"])?;
-    ensure!(!drift.stdout.contains("Drift:"), "a removal is no drift: {}", drift.describe());
+    ensure!(!drift.stdout.contains("Drift:"), "a removal is not drift: {}", drift.describe());
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     ensure_removal_order(stage)?;
     let verify_remaining = "! systemctl is-active -q drill && ! systemctl is-enabled -q drill 2>/dev/null &&

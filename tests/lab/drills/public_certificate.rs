@@ -18,7 +18,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Artifacts,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
-    expected: "a public authority signs, nobody notices a renewal, and HTTPS is back after a power cut without the Internet; then a certificate of our own",
+    expected: "a public CA signs, renewal causes no errors, and HTTPS survives a power cut without Internet access; then a custom certificate",
     run: serves_public_certificate,
 }];
 

@@ -34,7 +34,7 @@ fn rejoin_after_failed_start(stage: &mut Stage) -> Result<String> {
     ] {
         wait_for(&command, seconds(30), seconds(1), || {
             let output = cluster.etcdctl("node1", &command)?;
-            ensure!(output.contains(expected), "etcd says '{output}'");
+            ensure!(output.contains(expected), "etcd returned '{output}'");
             Ok(())
         })?;
     }

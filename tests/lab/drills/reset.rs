@@ -10,7 +10,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Fresh,
     modifies_hosts: false,
-    expected: "the store has its room back",
+    expected: "the store's disk space is reclaimed",
     run: check_reset_frees_space,
 }];
 
@@ -22,7 +22,7 @@ fn check_reset_frees_space(stage: &mut Stage) -> Result<String> {
     lab.control(&["root", "node1"])?;
     let used = || -> Result<i64> {
         let output = lab.sh("nas", "df -m --output=used / | tail -n 1")?;
-        output.trim().parse().map_err(|_| format!("df said {output}"))
+        output.trim().parse().map_err(|_| format!("df printed {output}"))
     };
     // Started after node1, node2 holds a copy of node1's mount.
     lab.control(&["reset", "node2"])?;

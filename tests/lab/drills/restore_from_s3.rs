@@ -48,7 +48,7 @@ fn restores_after_losing_all_hosts(stage: &mut Stage) -> Result<String> {
     stage.lab.control(&[&["reset"][..], &HOSTS].concat())?;
     bucket.install_ca(stage)?;
     let refusal = stage.expect(1, &["apply", "--auto-approve"])?.combined();
-    ensure!(refusal.contains("These are backups of data that was here before"), "{refusal}");
+    ensure!(refusal.contains("holds backups of an earlier database"), "{refusal}");
     let restored = stage.expect(0, &["restore", "latest", "--confirm", "cold"])?;
     let megabytes: f64 =
         query_primary(stage, SIZE_QUERY)?.split('.').next().and_then(|n| n.parse().ok()).ok_or("no size")?;

@@ -31,14 +31,14 @@ pub fn check_restore_tests(stage: &mut Stage) -> Result<String> {
 
     let output =
         stage.lab.sh(HOST, &format!("{FAKE_FULL_DISK}\n{RUN_RESTORE_TEST}\nrm /usr/local/bin/df"))?;
-    ensure!(output.contains("nothing was restored: there are 2 MB"), "{output}");
+    ensure!(output.contains("nothing was restored: 2 MB are free"), "{output}");
     ensure_reported(stage, "pgbackrest-test.timer on node3 runs and fails its check")?;
     stage.lab.sh(HOST, RUN_RESTORE_TEST)?;
     stage.expect(0, &["status"])?;
 
     let backdate_result = "cp -p /var/lib/pgbackrest/trial-cluster /root/trial; sed -i 's/^[0-9]*/1700000000/' /var/lib/pgbackrest/trial-cluster";
     stage.lab.sh(HOST, backdate_result)?;
-    ensure_reported(stage, "no backup of cold was restored on trial for")?;
+    ensure_reported(stage, "no restore test of cold has passed for")?;
     stage.lab.sh(HOST, "mv /root/trial /var/lib/pgbackrest/trial-cluster")?;
     Ok(line)
 }
@@ -46,7 +46,7 @@ pub fn check_restore_tests(stage: &mut Stage) -> Result<String> {
 fn ensure_reported(stage: &mut Stage, expected: &str) -> Result {
     for command in ["status", "drift-check"] {
         let output = stage.expect(2, &[command])?;
-        ensure!(output.stdout.contains(expected), "{expected:?} is not said: {}", output.describe());
+        ensure!(output.stdout.contains(expected), "{expected:?} is not in the output: {}", output.describe());
     }
     Ok(())
 }

@@ -58,7 +58,7 @@ pub(super) fn enable_bucket_backups(stage: &mut Stage) -> Result<S3Server> {
 fn check_archive_failures(stage: &mut Stage) -> Result {
     let wait_for_status = |stage: &Stage, tells: bool| {
         let failure_message = format!("{} runs and fails its check", stage.cluster()?.leader("node1")?);
-        wait_for("status to tell", seconds(200), seconds(3), || {
+        wait_for("status to report it", seconds(200), seconds(3), || {
             let output = stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?;
             ensure!(output.stdout.contains(&failure_message) == tells, "{}", output.describe());
             Ok(())

@@ -46,7 +46,7 @@ pub(super) fn apply_under_load(stage: &mut Stage) -> Result<(f64, Vec<String>)> 
     let (lost, _) = log.lost(unix_time());
     ensure!(lost == 0, "{lost} acknowledged rows are lost");
     let gap = log.longest_gap(started_at)?;
-    ensure!(gap <= MAX_DOWNTIME_SECS, "nobody could write for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
+    ensure!(gap <= MAX_DOWNTIME_SECS, "writes were down for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
     Ok((gap, steps))
 }
 
@@ -112,7 +112,7 @@ fn restart_parameter(stage: &mut Stage) -> Result<String> {
     let (old, new) = raise_settings(stage)?;
     lower_settings(stage, &new)?;
     revert_manual_change(stage)?;
-    Ok(format!("raised ({old} to {new}), lowered, what a hand changed taken back"))
+    Ok(format!("raised ({old} to {new}), lowered, manual change reverted"))
 }
 
 /// Raises two settings: the replicas restart first, and a switchover then restarts the old primary.
@@ -132,14 +132,14 @@ fn raise_settings(stage: &mut Stage) -> Result<(String, String)> {
         "streaming replicas: 3 before, 2 during".to_owned(),
     ];
     for sentence in &expected {
-        ensure!(plan.contains(sentence), "the plan does not say '{sentence}':\n{plan}");
+        ensure!(plan.contains(sentence), "the plan does not contain '{sentence}':\n{plan}");
     }
     let steps = apply_and_list_steps(stage)?;
     let order = restart_order(&steps);
     let new = stage.cluster()?.leader("node1")?;
     let is_ordered = order.len() == 4 && order[3] == format!("{leader}>{new}");
     ensure!(is_ordered && sorted(&order[..3]) == standbys(&leader), "restarted in this order: {order:?}");
-    ensure!(new != "nas" && new != leader, "{new} leads");
+    ensure!(new != "nas" && new != leader, "{new} is the leader");
     ensure_effective_settings(stage, "150\n160MB")?;
     Ok((leader, new))
 }
@@ -150,12 +150,12 @@ fn lower_settings(stage: &mut Stage, leader: &str) -> Result {
     stage.workdir.edit("\nmax_connections = 150\nparameters = { shared_buffers = \"160MB\" }", "")?;
     let plan = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
     let expected = format!("then the primary {leader}, in place");
-    ensure!(plan.contains(&expected), "the plan does not say '{expected}':\n{plan}");
+    ensure!(plan.contains(&expected), "the plan does not contain '{expected}':\n{plan}");
     let steps = apply_and_list_steps(stage)?;
     let order = restart_order(&steps);
     let is_ordered = order.len() == 7 && order[3] == leader && sorted(&order[..3]) == standbys(leader);
     ensure!(is_ordered && sorted(&order[4..]) == standbys(leader), "restarted in this order: {order:?}");
-    ensure!(stage.cluster()?.leader("node1")? == leader, "{leader} leads no more");
+    ensure!(stage.cluster()?.leader("node1")? == leader, "{leader} is no longer the leader");
     ensure_effective_settings(stage, "100\n128MB")
 }
 
@@ -173,7 +173,7 @@ fn revert_manual_change(stage: &mut Stage) -> Result {
         ] {
             ensure!(
                 output.stdout.contains(expected),
-                "drift-check does not say '{expected}':\n{}",
+                "drift-check does not contain '{expected}':\n{}",
                 output.stdout
             );
         }
@@ -232,7 +232,7 @@ fn rolling_etcd(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit("client_port = 2479", "client_port = 2479\nelection_timeout = 1500")?;
     let plan = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
     for sentence in ["member failures tolerated: 2 before, 1 during", "node2 last, after a move-leader to "] {
-        ensure!(plan.contains(sentence), "the plan does not say '{sentence}':\n{plan}");
+        ensure!(plan.contains(sentence), "the plan does not contain '{sentence}':\n{plan}");
     }
     let ((gap, steps), polls) = monitor_members_during(stage, &[ETCD_ENDPOINTS], apply_under_load)?;
     ensure_etcd_restart_order(&steps, &leader)?;

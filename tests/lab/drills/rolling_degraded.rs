@@ -28,7 +28,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Synchronous,
         modifies_hosts: true,
-        expected: "nothing restarts before it is resumed; the way is told",
+        expected: "nothing restarts while paused; the resume command is shown",
         run: |stage| stage.as_second_operator(roll_while_paused),
     },
     Drill {
@@ -37,7 +37,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Applied,
         modifies_hosts: true,
-        expected: "0 restarts, who is down is named, exit 1; then done",
+        expected: "0 restarts, failed member named, exit 1; then done",
         run: |stage| stage.as_second_operator(member_down_before_roll),
     },
 ];
@@ -53,7 +53,7 @@ fn member_down_before_roll(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit(preset, &format!("{preset}\nmax_connections = 150"))?;
     let applied = stage.expect(1, &APPLY)?;
     let expected = "unhealthy patroni member nas";
-    ensure!(applied.combined().contains(expected), "'{expected}' is not said: {}", applied.describe());
+    ensure!(applied.combined().contains(expected), "'{expected}' is missing: {}", applied.describe());
     let restarted = restart_order(&started_steps(stage)?);
     ensure!(restarted.is_empty(), "{restarted:?} were restarted: {}", applied.describe());
     stage.lab.control(&["boot", "nas"])?;
@@ -99,7 +99,7 @@ fn member_dies_during_roll(stage: &mut Stage) -> Result<String> {
     let first = wait_for("the first member", seconds(90), Duration::from_millis(50), || {
         first_finished_etcd_step(stage)
     })?;
-    let (host, victim) = parse_etcd_step(&first).ok_or_else(|| format!("{first} is no member"))?;
+    let (host, victim) = parse_etcd_step(&first).ok_or_else(|| format!("{first} is not a member"))?;
     stage.allow_outage(host);
     stage
         .lab
@@ -111,7 +111,7 @@ fn member_dies_during_roll(stage: &mut Stage) -> Result<String> {
     ensure!(output.status == 1, "{}", output.describe());
     let name = victim.trim_start_matches("etcd-patroni@").trim_end_matches(".service");
     let expected = format!("etcd member {name} became unhealthy during this run");
-    ensure!(output.combined().contains(&expected), "'{expected}' is not said: {}", output.describe());
+    ensure!(output.combined().contains(&expected), "'{expected}' is missing: {}", output.describe());
     let after = etcd_start_times(stage, &HOSTS)?;
     let restarted: Vec<&str> = after
         .iter()
@@ -140,7 +140,7 @@ fn roll_while_paused(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit("preset  = \"fast\"", "preset  = \"fast\"\nmax_connections = 150")?;
     let hint = "Patroni is paused: run `hacluster maintenance off` first";
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
-    ensure!(planned.stdout.contains(hint), "the plan does not say '{hint}': {}", planned.describe());
+    ensure!(planned.stdout.contains(hint), "the plan does not contain '{hint}': {}", planned.describe());
     let run = stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &APPLY).start()?;
     std::thread::sleep(seconds(20));
     let early_restarts = restart_order(&started_steps(stage)?);

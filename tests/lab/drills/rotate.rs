@@ -54,19 +54,19 @@ fn rotate_passwords(stage: &mut Stage) -> Result<String> {
     let (lost, _) = log.lost(unix_time());
     ensure!(lost == 0, "{lost} acknowledged rows are lost");
     let gap = log.longest_gap(started_at)?;
-    ensure!(gap <= MAX_DOWNTIME_SECS, "nobody could write for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
+    ensure!(gap <= MAX_DOWNTIME_SECS, "writes were down for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
     let after = stage.secrets()?;
     for (name, value) in before.sensitive_values().into_iter().chain(after.sensitive_values()) {
-        ensure!(name == "authority_key" || !output.contains(&value), "{name} was said");
+        ensure!(name == "authority_key" || !output.contains(&value), "{name} was leaked");
     }
     stage.expect_converged()?;
     let current_leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(60))?;
-    ensure!(current_leader == leader, "{current_leader} leads instead of {leader}");
+    ensure!(current_leader == leader, "{current_leader} is the leader instead of {leader}");
     ensure_outdated_secrets_rejected(stage, &intermediate_secrets)?;
     ensure_old_passwords_rejected(stage, &before, &old_superuser)?;
     ensure_new_passwords_work(stage, &leader)?;
     Ok(format!(
-        "{} passwords, gap {gap:.1} s, 0 lost, {leader} leads on, old ones and an older file refused",
+        "{} passwords, gap {gap:.1} s, 0 lost, {leader} is still the leader, old ones and an older file refused",
         INTERNAL_SECRETS.len()
     ))
 }
@@ -83,7 +83,7 @@ pub(super) fn ensure_outdated_secrets_rejected(stage: &mut Stage, secrets: &str)
             let output = stage.expect(1, args)?;
             ensure!(
                 output.stderr.contains("are older than those applied to"),
-                "not told why: {}",
+                "no reason is given: {}",
                 output.describe()
             );
         }

@@ -57,7 +57,7 @@ fn rotates_ca_under_load(stage: &mut Stage) -> Result<String> {
         longest = longest.max(gap);
         took.push(format!("{seconds:.0}"));
         let current = stage.cluster()?.wait_healthy(&HOSTS, crate::lab::seconds(60))?;
-        ensure!(current == leader, "{current} leads instead of {leader} after {plan_text}");
+        ensure!(current == leader, "{current} is the leader instead of {leader} after {plan_text}");
         match step {
             0 => ensure_outdated_secrets_rejected(stage, &files[0])?,
             1 => check_new_certificates(stage)?,
@@ -72,7 +72,7 @@ fn rotates_ca_under_load(stage: &mut Stage) -> Result<String> {
     );
     check_old_ca_rejected(stage, &old_client)?;
     Ok(format!(
-        "gap {longest:.1} s in three applies ({} s), 0 lost, {leader} leads on, never two down (looks cover {coverage:.0} % of the time), \
+        "gap {longest:.1} s in three applies ({} s), 0 lost, same leader {leader}, never two down (polls cover {coverage:.0} % of the time), \
          the former one and older files refused",
         took.join(", ")
     ))
@@ -86,7 +86,7 @@ fn check_phase_pending(stage: &mut Stage, expected: &str) -> Result {
     let planned = stage.expect(2, &["plan", "--detailed-exitcode"])?;
     ensure!(
         planned.combined().contains(expected),
-        "the plan does not say '{expected}': {}",
+        "the plan does not contain '{expected}': {}",
         planned.describe()
     );
     Ok(())
@@ -102,7 +102,7 @@ fn apply_under_load(stage: &mut Stage, expected: &str) -> Result<(f64, f64)> {
     let applied = stage.expect(0, &["apply", "--auto-approve"])?;
     ensure!(
         applied.combined().contains(expected),
-        "the apply does not say '{expected}': {}",
+        "the apply does not contain '{expected}': {}",
         applied.describe()
     );
     inserter.wait_acks(unix_time(), 10, seconds(20))?;
@@ -112,7 +112,7 @@ fn apply_under_load(stage: &mut Stage, expected: &str) -> Result<(f64, f64)> {
     let gap = log.longest_gap(started_at)?;
     ensure!(
         gap <= MAX_DOWNTIME,
-        "nobody could write for {gap:.1} s, more than {MAX_DOWNTIME} s: {}",
+        "writes were down for {gap:.1} s, more than {MAX_DOWNTIME} s: {}",
         applied.describe()
     );
     Ok((gap, applied.took.as_secs_f64()))
@@ -155,7 +155,7 @@ fn check_tls_access(stage: &Stage, ca: &str, identity: &str, should_connect: boo
 /// trusted.
 fn check_new_certificates(stage: &Stage) -> Result {
     let ca_bundle = stage.secrets()?.ca_pem;
-    let new_ca = ca_bundle.split_inclusive("-----END CERTIFICATE-----\n").next().ok_or("no authority")?;
+    let new_ca = ca_bundle.split_inclusive("-----END CERTIFICATE-----\n").next().ok_or("no CA")?;
     stage.lab.sh("node1", &format!("cat >{NEW_CA_FILE} <<'EOF'\n{new_ca}EOF"))?;
     check_tls_access(stage, NEW_CA_FILE, PKI_DIR, true)?;
     let new_ca = stage.workdir.write("next.crt", new_ca)?;

@@ -18,7 +18,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "told, writes go on, and later nothing is missing there",
+    expected: "reported, writes continue, and the bucket catches up",
     run: writes_survive_s3_faults,
 }];
 

@@ -80,7 +80,7 @@ fn check_unit_exposure(stage: &Stage) -> Result<String> {
             stage.lab.enter("node1", &format!("systemd-analyze security --no-pager {options} {unit}"))?;
         let number = output.trim().lines().last().and_then(|line| line.rsplit_once(": "));
         let number = number.and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
-        number.ok_or_else(|| format!("no figure: {output}"))
+        number.ok_or_else(|| format!("no number in the output: {output}"))
     };
     let found = stage.lab.enter("node1", LIST_MANAGED_UNITS)?;
     let mut found: Vec<&str> = found.lines().collect();

@@ -122,7 +122,7 @@ fn check_failed_step_is_redacted(stage: &mut Stage) -> Result {
     let failed = stage.expect(1, &["apply", "--auto-approve"])?;
     for name in INTERNAL_SECRETS.into_iter().filter(|name| *name != "etcd.root") {
         let is_redacted = failed.combined().contains(&format!("({name})"));
-        ensure!(is_redacted, "the step that fails did not say {name}: {}", failed.describe());
+        ensure!(is_redacted, "the step that fails did not print {name}: {}", failed.describe());
     }
     std::fs::remove_dir_all(&dir).map_err(|e| e.to_string())
 }

@@ -29,7 +29,7 @@ fn check_selection_and_saved_plans(stage: &mut Stage) -> Result<String> {
     let applied = stage.expect(0, &["apply", "--auto-approve", "--on", "node3"])?;
     let expected = ["1 of 2 changes selected (--on node3), 1 deferred", "1 changed, 0 removed, 1 deferred"];
     ensure!(expected.iter().all(|message| applied.stdout.contains(message)), "{}", applied.describe());
-    ensure!(drifted_hosts(stage, &["node2", "node3"])? == ["node2"], "--on node3 did not mend node3 alone");
+    ensure!(drifted_hosts(stage, &["node2", "node3"])? == ["node2"], "--on node3 did not repair node3 alone");
 
     add_drift(stage, "node1")?;
     let saved = stage.expect(2, &["plan", "--detailed-exitcode", "--out", &plan_path])?;

@@ -28,7 +28,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "writes go on within 10 s of a power cut, none is lost, nor at new settings of a cache; a leader that is cut off loses 4 s at most; a new host is one of three",
+    expected: "writes resume within 10 s of a power cut; no loss then or on reconfiguring a cache; an isolated primary loses at most 4 s; a new host joins",
     run: check_failover,
 }];
 

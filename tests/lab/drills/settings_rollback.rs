@@ -20,7 +20,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Applied,
         modifies_hosts: true,
-        expected: "4 values: exit 1, its own words, <= 60 s, gap <= 5 s, none lost; well after power cuts",
+        expected: "4 values: exit 1 with the server's error, <= 60 s, gap <= 5 s, none lost; healthy after power cuts",
         run: |stage| stage.as_second_operator(roll_back_fatal_settings),
     },
     Drill {
@@ -29,7 +29,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Applied,
         modifies_hosts: true,
-        expected: "a member that died of a setting made by hand runs after one apply, exit 0",
+        expected: "one apply repairs a member that a manual setting crashed, exit 0",
         run: |stage| stage.as_second_operator(repair_manual_setting),
     },
 ];
@@ -94,7 +94,7 @@ fn roll_back_fatal_settings(stage: &mut Stage) -> Result<String> {
     let (lost, _) = log.lost(unix_time());
     ensure!(lost == 0, "{lost} acknowledged rows are lost");
     let gap = log.longest_gap(started_at)?;
-    ensure!(gap <= MAX_DOWNTIME_SECS, "nobody could write for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
+    ensure!(gap <= MAX_DOWNTIME_SECS, "writes were down for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
     let boots = [recover_from_power_cut(stage, true)?, recover_from_power_cut(stage, false)?];
     Ok(format!(
         "well after {}; gap {gap:.1} s, 0 lost; after power cuts well {:.0} and {:.0} s after the boot",
@@ -120,7 +120,7 @@ fn check_rollback(stage: &mut Stage, setting: &FatalSetting) -> Result<f64> {
     let ended = unix_time();
     ensure!(
         applied.combined().contains(setting.error_message),
-        "'{}' is not said: {}",
+        "'{}' is not in the output: {}",
         setting.error_message,
         applied.describe()
     );
@@ -224,5 +224,5 @@ fn repair_manual_setting(stage: &mut Stage) -> Result<String> {
     cluster.wait_healthy(&HOSTS, seconds(5))?;
     ensure_config_clean(stage)?;
     stage.expect_converged()?;
-    Ok(format!("{standby} died; all well after one apply of {:.0} s", applied.took.as_secs_f64()))
+    Ok(format!("{standby} died; all healthy after one apply of {:.0} s", applied.took.as_secs_f64()))
 }

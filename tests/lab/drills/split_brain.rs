@@ -44,7 +44,7 @@ fn check_split_brain(stage: &mut Stage) -> Result<String> {
         ];
         ensure!(
             expected.iter().all(|part| output.combined().contains(part)),
-            "not told: {}",
+            "not reported: {}",
             output.describe()
         );
     }
@@ -54,7 +54,7 @@ fn check_split_brain(stage: &mut Stage) -> Result<String> {
         stage.lab.sh(host, query_cluster_id)?.trim().parse().map_err(|_| "no id any more")?;
     ensure!(current_id == foreign_id, "{host} was changed");
     Ok(format!(
-        "{host} in {foreign_id:x}, the others in {original_id:x}: said by plan, apply and drift-check"
+        "{host} in {foreign_id:x}, the others in {original_id:x}: reported by plan, apply and drift-check"
     ))
 }
 

@@ -23,7 +23,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Synchronous,
     modifies_hosts: true,
-    expected: "20 minutes of faults by lot: no acknowledged row lost, never two primaries, every sum and the order right; Redis loses what it may",
+    expected: "20 minutes of random faults: no acknowledged row lost, no split brain, sums and order correct; Redis within its loss limit",
     run: run_storm,
 }];
 
@@ -78,25 +78,25 @@ fn run_storm(stage: &mut Stage) -> Result<String> {
     let inserter = Inserter::start_bank(stage)?;
     let (begun, started_at, mut rng, mut fault_count) = (Instant::now(), unix_time(), XorshiftRng(seed), 0);
     while begun.elapsed() < STORM_DURATION {
-        inject_random_fault(stage, &mut rng).map_err(|why| format!("{why}; drawn with {seed}"))?;
+        inject_random_fault(stage, &mut rng).map_err(|why| format!("{why}; seed {seed}"))?;
         fault_count += 1;
     }
     inserter.wait_acks(unix_time(), 10, seconds(30))?;
     let log = inserter.finish()?;
     let (lost, _) = log.lost(started_at);
-    ensure!(lost == 0, "{lost} of {} acknowledged rows are lost; drawn with {seed}", log.acked());
+    ensure!(lost == 0, "{lost} of {} acknowledged rows are lost; seed {seed}", log.acked());
     let inconsistent_accounts = stage.sql()?.run(BANK.violations_query)?;
     ensure!(
         inconsistent_accounts == "0",
-        "{inconsistent_accounts} accounts have another sum than their transfers; drawn with {seed}"
+        "{inconsistent_accounts} accounts have another sum than their transfers; seed {seed}"
     );
     let history = history::find_anomaly(&log, &stage.sql()?)?;
-    ensure!(history.is_none(), "{}; drawn with {seed}", history.unwrap_or_default());
+    ensure!(history.is_none(), "{}; seed {seed}", history.unwrap_or_default());
     let gap = log.longest_gap(started_at)?;
-    ensure!(gap <= MAX_DOWNTIME_SECS, "nobody could write for {gap:.1} s; drawn with {seed}");
+    ensure!(gap <= MAX_DOWNTIME_SECS, "writes were down for {gap:.1} s; seed {seed}");
     stage.figure("without a write", gap);
     let (written, redis_lost, redis_gap) =
-        redis.finish(stage).map_err(|why| format!("{why}; drawn with {seed}"))?;
+        redis.finish(stage).map_err(|why| format!("{why}; seed {seed}"))?;
     stage.expect_converged()?;
     Ok(format!(
         "{fault_count} faults, {} rows acknowledged, 0 lost, longest gap {gap:.1} s; \

@@ -50,7 +50,7 @@ fn measure_downtime(stage: &mut Stage) -> Result<String> {
     }
     stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     gaps.sort_by(f64::total_cmp);
-    ensure!(gaps[2] <= MAX_DOWNTIME_SECS, "nobody could write for {gaps:.2?} s");
+    ensure!(gaps[2] <= MAX_DOWNTIME_SECS, "writes were down for {gaps:.2?} s");
     Ok(format!("gaps {gaps:.2?} s"))
 }
 
@@ -92,7 +92,7 @@ fn switch_under_load(stage: &mut Stage, sql: SqlClient, command: &[&str]) -> Res
     let (inserter, started_at) = (Inserter::start_with_long_timeout(stage, sql)?, unix_time());
     stage.expect(0, command)?;
     inserter.wait_acks(unix_time(), 10, seconds(20))?;
-    ensure!(cluster.leader("node1")? != old, "{old} still leads after {command:?}");
+    ensure!(cluster.leader("node1")? != old, "{old} is still the leader after {command:?}");
     let log = inserter.finish()?;
     let (lost, _) = log.lost(unix_time());
     ensure!(lost == 0, "{lost} acknowledged rows are lost by {command:?}");

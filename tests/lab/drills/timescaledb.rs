@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Full,
     start_state: StartState::Applied,
     modifies_hosts: true,
-    expected: "users may what they should; an older extension and ALTER SYSTEM are named and mended; a newer package comes",
+    expected: "privileges are correct; an old extension and ALTER SYSTEM are reported and repaired; the package is updated",
     run: check_timescaledb,
 }];
 
@@ -120,7 +120,7 @@ fn check_timescaledb(stage: &mut Stage) -> Result<String> {
     ensure!(row_count == "1000", "after its updates the extension shows {row_count} rows");
     let after = main_cluster_timelines(stage)?;
     ensure!(before == after, "the cluster beside it went from {before:?} to {after:?}");
-    Ok(format!("mended, and updated to {new}; the cluster beside it untouched"))
+    Ok(format!("repaired, and updated to {new}; the cluster beside it untouched"))
 }
 
 /// Checks the declared privileges and that the exporter serves metrics.

@@ -13,7 +13,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Quick,
         start_state: StartState::Applied,
         modifies_hosts: true,
-        expected: "exit 4, deferred, mended later",
+        expected: "exit 4, deferred, repaired later",
         run: |stage| check_unreachable_host(stage, "kill"),
     },
     Drill {
@@ -22,7 +22,7 @@ pub const DRILLS: &[Drill] = &[
         tier: Tier::Full,
         start_state: StartState::Applied,
         modifies_hosts: true,
-        expected: "exit 4, deferred, mended later",
+        expected: "exit 4, deferred, repaired later",
         run: |stage| check_unreachable_host(stage, "pause"),
     },
 ];
@@ -54,13 +54,16 @@ fn check_unreachable_host(stage: &mut Stage, lab_command: &str) -> Result<String
         applied.describe()
     );
     let count_edits = format!("grep -c drill {FILE} || :");
-    ensure!(stage.lab.sh(&leader, &count_edits)?.trim() == "0", "{leader} answers and was not mended");
+    ensure!(stage.lab.sh(&leader, &count_edits)?.trim() == "0", "{leader} is reachable but was not repaired");
     stage.lab.control(&[if lab_command == "kill" { "boot" } else { "resume" }, replica])?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
-    ensure!(stage.lab.sh(replica, &count_edits)?.trim() == "1", "{replica} was mended while it was away");
+    ensure!(
+        stage.lab.sh(replica, &count_edits)?.trim() == "1",
+        "{replica} was repaired while it was unreachable"
+    );
     stage.expect(0, &["apply", "--auto-approve"])?;
-    ensure!(stage.lab.sh(replica, &count_edits)?.trim() == "0", "{replica} was not mended");
+    ensure!(stage.lab.sh(replica, &count_edits)?.trim() == "0", "{replica} was not repaired");
     stage.expect_converged()?;
     let took = (planned.took.as_secs_f64(), applied.took.as_secs_f64());
-    Ok(format!("exit 4 (plan {:.1} s, apply {:.1} s), then mended", took.0, took.1))
+    Ok(format!("exit 4 (plan {:.1} s, apply {:.1} s), then repaired", took.0, took.1))
 }

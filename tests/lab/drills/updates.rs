@@ -61,7 +61,7 @@ fn rolling_packages(stage: &mut Stage) -> Result<String> {
     stage.workdir.edit(header, &format!("{header}{pins}\n#"))?;
     let plan = stage.expect(2, &["plan", "--detailed-exitcode"])?.stdout;
     for sentence in expected_plan_text(&leader, &etcd_leader, &old) {
-        ensure!(plan.contains(&sentence), "the plan does not say '{sentence}':\n{plan}");
+        ensure!(plan.contains(&sentence), "the plan does not contain '{sentence}':\n{plan}");
     }
     let before = count_service_starts(stage)?;
     let ((gap, steps), polls) =
@@ -171,9 +171,9 @@ fn check_manual_update(stage: &mut Stage, old: &[(&str, String)]) -> Result<f64>
     ensure!(log.lost(unix_time()).0 == 0, "acknowledged rows are lost");
     let order = restart_order(&started_steps(stage)?);
     let is_single_switchover = order.len() == 1 && order[0].starts_with(&format!("{leader}>"));
-    ensure!(is_single_switchover, "paid for by {order:?}");
+    ensure!(is_single_switchover, "restart order: {order:?}");
     stage.expect_converged()?;
     let gap = log.longest_gap(started_at)?;
-    ensure!(gap <= MAX_DOWNTIME_SECS, "nobody could write for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
+    ensure!(gap <= MAX_DOWNTIME_SECS, "writes were down for {gap:.1} s, more than {MAX_DOWNTIME_SECS} s");
     Ok(gap)
 }

@@ -19,7 +19,7 @@ pub const DRILLS: &[Drill] = &[Drill {
     tier: Tier::Artifacts,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
-    expected: "no more than 30 s without the page whichever node dies, none at a release, back 2:15 after a power cut",
+    expected: "downtime <= 30 s if any node dies, none during a release, <= 135 s after a power cut",
     run: check_url_availability,
 }];
 
@@ -98,13 +98,13 @@ fn write_full_stack_inventory(stage: &Stage, server: &Artifact) -> Result {
 fn wait_for_page(stage: &Stage, browser: &Browser) -> Result {
     wait_for("the page from the database", seconds(420), seconds(1), || {
         let body = browser.fetch(stage, PAGE)?;
-        ensure!(body.contains("in_recovery=false"), "the application asked a standby: {body}");
+        ensure!(body.contains("in_recovery=false"), "the application queried a standby: {body}");
         Ok(())
     })
 }
 
 fn wait_until_healthy(stage: &Stage) -> Result {
-    wait_for("all are well", seconds(240), seconds(2), || {
+    wait_for("all members are healthy", seconds(240), seconds(2), || {
         stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
     })
 }
@@ -197,7 +197,7 @@ fn check_url_availability(stage: &mut Stage) -> Result<String> {
     wait_for_page(stage, &browser)?;
     browser.fetch(stage, SHOP_PAGE)?;
     let notes = stage.lab.sh("node3", "kubectl -n shop get configmap notes -o jsonpath={.data.database}")?;
-    ensure!(notes == "192.168.15.200", "the manifest of our own says {notes:?}");
+    ensure!(notes == "192.168.15.200", "the custom manifest contains {notes:?}");
     stage.lab.on_all(&NODES, "grep 'kubernetes.io~nfs/share-1 ' /proc/mounts")?;
     stage.expect_converged()?;
     super::readonly::ensure_nothing_written(stage)?;

@@ -1,10 +1,9 @@
-# Owns the hosts' image: a minimal Debian with a local package repository as its
-# only source, cached under the hash of its recipe.
-# Must not know which hosts exist or how they start.
+# Builds the host image: a minimal Debian with a local package repository as its
+# only source. The image is cached under the hash of its recipe.
 # shellcheck shell=bash
 
 IMAGE_BASE=systemd,systemd-sysv,dbus,openssh-server,iproute2,sudo,ca-certificates,procps
-# Units that cannot work in a container, or wait for a console nobody has.
+# Units that cannot work in a container, or that wait for a console.
 IMAGE_MASKED=(
     systemd-modules-load.service systemd-firstboot.service
     console-getty.service getty@.service serial-getty@.service
@@ -24,13 +23,13 @@ image_recipe() {
     declare -f build_image bootstrap store_plain fill_repository configure_image
 }
 
-# Of the release that new hosts run.
+# Prints the image path for the Debian release of new hosts.
 image_path() { say "$IMAGES/image-$(image_recipe | sha256sum | cut -c1-16)"; }
 
-# The mirror this machine itself installs from; its name is nowhere in the project.
+# Prints the Debian mirror that this machine is configured to use.
 mirror() {
     local found
-    # apt's own words, not the shell's
+    # apt expands these variables, not the shell.
     # shellcheck disable=SC2016
     found=${HACLUSTER_LAB_MIRROR:-$(apt-get indextargets \
         --format '$(LABEL) $(COMPONENT) $(REPO_URI)' 'Created-By: Packages' |
@@ -39,14 +38,14 @@ mirror() {
     say "$found"
 }
 
-# The machine's ways to reach it (proxy, time checks) apply to the image too.
+# This machine's apt options (proxy, validity checks) apply to the image too.
 machine_fetch_options() {
     apt-config dump | grep -E '^Acquire::(Check-|Retries|https?(::| ))' || true
 }
 
 bootstrap() {
     local root=$1 fetch=$2
-    # the hook's words are expanded by mmdebstrap's shell, not here
+    # mmdebstrap's shell expands the variables in the hook.
     # shellcheck disable=SC2016
     mmdebstrap --quiet --mode=root --variant=minbase --architectures="$(dpkg --print-architecture)" \
         --keyring="$KEYRING" --aptopt="$fetch" --aptopt='Apt::Install-Recommends "false"' \
@@ -103,7 +102,7 @@ current_images() {
     for SUITE in "${KNOWN_SUITES[@]}"; do image_path; done
 }
 
-# Images and unfinished builds no host stands on.
+# Removes the images and unfinished builds that no host uses.
 drop_old_images() {
     local current path
     current=$(current_images)
@@ -114,8 +113,8 @@ drop_old_images() {
     done
 }
 
-# Prints the image's path; builds it when the recipe has none yet. Labs beside this
-# one may stand on the same images.
+# Prints the image's path; builds the image if it is not cached. Other labs
+# may use the same images.
 ensure_image() {
     local image start one
     mkdir -p "$IMAGES"

@@ -1,6 +1,5 @@
-# Owns what the machine itself needs: packages, and the keyring with the key
+# Prepares the machine that runs the lab: installs packages, and the keyring with the key
 # that signs the Debian release of the hosts.
-# Must not know anything about hosts.
 # shellcheck shell=bash
 
 KNOWN_SUITES=(trixie bookworm)

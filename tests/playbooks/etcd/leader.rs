@@ -43,7 +43,7 @@ fn new_etcd_leader(is_primary: bool, members: &[(&str, u64, u64)], leader: u64) 
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let calls = fs::read_to_string(dir.join("told")).ok()?;
     let lock = fs::metadata(dir.join("lock")).unwrap().permissions();
-    assert_eq!(lock.mode() & 0o777, 0o600, "whoever may read the lock can hold it");
+    assert_eq!(lock.mode() & 0o777, 0o600, "any user who can read the lock can hold it");
     Some(calls.split("move-leader ").nth(1)?.trim().to_owned())
 }
 
@@ -51,7 +51,7 @@ fn new_etcd_leader(is_primary: bool, members: &[(&str, u64, u64)], leader: u64) 
 fn etcd_leadership_moves_away_from_the_postgresql_primary() {
     let all = [("101:2479", 10, 50), ("102:2479", 0xb, 40), ("50:2479", 0xc, 50), ("50:2489", 0xd, 49)];
     assert_eq!(new_etcd_leader(true, &all, 10), Some("c".to_owned()), "who has most of it");
-    assert_eq!(new_etcd_leader(true, &all, 0xb), None, "another host leads already");
+    assert_eq!(new_etcd_leader(true, &all, 0xb), None, "another host is the leader");
     assert_eq!(new_etcd_leader(false, &all, 10), None, "PostgreSQL is led elsewhere");
-    assert_eq!(new_etcd_leader(true, &all[..1], 10), None, "nobody else answers");
+    assert_eq!(new_etcd_leader(true, &all[..1], 10), None, "no other member responds");
 }

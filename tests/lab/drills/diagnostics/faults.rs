@@ -52,7 +52,7 @@ impl DiagnosedFault {
     pub(super) fn find_forbidden_messages(&self, host: &str, output: &Output) -> Option<String> {
         let forbidden: Vec<&str> = self.forbidden.iter().copied().chain(ALWAYS_FORBIDDEN).collect();
         let found = messages_in(&forbidden, host, &output.combined());
-        (!found.is_empty()).then(|| format!("never true, and said {found:?}: {}", output.describe()))
+        (!found.is_empty()).then(|| format!("false statements {found:?}: {}", output.describe()))
     }
 }
 
@@ -71,7 +71,7 @@ impl ExpectedDiagnostics {
         (!is_match).then(|| {
             let (status, exit) = (output.status, self.exit);
             format!(
-                "exit {status} for {exit:?}; not said {missing:?}; said {forbidden_found:?}: {}",
+                "exit {status} for {exit:?}; missing {missing:?}; unexpected {forbidden_found:?}: {}",
                 output.describe()
             )
         })

@@ -8,13 +8,13 @@ use crate::runner::Drill;
 use crate::stage::Stage;
 
 pub const DRILLS: &[Drill] = &[
-    fault_drill("mirror-down", &["F40"], "told, no file of a service before its package", |s| {
+    fault_drill("mirror-down", &["F40"], "reported; no service file before its package", |s| {
         run_and_recover(s, mirror_outage_skips_service)
     }),
     fault_drill("repository-not-trusted", &["F41"], "unsigned and expired refused, 0 packages", |s| {
         run_and_recover(s, untrusted_repository_is_rejected)
     }),
-    fault_drill("package-asks", &["F43"], "no question, our file stays, said", |s| {
+    fault_drill("package-asks", &["F43"], "no prompt; the managed file is kept; reported", |s| {
         run_and_recover(s, upgrade_keeps_edited_conffile)
     }),
 ];

@@ -14,16 +14,16 @@ pub const DRILLS: &[Drill] = &[
     fault_drill("nas-away", &["F73"], "exit 4, the rest converges, gap <= 2 s", |s| {
         run_and_recover(s, unreachable_nas_is_deferred)
     }),
-    fault_drill("primary-frozen", &["F76"], "another leads in 30 s; the old one follows, 0 lost", |s| {
+    fault_drill("primary-frozen", &["F76"], "failover in 30 s; the old primary rejoins, 0 lost", |s| {
         run_and_recover(s, frozen_primary_is_replaced)
     }),
-    fault_drill("patroni-stalls", &[], "the address stays for 3.3 s, and leaves within 6 s", |s| {
+    fault_drill("patroni-stalls", &[], "the VIP stays for 3.3 s, and leaves within 6 s", |s| {
         run_and_recover(s, vip_survives_short_patroni_stall)
     }),
     fault_drill("nobody-to-take-over", &["F67"], "exit 1, lag shown, leader untouched", |s| {
         run_and_recover(s, switchover_needs_a_candidate)
     }),
-    fault_drill("etcd-out-of-space", &["F77"], "refused with the way out, 0 effects", |s| {
+    fault_drill("etcd-out-of-space", &["F77"], "refused with a fix, 0 effects", |s| {
         run_and_recover(s, etcd_alarm_blocks_apply)
     }),
 ];
@@ -36,11 +36,11 @@ fn unreachable_nas_is_deferred(stage: &mut Stage) -> Result<String> {
     stage.lab.control(&["link", "nas", "up"])?;
     let applied = applied?;
     ensure_contains(&applied, &["nas", "deferred"])?;
-    ensure!(drift_count?.trim() == "0", "node1 answers and was not mended");
+    ensure!(drift_count?.trim() == "0", "node1 is reachable but was not repaired");
     stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
-    ensure!(drifted_hosts(stage)? == ["nas"], "the NAS was mended while it was away");
+    ensure!(drifted_hosts(stage)? == ["nas"], "the NAS was repaired while it was unreachable");
     stage.limit_downtime(2.0);
-    Ok(format!("exit 4 after {:.1} s, node1 mended, nas deferred", applied.took.as_secs_f64()))
+    Ok(format!("exit 4 after {:.1} s, node1 repaired, nas deferred", applied.took.as_secs_f64()))
 }
 
 /// The time in seconds for which the old primary stays frozen after another member has taken over.
@@ -50,7 +50,7 @@ fn frozen_primary_is_replaced(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     let leader = cluster.wait_healthy(&HOSTS, seconds(90))?;
     let host = HOSTS.into_iter().find(|host| *host == leader).ok_or("an unknown leader")?;
-    let observer = HOSTS.into_iter().find(|other| *other != leader).ok_or("nobody to ask")?;
+    let observer = HOSTS.into_iter().find(|other| *other != leader).ok_or("no other host to query")?;
     let signal_all = "systemctl kill --kill-whom=all --signal";
     stage.allow_outage(host);
     stage.lab.sh(host, &format!("{signal_all}=STOP patroni"))?;
@@ -67,7 +67,7 @@ fn frozen_primary_is_replaced(stage: &mut Stage) -> Result<String> {
     let resumed_at = Instant::now();
     cluster.wait_healthy(&HOSTS, seconds(120))?;
     let rejoin_seconds = resumed_at.elapsed().as_secs_f64();
-    ensure!(cluster.leader(observer)? == new_leader, "{new_leader} leads no more");
+    ensure!(cluster.leader(observer)? == new_leader, "{new_leader} is no longer the leader");
     stage.figure("until another leads", took);
     Ok(format!(
         "{new_leader} led after {took:.1} s, {leader} followed {rejoin_seconds:.1} s after it went on"
@@ -88,7 +88,7 @@ fn vip_survives_short_patroni_stall(stage: &mut Stage) -> Result<String> {
     };
     ensure!(!loses_vip(3.3)?, "a stall of 3.3 s cost {leader} the address");
     ensure!(loses_vip(6.0)?, "{leader} kept the address though it was silent for 6 s");
-    ensure!(cluster.leader(&leader)? == leader, "{leader} leads no more");
+    ensure!(cluster.leader(&leader)? == leader, "{leader} is no longer the leader");
     Ok(format!("{leader} kept the address through 3.3 s of silence, and gave it up within 6 s"))
 }
 
@@ -126,9 +126,9 @@ fn switchover_needs_a_candidate(stage: &mut Stage) -> Result<String> {
     drop(filter);
     let refused = refused?;
     ensure_contains(&refused, &["no replica can take over", "lags by "])?;
-    ensure!(postmasters(stage)? == before, "somebody was restarted: {}", refused.describe());
+    ensure!(postmasters(stage)? == before, "a member was restarted: {}", refused.describe());
     cluster.wait_healthy(&HOSTS, seconds(90))?;
-    ensure!(cluster.leader("node1")? == leader, "{leader} leads no more");
+    ensure!(cluster.leader("node1")? == leader, "{leader} is no longer the leader");
     stage.lab.sh(&leader, "runuser -u postgres -- psql -qXc 'drop table drill_lag'")?;
     stage.expect(0, &APPLY)?;
     Ok(format!("refused after {:.0} s, no restart; done once they followed", refused.took.as_secs_f64()))

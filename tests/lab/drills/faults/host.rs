@@ -13,13 +13,13 @@ use crate::runner::Drill;
 use crate::stage::Stage;
 
 pub const DRILLS: &[Drill] = &[
-    fault_drill("rebooted-in-a-step", &["F32"], "the run ends and says so; the next one resumes", |s| {
+    fault_drill("rebooted-in-a-step", &["F32"], "the run reports the reboot; the next one resumes", |s| {
         run_and_recover(s, apply_resumes_after_reboot)
     }),
-    fault_drill("full-disk", &["F34", "F35"], "refused before; in the middle the old file stays", |s| {
+    fault_drill("full-disk", &["F34", "F35"], "refused up front; mid-run, the old file is kept", |s| {
         run_and_recover(s, full_disk_keeps_old_file)
     }),
-    fault_drill("odd-hosts", &["F37", "F52"], "/tmp full and noexec, mask 000, leftovers: no matter", |s| {
+    fault_drill("odd-hosts", &["F37", "F52"], "/tmp full and noexec, umask 000, leftovers: no effect", |s| {
         run_and_recover(s, unusual_hosts_converge)
     }),
     fault_drill("dns-dead", &["F47"], "applied, Patroni restarts, gap <= 2 s", |s| {
@@ -147,7 +147,7 @@ fn unusual_hosts_converge(stage: &mut Stage) -> Result<String> {
     stage.lab.sh("node1", "umount /tmp")?;
     let masked = stage.lab.sh("node2", "umask; sed -i '/^umask 000$/d' /root/.bashrc")?;
     applied?;
-    ensure!(drifted_hosts(stage)?.is_empty(), "not mended");
+    ensure!(drifted_hosts(stage)?.is_empty(), "not repaired");
     let modes = stage
         .lab
         .on_all(&HOSTS, &format!("stat -c '%a %U %G' {DRIFT_FILE} {DIR} {DIR}/file /var/lib/hacluster"))?;
@@ -173,7 +173,7 @@ fn cluster_works_without_dns(stage: &mut Stage) -> Result<String> {
 fn apply_and_restart_standby(stage: &mut Stage) -> Result<String> {
     add_drift(stage, &["node1", "node2"])?;
     let applied = stage.expect(0, &APPLY)?;
-    ensure!(drifted_hosts(stage)?.is_empty(), "not mended: {}", applied.describe());
+    ensure!(drifted_hosts(stage)?.is_empty(), "not repaired: {}", applied.describe());
     let cluster = stage.cluster()?;
     let leader = cluster.leader("node1")?;
     let rows = cluster.patronictl("node1")?;
@@ -184,7 +184,7 @@ fn apply_and_restart_standby(stage: &mut Stage) -> Result<String> {
     stage.allow_outage(standby);
     stage.lab.sh(standby, "systemctl restart patroni")?;
     cluster.wait_healthy(&HOSTS, seconds(60))?;
-    ensure!(cluster.leader("node1")? == leader, "somebody else leads");
+    ensure!(cluster.leader("node1")? == leader, "the leader changed");
     stage.expect_converged()?;
     stage.limit_downtime(2.0);
     Ok(format!("applied in {:.1} s, {standby} rejoined", applied.took.as_secs_f64()))

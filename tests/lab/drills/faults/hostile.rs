@@ -180,7 +180,7 @@ fn check_values_arrive_unchanged(stage: &mut Stage) -> Result {
         Ok(())
     })?;
     let result = stage.sql_as("drill", "postgres", "postgres-drill")?.run("select 1")?;
-    ensure!(result == "1", "with that password PostgreSQL says '{result}'");
+    ensure!(result == "1", "with that password PostgreSQL returned '{result}'");
     Ok(())
 }
 

@@ -122,7 +122,7 @@ fn start_apply(stage: &Stage) -> Result<RunningCommand> {
 fn ensure_contains(output: &Output, expected: &[&str]) -> Result {
     let text = output.combined();
     let missing: Vec<&&str> = expected.iter().filter(|part| !text.contains(**part)).collect();
-    ensure!(missing.is_empty(), "{missing:?} is not said: {}", output.describe());
+    ensure!(missing.is_empty(), "{missing:?} is not in the output: {}", output.describe());
     Ok(())
 }
 

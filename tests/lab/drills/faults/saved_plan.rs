@@ -14,7 +14,7 @@ pub const DRILLS: &[Drill] = &[
     fault_drill("plan-tampered", &["F11"], "each changed byte refused, 0 effects", |s| {
         run_and_recover(s, tampered_plan_is_rejected)
     }),
-    fault_drill("leader-moves-after-plan", &["F14"], "new order, whoever leads now is last", |s| {
+    fault_drill("leader-moves-after-plan", &["F14"], "new order, with the current primary last", |s| {
         run_and_recover(s, restart_order_follows_new_leader)
     }),
 ];
@@ -35,7 +35,7 @@ fn tampered_plan_is_rejected(stage: &mut Stage) -> Result<String> {
         let refused = stage.expect(1, &["apply", &plan_file])?;
         ensure!(refused.combined().contains("plan"), "{}", refused.describe());
     }
-    ensure!(drifted_hosts(stage)? == ["node1"], "a plan that was tampered with mended {DRIFT_FILE}");
+    ensure!(drifted_hosts(stage)? == ["node1"], "a plan that was tampered with repaired {DRIFT_FILE}");
     fs::write(&path, &original).map_err(|e| e.to_string())?;
     stage.expect(0, &["apply", &plan_file])?;
     ensure!(drifted_hosts(stage)?.is_empty(), "the plan as it was saved did nothing");
@@ -61,7 +61,7 @@ fn restart_order_follows_new_leader(stage: &mut Stage) -> Result<String> {
     let is_leader_last = order.len() == 4 && order[3] == format!("{next}>{final_leader}");
     ensure!(
         is_leader_last && sorted(&order[..3]) == standbys(&next),
-        "{next} leads, restarted in this order: {order:?}"
+        "{next} is the leader, restarted in this order: {order:?}"
     );
     Ok(format!("{leader} led at the plan, {next} at the apply: {}", order.join(", ")))
 }

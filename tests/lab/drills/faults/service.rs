@@ -17,7 +17,7 @@ pub const DRILLS: &[Drill] = &[
         "stopped before the swap; cut anywhere: refused; gap <= 2 s",
         |s| run_and_recover(s, invalid_config_is_never_installed),
     ),
-    fault_drill("dies-after-its-start", &["F59"], "dies in the 3 s it is watched: back in <= 15 s", |s| {
+    fault_drill("dies-after-its-start", &["F59"], "a crash within 3 s is rolled back in <= 15 s", |s| {
         run_and_recover(s, crashing_service_is_rolled_back)
     }),
 ];
@@ -30,7 +30,7 @@ const TRUNCATION_STEP: usize = 4;
 
 fn override_template(stage: &Stage, text: &str) -> Result {
     let path = stage.workdir.path("templates").join(TEMPLATE);
-    fs::create_dir_all(path.parent().ok_or("no folder")?).map_err(|e| e.to_string())?;
+    fs::create_dir_all(path.parent().ok_or("no parent directory")?).map_err(|e| e.to_string())?;
     fs::write(&path, text).map_err(|e| e.to_string())
 }
 

@@ -66,7 +66,7 @@ fn reload_keeps_connections(stage: &mut Stage) -> Result<String> {
 /// days ago.
 fn install_expired_certificate(stage: &Stage, host: &str, path: &str) -> Result {
     let text = read(&stage.workdir.path("secrets.toml"))?;
-    let table: toml::Table = text.parse().map_err(|_| "secrets.toml is no TOML".to_owned())?;
+    let table: toml::Table = text.parse().map_err(|_| "secrets.toml is not valid TOML".to_owned())?;
     let field = |name: &str| table.get(name).and_then(toml::Value::as_str).unwrap_or_default().to_owned();
     let ca = CertificateAuthority {
         cert_pem: field("authority_certificate"),

@@ -16,13 +16,13 @@ use crate::runner::Drill;
 use crate::stage::Stage;
 
 pub const DRILLS: &[Drill] = &[
-    fault_drill("link-drops", &["F16", "F17"], "found again, done once, <= 30 s more", |s| {
+    fault_drill("link-drops", &["F16", "F17"], "reconnected, done once, <= 30 s more", |s| {
         run_and_recover(s, step_survives_link_outage)
     }),
     fault_drill("one-connection-a-host", &["F22"], "40 steps a host, 1 login each, 0 refused", |s| {
         run_and_recover(s, many_steps_share_one_connection)
     }),
-    fault_drill("keys-not-trusted", &["F25", "F26"], "exit 4, way to pin, 0 effects", |s| {
+    fault_drill("keys-not-trusted", &["F25", "F26"], "exit 4, pin command shown, 0 effects", |s| {
         run_and_recover(s, untrusted_host_keys_are_rejected)
     }),
     fault_drill("packets-lost", &["F28"], "10 % lost: done, or a clean second try", |s| {
@@ -118,7 +118,7 @@ fn untrusted_host_keys_are_rejected(stage: &mut Stage) -> Result<String> {
     add_drift(stage, &["node1", "node2"])?;
     let none_trusted = stage.expect(4, &APPLY)?;
     ensure_contains(&none_trusted, &["untrusted host key", "SHA256:", "hacluster hosts trust"])?;
-    ensure!(drifted_hosts(stage)? == ["node1", "node2"], "a host nobody trusts was changed");
+    ensure!(drifted_hosts(stage)? == ["node1", "node2"], "an untrusted host was changed");
     let revoke_node1 = |line: &str| {
         let is_node1 = line.starts_with(address("node1"));
         if is_node1 { format!("{line}\n@revoked {line}\n") } else { format!("{line}\n") }
@@ -127,7 +127,7 @@ fn untrusted_host_keys_are_rejected(stage: &mut Stage) -> Result<String> {
     let one_revoked = stage.expect(4, &APPLY)?;
     ensure_contains(&one_revoked, &["node1", "revoked", &format!("{KNOWN_HOSTS}:")])?;
     ensure!(drifted_hosts(stage)? == ["node1"], "node1 was changed, or node2 was not");
-    Ok("nobody pinned: exit 4, nothing done; one revoked: exit 4, the others done".to_owned())
+    Ok("no key pinned: exit 4, nothing done; one revoked: exit 4, the others done".to_owned())
 }
 
 fn apply_tolerates_packet_loss(stage: &mut Stage) -> Result<String> {
@@ -143,6 +143,6 @@ fn apply_tolerates_packet_loss(stage: &mut Stage) -> Result<String> {
     if applied.status != 0 {
         stage.expect(0, &APPLY)?;
     }
-    ensure!(drifted_hosts(stage)?.is_empty(), "not mended: {}", applied.describe());
+    ensure!(drifted_hosts(stage)?.is_empty(), "not repaired: {}", applied.describe());
     Ok(format!("exit {} after {:.1} s", applied.status, applied.took.as_secs_f64()))
 }

@@ -59,7 +59,7 @@ fn rebuilt_timescaledb_host(stage: &mut Stage) -> Result {
     stage.cluster()?.wait_healthy(&["node2", "node3", "nas"], seconds(90))?;
     let refused = stage.expect(1, &["apply", "--auto-approve"])?;
     ensure!(
-        refused.combined().contains("`hacluster restore latest --of timescaledb`"),
+        refused.combined().contains("`hacluster restore latest --component timescaledb`"),
         "{}",
         refused.describe()
     );

@@ -85,6 +85,6 @@ impl SentinelClient {
         HOSTS
             .into_iter()
             .find(|host| address(host) == self.primary_address)
-            .ok_or("a stranger leads".to_owned())
+            .ok_or("the primary is an unknown host".to_owned())
     }
 }

@@ -65,7 +65,7 @@ pub(super) fn partition_primary(stage: &mut Stage, client: &mut SentinelClient) 
     let new = wait_for("another leader", seconds(10), Duration::from_millis(200), || {
         client.primary_address = client.discover_primary()?;
         let new = client.primary_host()?;
-        ensure!(new != old, "{old} still leads");
+        ensure!(new != old, "{old} is still the leader");
         Ok(new)
     })?;
     wait_for("a follower", seconds(30), seconds(1), || {
@@ -83,7 +83,7 @@ pub(super) fn partition_primary(stage: &mut Stage, client: &mut SentinelClient) 
         lost.len(),
         writes.len()
     );
-    ensure!(lost.iter().all(|write| !write.is_replicated), "a write is lost that WAIT said another host had");
+    ensure!(lost.iter().all(|write| !write.is_replicated), "a write that WAIT confirmed is lost");
     stage.figure("lost where the leader is cut off", loss_window.as_secs_f64());
     Ok(format!("{} of {} lost by a leader that was cut off, of {loss_window:?}", lost.len(), writes.len()))
 }
