@@ -8,7 +8,7 @@ use crate::{shell, sql};
 /// Escapes a value, or returns the reason why it cannot be written. The reason follows "the value".
 pub type Filter = fn(&str) -> Result<String, &'static str>;
 
-/// The filters by the name that templates use. docs/guides/writing-playbooks.md lists them.
+/// The filters by the name that templates use. docs/reference/template-variables.md lists them.
 pub const FILTERS: &[(&str, Filter)] = &[
     ("sh", |value| without_nul(value).map(shell::quote)),
     ("sql", |value| without_nul(value).map(sql::literal)),
