@@ -5,8 +5,8 @@
 //! may change in any release.
 //!
 //! The modules are listed in layer order: each may use only those listed before it, which
-//! `tests/house.rs` enforces. The exception is `component`, which has one directory per product, with
-//! files that belong to the layers of other modules.
+//! `tests/house.rs` enforces. The exceptions are `component`, which has one directory per product,
+//! and `registry`, which lists the products. Their files belong to the layers of other modules.
 
 pub mod plain_file;
 pub mod format_version;
@@ -35,7 +35,6 @@ pub mod reading;
 pub mod facts;
 pub mod release;
 pub mod lint;
-pub mod component;
 pub mod resource;
 pub mod render;
 pub mod group;
@@ -56,3 +55,6 @@ pub mod connection;
 pub mod preflight;
 pub mod pipeline;
 pub mod cmd;
+
+pub mod component;
+pub mod registry;

@@ -1,8 +1,8 @@
 //! Tests of the architecture rules, checked by scanning the source text.
 //!
 //! The order of the modules in `lib.rs` defines the layers: a module may use only the modules
-//! listed before it. Only reports and commands may print, and the engine must not name any product.
-//! Function length is checked by Clippy (`.clippy.toml`).
+//! listed before it. Only reports and commands may print, and the engine reaches the products only
+//! through `registry`. Function length is checked by Clippy (`.clippy.toml`).
 
 mod import_cycles;
 mod environment;
@@ -50,21 +50,23 @@ fn module_order() -> Vec<String> {
 
 /// Returns the top-level module of a file, such as `inventory` for `inventory/file.rs`.
 ///
-/// A file of a product, such as `component/etcd/group.rs`, belongs to the layer that its file name
-/// maps to.
+/// A file of a product or of the registry, such as `component/etcd/group.rs`, belongs to the layer that
+/// its name maps to.
 fn layer_of_path(name: &str) -> &str {
     let mut segments = name.split(['/', '.']);
     match (segments.next().unwrap(), segments.next(), segments.next()) {
-        ("component", Some(file), Some("rs")) | ("component", Some(_), Some(file)) => component_layer(file),
+        ("registry", Some(file), _)
+        | ("component", Some(file), Some("rs"))
+        | ("component", Some(_), Some(file)) => component_layer(file),
         (first, ..) => first,
     }
 }
 
-/// The layers of product files, by file name. Unlisted files belong to the `resource` layer.
+/// The layers of product and registry files, by file or directory name. Unlisted files belong to the `resource` layer.
 const COMPONENT_LAYERS: [(&str, &[&str]); 4] = [
     ("facts", &["facts", "services", "services_view", "peers", "rest"]),
-    ("group", &["group", "restart_sequence", "pending_setting"]),
-    ("plan", &["peer_probe", "restarts", "systems"]),
+    ("group", &["group", "groups", "restart_sequence", "pending_setting"]),
+    ("plan", &["peer_probe", "planning", "restarts", "systems"]),
     ("report", &["condition", "losses", "promotion_hook", "sections", "status"]),
 ];
 
@@ -78,16 +80,21 @@ fn used_modules(code: &str) -> Vec<String> {
         |text: &str| -> String { text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect() };
     code.split("crate::")
         .skip(1)
-        .flat_map(|rest| match (rest.strip_prefix('{'), rest.strip_prefix("component::")) {
-            (Some(list), _) => {
-                list[..list.find('}').unwrap()].split(',').map(|item| identifier(item.trim())).collect()
+        .flat_map(|rest| {
+            match (
+                rest.strip_prefix('{'),
+                rest.strip_prefix("component::").or_else(|| rest.strip_prefix("registry::")),
+            ) {
+                (Some(list), _) => {
+                    list[..list.find('}').unwrap()].split(',').map(|item| identifier(item.trim())).collect()
+                }
+                (_, Some(path)) => {
+                    // The file name is the first or second segment: `services::X` or `etcd::facts::X`.
+                    let layers = path.split("::").take(2).map(|part| component_layer(&identifier(part)));
+                    vec![layers.min_by_key(|layer| *layer == "resource").unwrap_or("resource").to_owned()]
+                }
+                _ => vec![identifier(rest)],
             }
-            (_, Some(path)) => {
-                // The file name is the first or second segment: `services::X` or `etcd::facts::X`.
-                let layers = path.split("::").take(2).map(|part| component_layer(&identifier(part)));
-                vec![layers.min_by_key(|layer| *layer == "resource").unwrap_or("resource").to_owned()]
-            }
-            _ => vec![identifier(rest)],
         })
         .collect()
 }
@@ -178,8 +185,8 @@ const PRODUCTS: [&str; 8] = ["etcd", "patroni", "postgres", "pgdg", "keepalived"
 fn the_engine_names_no_product() {
     for (name, text) in sources() {
         let engine = ["exec", "expand", "facts", "graph", "plan", "prune", "playbook", "render", "transport"];
-        if name.starts_with("component/") || name.contains("tests") || !engine.contains(&layer_of_path(&name))
-        {
+        let is_product = name.starts_with("component/") || name.starts_with("registry/");
+        if is_product || name.contains("tests") || !engine.contains(&layer_of_path(&name)) {
             continue;
         }
         for line in non_test_code(&text).lines().filter(|line| !line.trim_start().starts_with("//")) {
@@ -187,5 +194,46 @@ fn the_engine_names_no_product() {
             let found = PRODUCTS.iter().find(|product| line.contains(**product));
             assert!(found.is_none(), "{name} names {}: {}", found.unwrap(), line.trim());
         }
+    }
+}
+
+/// Returns the lines of code, outside tests, of the files in the layers up to and including `report`.
+fn engine_lines() -> Vec<(String, String)> {
+    let order = module_order();
+    let engine = &order[..=order.iter().position(|module| module == "report").unwrap()];
+    let mut lines = Vec::new();
+    for (name, text) in sources() {
+        let module = name.split(['/', '.']).next().unwrap();
+        if engine.iter().any(|layer| layer == module) && !name.contains("tests") {
+            let code = non_test_code(&text).lines().filter(|line| !line.trim_start().starts_with("//"));
+            lines.extend(code.map(|line| (name.clone(), line.to_owned())));
+        }
+    }
+    assert!(lines.len() > 10_000);
+    lines
+}
+
+#[test]
+fn the_engine_reaches_products_only_through_the_registry() {
+    for (name, line) in engine_lines() {
+        let is_list = line.contains("crate::{") && line.contains("component");
+        assert!(!line.contains("crate::component") && !is_list, "{name} imports a product: {line}");
+        let is_reexport = line.starts_with("pub") && line.contains("use crate::registry");
+        assert!(!is_reexport, "{name} re-exports the registry: {line}");
+    }
+}
+
+/// The engine calls a product's resource kind through `ResourceKind` and never matches on its variant.
+#[test]
+fn the_engine_names_no_resource_kind_of_a_product() {
+    let registry = include_str!("../src/registry/kinds.rs");
+    let rows = registry.lines().filter(|line| line.contains("$crate::component::"));
+    let variants: Vec<&str> =
+        rows.map(|row| row.split([' ', ':']).filter(|word| !word.is_empty()).nth(1).unwrap()).collect();
+    assert!(variants.contains(&"Manifest"), "{variants:?}");
+    for (name, line) in engine_lines() {
+        let is_named =
+            |variant: &&&str| ["Kind", "Self"].iter().any(|of| line.contains(&format!("{of}::{variant}(")));
+        assert_eq!(variants.iter().find(is_named), None, "{name}: {line}");
     }
 }

@@ -11,10 +11,11 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use crate::cli::{BundleArgs, Globals};
+use crate::component::k3s::images::{ARCHITECTURES, image_archive_name};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
 use crate::report::ui::Ui;
-use crate::resource::{ARCHITECTURES, Kind, PinnedFile, image_archive_name};
+use crate::resource::{Kind, PinnedFile};
 use crate::workspace::bundle_dir::BUNDLE_DIR;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::world::World;

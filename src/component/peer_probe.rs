@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use crate::component::patroni::facts::PatroniEndpoint;
 use crate::component::peers::{Peer, PeerNeeds};
-use crate::component::services::ServiceNeeds;
 use crate::facts::{Health, Needs};
 use crate::inventory::Host;
 use crate::plan::ObservedState;
+use crate::registry::services::ServiceNeeds;
 
 /// The number of hosts that probe their peers. A single host could itself be cut off from the peer.
 const PROBING_HOSTS: usize = 2;

@@ -52,7 +52,7 @@ const LEASES_SECTION: &str = "locks";
 
 /// Returns the name and script of each probe section. Any of them may block on a dead host until it
 /// times out.
-pub(super) fn sections(needs: &PeerNeeds) -> Vec<(String, String)> {
+pub(crate) fn sections(needs: &PeerNeeds) -> Vec<(String, String)> {
     let mut sections = Vec::new();
     for (host, peer) in &needs.peers {
         let members = peer
@@ -87,7 +87,7 @@ fn lease_probe(endpoint: &EtcdEndpoint) -> String {
 
 /// Parses the results, using `section` to look up a section's output by name. Missing sections are
 /// skipped.
-pub(super) fn parse_facts<'a>(needs: &PeerNeeds, section: impl Fn(&str) -> Option<&'a str>) -> PeerFacts {
+pub(crate) fn parse_facts<'a>(needs: &PeerNeeds, section: impl Fn(&str) -> Option<&'a str>) -> PeerFacts {
     let mut facts = PeerFacts::default();
     for (host, peer) in &needs.peers {
         let etcd =

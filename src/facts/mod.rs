@@ -39,7 +39,7 @@ pub use view::View;
 pub(crate) use crate::reading::unanswered_fact;
 pub use crate::reading::{Fact, Health, ObservedHealth, VoteTally};
 
-use crate::component::services::ServiceFacts;
+use crate::registry::services::ServiceFacts;
 use crate::shared::Shared;
 
 /// The facts that a probe collected from one host.

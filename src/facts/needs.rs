@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::lan::LanNeeds;
-use crate::component::services::ServiceNeeds;
+use crate::registry::services::ServiceNeeds;
 use crate::secret::Secret;
 use crate::shared::Shared;
 

@@ -1,4 +1,4 @@
-//! The list of all groups, and the identifier by which playbooks and ledgers refer to one.
+//! The identifier by which playbooks and ledgers refer to a group. `registry::groups` defines its values.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -7,9 +7,6 @@ use std::ops::Deref;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 use super::Group;
-use crate::component::etcd::group::PATRONI_ETCD;
-use crate::component::k3s::group::K3S;
-use crate::component::patroni::group::PatroniGroup;
 use crate::facts::View;
 
 /// Identifies one group of the cluster, and dereferences to its [`Group`] implementation.
@@ -17,11 +14,9 @@ use crate::facts::View;
 pub struct GroupId(&'static dyn Group);
 
 impl GroupId {
-    pub const ETCD: Self = Self(&PATRONI_ETCD);
-    pub const PATRONI: Self = Self(&PatroniGroup);
-    pub const K3S: Self = Self(&K3S);
-    /// All groups, each listed after the groups that it depends on.
-    pub const ALL: [Self; 3] = [Self::ETCD, Self::PATRONI, Self::K3S];
+    pub(crate) const fn new(group: &'static dyn Group) -> Self {
+        Self(group)
+    }
 
     /// Returns the hosts that lead a client-facing group. Clients notice their loss immediately.
     pub fn client_facing_leaders(view: &View) -> Vec<String> {

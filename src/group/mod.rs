@@ -2,8 +2,8 @@
 //!
 //! The [`Group`] trait is the engine's only view of a clustered service. It reports whether the
 //! group and its members are healthy, which member leads, and in which order hosts are restarted.
-//! Each product implements the trait in its own directory under `component`, and [`GroupId`] lists
-//! the implementations.
+//! Each product implements the trait in its own directory under `component`, and `registry::groups`
+//! gives each implementation a [`GroupId`].
 //!
 //! Before the executor disrupts a member, it checks with the group. A [`Refusal`] explains why the
 //! disruption is unsafe now, and a [`Handover`] names the member that must take over as leader
@@ -17,8 +17,6 @@ mod id;
 mod refusal;
 pub(crate) mod member_summary;
 
-pub use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
-pub use crate::component::patroni::restart_sequence::{RestartStep, assume_settings, simulate_restarts};
 pub use handover::{Handover, HandoverHooks};
 pub use id::GroupId;
 pub use refusal::{Refusal, RefusalReason};

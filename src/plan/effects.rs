@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::{Assessment, Plan, member_removal, package_updates};
-use crate::component::foresight;
 use crate::expand::Resource;
 use crate::facts::View;
 use crate::group::{Formation, GroupId};
+use crate::registry::planning::RESTART_PREDICTOR;
 use crate::resource::{Change, Kind, parse_pending_action};
 
 /// Returns sentences that describe the plan's effects, such as groups that are formed, restarted or
@@ -39,9 +39,9 @@ pub fn describe_effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec
             .into_iter()
             .partition(|a| group.is_client_facing() && a.has_pending_restart() && group.is_formed(view));
         messages.extend((!start.is_empty()).then(|| describe_group_steps(group, &start, resources, view)));
-        messages.extend(foresight::describe_restarts(&restart, resources, view));
+        messages.extend(RESTART_PREDICTOR.describe_unit_restarts(&restart, resources, view));
     }
-    messages.extend(foresight::describe_postgres_restarts(plan, resources, view));
+    messages.extend(RESTART_PREDICTOR.describe_setting_restarts(plan, resources, view));
     messages.extend(member_removal::describe_removals(plan, resources, view));
     messages.extend(package_updates::describe_updates(plan, resources, view));
     if reloads > 0 {

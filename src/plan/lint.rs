@@ -2,7 +2,7 @@
 //! never sent to a host.
 
 use crate::expand::Resource;
-use crate::lint::{Finding, Lint, SshTarget};
+use crate::lint::{Finding, SshTarget};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::resource::Kind;
@@ -16,12 +16,7 @@ pub(super) fn lint_content(
     renderer: &Renderer,
     secrets: Option<&Secrets>,
 ) -> Result<(), Problems> {
-    let (lint, text, template) = match kind {
-        Kind::File(file) => (file.lint, &file.text, &file.template),
-        Kind::Manifest(manifest) => (Some(Lint::Kubernetes), &manifest.text, &manifest.template),
-        _ => return Ok(()),
-    };
-    let (Some(lint), Some(text)) = (lint, text) else { return Ok(()) };
+    let Some((lint, text, template)) = kind.manage().linted_content() else { return Ok(()) };
     let text = text.expose();
     let host = |key: &str| resource.setting("host", key);
     let ssh_target = SshTarget {
@@ -33,7 +28,7 @@ pub(super) fn lint_content(
     if let Kind::File(file) = kind {
         found.extend(lint.compare(text, &file.expect));
     }
-    let source = (text, template.as_deref());
+    let source = (text, template);
     let problem = |finding: &Finding| finding_to_problem(resource, source, finding, renderer, secrets);
     Problems::check(found.iter().map(problem).collect()).map(drop)
 }

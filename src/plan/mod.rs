@@ -31,16 +31,17 @@ mod exclusion;
 pub(crate) mod package_updates;
 mod verdict;
 mod walk;
+mod restart_predictor;
 
 use std::collections::BTreeMap;
 
-pub use crate::component::SystemCompatibility;
 pub use assess::{Assessment, CURRENT_AFTER_PREFIX, ForeignStatus, Planner};
 pub use cause::{ChangeCause, FIRST_APPLY_REASON, change_cause, change_reason, drifted_fields};
 pub use effects::describe_effects;
 pub use exclusion::ExcludedChanges;
 pub use observed::ObservedState;
 pub use outdated_secrets::OutdatedSecrets;
+pub(crate) use restart_predictor::RestartPredictor;
 pub use saved::{ConfigParts, PlanInputs, PlanPermissions, SavedChange, SavedPlan, SavedPlanError};
 pub use selection::{Selection, Selector, UnmatchedPattern, matches_resource};
 pub use unreachable::{Unreachable, UnreachableKind};

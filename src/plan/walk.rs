@@ -7,11 +7,11 @@ use arcstr::ArcStr;
 use petgraph::graph::NodeIndex;
 
 use super::{Assessment, ObservedState, Plan, Planner, describe_effects, foreign, package_updates};
-use crate::component::foresight;
 use crate::expand::Resource;
 use crate::facts::{Facts, View};
 use crate::graph::GraphNode;
 use crate::problem::{Problem, Problems};
+use crate::registry::planning::RESTART_PREDICTOR;
 use crate::resource::{Change, Kind};
 
 struct PlanWalk<'a> {
@@ -132,7 +132,12 @@ impl PlanWalk<'_> {
         }
         let view = &self.observed.view;
         self.add_implied_restart(&mut assessment, view);
-        if !foresight::skip_redundant_restart(&mut assessment, &self.plan, self.planner.resources, view) {
+        if !RESTART_PREDICTOR.skip_redundant_restart(
+            &mut assessment,
+            &self.plan,
+            self.planner.resources,
+            view,
+        ) {
             let before = self.changes_on(&assessment.host);
             package_updates::add_restart_for_update(&mut assessment, before);
         }
@@ -155,7 +160,7 @@ impl PlanWalk<'_> {
     /// Adds a pending restart or reload to a unit that is notified by a planned change, and a
     /// pending restart to a server whose settings change.
     fn add_implied_restart(&self, assessment: &mut Assessment, view: &View) {
-        foresight::predict_config_effects(assessment, &self.plan, view);
+        RESTART_PREDICTOR.predict_config_effects(assessment, &self.plan, view);
         let Kind::Unit(unit) = &assessment.kind else { return };
         let name = unit.full_name();
         let notifiers = self.changes_on(&assessment.host).filter_map(|a| {

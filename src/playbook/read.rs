@@ -16,10 +16,9 @@ use crate::group::GroupId;
 use crate::inventory::misfit;
 use crate::inventory::{PLAYBOOK_START, Wanted, document, language};
 use crate::problem::{Problem, Problems};
+use crate::registry::kinds::each_kind;
 use crate::release::RELEASES;
-use crate::resource::each_kind;
-#[allow(clippy::wildcard_imports, reason = "`each_kind!` refers to the type of every kind")]
-use crate::resource::*;
+use crate::resource::Kind;
 use crate::shared::Shared;
 use crate::span::{Source, SourceLocation};
 
@@ -76,7 +75,7 @@ struct Header {
 /// Defines `RawStep` with one optional field per kind, of which exactly one must be set. An enum with
 /// serde's `flatten` or `tag` would lose the spans.
 macro_rules! raw_step {
-    ($($word:ident $kind:ident,)*) => {
+    ($($word:ident $kind:ident: $type:ty,)*) => {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
         pub(super) struct RawStep {
@@ -101,7 +100,7 @@ macro_rules! raw_step {
             each: Option<Text>,
             package: Option<PackageList>,
             sysctl: Option<BTreeMap<String, String>>,
-            $($word: Option<Shared<$kind>>,)*
+            $($word: Option<Shared<$type>>,)*
         }
 
         impl RawStep {
@@ -251,14 +250,12 @@ fn kind_error(kind: &StepKind, name: &str) -> Option<(&'static str, String, Stri
             let help = "give the URL of a file that you have verified, and the checksum from `sha256sum`";
             download.validation_error().map(|message| ("HAC-E099", message, help.to_owned()))
         }
-        StepKind::One(Kind::Manifest(manifest)) => {
-            manifest.validation_error().map(|(message, help)| ("HAC-E100", message, help.to_owned()))
-        }
+        StepKind::One(other) => other.manage().playbook_error(),
         StepKind::Packages(list) => list.unknown_systems().next().map(|system| {
             let known = RELEASES.iter().map(|release| release.system).collect::<Vec<_>>().join(", ");
             let message = format!("step {name:?} lists packages for the unknown operating system {system:?}");
             ("HAC-E091", message, format!("use one of {known}, or `default` for all others"))
         }),
-        StepKind::One(_) | StepKind::Sysctls(_) => None,
+        StepKind::Sysctls(_) => None,
     }
 }

@@ -20,12 +20,11 @@ pub(super) fn object_keys(kind: &Kind) -> Vec<String> {
         Kind::Block(block) => vec![path(&block.path)],
         Kind::Directory(directory) => vec![path(&directory.path)],
         Kind::Download(download) => vec![path(&download.path)],
-        Kind::Images(images) => vec![path(&images.path())],
         Kind::Link(link) => vec![path(&link.path)],
         Kind::Certificate(certificate) => vec![path(&certificate.cert), path(&certificate.key)],
         Kind::Unit(u) => vec![unit_key(&u.full_name())],
         Kind::Gone(orphan) => object_keys(&orphan.kind),
-        other => vec![other.label()],
+        other => vec![other.manage().derived_path().as_ref().map_or_else(|| other.label(), path)],
     }
 }
 

@@ -202,6 +202,10 @@ impl ResourceKind for File {
             .chain(owner_prerequisites(&self.owner, &self.group))
             .collect()
     }
+
+    fn linted_content(&self) -> Option<(Lint, &Secret, Option<&str>)> {
+        Some((self.lint?, self.text.as_ref()?, self.template.as_deref()))
+    }
 }
 
 impl Removable for File {

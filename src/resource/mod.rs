@@ -2,7 +2,7 @@
 //!
 //! [`Kind`] holds a resource of any kind. The generic kinds each have a file in this directory, and
 //! the kinds for specific services are in `component`. Every kind implements [`ResourceKind`] and
-//! [`Removable`].
+//! [`Removable`], and is listed in `registry::kinds`.
 //!
 //! A resource first lists the facts that it needs. After the probe, it resolves its templates and
 //! secrets through a [`Resolver`]. Comparing its desired fields with its [`ActualState`] yields a
@@ -43,25 +43,6 @@ mod user;
 mod wait;
 pub(crate) mod rollback;
 
-pub use crate::component::etcd::auth::EtcdAuth;
-pub use crate::component::etcd::member::EtcdMember;
-pub use crate::component::etcd::members::EtcdMembers;
-pub use crate::component::etcd::password::EtcdPassword;
-pub use crate::component::k3s::images::{ARCHITECTURES, Images, image_archive_name};
-pub use crate::component::k3s::manifest::Manifest;
-pub use crate::component::k3s::member::K3sMember;
-pub use crate::component::k3s::members::K3sMembers;
-pub use crate::component::k3s::token::K3sToken;
-pub use crate::component::patroni::config::PatroniConfig;
-pub use crate::component::patroni::restart::PatroniRestart;
-pub use crate::component::postgres::database::PostgresDatabase;
-pub use crate::component::postgres::extension::PostgresExtension;
-pub use crate::component::postgres::grant::PostgresGrant;
-pub use crate::component::postgres::password::PostgresPassword;
-pub use crate::component::postgres::restart_settings::{needs_restart, standby_limit_default};
-pub use crate::component::postgres::role_audit::PostgresRoleAudit;
-pub use crate::component::postgres::runtime_config::PostgresRuntimeConfig;
-pub use crate::component::postgres::user::PostgresUser;
 pub use assert::Assert;
 pub use block::Block;
 pub use certificate::Certificate;
@@ -92,61 +73,21 @@ pub use unit_state::{OnChange, UnitState};
 pub use user::User;
 pub use wait::Wait;
 
+use crate::registry::kinds::each_kind;
 use crate::secret::Secret;
 use crate::shared::Shared;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// Invokes a macro with the playbook key and the type of each kind. Packages and sysctls are
-/// excluded because a step declares them as lists.
-macro_rules! each_kind {
-    ($then:ident) => {
-        $then! {
-            file File,
-            directory Directory,
-            download Download,
-            block Block,
-            link Link,
-            user User,
-            group Group,
-            unit Unit,
-            certificate Certificate,
-            cluster_files ClusterFiles,
-            command Command,
-            assert Assert,
-            wait Wait,
-            etcd_member EtcdMember,
-            etcd_members EtcdMembers,
-            etcd_auth EtcdAuth,
-            etcd_password EtcdPassword,
-            images Images,
-            manifest Manifest,
-            k3s_member K3sMember,
-            k3s_members K3sMembers,
-            k3s_token K3sToken,
-            patroni_config PatroniConfig,
-            patroni_restart PatroniRestart,
-            postgres_password PostgresPassword,
-            postgres_user PostgresUser,
-            postgres_database PostgresDatabase,
-            postgres_extension PostgresExtension,
-            postgres_grant PostgresGrant,
-            postgres_runtime_config PostgresRuntimeConfig,
-            postgres_role_audit PostgresRoleAudit,
-        }
-    };
-}
-pub(crate) use each_kind;
-
 macro_rules! kinds {
-    ($($word:ident $kind:ident,)*) => {
+    ($($word:ident $kind:ident: $type:ty,)*) => {
         /// A resource of any kind. Hosts with equal resources share one value.
         #[derive(Debug, Clone, Serialize, Deserialize)]
         #[serde(rename_all = "snake_case")]
         pub enum Kind {
             Package(Shared<Package>),
             Sysctl(Shared<Sysctl>),
-            $($kind(Shared<$kind>),)*
+            $($kind(Shared<$type>),)*
             /// An orphaned resource of any kind.
             #[serde(skip)]
             Gone(Shared<Orphan>),
@@ -211,11 +152,12 @@ impl Kind {
                 Some(json!({ "file": { "path": file.path, "owner": file.owner, "group": file.group } }))
             }
             Self::Block(block) => Some(json!({ "block": { "path": block.path } })),
-            // The manifest's objects are recorded in the Kubernetes cluster.
-            Self::Manifest(manifest) => Some(json!({ "manifest": { "name": manifest.name } })),
             Self::Gone(_) => None,
-            _ if self.manage().removal_policy() == RemovalPolicy::Never => None,
-            _ => serde_json::to_value(self).ok(),
+            _ => match self.manage().removal_fields() {
+                Some(fields) => Some(json!({ self.word(): fields })),
+                None if self.manage().removal_policy() == RemovalPolicy::Never => None,
+                None => serde_json::to_value(self).ok(),
+            },
         }
     }
 }

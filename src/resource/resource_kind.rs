@@ -1,8 +1,9 @@
 //! The trait that every kind of resource implements.
 
 use super::change::{self, ActualState, Change, DiffPart, Fields};
-use super::{Removable, ResolveError, Resolver, Script};
+use super::{ChangeDryRun, Removable, Repair, ResolveError, Resolver, Script, UnverifiedChange};
 use crate::facts::{Facts, Needs, View};
+use crate::lint::Lint;
 use crate::secret::Secret;
 
 /// The label of a resource that must be applied first if it is managed at all, and the reason.
@@ -149,5 +150,49 @@ pub trait ResourceKind: Removable {
     /// Returns the implicit dependencies, such as a file's directory or a unit's unit file.
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         Vec::new()
+    }
+
+    /// Returns the code, message and hint of an error in the step that declares the resource.
+    fn playbook_error(&self) -> Option<(&'static str, String, String)> {
+        None
+    }
+
+    /// Returns the format, the resolved text and the template of content that is linted during
+    /// planning.
+    fn linted_content(&self) -> Option<(Lint, &Secret, Option<&str>)> {
+        None
+    }
+
+    /// Returns the path of a file that the resource derives from its name. Another kind may manage
+    /// the same path.
+    fn derived_path(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns the fields that the ledger stores for the removal, if it must not store all of them.
+    fn removal_fields(&self) -> Option<serde_json::Value> {
+        None
+    }
+
+    /// Returns the dry run to perform on each of the resource's hosts before `change` is made
+    /// anywhere.
+    fn change_dry_run(&self, _change: &Change) -> Option<ChangeDryRun> {
+        None
+    }
+
+    /// Returns the change that is in the shared store but has not been verified yet, if any.
+    fn unverified_change(&self, _cluster: &View) -> Option<UnverifiedChange> {
+        None
+    }
+
+    /// Returns `change` as a repair to apply first, if members are down that may need it in order
+    /// to start.
+    fn repair(&self, _change: &Change, _cluster: &View) -> Option<Repair> {
+        None
+    }
+
+    /// Returns the script that brings the member on this host back up with the current settings.
+    fn recovery_script(&self) -> Option<Script> {
+        None
     }
 }

@@ -3,8 +3,7 @@
 //! Such settings are kept in a shared store and reach all members at once. Only the Patroni
 //! configuration works this way.
 
-use super::{Change, Kind, Script};
-use crate::facts::View;
+use super::Script;
 
 /// The dry run of a change, which runs on each host before the change is made anywhere.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,28 +44,4 @@ pub struct Repair {
     pub script: Script,
     /// Whether the members are still starting and may recover without the repair.
     pub can_wait: bool,
-}
-
-impl Kind {
-    /// Returns the dry run to perform on each of the resource's hosts before `change` is made
-    /// anywhere.
-    pub fn change_dry_run(&self, change: &Change) -> Option<ChangeDryRun> {
-        if let Self::PatroniConfig(config) = self { config.config_dry_run(change) } else { None }
-    }
-
-    /// Returns the change that is in the shared store but has not been verified yet, if any.
-    pub fn unverified_change(&self, cluster: &View) -> Option<UnverifiedChange> {
-        if let Self::PatroniConfig(config) = self { config.unverified_change(cluster) } else { None }
-    }
-
-    /// Returns `change` as a repair to apply first, if members are down that may need it in order
-    /// to start.
-    pub fn repair(&self, change: &Change, cluster: &View) -> Option<Repair> {
-        if let Self::PatroniConfig(config) = self { config.repair(change, cluster) } else { None }
-    }
-
-    /// Returns the script that brings the member on this host back up with the current settings.
-    pub fn recovery_script(&self) -> Option<Script> {
-        if let Self::PatroniRestart(restart) = self { Some(restart.revive()) } else { None }
-    }
 }

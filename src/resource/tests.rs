@@ -160,14 +160,14 @@ fn cluster_wide_configuration_supports_dry_run_and_rollback() {
     let config = kind(json!({ "patroni_config": keys }));
     let field = FieldChange::new("postgresql.parameters.work_mem", "4MB");
     let change = Change::Update(vec![field]);
-    assert!(config.change_dry_run(&change).is_some());
-    assert!(config.change_dry_run(&Change::Update(vec![FieldChange::new("ttl", "30")])).is_none());
+    assert!(config.manage().change_dry_run(&change).is_some());
+    assert!(config.manage().change_dry_run(&Change::Update(vec![FieldChange::new("ttl", "30")])).is_none());
     let mut view = crate::facts::View::default();
-    assert!(config.unverified_change(&view).is_none());
+    assert!(config.manage().unverified_change(&view).is_none());
     let before = json!({ "postgresql": { "parameters": { "work_mem": "8MB" } } }).to_string();
     view.services.patroni.config = Some(json!({ "hacluster": { "before": before } }));
-    assert_eq!(config.unverified_change(&view).unwrap().previous_settings, "work_mem = 8MB");
-    assert!(kind(json!({ "group": { "name": "a" } })).unverified_change(&view).is_none());
+    assert_eq!(config.manage().unverified_change(&view).unwrap().previous_settings, "work_mem = 8MB");
+    assert!(kind(json!({ "group": { "name": "a" } })).manage().unverified_change(&view).is_none());
 }
 
 #[test]

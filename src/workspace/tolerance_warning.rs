@@ -4,10 +4,10 @@ use serde_json::json;
 
 use super::state_dir::inventory_state_dir;
 use super::world::World;
-use crate::component::sections::LOSSES;
 use crate::error::Failure;
 use crate::exec::{check_journal_formats, last_applied_inventory};
 use crate::inventory::Inventory;
+use crate::registry::sections::LOSSES;
 use crate::report::ui::Ui;
 
 /// Prints a warning for each component that tolerates less than it did in the last apply from this

@@ -6,8 +6,9 @@ use std::fmt::Write as _;
 
 use hacluster::component::etcd::facts::{EtcdFact, EtcdRow};
 use hacluster::component::patroni::facts::PatroniFact;
+use hacluster::component::patroni::restart_sequence::{RestartStep, simulate_restarts};
 use hacluster::facts::{Fact, Facts, View};
-use hacluster::group::{GroupId, RestartStep, simulate_restarts};
+use hacluster::group::GroupId;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

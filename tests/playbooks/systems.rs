@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
+use hacluster::component::postgres::systems::SystemCompatibility;
 use hacluster::expand::{Resource, expand};
 use hacluster::facts::{Fact, Facts, PackageFact};
-use hacluster::plan::SystemCompatibility;
 use hacluster::playbook;
 use hacluster::problem::Problem;
 use hacluster::span::Source;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use super::*;
 use crate::cmd::tests::{TestProject, converged_sections, fake_host_with, quiet_ui};
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
-use crate::component::services::ServiceFacts;
 use crate::exec::HostResults;
 use crate::facts::{Fact, Facts};
 use crate::plan::ObservedState;
+use crate::registry::services::ServiceFacts;
 use crate::transport::Connection;
 use crate::transport::fake::FakeConnection;
 

@@ -11,7 +11,6 @@ use std::collections::BTreeMap;
 
 use super::block_on;
 use crate::cli::Globals;
-use crate::component::sections::SECTIONS;
 use crate::connection::connect;
 use crate::error::{Exit, Failure};
 use crate::expand::{Resource, needs};
@@ -19,6 +18,7 @@ use crate::facts::{Facts, Health, Needs};
 use crate::inventory::Host;
 use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::ObservedState;
+use crate::registry::sections::SECTIONS;
 use crate::report::Reporter;
 use crate::report::section::{HealthFindings, StatusContext};
 use crate::report::status::{ClusterStatus, HostStatus, ServiceStatus};

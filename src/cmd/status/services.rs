@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::component::sections;
+use crate::component::k3s::manifest::Manifest;
 use crate::expand::Resource;
 use crate::facts::{Fact, Facts, Health, Needs};
 use crate::plan::ObservedState;
+use crate::registry::sections;
 use crate::report::faults::ServicePlacement;
 use crate::report::status::ServiceStatus;
-use crate::resource::{Kind, Manifest, ResourceKind as _, Unit, UnitState};
+use crate::resource::{Kind, ResourceKind as _, Unit, UnitState};
 use crate::workspace::world::World;
 
 /// Returns each unit that must be running, with its component and node.

@@ -10,11 +10,11 @@ use crate::cmd::drift::guards::observe;
 use crate::cmd::status::build_status;
 use crate::component::etcd::facts::EtcdEndpoint;
 use crate::component::patroni::facts::PatroniEndpoint;
-use crate::component::services::ServiceNeeds;
 use crate::facts::{Fact, Needs, parse_facts};
 use crate::pipeline::describe::PlanReportBuilder;
 use crate::pipeline::snapshot::{SnapshotOptions, take_snapshot};
 use crate::plan::{ObservedState, Selection};
+use crate::registry::services::ServiceNeeds;
 use crate::report::lock;
 use crate::report::ui::OutputStyle;
 

@@ -9,11 +9,11 @@ use super::{load_workspace, quiet_ui};
 use crate::cmd::status::{build_status, exit_and_text};
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
 use crate::component::patroni::facts::PatroniFact;
-use crate::component::services::ServiceFacts;
 use crate::error::Exit;
 use crate::facts::{Fact, Facts, Interface, UnitFact};
 use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::{self, ObservedState};
+use crate::registry::services::ServiceFacts;
 use crate::report::ui::OutputStyle;
 use crate::workspace::world::World;
 

@@ -8,10 +8,10 @@ use super::load_workspace;
 use crate::cmd::status::build_status;
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
 use crate::component::k3s::facts::kubernetes::{CertificateTimes, KubernetesFact};
-use crate::component::services::ServiceFacts;
 use crate::facts::{Fact, Facts, Health};
 use crate::pki::{CertificateAuthority, LeafSpec};
 use crate::plan::{ObservedState, Unreachable};
+use crate::registry::services::ServiceFacts;
 use crate::report::status::ClusterStatus;
 use crate::report::ui::OutputStyle;
 

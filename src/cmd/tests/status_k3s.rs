@@ -3,9 +3,9 @@
 use super::load_workspace;
 use crate::cmd::status::build_status;
 use crate::component::etcd::facts::{EtcdFact, EtcdRow};
-use crate::component::services::ServiceFacts;
 use crate::facts::{Fact, Facts, Interface};
 use crate::plan::ObservedState;
+use crate::registry::services::ServiceFacts;
 use crate::report::ui::OutputStyle;
 
 /// Returns the status text for the lab's three servers, after `change` has modified each.

@@ -14,11 +14,11 @@
 
 pub mod facts;
 pub(crate) mod api;
-pub(crate) mod auth;
+pub mod auth;
 pub(crate) mod group;
 pub(crate) mod removal;
 pub(crate) mod login;
-pub(crate) mod member;
-pub(crate) mod members;
-pub(crate) mod password;
+pub mod member;
+pub mod members;
+pub mod password;
 pub(crate) mod status;

@@ -1,8 +1,9 @@
 //! Removal of an etcd member: it leaves the cluster, its unit stops, and its data is deleted.
 
+use crate::component::etcd::member::EtcdMember;
 use crate::facts::{Facts, View};
 use crate::resource::change::{ActualState, fields};
-use crate::resource::{EtcdMember, Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
+use crate::resource::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Script};
 use crate::shell::quote;
 
 impl EtcdMember {

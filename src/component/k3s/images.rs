@@ -144,6 +144,10 @@ impl ResourceKind for Images {
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         self.list_file().implicit_prerequisites()
     }
+
+    fn derived_path(&self) -> Option<String> {
+        Some(self.path())
+    }
 }
 
 impl Removable for Images {

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::objects;
 use crate::facts::{Fact, Facts, Health, Needs, View};
+use crate::lint::Lint;
 use crate::resource::change::{ActualState, Change, Fields, fields};
 use crate::resource::{
     DiffPart, Removable, RemovalPolicy, RemovalStage, ResolveError, Resolver, ResourceKind, Script, sha256,
@@ -210,6 +211,19 @@ impl ResourceKind for Manifest {
 
     fn templates(&self) -> Vec<&str> {
         self.template.as_deref().into_iter().collect()
+    }
+
+    fn playbook_error(&self) -> Option<(&'static str, String, String)> {
+        self.validation_error().map(|(message, help)| ("HAC-E100", message, help.to_owned()))
+    }
+
+    fn linted_content(&self) -> Option<(Lint, &Secret, Option<&str>)> {
+        Some((Lint::Kubernetes, self.text.as_ref()?, self.template.as_deref()))
+    }
+
+    /// The manifest's objects are recorded in the Kubernetes cluster.
+    fn removal_fields(&self) -> Option<serde_json::Value> {
+        Some(serde_json::json!({ "name": self.name }))
     }
 }
 

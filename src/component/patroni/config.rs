@@ -14,6 +14,7 @@ use crate::component::postgres::restart_settings::needs_restart;
 use crate::facts::{Facts, Needs, View};
 use crate::problem::{Problem, Problems};
 use crate::resource::change::{self, ActualState, Change, FieldChange, Fields};
+use crate::resource::rollback::{ChangeDryRun, Repair, UnverifiedChange};
 use crate::resource::{Removable, RemovalPolicy, ResolveError, Resolver, ResourceKind, Script};
 use crate::secret::Secret;
 use crate::shell::quote;
@@ -211,6 +212,18 @@ impl ResourceKind for PatroniConfig {
 
     fn templates(&self) -> Vec<&str> {
         vec![&self.template]
+    }
+
+    fn change_dry_run(&self, change: &Change) -> Option<ChangeDryRun> {
+        self.config_dry_run(change)
+    }
+
+    fn unverified_change(&self, cluster: &View) -> Option<UnverifiedChange> {
+        self.unverified_config(cluster)
+    }
+
+    fn repair(&self, change: &Change, cluster: &View) -> Option<Repair> {
+        self.config_repair(change, cluster)
     }
 }
 

@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::component::patroni::facts::PatroniView;
-use crate::resource::standby_limit_default;
+use crate::component::postgres::restart_settings::standby_limit_default;
 
 /// A changed setting that takes effect when the member restarts.
 #[derive(Debug, Clone, PartialEq, Eq)]

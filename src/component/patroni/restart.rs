@@ -212,6 +212,10 @@ impl ResourceKind for PatroniRestart {
     fn is_disrupted_by(&self, _change: &Change) -> bool {
         true
     }
+
+    fn recovery_script(&self) -> Option<Script> {
+        Some(self.revive())
+    }
 }
 
 impl Removable for PatroniRestart {

@@ -4,9 +4,9 @@
 use serde_json::{Value, json};
 
 use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
+use crate::component::postgres::restart_settings::standby_limit_default;
 use crate::facts::View;
 use crate::group::{GroupId, Handover};
-use crate::resource::standby_limit_default;
 
 /// One step of a rolling restart.
 #[derive(Debug, Clone, PartialEq, Eq)]

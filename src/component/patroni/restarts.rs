@@ -1,14 +1,101 @@
 //! Predicts the PostgreSQL restarts that a plan will cause, and describes them in the plan's
 //! output.
 
+use crate::component::patroni::config::PatroniConfig;
 use crate::component::patroni::facts::PatroniRow;
+use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
+use crate::component::patroni::restart_sequence::{RestartStep, assume_settings, simulate_restarts};
+use crate::component::postgres::restart_settings::needs_restart;
+use crate::component::postgres::runtime_config::PostgresRuntimeConfig;
 use crate::expand::Resource;
 use crate::facts::{Health, View};
-use crate::group::{
-    GroupId, Handover, PendingSetting, RestartStep, assume_settings, pending_settings, simulate_restarts,
-};
-use crate::plan::{Assessment, Plan, package_updates};
-use crate::resource::{Change, FieldChange, Kind, PatroniConfig, PostgresRuntimeConfig, needs_restart};
+use crate::group::{GroupId, Handover};
+use crate::plan::{Assessment, Plan, RestartPredictor, package_updates};
+use crate::resource::{Change, FieldChange, Kind};
+
+/// The restarts of PostgreSQL, which Patroni performs.
+pub(crate) struct PostgresRestarts;
+
+impl RestartPredictor for PostgresRestarts {
+    /// Adjusts a server's assessment for the configuration change that precedes it in the plan.
+    fn predict_config_effects(&self, assessment: &mut Assessment, plan: &Plan, view: &View) {
+        match assessment.kind {
+            Kind::PatroniRestart(_) => predict_pending_restart(assessment, plan, view),
+            Kind::PostgresRuntimeConfig(_) => defer_runtime_check(assessment, plan),
+            _ => {}
+        }
+    }
+
+    /// Returns whether a package update needs no separate PostgreSQL restart, because Patroni itself
+    /// restarts or PostgreSQL is not running. In the first case, also clears a restart that was planned
+    /// for an update or because the server was started manually.
+    fn skip_redundant_restart(
+        &self,
+        assessment: &mut Assessment,
+        plan: &Plan,
+        resources: &[Resource],
+        view: &View,
+    ) -> bool {
+        if !matches!(assessment.kind, Kind::PatroniRestart(_)) {
+            return false;
+        }
+        let is_running = view
+            .services
+            .patroni
+            .statuses
+            .get(&*assessment.host)
+            .is_some_and(|status| status["state"] == "running");
+        let is_same_host = |a: &&Assessment| a.host == assessment.host;
+        let restarts_with_patroni =
+            plan.changes().filter(is_same_host).any(|a| is_patroni_unit_restart(a, resources));
+        if restarts_with_patroni && package_updates::has_unconditional_restart(assessment) {
+            assessment.change = Change::None;
+        }
+        restarts_with_patroni || !is_running
+    }
+
+    /// Describes the planned restarts of Patroni itself.
+    fn describe_unit_restarts(
+        &self,
+        restarting: &[&Assessment],
+        resources: &[Resource],
+        view: &View,
+    ) -> Vec<String> {
+        let cause = package_updates::restart_cause_suffix(restarting.iter().copied());
+        let headline = format!("Patroni restarts{cause}, and PostgreSQL with it");
+        describe_sequence(&headline, &simulate_restarts(host_names(restarting), view, true), resources, view)
+    }
+
+    /// Describes the planned PostgreSQL restarts: their order, the switchovers, the VIP moves, and how
+    /// many standbys keep streaming.
+    fn describe_setting_restarts(&self, plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
+        let is_restart = |a: &&Assessment| {
+            matches!(a.kind, Kind::PatroniRestart(_)) && !matches!(a.change, Change::Late(_))
+        };
+        let restarting: Vec<&Assessment> = plan.changes().filter(is_restart).collect();
+        let hosts = host_names(&restarting);
+        let view = predicted_view(plan, view);
+        let mut changes: Vec<String> = hosts
+            .iter()
+            .flat_map(|host| pending_settings(host, &view.services.patroni))
+            .map(|w| describe_setting(&w))
+            .collect();
+        changes.sort();
+        changes.dedup();
+        let changes = if changes.is_empty() { String::new() } else { format!(" for {}", changes.join(", ")) };
+        let cause = match (changes.is_empty(), package_updates::restart_cause_suffix(restarting.into_iter()))
+        {
+            (false, cause) if !cause.is_empty() => format!("{changes} and{cause}"),
+            (_, cause) => changes + &cause,
+        };
+        describe_sequence(
+            &format!("PostgreSQL restarts{cause}"),
+            &simulate_restarts(hosts, &view, false),
+            resources,
+            &view,
+        )
+    }
+}
 
 fn config_assessment(plan: &Plan) -> Option<&Assessment> {
     plan.changes().find(|a| matches!(a.kind, Kind::PatroniConfig(_)))
@@ -32,42 +119,6 @@ fn predicted_view(plan: &Plan, view: &View) -> View {
     let mut view = view.clone();
     assume_settings(&mut view, &restart_only_changes(plan));
     view
-}
-
-/// Adjusts a server's assessment for the configuration change that precedes it in the plan.
-pub(crate) fn predict_config_effects(assessment: &mut Assessment, plan: &Plan, view: &View) {
-    match assessment.kind {
-        Kind::PatroniRestart(_) => predict_pending_restart(assessment, plan, view),
-        Kind::PostgresRuntimeConfig(_) => defer_runtime_check(assessment, plan),
-        _ => {}
-    }
-}
-
-/// Returns whether a package update needs no separate PostgreSQL restart, because Patroni itself
-/// restarts or PostgreSQL is not running. In the first case, also clears a restart that was planned
-/// for an update or because the server was started manually.
-pub(crate) fn skip_redundant_restart(
-    assessment: &mut Assessment,
-    plan: &Plan,
-    resources: &[Resource],
-    view: &View,
-) -> bool {
-    if !matches!(assessment.kind, Kind::PatroniRestart(_)) {
-        return false;
-    }
-    let is_running = view
-        .services
-        .patroni
-        .statuses
-        .get(&*assessment.host)
-        .is_some_and(|status| status["state"] == "running");
-    let is_same_host = |a: &&Assessment| a.host == assessment.host;
-    let restarts_with_patroni =
-        plan.changes().filter(is_same_host).any(|a| is_patroni_unit_restart(a, resources));
-    if restarts_with_patroni && package_updates::has_unconditional_restart(assessment) {
-        assessment.change = Change::None;
-    }
-    restarts_with_patroni || !is_running
 }
 
 /// Returns whether the assessment restarts Patroni's unit, and with it PostgreSQL.
@@ -119,45 +170,6 @@ fn defer_runtime_check(assessment: &mut Assessment, plan: &Plan) {
     if can_defer && !assessment.change.fields().iter().any(|field| is_unrelated(&field)) {
         assessment.change = Change::Late(format!("known after {}", configuration.id));
     }
-}
-
-/// Describes the planned PostgreSQL restarts: their order, the switchovers, the VIP moves, and how
-/// many standbys keep streaming.
-pub(crate) fn describe_postgres_restarts(plan: &Plan, resources: &[Resource], view: &View) -> Vec<String> {
-    let is_restart =
-        |a: &&Assessment| matches!(a.kind, Kind::PatroniRestart(_)) && !matches!(a.change, Change::Late(_));
-    let restarting: Vec<&Assessment> = plan.changes().filter(is_restart).collect();
-    let hosts = host_names(&restarting);
-    let view = predicted_view(plan, view);
-    let mut changes: Vec<String> = hosts
-        .iter()
-        .flat_map(|host| pending_settings(host, &view.services.patroni))
-        .map(|w| describe_setting(&w))
-        .collect();
-    changes.sort();
-    changes.dedup();
-    let changes = if changes.is_empty() { String::new() } else { format!(" for {}", changes.join(", ")) };
-    let cause = match (changes.is_empty(), package_updates::restart_cause_suffix(restarting.into_iter())) {
-        (false, cause) if !cause.is_empty() => format!("{changes} and{cause}"),
-        (_, cause) => changes + &cause,
-    };
-    describe_sequence(
-        &format!("PostgreSQL restarts{cause}"),
-        &simulate_restarts(hosts, &view, false),
-        resources,
-        &view,
-    )
-}
-
-/// Describes the planned restarts of Patroni itself.
-pub(crate) fn describe_restarts(
-    restarting: &[&Assessment],
-    resources: &[Resource],
-    view: &View,
-) -> Vec<String> {
-    let cause = package_updates::restart_cause_suffix(restarting.iter().copied());
-    let headline = format!("Patroni restarts{cause}, and PostgreSQL with it");
-    describe_sequence(&headline, &simulate_restarts(host_names(restarting), view, true), resources, view)
 }
 
 fn host_names(assessed: &[&Assessment]) -> Vec<String> {

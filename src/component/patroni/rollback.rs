@@ -108,7 +108,7 @@ impl PatroniConfig {
             .map(|body| describe_values(&body))
     }
 
-    pub(crate) fn unverified_change(&self, view: &View) -> Option<UnverifiedChange> {
+    pub(crate) fn unverified_config(&self, view: &View) -> Option<UnverifiedChange> {
         let mut body = stored_previous_values(view)?;
         let what = describe_values(&body);
         body.insert(METADATA_KEY.to_owned(), Value::Null);
@@ -127,7 +127,7 @@ impl PatroniConfig {
     ///
     /// The previous values are not stored for a rollback, because they are the cause of the
     /// failure.
-    pub(crate) fn repair(&self, change: &Change, view: &View) -> Option<Repair> {
+    pub(crate) fn config_repair(&self, change: &Change, view: &View) -> Option<Repair> {
         Self::parameters(change).next()?;
         let mut members = view.services.patroni.statuses.values();
         let may_wait = !members.clone().any(has_failed);
@@ -213,7 +213,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_change_is_verified_when_all_members_are_healthy_without_pending_restarts() {
-        let unverified = |view: &View| config(&json!({})).unverified_change(view);
+        let unverified = |view: &View| config(&json!({})).unverified_config(view);
         let (healthy, pending) = (member("running", false), member("running", true));
         let (starting, dead) = (member("starting", false), member("start failed", false));
         assert_eq!(unverified(&view(false, std::slice::from_ref(&dead))), None);
@@ -250,7 +250,7 @@ pub(super) mod tests {
             let mut leader = member("running", is_pending);
             leader["role"] = "primary".into();
             let view = view(true, &[leader, disconnected.clone()]);
-            assert_eq!(config(&json!({})).unverified_change(&view).unwrap().status, standing);
+            assert_eq!(config(&json!({})).unverified_config(&view).unwrap().status, standing);
         }
     }
 
@@ -258,7 +258,7 @@ pub(super) mod tests {
     fn members_that_fail_to_start_are_repaired_before_any_wait() {
         let parameter_change = change(&[("postgresql.parameters.huge_pages", "on", "")]);
         let repair = |change: &Change, state: &str| {
-            let repair = config(&json!({})).repair(change, &view(false, &[member(state, false)]));
+            let repair = config(&json!({})).config_repair(change, &view(false, &[member(state, false)]));
             repair.map(|cure| cure.can_wait)
         };
         for (state, may_wait) in [

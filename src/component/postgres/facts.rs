@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 pub use self::runtime_config::{ALL_SETTINGS, AccessRule, RuntimeConfig, SettingFact, SettingLine};
-pub(crate) use self::{query::probe_script as question, response::parse_facts};
+pub(crate) use self::{query::probe_script, response::parse_facts};
 use crate::reading::Fact;
 use crate::secret::Secret;
 

@@ -12,15 +12,15 @@
 //! `upgrade` builds the script for a major upgrade. Failover and restarts are handled in `patroni`.
 
 pub mod facts;
-pub(crate) mod database;
-pub(crate) mod extension;
-pub(crate) mod grant;
-pub(crate) mod runtime_config;
-pub(crate) mod password;
-pub(crate) mod role_audit;
+pub mod database;
+pub mod extension;
+pub mod grant;
+pub mod runtime_config;
+pub mod password;
+pub mod role_audit;
 pub(crate) mod psql;
-pub(crate) mod restart_settings;
+pub mod restart_settings;
 pub(crate) mod status;
-pub(crate) mod systems;
+pub mod systems;
 pub(crate) mod upgrade;
-pub(crate) mod user;
+pub mod user;

@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use super::TestModel;
 use crate::component::etcd::facts::EtcdFact;
 use crate::component::patroni::facts::PatroniFact;
-use crate::component::services::ServiceFacts;
 use crate::facts::{Fact, Facts, HostIdentity, Interface, Needs, PackageFact, PathFact, PathType, UnitFact};
 use crate::group::GroupId;
 use crate::plan::{Assessment, ObservedState, Plan};
+use crate::registry::services::ServiceFacts;
 use crate::resource::{Change, File, Kind, ResourceKind as _, Unit};
 
 pub(super) const STEPS: &str = r#"

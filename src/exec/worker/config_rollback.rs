@@ -37,8 +37,11 @@ impl Worker<'_> {
     /// reachable host, and all members must be healthy if the change restarts them.
     pub(crate) async fn precheck_change(&self, assessment: &Assessment) -> Result<(), String> {
         let resource = &self.planner.resources[assessment.index];
-        let restarts =
-            assessment.kind.change_dry_run(&assessment.change).is_some_and(|trial| trial.needs_restart);
+        let restarts = assessment
+            .kind
+            .manage()
+            .change_dry_run(&assessment.change)
+            .is_some_and(|trial| trial.needs_restart);
         if let Some(group) = resource.group.filter(|_| restarts) {
             self.poll_groups().await;
             self.check_unhealthy_members(group, None, &self.view()).map_or(Ok(()), |why| {
@@ -51,7 +54,7 @@ impl Worker<'_> {
     /// Runs the change's dry run on every reachable host of the resource, including hosts whose
     /// member is down.
     pub(crate) async fn dry_run(&self, assessment: &Assessment) -> Result<(), String> {
-        let Some(trial) = assessment.kind.change_dry_run(&assessment.change) else { return Ok(()) };
+        let Some(trial) = assessment.kind.manage().change_dry_run(&assessment.change) else { return Ok(()) };
         let resource = &self.planner.resources[assessment.index];
         let hosts: Vec<&String> =
             resource.hosts.iter().filter(|host| self.connections.get(host).is_some()).collect();
@@ -99,7 +102,7 @@ impl Worker<'_> {
     pub(crate) fn has_unverified_change(&self, group: GroupId) -> bool {
         let view = self.view();
         let mut resources = self.planner.resources.iter().filter(|r| r.group == Some(group));
-        resources.any(|r| r.kind.unverified_change(&view).is_some())
+        resources.any(|r| r.kind.manage().unverified_change(&view).is_some())
     }
 
     fn rollback_tasks(&self, group: Option<GroupId>) -> Vec<RollbackTask> {
@@ -107,11 +110,11 @@ impl Worker<'_> {
         let is_in_group = |r: &Resource| group.is_none() || r.group == group;
         let resources = self.planner.resources.iter().enumerate().filter(|(_, r)| is_in_group(r));
         let to_task = |(index, resource): (usize, &Resource)| {
-            resource.kind.unverified_change(&observed.view)?;
+            resource.kind.manage().unverified_change(&observed.view)?;
             let host = self.planner.host_of(resource, &observed)?;
             self.selection.exclusion_reason(resource, &host).is_none().then_some(())?;
             let kind = self.planner.assess(index, &host, &observed).ok()?.kind;
-            Some(RollbackTask { index, host, change: kind.unverified_change(&observed.view)? })
+            Some(RollbackTask { index, host, change: kind.manage().unverified_change(&observed.view)? })
         };
         resources.filter_map(to_task).collect()
     }
@@ -193,7 +196,7 @@ impl Worker<'_> {
             let kind = self.planner.assess(index, host, &observed).ok()?.kind;
             // The leader's running settings may be the reason why its replicas are unhealthy.
             let needed = !group.is_member_healthy(host, None, &view) || leader.as_deref() == Some(host);
-            let script = kind.recovery_script().filter(|_| needed && !is_all_healthy)?;
+            let script = kind.manage().recovery_script().filter(|_| needed && !is_all_healthy)?;
             Some((host, &r.id, script))
         };
         let down: Vec<_> = self.planner.resources.iter().enumerate().filter_map(down).collect();

@@ -84,7 +84,7 @@ fn find_repairs(planner: &Planner<'_>, observed: &ObservedState) -> Vec<(Assessm
         planner.assess(index, &host, observed).ok()
     });
     let with_repair = |a: Assessment| {
-        let repair = a.kind.repair(&a.change, &observed.view)?;
+        let repair = a.kind.manage().repair(&a.change, &observed.view)?;
         Some((a, repair))
     };
     assessed.filter_map(with_repair).collect()
@@ -98,7 +98,7 @@ impl<'a> Apply<'a> {
         held: ClusterLock,
         journal: Journal,
     ) -> Result<(ClusterLock, Journal), ApplyError> {
-        let is_unverified = |r: &Resource| r.kind.unverified_change(&self.observed.view).is_some();
+        let is_unverified = |r: &Resource| r.kind.manage().unverified_change(&self.observed.view).is_some();
         if !self.planner.resources.iter().any(is_unverified)
             && find_repairs(&self.planner, &self.observed).is_empty()
         {

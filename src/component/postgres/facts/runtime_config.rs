@@ -153,9 +153,9 @@ pub(super) fn runtime_config_query(names: &BTreeSet<String>) -> String {
 mod tests {
     use super::*;
     use crate::component::postgres::facts::{PostgresFacts, ServerRole};
-    use crate::component::services::ServiceFacts;
     use crate::facts::View;
     use crate::facts::{Fact, Facts};
+    use crate::registry::services::ServiceFacts;
 
     #[test]
     fn requested_names_match_case_insensitively() {

@@ -1,6 +1,6 @@
 //! Lists the components that contribute to `status` and to `explain faults`.
 
-use super::{etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, sentinel};
+use crate::component::{etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, sentinel};
 use crate::facts::Needs;
 use crate::inventory::{Host, Inventory};
 use crate::report::faults::{LossOutcome, QuorumLosses};

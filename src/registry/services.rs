@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::etcd::facts::{self as etcd, EtcdEndpoint, EtcdFact};
-use super::k3s::facts::kubernetes::{self, KubernetesFact};
-use super::k3s::facts::{self as k3s, K3sEndpoint};
-use super::patroni::facts::{self as patroni, PatroniEndpoint, PatroniFact};
-use super::peers::{self, PeerFacts, PeerNeeds};
-use super::postgres::facts::{self as postgres, PostgresFacts, PostgresNeeds, PostgresServer};
+use crate::component::etcd::facts::{self as etcd, EtcdEndpoint, EtcdFact};
+use crate::component::k3s::facts::kubernetes;
+use crate::component::k3s::facts::kubernetes::KubernetesFact;
+use crate::component::k3s::facts::{self as k3s, K3sEndpoint};
+use crate::component::patroni::facts::{self as patroni, PatroniEndpoint, PatroniFact};
+use crate::component::peers;
+use crate::component::peers::{PeerFacts, PeerNeeds};
+use crate::component::postgres::facts::{self as postgres, PostgresFacts, PostgresNeeds, PostgresServer};
 use crate::reading::{Fact, unanswered_fact};
 
 /// The name and shell script of one section of a probe.
@@ -68,7 +70,7 @@ impl ServiceNeeds {
         let k3s = self.k3s.iter().map(|endpoint| ("k3s".to_owned(), k3s::probe_script(endpoint)));
         let servers = self.postgres.iter();
         let servers =
-            servers.map(|(port, needs)| (format!("postgres:{port}"), postgres::question(needs, seconds)));
+            servers.map(|(port, needs)| (format!("postgres:{port}"), postgres::probe_script(needs, seconds)));
         let peer_sections = peers::sections(&self.peers).into_iter().map(|section| vec![section]);
         [members.collect(), patroni.collect(), k3s.collect(), servers.collect()]
             .into_iter()
@@ -81,7 +83,7 @@ impl ServiceNeeds {
         let body = |name: &str| section(name).map(|(body, _)| body);
         let member = |name: &String| {
             let output = body(&format!("etcd:{name}"));
-            (name.clone(), output.map_or_else(unanswered_fact, |said| Fact::Present(etcd::parse_fact(said))))
+            (name.clone(), output.map_or_else(unanswered_fact, |text| Fact::Present(etcd::parse_fact(text))))
         };
         let patroni = || {
             body("patroni").map_or_else(unanswered_fact, |output| Fact::Present(patroni::parse_fact(output)))

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::etcd::facts::EtcdView;
-use super::k3s::facts::K3S_ETCD;
-use super::k3s::facts::kubernetes::KubernetesFact;
-use super::patroni::facts::PatroniView;
-use super::peers::PeerFacts;
-use super::postgres::facts::{PostgresFacts, RuntimeConfig};
 use super::services::ServiceFacts;
+use crate::component::etcd::facts::EtcdView;
+use crate::component::k3s::facts::K3S_ETCD;
+use crate::component::k3s::facts::kubernetes::KubernetesFact;
+use crate::component::patroni::facts::PatroniView;
+use crate::component::peers::PeerFacts;
+use crate::component::postgres::facts::{PostgresFacts, RuntimeConfig};
 use crate::reading::{Fact, describe_split_brain};
 
 /// The combined state of all services, with one field per product.

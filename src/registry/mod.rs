@@ -1,0 +1,23 @@
+//! The only list of the products, and the engine's only path to `component`.
+//!
+//! Each module lists the products for one layer:
+//!
+//! | Module | Lists | The engine calls them through |
+//! |---|---|---|
+//! | `services` | the probes of one host | `ServiceNeeds` and `ServiceFacts` |
+//! | `services_view` | the state of the whole cluster | `ServicesView` |
+//! | `kinds` | the resource kinds | the `ResourceKind` trait |
+//! | `groups` | the replicated groups | the `Group` trait |
+//! | `planning` | the restart prediction | the `RestartPredictor` trait |
+//! | `sections` | the parts of `status` and `explain faults` | function pointers |
+//!
+//! The lists are closed and known at compile time. To add a product, create its directory in
+//! `component` and add it to the lists that apply. The architecture test rejects any import of
+//! `component` from the engine.
+
+pub(crate) mod sections;
+pub mod services;
+pub mod services_view;
+mod groups;
+pub(crate) mod kinds;
+pub(crate) mod planning;
