@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::facts::{Fact, Facts, HostIdentity};
-use crate::inventory::{Host, Packages};
+use crate::inventory::Host;
+use crate::registry::config::Packages;
 
 /// A major and a minor version. The patch level never affects a decision.
 pub type Version = (u32, u32);

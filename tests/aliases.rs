@@ -135,7 +135,7 @@ fn each_built_in_warning_has_its_own_code() {
     }
     let is_rule = |name: &str| {
         !name.contains("tests")
-            && (name.starts_with("inventory/check/")
+            && (["inventory/check/", "/checks", "/operations/"].iter().any(|part| name.contains(part))
                 || ["workspace/", "connection/", "preflight/", "pipeline/", "cmd/"]
                     .iter()
                     .any(|dir| name.starts_with(dir)))

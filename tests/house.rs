@@ -63,11 +63,13 @@ fn layer_of_path(name: &str) -> &str {
 }
 
 /// The layers of product and registry files, by file or directory name. Unlisted files belong to the `resource` layer.
-const COMPONENT_LAYERS: [(&str, &[&str]); 4] = [
+const COMPONENT_LAYERS: [(&str, &[&str]); 6] = [
+    ("inventory", &["checks", "config", "defaults", "tables"]),
     ("facts", &["facts", "services", "services_view", "peers", "rest"]),
     ("group", &["group", "groups", "restart_sequence", "pending_setting"]),
     ("plan", &["peer_probe", "planning", "restarts", "systems"]),
     ("report", &["condition", "losses", "promotion_hook", "sections", "status"]),
+    ("pipeline", &["operations"]),
 ];
 
 fn component_layer(file: &str) -> &'static str {
@@ -158,8 +160,8 @@ fn read_only_commands_hold_no_writable_connection() {
                     | "cmd/node/handover.rs"
                     | "cmd/node/remove.rs"
                     | "connection/connect.rs"
-                    | "connection/recovery_agent.rs"
-                    | "cmd/restore/session.rs"
+                    | "component/pgbackrest/operations/recovery_agent.rs"
+                    | "component/pgbackrest/operations/session.rs"
             )
             && !name.contains("tests")
         {

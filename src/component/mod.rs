@@ -1,17 +1,20 @@
 //! Product-specific code, with one directory per product.
 //!
 //! Most components are defined entirely in `playbooks/` and need no code. A product has a directory
-//! here if it needs its own probes (`facts`), quorum rules (`group`), resource kinds, a section in
-//! `status`, or a failure analysis for `explain faults` (`losses`).
+//! here if it needs its own inventory table (`config`), inventory rules (`checks`), probes (`facts`),
+//! quorum rules (`group`), resource kinds, a section in `status`, a failure analysis for
+//! `explain faults` (`losses`), or work that a command performs outside a plan (`operations`).
 //!
 //! The engine never imports this module. It reaches the products through the lists in `registry`.
 //!
 //! A file's name determines the architectural layer to which it belongs, and therefore which
 //! modules it may import. The architecture test enforces this.
 
+pub mod cloudflare;
 pub mod etcd;
+pub mod metallb;
 pub(crate) mod peer_probe;
-pub(crate) mod ingress;
+pub mod ingress;
 pub mod k3s;
 pub(crate) mod keepalived;
 pub mod patroni;

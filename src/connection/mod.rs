@@ -2,13 +2,12 @@
 //!
 //! `connect` builds the SSH targets, loads the keys and opens either read-only probers or writable
 //! connections. If a node is unreachable, `source_location` attaches the inventory lines that were used
-//! to connect to it. `unlocked_hosts` and `recovery_agent` run operations that are not part of a plan.
+//! to connect to it. `unlocked_hosts` runs operations that are not part of a plan.
 
 pub(crate) mod connect;
 pub(crate) mod inputs;
 pub(crate) mod keys;
 pub(crate) mod local_files;
 pub(crate) mod no_host_error;
-pub(crate) mod recovery_agent;
 pub(crate) mod source_location;
 pub(crate) mod unlocked_hosts;

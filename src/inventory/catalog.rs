@@ -7,7 +7,6 @@ use serde_json::{Map, Value as Json};
 
 use super::declaration::{Declaration, Names, declaration, inherited_aliases, read_aliases, rename_settings};
 use super::key::Key;
-use super::model::{BuiltIn, TABLES};
 use super::port_map::{PORT_MAP, Row};
 use super::role;
 use super::schema::Schema;
@@ -15,6 +14,7 @@ use super::table::Table as _;
 use crate::alias::Aliases;
 use crate::builtin::{self, SourceFiles};
 use crate::problem::Problem;
+use crate::registry::tables::{BuiltIn, TABLES};
 
 #[derive(Debug)]
 pub struct Catalog {

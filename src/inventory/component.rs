@@ -1,8 +1,8 @@
-//! The list of components, and the conditions under which an inventory enables them.
+//! The components that an inventory enables.
 
-use super::model::BuiltIn;
 use super::role::PKI;
 use super::tables::Tables;
+use crate::registry::tables::BUILT_IN_COMPONENTS;
 
 /// A component and whether the inventory enables it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -12,25 +12,6 @@ pub struct Component {
     /// The inventory table that configures the component.
     pub table: &'static str,
 }
-
-/// A component's name, its table, and the condition that enables it.
-type BuiltInComponent = (&'static str, &'static str, fn(&BuiltIn) -> bool);
-
-const BUILT_IN_COMPONENTS: &[BuiltInComponent] = &[
-    ("base", "cluster", |_| true),
-    ("sshd", "ssh", |t| t.ssh.hardened),
-    ("firewall", "firewall", |t| t.firewall.enabled.on()),
-    ("pki", "postgres", |t| t.etcd.enabled.on() || t.postgres.enabled.on() || t.ingress.enabled.on()),
-    ("etcd", "etcd", |t| t.etcd.enabled.on()),
-    ("postgres", "postgres", |t| t.postgres.enabled.on()),
-    ("patroni", "postgres", |t| t.postgres.enabled.on()),
-    ("databases", "postgres", |t| t.postgres.enabled.on() && t.postgres.declares_objects()),
-    ("keepalived", "vip", |t| !t.virtual_routers().is_empty()),
-    ("k3s", "k3s", |t| t.k3s.enabled.on()),
-    ("metallb", "metallb", |t| t.metallb.enabled.on()),
-    ("ingress", "ingress", |t| t.ingress.enabled.on()),
-    ("cloudflare", "cloudflare", |t| t.cloudflare.enabled.on()),
-];
 
 /// Returns all components in dependency order.
 pub fn components(tables: &Tables) -> Vec<Component> {
@@ -53,7 +34,7 @@ pub(super) fn component_of(role: &str) -> &str {
 }
 
 /// Returns true if the inventory enables the component that `role` belongs to.
-pub(super) fn wants(tables: &Tables, role: &str) -> bool {
+pub(crate) fn wants(tables: &Tables, role: &str) -> bool {
     let role = component_of(role);
     BUILT_IN_COMPONENTS.iter().any(|(name, _, enabled)| *name == role && enabled(tables))
         || tables.wanted().any(|component| component.name == role)

@@ -3,15 +3,15 @@
 use serde::Serialize;
 use serde_json::{Map, Value, json};
 
-use super::contents::Contents;
-use super::declared::PostgresInstance;
 use super::host::{Host, hosts};
 use super::ports::{ports, reach};
 use super::quorum::Votes;
-use super::reserved_memory::reserved_memory;
 use super::tables::Tables;
 use super::value::service_names::endpoint_authority;
 use super::virtual_router::VirtualRouter;
+use crate::registry::config::Contents;
+use crate::registry::config::PostgresInstance;
+use crate::registry::config::reserved_memory;
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
 pub(super) fn context(tables: &Tables) -> Value {

@@ -11,6 +11,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::plain_file::MAX_FILE_BYTES;
 use crate::problem::{MAX_PROBLEMS, Problem};
+use crate::registry::checks;
 use crate::span::Source;
 
 use super::catalog::Catalog;
@@ -20,7 +21,7 @@ use super::legacy::Legacy;
 use super::reader::Reader;
 use super::syntax::{encoding, line_end};
 use super::tables::Tables;
-use super::{check, redact, syntax};
+use super::{redact, syntax};
 
 const INVENTORY: encoding::Wanted = encoding::Wanted {
     what: "an inventory",
@@ -178,7 +179,7 @@ fn model(
         |problem: &Problem| !syntax.hides(start(problem)) && !secrets.contains(&line(source, start(problem)));
     let syntax_ok = syntax.problems.is_empty();
     let typed = reader.problems.into_iter().filter(|p| visible(p) && (syntax_ok || p.code != "HAC-E014"));
-    let checked = if syntax.structure || reader.misnamed { Vec::new() } else { check::all(&read) };
+    let checked = if syntax.structure || reader.misnamed { Vec::new() } else { checks::all(&read) };
     // Drop validation errors about values that already have an error.
     let checked = checked.into_iter().filter(|problem| {
         visible(problem)

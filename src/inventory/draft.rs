@@ -4,13 +4,13 @@ use std::net::Ipv4Addr;
 
 use super::edit::node_block;
 use super::file::Inventory;
-use super::found::Found;
 use super::layout::format_inventory;
 use super::load::parse;
 use super::reader::Places;
 use super::value::address::Cidr;
 use super::value::major::Major;
 use crate::problem::Problems;
+use crate::registry::config::Found;
 
 /// A node of the new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]

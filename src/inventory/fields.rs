@@ -12,7 +12,7 @@ use super::{example, suggest};
 use crate::problem::Problem;
 
 /// The keys of one table that is being read.
-pub(super) struct Fields<'a, 't> {
+pub(crate) struct Fields<'a, 't> {
     table: &'a DeTable<'t>,
     header: Range<usize>,
     path: String,
@@ -21,7 +21,7 @@ pub(super) struct Fields<'a, 't> {
 }
 
 impl<'a, 't> Fields<'a, 't> {
-    pub(super) fn new(
+    pub(crate) fn new(
         table: &'a DeTable<'t>,
         header: Range<usize>,
         path: &str,
@@ -35,7 +35,7 @@ impl<'a, 't> Fields<'a, 't> {
         if self.path.is_empty() { key.to_owned() } else { format!("{}.{key}", self.path) }
     }
 
-    pub(super) fn get<T: Value>(&mut self, key: &str, default: T) -> T {
+    pub(crate) fn get<T: Value>(&mut self, key: &str, default: T) -> T {
         if self.table.contains_key(key) {
             return self.read(key, T::read).unwrap_or(default);
         }
@@ -71,7 +71,7 @@ impl<'a, 't> Fields<'a, 't> {
     }
 
     /// Reports unknown keys and missing required keys. A misspelt key is not also reported as missing.
-    pub(super) fn finish(&mut self) {
+    pub(crate) fn finish(&mut self) {
         if self.reader.is_full() {
             return;
         }

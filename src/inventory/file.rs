@@ -10,10 +10,10 @@ use crate::span::{Source, SourceLocation};
 use super::context;
 use super::host::{Host, hosts};
 use super::legacy::Legacy;
-use super::preset::TAKEN_FROM;
 use super::quorum::Votes;
 use super::reader::Places;
 use super::tables::Tables;
+use crate::registry::defaults::TAKEN_FROM;
 
 /// A parsed `cluster.toml` with its defaults filled in. It derefs to its tables, so `inventory.postgres.port`
 /// is a value and `inventory.place_of("postgres.port")` is its location.
@@ -122,16 +122,16 @@ impl Inventory {
     }
 
     /// Like [`Inventory::place_of`], but falls back to the start of the file.
-    pub(super) fn span(&self, path: &str) -> Range<usize> {
+    pub(crate) fn span(&self, path: &str) -> Range<usize> {
         self.find(path).unwrap_or(0..0)
     }
 
-    pub(super) fn is_written(&self, path: &str) -> bool {
+    pub(crate) fn is_written(&self, path: &str) -> bool {
         self.places.contains_key(path)
     }
 
     /// Creates an error that points at the value at `path`.
-    pub(super) fn problem(&self, code: &'static str, path: &str, message: impl Into<String>) -> Problem {
+    pub(crate) fn problem(&self, code: &'static str, path: &str, message: impl Into<String>) -> Problem {
         Problem::error(&self.source, code, self.span(path), message)
     }
 }

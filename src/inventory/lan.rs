@@ -3,9 +3,9 @@
 use std::net::Ipv4Addr;
 
 use super::cluster::Network;
-use super::model::BuiltIn;
 use super::value::address::Cidr;
 use super::value::text::Name;
+use crate::registry::tables::BuiltIn;
 
 /// The network of one site. Its nodes share a broadcast domain, so ARP reaches all of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +42,7 @@ impl BuiltIn {
     /// Returns the networks that local clients connect from: every LAN and the pod network.
     ///
     /// A pod reaches its own node from its pod address, and other nodes from its node's address.
-    pub(super) fn near(&self) -> Vec<Cidr> {
+    pub(crate) fn near(&self) -> Vec<Cidr> {
         let pods = self.k3s.enabled.on().then_some(self.k3s.pod_cidr);
         self.lans().map(|lan| lan.subnet).chain(pods).collect()
     }

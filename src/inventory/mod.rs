@@ -2,8 +2,9 @@
 //!
 //! The main types are [`Inventory`], a parsed file with the span of every value; [`Tables`], its values
 //! with defaults filled in; and [`Host`], one node with its roles. The [`Catalog`] holds the [`Schema`]
-//! of all keys. Built-in tables are declared in Rust with the `table!` macro, and components declare
-//! their own tables in playbooks (see [`Declaration`]).
+//! of all keys. Built-in tables are declared in Rust with the `table!` macro: the general ones here, and
+//! those of a product in `component::NAME::config`. `registry::tables` lists them. Other components
+//! declare their tables in playbooks (see [`Declaration`]).
 //!
 //! Loading starts in `load` and is driven by `document`. The bytes are decoded, literal secrets are
 //! redacted, the text is parsed as TOML, and deprecated names are translated. Each value is then read
@@ -15,75 +16,60 @@
 //! all problems. Problems that only follow from an earlier one are suppressed. This module never connects
 //! to a node.
 
-mod check;
-mod cluster;
+pub(crate) mod check;
+pub(crate) mod cluster;
 mod catalog;
 mod codes;
-mod component;
-mod contents;
+pub(crate) mod component;
 mod context;
-mod database;
-mod declared;
 mod declaration;
-mod drift;
+pub(crate) mod drift;
 mod document;
-mod edge;
 mod edit;
 mod example;
-mod fields;
+pub(crate) mod fields;
 mod file;
+pub(crate) mod firewall;
 mod former;
-mod found;
-mod host;
+pub(crate) mod host;
 mod host_hint;
 mod jump;
 mod json_schema;
-mod key;
+pub(crate) mod key;
 mod lan;
 mod layout;
 mod legacy;
 mod load;
-mod model;
 mod port_map;
 mod ports;
-mod preset;
 mod question;
 mod quorum;
-mod reserved_memory;
-mod reader;
+pub(crate) mod reader;
 mod redact;
 mod secret_reference;
-mod role;
+pub(crate) mod role;
 mod roles;
-mod s3;
+pub(crate) mod s3;
 mod schema;
 mod draft;
-mod suggest;
+pub(crate) mod suggest;
 mod syntax;
-mod table;
-mod tables;
-mod time_count;
-mod value;
+pub(crate) mod table;
+pub(crate) mod tables;
+pub(crate) mod time_count;
+pub(crate) mod value;
 mod virtual_router;
 
 pub use catalog::Catalog;
 pub use cluster::{Cluster, HostKeys, Network, Node, Secrets, Site, Ssh, Truenas, Vip};
 pub use codes::{codes, explain};
 pub use component::{Component, components};
-pub use database::{Dcs, Etcd, Packages, Postgres, Preset, SynchronousMode, Watchdog};
 pub use declaration::{Declaration, Setting};
-pub use declared::{
-    GrantOn, HbaType, PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSlot,
-    PostgresUser, Privilege,
-};
 pub use draft::{InventoryDraft, Machine};
 pub use drift::{Drift, KnownDrift};
-pub use edge::{
-    Certificate, Cloudflare, Firewall, FirewallAllow, Ingress, K3s, Metallb, Protocol, Transport,
-};
 pub use edit::node_block;
 pub use file::Inventory;
-pub use found::Found;
+pub use firewall::{Firewall, FirewallAllow, Transport};
 pub use host::{EtcdMember, Host, hosts};
 pub use jump::JumpHost;
 pub use key::Key;
@@ -93,7 +79,6 @@ pub use legacy::{FORMER_DEFAULTS, REMOVED_VARIABLES, formerly_ignored_setting};
 pub use load::{examine, examine_skipping, load, parse};
 pub use port_map::{Row, Who};
 pub use ports::{Port, ports};
-pub use preset::Timing;
 pub use quorum::{HostVotes, Loss, Votes};
 pub use redact::redacted;
 pub use schema::Schema;

@@ -3,7 +3,7 @@
 //! This table is the source for the port conflict checks, the firewall rules, the port reference and the
 //! port scan.
 
-use super::model::BuiltIn;
+use crate::registry::tables::BuiltIn;
 
 /// A group of clients that may connect to a port from outside its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

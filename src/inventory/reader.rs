@@ -16,13 +16,13 @@ use super::value::mismatch;
 
 /// The span of each value by its path, such as `vip.database` or `node[0].address`. The span of a table
 /// is its header.
-pub(super) type Places = BTreeMap<String, Range<usize>>;
+pub(crate) type Places = BTreeMap<String, Range<usize>>;
 
-pub(super) type Node<'a, 't> = &'a Spanned<DeValue<'t>>;
+pub(crate) type Node<'a, 't> = &'a Spanned<DeValue<'t>>;
 
-pub(super) struct Reader {
+pub(crate) struct Reader {
     pub(super) source: Arc<Source>,
-    pub(super) schema: &'static Schema,
+    pub(crate) schema: &'static Schema,
     pub(super) places: Places,
     pub(super) problems: Vec<Problem>,
     /// Names of the top-level tables of the file.
@@ -37,7 +37,7 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    pub(super) fn new(source: &Arc<Source>, schema: &'static Schema) -> Self {
+    pub(crate) fn new(source: &Arc<Source>, schema: &'static Schema) -> Self {
         Self {
             source: Arc::clone(source),
             schema,
@@ -74,7 +74,7 @@ impl Reader {
         self.places.extend(first);
     }
 
-    pub(super) fn wrong(&mut self, wrong: Wrong, span: Range<usize>, path: &str) {
+    pub(crate) fn wrong(&mut self, wrong: Wrong, span: Range<usize>, path: &str) {
         if self.problems.len() >= MAX_PROBLEMS {
             return;
         }
@@ -85,7 +85,7 @@ impl Reader {
     }
 
     /// Reports a value whose type differs from `expects`.
-    pub(super) fn mismatch(
+    pub(crate) fn mismatch(
         &mut self,
         value: Node<'_, '_>,
         path: &str,

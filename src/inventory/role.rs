@@ -2,25 +2,25 @@
 
 use std::net::Ipv4Addr;
 
-use super::model::BuiltIn;
 use super::value::text::Name;
 use super::virtual_router::VirtualRouter;
+use crate::registry::tables::BuiltIn;
 
 /// The role that is added automatically if an enabled component needs it.
 pub(super) const PKI: &str = "pki";
 
 /// The attributes of a node that determine its default roles.
 pub(super) struct NodeAttributes<'a> {
-    pub(super) name: &'a Name,
+    pub(crate) name: &'a Name,
     pub(super) tags: &'a [Name],
-    pub(super) address: Ipv4Addr,
+    pub(crate) address: Ipv4Addr,
     /// Position in the file, from 0.
-    pub(super) index: usize,
-    pub(super) is_nas: bool,
+    pub(crate) index: usize,
+    pub(crate) is_nas: bool,
 }
 
 /// A role, and a predicate for the nodes that have it by default.
-pub(super) type Rule = (&'static str, fn(&BuiltIn, &NodeAttributes<'_>) -> bool);
+pub(crate) type Rule = (&'static str, fn(&BuiltIn, &NodeAttributes<'_>) -> bool);
 
 /// The built-in roles, in dependency order.
 pub(super) const RULES: &[Rule] = &[
@@ -46,9 +46,9 @@ pub(super) const RULES: &[Rule] = &[
 
 /// Roles that only Kubernetes nodes have. They apply to all of them, because the scheduler places the
 /// pods.
-pub(super) const IN_KUBERNETES: [&str; 4] = ["k3s_node", "metallb", "ingress", "cloudflare"];
+pub(crate) const IN_KUBERNETES: [&str; 4] = ["k3s_node", "metallb", "ingress", "cloudflare"];
 
 /// Returns the names of the built-in roles.
-pub(super) fn names() -> impl Iterator<Item = &'static str> + Clone {
+pub(crate) fn names() -> impl Iterator<Item = &'static str> + Clone {
     RULES.iter().map(|(role, _)| *role)
 }

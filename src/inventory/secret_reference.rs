@@ -2,10 +2,10 @@
 
 use serde_json::Value;
 
-use super::declared::PostgresUser;
-use super::edge::Certificate;
 use super::file::Inventory;
-use super::preset::password_of;
+use crate::registry::config::Certificate;
+use crate::registry::config::PostgresUser;
+use crate::registry::config::password_of;
 
 /// A `secret://name` reference.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use super::reader::Node;
 use super::reader::Reader;
 use super::value::Value;
 
-pub(super) trait Table: Value {
+pub(crate) trait Table: Value {
     const KEYS: &'static [Key];
 
     fn defaults() -> Self;
@@ -24,7 +24,7 @@ pub(super) trait Table: Value {
     }
 }
 
-pub(super) const fn any_required(keys: &[Key]) -> bool {
+pub(crate) const fn any_required(keys: &[Key]) -> bool {
     let mut at = 0;
     while at < keys.len() {
         if keys[at].required {
@@ -36,7 +36,7 @@ pub(super) const fn any_required(keys: &[Key]) -> bool {
 }
 
 /// Strips the `r#` from a key that is a Rust keyword, such as `r#type`.
-pub(super) const fn unraw(name: &'static str) -> &'static str {
+pub(crate) const fn unraw(name: &'static str) -> &'static str {
     match name.as_bytes() {
         [b'r', b'#', rest @ ..] => match std::str::from_utf8(rest) {
             Ok(stripped) => stripped,
@@ -119,9 +119,9 @@ macro_rules! required {
     };
 }
 
-pub(super) use {default, required, table};
+pub(crate) use {default, required, table};
 
 /// Returns the default of an optional table. Its required keys apply only if the table is present.
-pub(super) fn optional<T: Value>() -> T {
+pub(crate) fn optional<T: Value>() -> T {
     T::placeholder()
 }

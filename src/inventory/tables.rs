@@ -11,11 +11,11 @@ use toml::de::DeTable;
 use super::catalog::Catalog;
 use super::declaration::Declaration;
 use super::fields::Fields;
-use super::model::BuiltIn;
 use super::port_map::{Number, Row};
-use super::preset::resolve;
 use super::reader::Reader;
 use super::table::Table as _;
+use crate::registry::defaults::resolve;
+use crate::registry::tables::BuiltIn;
 
 /// All tables of an inventory. Dereferences to the built-in tables, as in `tables.postgres.port`.
 #[derive(Debug, Clone, Serialize)]
@@ -63,12 +63,12 @@ impl Tables {
     }
 
     /// Returns the table of `component`, with defaults filled in.
-    pub(super) fn of(&self, component: &Declaration) -> &Json {
+    pub(crate) fn of(&self, component: &Declaration) -> &Json {
         &self.declared[component.name]
     }
 
     /// Returns the components that declare a table and are enabled in this inventory.
-    pub(super) fn wanted(&self) -> impl Iterator<Item = &'static Declaration> {
+    pub(crate) fn wanted(&self) -> impl Iterator<Item = &'static Declaration> {
         self.catalog.components().filter(|component| component.is_wanted(self.of(component)))
     }
 
@@ -78,7 +78,7 @@ impl Tables {
     }
 
     /// Returns a value from a component's table, by a path such as `timescaledb.port`.
-    pub(super) fn setting(&self, path: &str) -> Option<&Json> {
+    pub(crate) fn setting(&self, path: &str) -> Option<&Json> {
         let (table, key) = path.split_once('.')?;
         self.declared.get(table)?.get(key)
     }

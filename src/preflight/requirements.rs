@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 
 use crate::component::patroni::facts::PatroniFact;
-use crate::inventory::{Host, Watchdog};
+use crate::component::postgres::config::Watchdog;
+use crate::inventory::Host;
 use crate::ledger::Ledger;
 use crate::plan::{Assessment, ObservedState};
 use crate::problem::Problem;

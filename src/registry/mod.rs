@@ -4,6 +4,8 @@
 //!
 //! | Module | Lists | The engine calls them through |
 //! |---|---|---|
+//! | `tables`, `defaults`, `config` | the inventory tables and their defaults | the `Table` trait |
+//! | `checks` | the inventory rules | function pointers |
 //! | `services` | the probes of one host | `ServiceNeeds` and `ServiceFacts` |
 //! | `services_view` | the state of the whole cluster | `ServicesView` |
 //! | `kinds` | the resource kinds | the `ResourceKind` trait |
@@ -15,9 +17,13 @@
 //! `component` and add it to the lists that apply. The architecture test rejects any import of
 //! `component` from the engine.
 
+pub(crate) mod defaults;
 pub(crate) mod sections;
 pub mod services;
 pub mod services_view;
 mod groups;
 pub(crate) mod kinds;
 pub(crate) mod planning;
+pub mod tables;
+pub(crate) mod checks;
+pub(crate) mod config;

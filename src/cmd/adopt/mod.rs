@@ -3,16 +3,18 @@
 //! It applies everything that can coexist with the old Patroni, seeds the new etcd, stops the old
 //! Patroni, starts the new one, resumes failover, and ends with a full apply.
 
-pub(crate) mod existing_cluster;
-
 use std::time::Duration;
 
 use serde_json::{Value, json};
 
+use super::status;
 use super::{apply, block_on, consent};
 use crate::cli::{AllowArgs, ApplyArgs, Globals, SelectArgs};
-use crate::component::patroni::adopt;
+use crate::component::patroni::operations::adopt;
+use crate::component::patroni::operations::existing_cluster::ExistingCluster;
 use crate::component::postgres::facts::PostgresServer;
+use crate::connection::connect;
+use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::error::{Exit, Failure, Reason};
 use crate::facts::Facts;
 use crate::graph::Graph;
@@ -25,7 +27,6 @@ use crate::secret::Secret;
 use crate::secrets::Secrets;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::world::World;
-use existing_cluster::{ExistingCluster, connect_for_adoption};
 
 /// The resources that conflict with the old Patroni or affect its etcd, and so wait until it is gone.
 /// A copy of the playbook from an earlier release has the assertion under its former name.
@@ -40,7 +41,9 @@ const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
     let mut world = World::load(globals, SecretsAccess::Required)?;
     crate::workspace::overrides::check(&world)?;
-    let existing = block_on(ExistingCluster::inspect(ui, &world))??;
+    let existing = block_on(async {
+        ExistingCluster::inspect(&connect_for_adoption(ui, &world).await?, &world).await
+    })??;
     ui.print(&existing.describe_adoption())?;
     consent::confirm_cluster_name(ui, world.name(), confirm)?;
     // First apply everything that can coexist with the old Patroni.
@@ -105,6 +108,12 @@ async fn replace_patroni(ui: &Ui, world: &World, existing: &ExistingCluster) -> 
         )
         .await?;
     existing.stop_patroni(&hosts, port).await
+}
+
+/// Connects to all hosts. The connections only last as long as the async runtime that opened them.
+async fn connect_for_adoption(ui: &Ui, world: &World) -> Result<UnlockedHosts, Failure> {
+    let (reached, _) = connect::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
+    Ok(UnlockedHosts { links: reached.ok, command: "adopt" })
 }
 
 /// Resumes automatic failover.

@@ -9,9 +9,9 @@ use serde_json::json;
 
 use super::block_on;
 use crate::cli::{BackupCommand, Globals};
+use crate::component::pgbackrest::operations::recovery_agent::RecoveryAgent;
 use crate::component::pgbackrest::{Backups, Catalog, Dumps, FILES, INFO_COMMAND, Instance, cluster_zone};
 use crate::connection::connect;
-use crate::connection::recovery_agent::RecoveryAgent;
 use crate::error::{Exit, Failure, Reason};
 use crate::facts::{Fact, Needs};
 use crate::report::Reporter;

@@ -9,6 +9,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::cmd::block_on;
+use crate::component::pgbackrest::operations::repository::repository_host;
 use crate::component::pgbackrest::{
     MaintenanceResult, maintenance_script, start_backup_script, wait_for_backup_script,
 };
@@ -103,13 +104,6 @@ async fn run_maintenance(
         return Err(Failure::new(Reason::Unreachable, "the host that takes the backups is unreachable"));
     }
     Ok(results)
-}
-
-/// Returns the host that stores the backups and starts them, if hacluster manages one.
-pub(crate) fn repository_host(world: &World) -> Option<String> {
-    let backup = &world.inventory.context()["backup"];
-    let is_managed = backup["enabled"] == true && backup["repository"] == "tls";
-    backup["host"].as_str().filter(|_| is_managed).map(str::to_owned)
 }
 
 fn require_repository_host(world: &World, reached: &connect::HostConnections) -> Result<(), Failure> {

@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::scenario::DrillScenario;
 use crate::cli::Fault;
-use crate::component::patroni::drill;
+use crate::component::patroni::operations::drill;
 use crate::component::pgbackrest::{
     MaintenanceResult, archive_wal_script, corrupt_backup_script, rows_at_restore_point_script,
 };

@@ -10,10 +10,10 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
-use super::status::dsn;
 use super::{block_on, consent, html_file, status};
 use crate::cli::{DrillArgs, Fault, FaultSelection, Globals};
-use crate::component::patroni::drill;
+use crate::component::patroni::operations::drill;
+use crate::component::postgres::operations::dsn;
 use crate::connection::connect;
 use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::error::{Exit, Failure, Reason};

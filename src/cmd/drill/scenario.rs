@@ -3,7 +3,8 @@
 
 use super::faults;
 use crate::cli::Fault;
-use crate::component::patroni::{drill, losses};
+use crate::component::patroni::losses;
+use crate::component::patroni::operations::drill;
 use crate::error::{Failure, Reason};
 use crate::group::GroupId;
 use crate::inventory::Host;

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 
 use crate::cmd::block_on;
-use crate::component::patroni::discovery;
+use crate::component::patroni::operations::discovery;
+use crate::component::postgres::config::existing::Found;
 use crate::connection::connect;
 use crate::error::{Failure, Reason};
 use crate::exec::probe_all;
 use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
-use crate::inventory::{Cidr, Found, InventoryDraft};
+use crate::inventory::{Cidr, InventoryDraft};
 use crate::release::OsRelease;
 use crate::report::Reporter;
 use crate::report::ui::Ui;

@@ -1,8 +1,6 @@
 //! The `kubeconfig` command, which fetches credentials for using kubectl from this machine. It
 //! changes nothing on the hosts.
 
-pub(crate) mod kubectl;
-
 use std::path::Path;
 
 use serde_json::json;
@@ -10,6 +8,7 @@ use serde_json::json;
 use super::block_on;
 use crate::cli::{Globals, KubeconfigArgs};
 use crate::component::k3s::kubeconfig::{PATH, for_remote_use};
+use crate::component::k3s::operations::kubectl;
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::facts::{Fact, Needs};

@@ -1,8 +1,6 @@
 //! The commands that send a request to Patroni: `switchover`, `restart`, `reinit` and
 //! `maintenance`.
 
-pub(crate) mod maintenance;
-
 use std::time::{Duration, Instant};
 
 use super::node::handover;
@@ -10,6 +8,7 @@ use super::{block_on, consent, status};
 use crate::cli::{Globals, MaintenanceCommand, ReinitArgs, SwitchoverArgs};
 use crate::component::patroni::group::{ineligibility_reason, switchover_between};
 use crate::component::patroni::mount_guard;
+use crate::component::patroni::operations::maintenance_timer;
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::LockedHosts;
@@ -93,7 +92,7 @@ async fn send_request(
     if let LeaderAction::Maintenance(command) = action {
         let members = world.hosts.iter().filter(|host| host.has("patroni"));
         let members = members.map(|host| host.name.as_str()).filter(|name| reached.ok.contains_key(*name));
-        maintenance::reset_resume_timers(&hosts, members, command).await.map_err(|why| failed(&why))?;
+        maintenance_timer::reset_resume_timers(&hosts, members, command).await.map_err(|why| failed(&why))?;
     }
     let seconds = started.elapsed().as_secs_f64();
     Ok(ui.print_success(&format!("{} ({seconds:.0} s)\n", request.success_message))?)

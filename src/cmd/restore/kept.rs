@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::session::Session;
-use super::switch::Switch;
 use crate::cli::RestoreArgs;
 use crate::cmd::consent;
+use crate::component::pgbackrest::operations::session::Session;
+use crate::component::pgbackrest::operations::switch::Switch;
 use crate::error::{Exit, Failure, Reason};
 
 /// Returns each kept directory as its slot and its member, oldest first.

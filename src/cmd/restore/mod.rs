@@ -9,21 +9,20 @@
 //!
 //! Nothing stops before the fourth phase, unless no node has room for a second copy. The work on
 //! the hosts is done by recovery agents (`members`), which clean up when their session ends.
+//!
+//! This directory has the variants of the command and their confirmations. The steps that they share
+//! are in `component::pgbackrest::operations`.
 
 mod temporary_instance;
 mod kept;
-mod members;
-mod placement;
 mod replace;
-mod resolve;
-mod session;
-mod switch;
 
-use self::session::Session;
 use super::backup::require_backup_hosts;
 use super::block_on;
 use crate::cli::{Globals, RestoreArgs};
 use crate::component::pgbackrest::Instance;
+use crate::component::pgbackrest::operations::resolve::Request;
+use crate::component::pgbackrest::operations::session::Session;
 use crate::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
 use crate::workspace::secrets_access::SecretsAccess;
@@ -33,8 +32,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit
     let world = World::load(globals, SecretsAccess::Skip)?;
     require_backup_hosts(&world, globals)?;
     let instance = instance(&world, args)?;
-    let request =
-        args.to.as_ref().map(|target| resolve::Request::new(&world, target, args.timeline)).transpose()?;
+    let request = args.to.as_ref().map(|target| Request::new(&world, target, args.timeline)).transpose()?;
     block_on(async {
         let mut session = Session::open(ui, &world, instance).await?;
         let outcome = match &request {

@@ -5,13 +5,13 @@ use jiff::{SignedDuration, Timestamp};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::placement::{Placement, for_replacement};
-use super::resolve::{Request, Resolved};
-use super::session::Session;
-use super::switch::Switch;
 use crate::cli::RestoreArgs;
 use crate::cmd::consent;
 use crate::component::pgbackrest::format_time;
+use crate::component::pgbackrest::operations::placement::{Placement, for_replacement};
+use crate::component::pgbackrest::operations::resolve::{Request, Resolved};
+use crate::component::pgbackrest::operations::session::Session;
+use crate::component::pgbackrest::operations::switch::Switch;
 use crate::error::{Exit, Failure};
 
 /// The state of the paused recovery server.

@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use super::placement::for_side_restore;
 use super::replace::Recovered;
-use super::resolve::Request;
-use super::session::Session;
 use crate::cli::RestoreArgs;
+use crate::component::pgbackrest::operations::placement::for_side_restore;
+use crate::component::pgbackrest::operations::resolve::Request;
+use crate::component::pgbackrest::operations::session::Session;
 use crate::error::{Exit, Failure};
 
 pub(super) async fn restore(

@@ -4,13 +4,13 @@
 //! The command uses only probers, so it cannot change a host.
 
 pub(crate) mod disks;
-pub(crate) mod dsn;
 pub(crate) mod services;
 
 use std::collections::BTreeMap;
 
 use super::block_on;
 use crate::cli::Globals;
+use crate::component::postgres::operations::dsn;
 use crate::connection::connect;
 use crate::error::{Exit, Failure};
 use crate::expand::{Resource, needs};

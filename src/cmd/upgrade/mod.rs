@@ -1,8 +1,6 @@
 //! The `upgrade` command, which converts the data to a new PostgreSQL major version. It then runs
 //! `apply` to start the new version.
 
-pub(crate) mod members;
-
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
@@ -11,7 +9,8 @@ use serde_json::Value;
 use super::{apply, block_on, consent, status};
 use crate::cli::{ApplyArgs, Globals, UpgradeArgs};
 use crate::component::patroni::facts::PatroniFact;
-use crate::component::postgres::upgrade::{UpgradeMode, upgrade_script};
+use crate::component::patroni::operations::members::PostgresMembers;
+use crate::component::postgres::operations::upgrade::{UpgradeMode, upgrade_script};
 use crate::connection::connect;
 use crate::error::{Exit, Failure, Reason};
 use crate::exec::LockedHosts;
@@ -21,7 +20,6 @@ use crate::resource::{Kind, Package};
 use crate::shell::words;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::world::World;
-use members::PostgresMembers;
 
 /// The timeout for one script. It allows for slow package downloads and terabytes of data.
 const SCRIPT_TIMEOUT: Duration = Duration::from_hours(48);

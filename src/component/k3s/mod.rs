@@ -9,6 +9,8 @@
 //!
 //! A new cluster is bootstrapped only if every server was probed and none has data.
 
+pub(crate) mod checks;
+pub mod config;
 pub mod facts;
 pub(crate) mod group;
 pub mod images;
@@ -18,5 +20,6 @@ pub mod manifest;
 pub mod member;
 pub mod members;
 mod objects;
+pub(crate) mod operations;
 pub(crate) mod status;
 pub mod token;

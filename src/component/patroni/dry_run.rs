@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::component::patroni::config::PatroniConfig;
+use super::dynamic_config::PatroniConfig;
 use crate::resource::Script;
 use crate::resource::change::Change;
 use crate::resource::rollback::ChangeDryRun;

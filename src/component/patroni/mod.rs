@@ -13,16 +13,15 @@
 //! is a setting such as `max_connections`, which may not be lower on a standby than on the primary.
 //! To lower it, the primary restarts in place before the standbys.
 //!
-//! The remaining modules adopt an existing Patroni cluster, inject faults for drills, and
-//! contribute to `status` and `explain faults`.
+//! `checks` validates the inventory, and `operations` has the work that commands perform outside a
+//! plan. The remaining modules contribute to `status` and `explain faults`.
 
+pub(crate) mod checks;
+pub mod dynamic_config;
 pub mod facts;
-pub(crate) mod adopt;
-pub(crate) mod discovery;
-pub mod config;
+pub(crate) mod operations;
 pub mod restart_sequence;
 pub(crate) mod dotted;
-pub(crate) mod drill;
 pub(crate) mod group;
 pub(crate) mod losses;
 pub(crate) mod mount_guard;

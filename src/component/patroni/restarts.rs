@@ -1,7 +1,7 @@
 //! Predicts the PostgreSQL restarts that a plan will cause, and describes them in the plan's
 //! output.
 
-use crate::component::patroni::config::PatroniConfig;
+use super::dynamic_config::PatroniConfig;
 use crate::component::patroni::facts::PatroniRow;
 use crate::component::patroni::pending_setting::{PendingSetting, pending_settings};
 use crate::component::patroni::restart_sequence::{RestartStep, assume_settings, simulate_restarts};

@@ -5,7 +5,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::component::patroni::config::{METADATA_KEY, PatroniConfig};
+use super::dynamic_config::{METADATA_KEY, PatroniConfig};
 use crate::component::patroni::dotted::{PARAMETERS, set_leaf};
 use crate::component::patroni::facts::is_primary;
 use crate::facts::View;

@@ -10,6 +10,7 @@ mod catalog;
 mod drill;
 mod instance;
 pub(crate) mod losses;
+pub(crate) mod operations;
 mod ranges;
 mod recovery_plan;
 pub(crate) mod status;

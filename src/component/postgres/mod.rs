@@ -8,13 +8,17 @@
 //! Changes run as the superuser over the local socket. Statements are passed on standard input with
 //! logging disabled, and passwords are sent only as SCRAM verifiers.
 //!
-//! `systems` checks the inventory against the hosts' operating systems before anything changes, and
-//! `upgrade` builds the script for a major upgrade. Failover and restarts are handled in `patroni`.
+//! `config` has the `[postgres]` table and `checks` has its rules. `systems` checks the inventory against
+//! the hosts' operating systems before anything changes. `operations` has the work that commands perform
+//! outside a plan. Failover and restarts are handled in `patroni`.
 
+pub(crate) mod checks;
+pub mod config;
 pub mod facts;
 pub mod database;
 pub mod extension;
 pub mod grant;
+pub(crate) mod operations;
 pub mod runtime_config;
 pub mod password;
 pub mod role_audit;
@@ -22,5 +26,4 @@ pub(crate) mod psql;
 pub mod restart_settings;
 pub(crate) mod status;
 pub mod systems;
-pub(crate) mod upgrade;
 pub mod user;

@@ -16,8 +16,8 @@ use serde_json::Value;
 use self::implicit_settings::{INITDB_SETTINGS, PATRONI_DEFAULTS, PATRONI_MANAGED};
 use self::repair::ConfigRepair;
 use self::value::{format_value, is_same_value, reflects_config_files};
-use crate::component::patroni::config::invalid_json_problem;
 use crate::component::patroni::dotted::leaf_text;
+use crate::component::patroni::dynamic_config::invalid_json_problem;
 use crate::component::postgres::facts::{
     ALL_SETTINGS, PostgresServer, RuntimeConfig, SettingFact, SettingLine,
 };

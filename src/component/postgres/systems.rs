@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::config::{Packages, SynchronousMode};
 use crate::facts::{Fact, Facts, HostIdentity};
-use crate::inventory::{Host, Inventory, Packages, SynchronousMode};
+use crate::inventory::{Host, Inventory};
 use crate::problem::Problem;
 use crate::release::{OsRelease, PatroniFeature, missing_features, patroni_version};
 

@@ -4,7 +4,7 @@ use crate::inventory::Inventory;
 use crate::inventory::codes::codes;
 use crate::problem::Problem;
 
-pub(super) fn known_codes(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn known_codes(inventory: &Inventory) -> Vec<Problem> {
     let built_in = codes().map(|(code, _)| code).filter(|code| code.starts_with("HAC-W"));
     let declared = inventory.catalog.components().flat_map(|component| &component.validations);
     let known: Vec<&str> = built_in.chain(declared.filter_map(|refusal| refusal.warning)).collect();

@@ -21,7 +21,7 @@ fn unusable_reason(address: Ipv4Addr) -> Option<&'static str> {
     }
 }
 
-pub(super) fn unusable(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn unusable(inventory: &Inventory) -> Vec<Problem> {
     let problem = |machine: MachineAddress| {
         let reason = unusable_reason(machine.address)?;
         let message = format!("{} of {} is {reason}", machine.address, machine.description);
@@ -31,7 +31,7 @@ pub(super) fn unusable(inventory: &Inventory) -> Vec<Problem> {
     machines(inventory).into_iter().filter_map(problem).collect()
 }
 
-pub(super) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+pub(crate) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let mut seen = BTreeMap::new();
     let mut problems = Vec::new();
     let mut machines = machines(inventory);
@@ -54,7 +54,7 @@ pub(super) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec
 }
 
 /// Reports the subnet, instead of every address, if no node is inside it.
-pub(super) fn wrong_subnet(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn wrong_subnet(inventory: &Inventory) -> Vec<Problem> {
     let Some(first) = machines(inventory).into_iter().next().filter(|_| is_subnet_wrong(inventory)) else {
         return Vec::new();
     };
@@ -66,7 +66,7 @@ pub(super) fn wrong_subnet(inventory: &Inventory) -> Vec<Problem> {
     vec![problem.help(format!("write subnet = \"{suggestion}\", the network of the nodes"))]
 }
 
-pub(super) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+pub(crate) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     if is_subnet_wrong(inventory) {
         return Vec::new();
     }
@@ -106,7 +106,7 @@ fn gateways_outside_subnet(inventory: &Inventory) -> impl Iterator<Item = Proble
     })
 }
 
-pub(super) fn in_dhcp_range(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn in_dhcp_range(inventory: &Inventory) -> Vec<Problem> {
     let Some(range) = inventory.network.dhcp_range else { return Vec::new() };
     let inside = machines(inventory).into_iter().filter(|machine| range.contains(machine.address));
     let problem = |machine: MachineAddress| {

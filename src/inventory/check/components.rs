@@ -14,7 +14,7 @@ use crate::problem::Problem;
 const MAX_QUOTED_LENGTH: usize = 40;
 
 /// Reports `@tag` entries in a component's `hosts` that match no tag or role.
-pub(super) fn unknown_tags(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn unknown_tags(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     let tags = hosts.iter().flat_map(|host| &host.tags).map(|tag| -> &str { tag });
     let known: BTreeSet<&str> = inventory.catalog.roles().map(|role| -> &str { role }).chain(tags).collect();
@@ -33,7 +33,7 @@ pub(super) fn unknown_tags(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Returns the key path and value of each entry in a component's `hosts`.
-pub(super) fn hosts<'i>(
+pub(crate) fn hosts<'i>(
     inventory: &'i Inventory,
     component: &Declaration,
 ) -> impl Iterator<Item = (String, &'i str)> {
@@ -43,7 +43,7 @@ pub(super) fn hosts<'i>(
 }
 
 /// Returns the key path and value of each component setting that names a single node.
-pub(super) fn single_host_settings<'i>(
+pub(crate) fn single_host_settings<'i>(
     inventory: &'i Inventory,
     component: &'static Declaration,
 ) -> impl Iterator<Item = (String, &'i str)> {
@@ -55,7 +55,7 @@ pub(super) fn single_host_settings<'i>(
 }
 
 /// Reports enabled components that depend on a disabled component.
-pub(super) fn missing_dependencies(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn missing_dependencies(inventory: &Inventory) -> Vec<Problem> {
     let tables: Vec<&str> = inventory.catalog.schema().tables().map(|(table, _)| table).collect();
     let missing = |component: &'static Declaration| {
         let needs = component.needs.iter().filter(|need| tables.contains(need));
@@ -70,7 +70,7 @@ pub(super) fn missing_dependencies(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Evaluates the validation rules that enabled components declare.
-pub(super) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
     let refusals =
         |component: &'static Declaration| component.validations.iter().map(move |item| (component, item));
     let mut all = inventory.wanted().flat_map(refusals).peekable();

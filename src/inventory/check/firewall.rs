@@ -4,7 +4,7 @@ use crate::inventory::{Cidr, FirewallAllow, Inventory};
 use crate::problem::Problem;
 
 /// Rejects a trusted network of `0.0.0.0/0`, which would disable the firewall.
-pub(super) fn trusts_all_addresses(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn trusts_all_addresses(inventory: &Inventory) -> Vec<Problem> {
     let all = inventory.firewall.trust.iter().enumerate().filter(|(_, network)| network.prefix() == 0);
     let problem = |(index, network): (usize, &Cidr)| {
         let path = format!("firewall.trust[{index}]");
@@ -18,7 +18,7 @@ pub(super) fn trusts_all_addresses(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Reports a node that serves as a jump host but is not allowed to connect over SSH.
-pub(super) fn blocked_jump_host(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn blocked_jump_host(inventory: &Inventory) -> Vec<Problem> {
     let firewall = &inventory.firewall;
     let hosts = inventory.hosts();
     let is_allowed =
@@ -42,7 +42,7 @@ pub(super) fn blocked_jump_host(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Warns about rules that an earlier rule makes redundant.
-pub(super) fn redundant_rules(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn redundant_rules(inventory: &Inventory) -> Vec<Problem> {
     let rules = &inventory.firewall.allow;
     let mut problems = Vec::new();
     for (index, rule) in rules.iter().enumerate() {
@@ -72,7 +72,7 @@ fn covers(first: &FirewallAllow, rule: &FirewallAllow) -> bool {
 }
 
 /// Rejects `hosts = []`, which selects no node. Omitting the key selects every node.
-pub(super) fn empty_host_lists(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn empty_host_lists(inventory: &Inventory) -> Vec<Problem> {
     let path = |index: usize| format!("firewall.allow[{index}].hosts");
     let empty = inventory.firewall.allow.iter().enumerate().filter(|(_, rule)| rule.hosts.is_empty());
     let written = empty.map(|(index, _)| path(index)).filter(|path| inventory.is_written(path));

@@ -8,15 +8,15 @@ use crate::inventory::Inventory;
 use crate::problem::MAX_PROBLEMS;
 
 /// The static address of a machine, with the path of the key that sets it.
-pub(super) struct MachineAddress {
-    pub(super) address: Ipv4Addr,
-    pub(super) path: String,
+pub(crate) struct MachineAddress {
+    pub(crate) address: Ipv4Addr,
+    pub(crate) path: String,
     /// The machine as messages name it, such as `node "node1"` or `the NAS "nas"`.
-    pub(super) description: String,
+    pub(crate) description: String,
 }
 
 /// Returns the addresses of the nodes, the NAS and the TrueNAS host.
-pub(super) fn machines(inventory: &Inventory) -> Vec<MachineAddress> {
+pub(crate) fn machines(inventory: &Inventory) -> Vec<MachineAddress> {
     let node = |(index, node): (usize, &crate::inventory::Node)| MachineAddress {
         address: node.address,
         path: format!("node[{index}].address"),
@@ -42,7 +42,7 @@ pub(super) fn machines(inventory: &Inventory) -> Vec<MachineAddress> {
 
 /// Returns true if no machine is in `network.subnet`. The subnet is then the likely mistake, so it is
 /// reported once instead of every address.
-pub(super) fn is_subnet_wrong(inventory: &Inventory) -> bool {
+pub(crate) fn is_subnet_wrong(inventory: &Inventory) -> bool {
     let machines = machines(inventory);
     let subnet = inventory.network.subnet;
     !machines.is_empty() && !machines.iter().any(|machine| subnet.contains(machine.address))
@@ -52,7 +52,7 @@ pub(super) fn is_subnet_wrong(inventory: &Inventory) -> bool {
 const MAX_CANDIDATES: usize = 4096;
 
 /// Suggests unused addresses. No address is suggested for two different keys.
-pub(super) struct FreeAddresses<'i> {
+pub(crate) struct FreeAddresses<'i> {
     inventory: &'i Inventory,
     /// Addresses of machines, VIPs and gateways, and the first, second and last address of each subnet.
     taken: BTreeSet<Ipv4Addr>,
@@ -63,7 +63,7 @@ pub(super) struct FreeAddresses<'i> {
 }
 
 impl<'i> FreeAddresses<'i> {
-    pub(super) fn new(inventory: &'i Inventory) -> Self {
+    pub(crate) fn new(inventory: &'i Inventory) -> Self {
         let vip = &inventory.vip;
         let mut taken: BTreeSet<Ipv4Addr> =
             [vip.database, vip.ingress, vip.kubernetes].into_iter().flatten().collect();
@@ -80,7 +80,7 @@ impl<'i> FreeAddresses<'i> {
 
     /// Returns a hint with the first free address from `near` on, wrapping around within the subnet.
     /// After `MOST` suggestions the hint is generic, because further problems are not shown.
-    pub(super) fn hint(&self, key: &str, near: Ipv4Addr) -> String {
+    pub(crate) fn hint(&self, key: &str, near: Ipv4Addr) -> String {
         let mut offered = self.offered.borrow_mut();
         if offered.len() >= MAX_PROBLEMS {
             return "choose an unused address".to_owned();

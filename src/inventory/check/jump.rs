@@ -17,7 +17,7 @@ fn is_same_endpoint(host: &Host, jump: &JumpHost) -> bool {
 }
 
 /// Reports nodes that are their own jump host.
-pub(super) fn through_itself(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn through_itself(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     for host in inventory.hosts() {
         let Some(index) = host.ssh_jump.iter().position(|jump| is_same_endpoint(&host, jump)) else {
@@ -31,7 +31,7 @@ pub(super) fn through_itself(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-pub(super) fn repeated_hops(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn repeated_hops(inventory: &Inventory) -> Vec<Problem> {
     let mut problems: Vec<Problem> = Vec::new();
     for host in inventory.hosts() {
         let same = |one: &JumpHost, other: &JumpHost| (&one.host, one.port) == (&other.host, other.port);

@@ -4,7 +4,7 @@ use crate::inventory::Inventory;
 use crate::problem::Problem;
 
 /// Rejects a limit of 0.
-pub(super) fn zero_limits(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn zero_limits(inventory: &Inventory) -> Vec<Problem> {
     let zero = inventory.limits.iter().filter(|(_, limit)| **limit == 0);
     let problem = |(name, _): (&String, &u32)| {
         let path = format!("limits.{name}");

@@ -31,7 +31,7 @@ fn names(inventory: &Inventory) -> Vec<(String, String)> {
     names
 }
 
-pub(super) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
     let mut seen: BTreeMap<String, String> = BTreeMap::new();
     let mut problems = Vec::new();
     let mut names = names(inventory);
@@ -47,7 +47,7 @@ pub(super) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-pub(super) fn reserved(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn reserved(inventory: &Inventory) -> Vec<Problem> {
     let reason = |name: &str| RESERVED.iter().find(|(reserved, _)| *reserved == name).map(|(_, why)| *why);
     let problem = |(name, path): (String, String)| {
         let why = reason(&name)?;

@@ -12,7 +12,7 @@ use crate::problem::Problem;
 /// Pairs of services that use the same port, with the nodes that run both.
 type Clashes = BTreeMap<(&'static str, &'static str, u16), (Port, Port, Vec<String>)>;
 
-pub(super) fn conflicts(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn conflicts(inventory: &Inventory) -> Vec<Problem> {
     let mut clashes = Clashes::new();
     for host in inventory.hosts() {
         let mut seen: BTreeMap<(u16, &str), Port> = BTreeMap::new();
@@ -67,7 +67,7 @@ fn format_nodes(hosts: &[String]) -> String {
 /// traffic to that port.
 const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
 
-pub(super) fn in_node_port_range(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn in_node_port_range(inventory: &Inventory) -> Vec<Problem> {
     let mut taken: BTreeMap<String, (Port, Vec<String>)> = BTreeMap::new();
     for host in inventory.hosts().iter().filter(|host| host.has("k3s_node")) {
         for port in ports(inventory, host).into_iter().filter(|port| NODE_PORTS.contains(&port.number)) {
@@ -122,7 +122,7 @@ fn default_port(inventory: &Inventory, path: &str) -> Option<u16> {
     inventory.catalog.schema().default_of(path)?.parse().ok()
 }
 
-pub(super) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
     let rows = inventory.catalog.ports().filter(|row| is_unprivileged(row) && wants(inventory, row.on));
     let problem = |row: &Row| {
         let (number, path) =
@@ -139,7 +139,7 @@ pub(super) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Reports etcd ports that would exceed 65535 on a node with several members, whose ports are 10 apart.
-pub(super) fn etcd_port_overflow(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn etcd_port_overflow(inventory: &Inventory) -> Vec<Problem> {
     let members = inventory.hosts().iter().map(|host| host.etcd_members.len()).max().unwrap_or(0);
     let offset = u16::try_from(members.saturating_sub(1) * 10).unwrap_or(u16::MAX);
     let etcd = &inventory.etcd;

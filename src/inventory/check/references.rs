@@ -6,7 +6,7 @@ use crate::inventory::component::{component_of, wants};
 use crate::inventory::suggest::nearest;
 use crate::problem::Problem;
 
-pub(super) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     if hosts.iter().any(|host| host.name.is_empty()) {
         // A node name is missing or invalid, which the reader has already reported.
@@ -38,7 +38,7 @@ pub(super) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
     unknown.map(problem).collect()
 }
 
-pub(super) fn unknown_roles(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn unknown_roles(inventory: &Inventory) -> Vec<Problem> {
     let nodes =
         inventory.node.iter().enumerate().map(|(index, node)| (format!("node[{index}]"), &node.roles));
     let nas = inventory.truenas.enabled.on().then(|| ("truenas".to_owned(), &inventory.truenas.roles));
@@ -74,7 +74,7 @@ const ROLE_DEPENDENCIES: &[(&str, &str, &str)] = &[
     ("keepalived", "patroni", "the VIP follows the Patroni leader"),
 ];
 
-pub(super) fn missing_roles(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn missing_roles(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     for host in inventory.hosts() {
         let holds_api_vip = host.has("k3s") && inventory.vip.kubernetes.is_some();
@@ -100,7 +100,7 @@ const COMPONENT_DEPENDENCIES: &[(&str, &str, &str)] = &[
     ("cloudflare", "ingress", "the tunnel forwards to the ingress"),
 ];
 
-pub(super) fn missing_components(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn missing_components(inventory: &Inventory) -> Vec<Problem> {
     let missing = COMPONENT_DEPENDENCIES
         .iter()
         .filter(|(dependent, required, _)| wants(inventory, dependent) && !wants(inventory, required));

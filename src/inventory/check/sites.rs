@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-pub(super) fn duplicate_names(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn duplicate_names(inventory: &Inventory) -> Vec<Problem> {
     let mut seen = BTreeMap::new();
     let duplicate = |(index, site): (usize, &crate::inventory::Site)| {
         let path = format!("site[{index}].name");
@@ -19,7 +19,7 @@ pub(super) fn duplicate_names(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Reports overlapping subnets, because a node's address determines its site.
-pub(super) fn overlapping_subnets(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn overlapping_subnets(inventory: &Inventory) -> Vec<Problem> {
     let lans: Vec<_> = inventory.lans().collect();
     let mut problems = Vec::new();
     for (index, lan) in lans.iter().enumerate() {
@@ -39,7 +39,7 @@ pub(super) fn overlapping_subnets(inventory: &Inventory) -> Vec<Problem> {
 
 /// Reports failover candidates outside the LAN of the database VIP. The VIP relies on ARP, so it cannot
 /// move to another site.
-pub(super) fn candidates_outside_vip_lan(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn candidates_outside_vip_lan(inventory: &Inventory) -> Vec<Problem> {
     let Some(vip) = inventory.vip.database else { return Vec::new() };
     let hosts = inventory.hosts();
     let elsewhere = hosts.iter().filter(|host| {

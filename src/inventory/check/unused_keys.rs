@@ -37,7 +37,7 @@ const UNUSED_KEYS: &[UnusedKey] = &[
     ),
 ];
 
-pub(super) fn warnings(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn warnings(inventory: &Inventory) -> Vec<Problem> {
     let unused = UNUSED_KEYS
         .iter()
         .filter(|(key, _, is_unused, ..)| inventory.is_written(key) && is_unused(inventory));

@@ -14,7 +14,7 @@ fn vips(inventory: &Inventory) -> Vec<(&'static str, Ipv4Addr)> {
     vips.into_iter().filter_map(|(path, address)| address.map(|address| (path, address))).collect()
 }
 
-pub(super) fn missing_database_vip(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+pub(crate) fn missing_database_vip(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     // HAProxy routes to the primary without a VIP, which a cluster across sites requires.
     let has_haproxy = inventory.wanted().any(|component| component.name == "haproxy");
     let needed = inventory.postgres.enabled.on() && inventory.cluster.ha && !has_haproxy;
@@ -28,7 +28,7 @@ pub(super) fn missing_database_vip(inventory: &Inventory, free: &FreeAddresses<'
     vec![inventory.problem("HAC-E014", path, message).help(help)]
 }
 
-pub(super) fn used_by_node(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+pub(crate) fn used_by_node(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let machines = machines(inventory);
     let mut problems = Vec::new();
     for (path, vip) in vips(inventory) {
@@ -42,7 +42,7 @@ pub(super) fn used_by_node(inventory: &Inventory, free: &FreeAddresses<'_>) -> V
     problems
 }
 
-pub(super) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+pub(crate) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let (vips, mut problems) = (vips(inventory), Vec::new());
     for (index, (path, vip)) in vips.iter().enumerate() {
         let Some((first, _)) = vips[..index].iter().find(|(_, other)| other == vip) else { continue };
@@ -55,7 +55,7 @@ pub(super) fn duplicates(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec
     problems
 }
 
-pub(super) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+pub(crate) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
     if is_subnet_wrong(inventory) {
         return problems;
@@ -82,7 +82,7 @@ pub(super) fn outside_subnet(inventory: &Inventory, free: &FreeAddresses<'_>) ->
     problems
 }
 
-pub(super) fn in_dhcp_range(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+pub(crate) fn in_dhcp_range(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let Some(range) = inventory.network.dhcp_range else { return Vec::new() };
     let inside = vips(inventory).into_iter().filter(|(_, vip)| range.contains(*vip));
     let problem = |(path, vip): (&str, Ipv4Addr)| {
@@ -93,7 +93,7 @@ pub(super) fn in_dhcp_range(inventory: &Inventory, free: &FreeAddresses<'_>) -> 
     inside.map(problem).collect()
 }
 
-pub(super) fn router_id(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn router_id(inventory: &Inventory) -> Vec<Problem> {
     let Some(id) = inventory.vip.virtual_router_id else { return Vec::new() };
     let same =
         inventory.virtual_routers().into_iter().find(|router| router.name != "database" && router.id == id);
@@ -117,7 +117,7 @@ pub(super) fn router_id(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Checks the router id of the Kubernetes API VIP. No key sets this id; it is the VIP's last octet.
-pub(super) fn kubernetes_router_id(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
+pub(crate) fn kubernetes_router_id(inventory: &Inventory, free: &FreeAddresses<'_>) -> Vec<Problem> {
     let Some(vip) = inventory.vip.kubernetes.filter(|vip| vip.octets()[3] == 0) else { return Vec::new() };
     let message =
         format!("the last octet of the kubernetes VIP {vip} is 0, which is not a VRRP id (1 to 255)");

@@ -158,13 +158,13 @@ impl Declaration {
     }
 
     /// Returns whether any entry of the table's `hosts` matches, or `None` if `hosts` is empty.
-    pub(super) fn names(config: &Json, is_match: impl Fn(&str) -> bool) -> Option<bool> {
+    pub(crate) fn names(config: &Json, is_match: impl Fn(&str) -> bool) -> Option<bool> {
         let named = config[HOSTS].as_array().filter(|hosts| !hosts.is_empty())?;
         Some(named.iter().filter_map(Json::as_str).any(is_match))
     }
 
     /// Returns each table of the component with its path, such as `redis` or `app[1]`.
-    pub(super) fn tables<'j>(&self, config: &'j Json) -> Vec<(String, &'j Json)> {
+    pub(crate) fn tables<'j>(&self, config: &'j Json) -> Vec<(String, &'j Json)> {
         match config {
             Json::Array(tables) => {
                 let path = |at| format!("{}[{at}]", self.name);

@@ -11,7 +11,7 @@ use crate::inventory::value::text::HostOrTag;
 
 #[derive(Debug, Clone)]
 pub struct Setting {
-    pub(in crate::inventory) key: Key,
+    pub(crate) key: Key,
     /// The name of the type in playbooks. It is empty for `enabled` and `hosts`.
     pub(super) kind: &'static str,
     pub(super) form: Form,
@@ -89,7 +89,7 @@ impl Setting {
         !["", SECRET, GIVEN_SECRET].contains(&self.kind)
     }
 
-    pub(in crate::inventory) fn is_parameter(&self) -> bool {
+    pub(crate) fn is_parameter(&self) -> bool {
         self.kind == PARAMETER
     }
 

@@ -30,7 +30,7 @@ use characters::harmless;
 use invalid::Wrong;
 
 /// A type that a key of the inventory can have.
-pub(super) trait Value: Sized {
+pub(crate) trait Value: Sized {
     /// Describes the accepted values in messages, such as "an integer from 0 to 255".
     const EXPECTS: &'static str;
     /// True if a key of this type is required unless it has a default.
@@ -66,12 +66,12 @@ pub(super) fn tried<V>(
 }
 
 /// Returns true if a key of type `T` accepts `value`, given in TOML syntax.
-pub(super) fn accepts<T: Value>(value: &str) -> bool {
+pub(crate) fn accepts<T: Value>(value: &str) -> bool {
     tried(value, T::read).is_some()
 }
 
 /// Reads a string through `parse`; any other TOML type is a mismatch.
-pub(super) fn read_text<T: Value>(
+pub(crate) fn read_text<T: Value>(
     value: Node<'_, '_>,
     path: &str,
     reader: &mut Reader,
@@ -152,7 +152,7 @@ impl Value for bool {
 /// The `enabled` key of a table. Defaults to true if the table is present, and to false otherwise.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
-pub struct Switch(pub(super) bool);
+pub struct Switch(pub(crate) bool);
 
 impl Switch {
     pub fn on(self) -> bool {

@@ -3,8 +3,9 @@
 use jiff::Timestamp;
 use serde::Serialize;
 
+use crate::component::ingress::config::Certificate;
 use crate::facts::Fact;
-use crate::inventory::{Certificate, Inventory};
+use crate::inventory::Inventory;
 use crate::pki;
 use crate::report::section::{HealthFindings, LineSeverity, StatusContext};
 

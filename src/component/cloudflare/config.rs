@@ -1,0 +1,29 @@
+//! The `[cloudflare]` table of the inventory.
+
+use crate::inventory::table::table;
+use crate::inventory::value::Switch;
+use crate::inventory::value::choice::choice;
+use crate::inventory::value::text::{DnsName, Release, SecretName};
+
+choice! {
+    /// The protocol that the tunnel uses to connect to Cloudflare.
+    Protocol: "\"auto\", \"quic\" or \"http2\"" { Auto = "auto", Quic = "quic", Http2 = "http2" }
+}
+
+table! {
+    /// `[cloudflare]`: a tunnel from every node.
+    Cloudflare {
+        /// enable the component; true if the table is present
+        enabled: Switch;
+        /// public host name of the application
+        hostname: DnsName;
+        /// cloudflared version
+        version: Release = "2026.8.2".into();
+        /// protocol that the tunnel uses to connect to Cloudflare
+        protocol: Protocol = Protocol::Auto;
+        /// secret that holds the Cloudflare API token for creating the tunnel and its DNS record
+        api_token: SecretName = "secret://cloudflare-api".into();
+        /// secret that holds the token of an existing tunnel, as printed by `cloudflared tunnel token`
+        credentials: Option<SecretName>;
+    }
+}

@@ -1,0 +1,3 @@
+//! The Cloudflare tunnel. Playbooks install it, and this module has its inventory table.
+
+pub mod config;

@@ -1,0 +1,35 @@
+//! The `[ingress]` table of the inventory.
+
+use crate::inventory::table::table;
+use crate::inventory::value::Switch;
+use crate::inventory::value::choice::choice;
+use crate::inventory::value::text::{DnsName, Email, Release, SecretName};
+
+choice! {
+    /// The source of the ingress certificate.
+    Certificate: "\"dns01\", \"self-signed\" or \"provided\"" {
+        Dns01 = "dns01", SelfSigned = "self-signed", Provided = "provided",
+    }
+}
+
+table! {
+    /// `[ingress]`: Traefik.
+    Ingress {
+        /// enable the component; true if the table is present
+        enabled: Switch;
+        /// host names to serve; defaults to `cloudflare.hostname`
+        hostnames: Vec<DnsName>;
+        /// source of the TLS certificate
+        certificate: Certificate = Certificate::Dns01;
+        /// contact email address for the CA
+        email: Option<Email>;
+        /// secret that holds the Cloudflare API token for "dns01" challenges
+        dns_token: SecretName = "secret://cloudflare-dns".into();
+        /// Traefik version
+        version: Release = "v3.7.15".into();
+        /// number of Traefik pods, each on a different node
+        replicas: u32 = 2;
+        /// also serve resources written for ingress-nginx, which was retired in March 2026
+        nginx: bool = false;
+    }
+}

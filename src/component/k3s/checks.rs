@@ -1,0 +1,66 @@
+//! Inventory rules for the K3s servers, their roles and their networks.
+
+use crate::inventory::Host;
+use crate::inventory::Inventory;
+use crate::inventory::component::wants;
+use crate::inventory::role::IN_KUBERNETES;
+use crate::problem::Problem;
+
+pub(crate) fn even_k3s_servers(inventory: &Inventory) -> Vec<Problem> {
+    let servers = inventory.hosts().iter().filter(|host| host.has("k3s")).count();
+    if !servers.is_multiple_of(2) || servers == 0 {
+        return Vec::new();
+    }
+    let message = format!("{servers} K3s servers tolerate no more failures than {}", servers - 1);
+    let help = "use an odd number, or write roles = [\"k3s_agent\"] for one node";
+    vec![inventory.problem("HAC-W044", "k3s", message).warning().help(help)]
+}
+
+pub(crate) fn overlapping_k3s_networks(inventory: &Inventory) -> Vec<Problem> {
+    if !inventory.k3s.enabled.on() {
+        return Vec::new();
+    }
+    let origin = |path: &str| if inventory.is_written(path) { "" } else { " (the default)" };
+    let lans = inventory.lans().map(|lan| (format!("{}.subnet", lan.path), "the subnet", lan.subnet));
+    let own = [
+        ("k3s.pod_cidr".to_owned(), "the pod network", inventory.k3s.pod_cidr),
+        ("k3s.service_cidr".to_owned(), "the service network", inventory.k3s.service_cidr),
+    ];
+    let networks: Vec<_> = lans.chain(own).collect();
+    let mut problems = Vec::new();
+    // `sites::overlapping_subnets` reports an overlap between two LANs.
+    for (index, (path, description, cidr)) in networks.iter().enumerate() {
+        for (other_path, other, earlier) in &networks[..index] {
+            if !path.starts_with("k3s.") || cidr.range().overlap(earlier.range()).is_none() {
+                continue;
+            }
+            let message = format!(
+                "{description} {cidr}{} overlaps {other} {earlier}{}",
+                origin(path),
+                origin(other_path)
+            );
+            let problem = inventory.problem("HAC-E028", path, message);
+            let key = path.trim_start_matches("k3s.");
+            let free = if *path == "k3s.pod_cidr" { "10.52.0.0/16" } else { "10.53.0.0/16" };
+            let problem = problem.also(inventory.span(other_path), other.to_owned());
+            problems
+                .push(problem.help(format!("write {key} = \"{free}\" in [k3s], or another private network")));
+        }
+    }
+    problems
+}
+
+/// Reports K3s nodes that opt out of a role whose pods can be scheduled on any node.
+pub(crate) fn missing_kubernetes_roles(inventory: &Inventory) -> Vec<Problem> {
+    let hosts = inventory.hosts();
+    let missing_role = |host: &Host| {
+        IN_KUBERNETES.into_iter().find(|role| wants(inventory, role) && host.has("k3s") && !host.has(role))
+    };
+    let problem = |host: &Host| {
+        let role = missing_role(host)?;
+        let message = format!("{} lacks the role {role}, but Kubernetes may run its pods there", host.name);
+        let problem = inventory.problem("HAC-E047", &format!("{}.roles", host.path), message);
+        Some(problem.help(format!("remove \"-{role}\"; to exclude the node from Kubernetes, use \"-k3s\"")))
+    };
+    hosts.iter().filter_map(problem).collect()
+}

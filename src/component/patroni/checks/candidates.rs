@@ -1,0 +1,52 @@
+//! Rules for failover candidates, including the NAS.
+
+use crate::inventory::Inventory;
+use crate::problem::Problem;
+
+/// Rejects a NAS that is a failover candidate in synchronous mode, because Patroni never promotes an
+/// asynchronous replica in that mode.
+pub(crate) fn synchronous_nas(inventory: &Inventory) -> Vec<Problem> {
+    let nas = &inventory.truenas;
+    if !(inventory.postgres.synchronous && nas.enabled.on() && nas.failover_priority > 0) {
+        return Vec::new();
+    }
+    let message = format!(
+        "`postgres.synchronous` is true, so Patroni never promotes the asynchronous NAS \"{}\"",
+        nas.name
+    );
+    let problem = inventory.problem("HAC-E052", "postgres.synchronous", message);
+    let help =
+        "write synchronous = false, or failover_priority = 0 in [truenas] to keep it as a replica only";
+    vec![problem.also(inventory.span("truenas"), "configured as a failover candidate").help(help)]
+}
+
+/// With a lower `maximum_lag_on_failover`, even a slight lag prevents promotion of the NAS.
+const MIN_RECOMMENDED_LAG: u64 = 4 * 1024 * 1024;
+
+pub(crate) fn low_lag_limit(inventory: &Inventory) -> Vec<Problem> {
+    let lag = inventory.postgres.maximum_lag_on_failover;
+    if lag >= MIN_RECOMMENDED_LAG || !inventory.truenas.enabled.on() || !inventory.postgres.enabled.on() {
+        return Vec::new();
+    }
+    let message = format!(
+        "`postgres.maximum_lag_on_failover` is {lag} bytes; the NAS replicates asynchronously, and cannot be \
+         promoted if it lags by more than that"
+    );
+    let problem = inventory.problem("HAC-W052", "postgres.maximum_lag_on_failover", message).warning();
+    vec![problem.help("write 33554432 (32 MiB), or more for a write-heavy workload")]
+}
+
+pub(crate) fn no_failover_candidate(inventory: &Inventory) -> Vec<Problem> {
+    let hosts = inventory.hosts();
+    let members: Vec<_> = hosts.iter().filter(|host| host.has("patroni")).collect();
+    if members.is_empty() || members.iter().any(|host| host.failover_priority > 0) {
+        return Vec::new();
+    }
+    let path = format!("{}.failover_priority", members[0].path);
+    let message = "every failover_priority is 0, so no node can become the PostgreSQL primary";
+    vec![
+        inventory
+            .problem("HAC-E044", &path, message)
+            .help("remove the line from the nodes; the default is 100"),
+    ]
+}

@@ -1,0 +1,101 @@
+//! Validation of the synchronous replication settings.
+
+use crate::component::postgres::config::SynchronousMode;
+use crate::inventory::{Host, Inventory};
+use crate::problem::Problem;
+
+const COUNT: &str = "postgres.synchronous_node_count";
+const STRICT: &str = "postgres.synchronous_mode_strict";
+const ADD_STANDBY: &str = "add a PostgreSQL node or remove a `nosync`";
+
+fn is_enabled(inventory: &Inventory) -> bool {
+    inventory.postgres.enabled.on() && inventory.postgres.synchronous
+}
+
+/// Returns how many members can be synchronous standbys, whichever member is the primary.
+fn eligible_standbys(hosts: &[Host]) -> usize {
+    let eligible = || hosts.iter().filter(|host| host.has("patroni") && !host.nosync);
+    eligible().count() - usize::from(eligible().any(|host| host.failover_priority > 0))
+}
+
+/// Patroni ignores these options in asynchronous mode, so the user would be unprotected.
+pub(crate) fn options_without_mode(inventory: &Inventory) -> Vec<Problem> {
+    let postgres = &inventory.postgres;
+    let options = [
+        ("postgres.synchronous_mode", postgres.synchronous_mode == SynchronousMode::Quorum),
+        (STRICT, postgres.synchronous_mode_strict),
+        (COUNT, postgres.synchronous_node_count != 1),
+    ];
+    let problem = |(key, _)| {
+        let message = format!("`{key}` requires synchronous replication, which is off");
+        inventory
+            .problem("HAC-E054", key, message)
+            .help("add synchronous = true to [postgres], or remove this line")
+    };
+    options.into_iter().filter(|(_, is_set)| *is_set && !postgres.synchronous).map(problem).collect()
+}
+
+pub(crate) fn standby_count(inventory: &Inventory) -> Vec<Problem> {
+    if !is_enabled(inventory) {
+        return Vec::new();
+    }
+    let (count, is_strict) =
+        (inventory.postgres.synchronous_node_count, inventory.postgres.synchronous_mode_strict);
+    let eligible = eligible_standbys(&inventory.hosts());
+    let error = |key, message: &str| inventory.problem("HAC-E054", key, message);
+    let warning = |code, key, message: &str| inventory.problem(code, key, message).warning();
+    let problem = match (count as usize, eligible) {
+        (0, _) => error(COUNT, "`postgres.synchronous_node_count` must be at least 1")
+            .help("remove this line; to replicate asynchronously, set synchronous = false"),
+        (_, 0) if is_strict => {
+            error(STRICT, "no member can be a synchronous standby, so strict mode would block every commit")
+                .help(format!("{ADD_STANDBY}, or remove this line"))
+        }
+        (1, 0) => warning("HAC-W054", "postgres.synchronous", "no member can be a synchronous standby, so commits exist only on the primary")
+            .help(ADD_STANDBY),
+        (required, _) if required > eligible => {
+            error(COUNT, &format!("`{COUNT}` is {count}, but the number of eligible standbys is {eligible}"))
+                .help(format!("lower the count, {ADD_STANDBY}; the primary does not count"))
+        }
+        (_, 1) if is_strict => {
+            warning("HAC-W112", STRICT, "only one member can be a synchronous standby, so commits block while it or the primary is down or restarting")
+                .help(ADD_STANDBY)
+        }
+        _ => return Vec::new(),
+    };
+    vec![problem]
+}
+
+pub(crate) fn unused_nosync(inventory: &Inventory) -> Vec<Problem> {
+    let problem = |host: &Host| {
+        let reason = match (host.has("patroni"), is_enabled(inventory)) {
+            (false, _) => "it does not run PostgreSQL",
+            (true, false) => "`postgres.synchronous` is off",
+            (true, true) => return None,
+        };
+        let message = format!("`nosync` has no effect on {} because {reason}", host.name);
+        Some(
+            inventory
+                .problem("HAC-W111", &format!("{}.nosync", host.path), message)
+                .warning()
+                .help("remove this line"),
+        )
+    };
+    inventory.hosts().iter().filter(|host| host.nosync).filter_map(problem).collect()
+}
+
+/// With these values of `synchronous_commit`, PostgreSQL does not wait for a standby.
+pub(crate) fn local_commits(inventory: &Inventory) -> Vec<Problem> {
+    let value =
+        inventory.postgres.parameters.get("synchronous_commit").map(|value| value.to_string().to_lowercase());
+    let is_local = |value: &String| ["off", "false", "no", "0", "local"].contains(&value.as_str());
+    let problem = |value| {
+        let message = format!(
+            "`synchronous_commit` is {value}, so commits do not wait for a standby despite `postgres.synchronous`"
+        );
+        let problem =
+            inventory.problem("HAC-W113", "postgres.parameters.synchronous_commit", message).warning();
+        problem.help("remove this line, and set the parameter only in sessions that may lose commits")
+    };
+    value.filter(|value| is_enabled(inventory) && is_local(value)).map(problem).into_iter().collect()
+}

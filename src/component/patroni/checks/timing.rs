@@ -1,0 +1,43 @@
+//! Rules for Patroni's timeouts and intervals.
+
+use crate::inventory::Inventory;
+use crate::problem::Problem;
+
+/// The minimums that Patroni enforces, in seconds.
+const MINIMA: [(&str, u32); 3] =
+    [("postgres.ttl", 20), ("postgres.loop_wait", 1), ("postgres.retry_timeout", 3)];
+
+fn patroni_timings(inventory: &Inventory) -> [u32; 3] {
+    let postgres = &inventory.postgres;
+    [postgres.ttl, postgres.loop_wait, postgres.retry_timeout].map(|time| time.unwrap_or_default().0)
+}
+
+pub(crate) fn patroni_minima(inventory: &Inventory) -> Vec<Problem> {
+    let low =
+        MINIMA.into_iter().zip(patroni_timings(inventory)).filter(|((_, minimum), value)| value < minimum);
+    let problem = |((path, minimum), value): ((&str, u32), u32)| {
+        let key = path.trim_start_matches("postgres.");
+        let message = format!("`{path}` is {value} s; Patroni requires at least {minimum} s");
+        inventory
+            .problem("HAC-E050", path, message)
+            .help(format!("write {key} = {minimum}, or remove the line to use the preset"))
+    };
+    low.map(problem).collect()
+}
+
+pub(crate) fn patroni_ttl(inventory: &Inventory) -> Vec<Problem> {
+    let [ttl, wait, retry] = patroni_timings(inventory);
+    let sum = wait.saturating_add(retry.saturating_mul(2));
+    if sum <= ttl {
+        return Vec::new();
+    }
+    let written = ["postgres.ttl", "postgres.retry_timeout", "postgres.loop_wait"];
+    let path = written.into_iter().find(|path| inventory.is_written(path)).unwrap_or("postgres.preset");
+    let message = format!(
+        "loop_wait + 2 * retry_timeout must not exceed ttl: {wait} + 2 * {retry} = {sum} s > {ttl} s, \
+         so a healthy leader could lose its lock"
+    );
+    let help =
+        format!("write ttl = {}, or remove the lines and keep the preset's 30/5/10 or 20/5/5", sum.max(20));
+    vec![inventory.problem("HAC-E050", path, message).help(help)]
+}

@@ -1,0 +1,14 @@
+//! Operations that commands perform on the members of a Patroni cluster, outside a plan.
+//!
+//! `discovery` reads the settings of an existing cluster for `init`. `existing_cluster` inspects and
+//! stops its Patroni with the scripts in `adopt`. `members` stops and starts all members for a major
+//! upgrade, `maintenance_timer` ends maintenance mode, and `drill` has the scripts that inject faults.
+//!
+//! The calling command obtains the confirmation and, where one is needed, the cluster lock.
+
+pub(crate) mod adopt;
+pub(crate) mod discovery;
+pub(crate) mod drill;
+pub(crate) mod existing_cluster;
+pub(crate) mod maintenance_timer;
+pub(crate) mod members;

@@ -1,0 +1,149 @@
+//! One run of `restore`: its connections, agents, lock, history record and Ctrl-C handling.
+
+use std::time::{Duration, Instant};
+
+use futures_util::future::join_all;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::members::{MemberState, Members};
+use super::recovery_agent::RecoveryAgent;
+use crate::component::pgbackrest::Instance;
+use crate::connection::{connect, no_host_error};
+use crate::error::{Exit, Failure, Reason};
+use crate::exec::{
+    Event, EventSink as _, LockedHosts, Operation, OperationOutcome, StopSignals, listen_for_stop_signals,
+    wait_for_signals,
+};
+use crate::report::Reporter;
+use crate::report::ui::Ui;
+use crate::workspace::state_dir::inventory_state_dir;
+use crate::workspace::world::World;
+
+pub(crate) struct Session<'a> {
+    pub ui: &'a Ui,
+    pub world: &'a World,
+    pub instance: Instance,
+    pub members: Members,
+    reached: connect::HostConnections,
+    /// The lock on the hosts, which `begin` acquires.
+    pub locked: Option<LockedHosts>,
+    operation: Option<Operation>,
+    started: Instant,
+}
+
+impl<'a> Session<'a> {
+    /// Starts an agent on each reachable host of the instance. Nothing is locked or changed yet.
+    pub(crate) async fn open(ui: &'a Ui, world: &'a World, instance: Instance) -> Result<Self, Failure> {
+        let is_involved = |host: &&crate::inventory::Host| host.has("backup");
+        let names: Vec<&str> =
+            world.hosts.iter().filter(is_involved).map(|host| host.name.as_str()).collect();
+        let reporter = Reporter::for_read_only(ui);
+        let reached = connect::connect_hosts(world, &names, &reporter).await;
+        reporter.finish();
+        let reached = reached?;
+        if reached.ok.is_empty() {
+            return Err(no_host_error::no_usable_host_error(world, &reached.failed));
+        }
+        let hosts: Vec<_> = world.hosts.iter().filter(|host| instance.runs_on(host)).collect();
+        let inspections = hosts.iter().map(|host| async {
+            let unreachable = || Failure::new(Reason::Unreachable, format!("{} is unreachable", host.name));
+            let link = reached.ok.get(&host.name).ok_or_else(unreachable)?;
+            let mut agent = RecoveryAgent::start(&host.name, link, &instance).await?;
+            let state: MemberState = agent.call("inspect", json!({})).await?;
+            let can_lead = host.failover_priority > 0 || instance.component().is_some();
+            Ok::<_, Failure>((agent, MemberState { host: host.name.clone(), can_lead, ..state }))
+        });
+        let mut members = Members::default();
+        for (host, inspection) in hosts.iter().zip(join_all(inspections).await) {
+            match inspection {
+                Ok((agent, state)) => {
+                    members.agents.push(agent);
+                    members.states.push(state);
+                }
+                Err(failure) => members.absent.push((host.name.clone(), failure.message)),
+            }
+        }
+        if members.agents.is_empty() {
+            let failure = Failure::new(Reason::Unreachable, format!("no node can run {}", instance.title()));
+            let failure = members.absent.into_iter().fold(failure, |failure, (_, cause)| failure.hint(cause));
+            return Err(failure.hint("set up a new node with `hacluster apply` first"));
+        }
+        let started = Instant::now();
+        Ok(Self { ui, world, instance, members, reached: reached.ok, locked: None, operation: None, started })
+    }
+
+    /// Takes the lock and records the run. From here on, Ctrl-C is delivered through the returned
+    /// signals.
+    pub(crate) async fn begin(&mut self, arguments: &str) -> Result<StopSignals, Failure> {
+        self.locked = Some(LockedHosts::lock(&self.reached, "restore").await?);
+        for begun in
+            join_all(self.members.agents.iter_mut().map(|agent| agent.call::<()>("begin", json!({})))).await
+        {
+            begun?;
+        }
+        let command = format!("restore {arguments}{}", self.instance.flag());
+        match Operation::start(&inventory_state_dir(&self.world.file), self.world.name(), command) {
+            Ok(operation) => self.operation = Some(operation),
+            Err(error) => {
+                self.ui.print_error(&format!("warning: cannot record this run in the history: {error}"));
+            }
+        }
+        self.started = Instant::now();
+        Ok(listen_for_stop_signals())
+    }
+
+    pub(crate) fn run_id(&self) -> String {
+        let now = || jiff::Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
+        self.operation.as_ref().map_or_else(now, |operation| operation.run.clone())
+    }
+
+    /// Runs a long request on a member and shows its progress. Returns `None` after Ctrl-C.
+    pub(crate) async fn run_interruptible<T: DeserializeOwned>(
+        &mut self,
+        stops: &mut StopSignals,
+        member: usize,
+        method: &str,
+        fields: Value,
+    ) -> Result<Option<T>, Failure> {
+        let (agent, reporter) = (&mut self.members.agents[member], Reporter::for_read_only(self.ui));
+        reporter.event(Event::BatchStarted { host: agent.host.clone(), steps: vec!["restore".to_owned()] });
+        let result = tokio::select! {
+            result = agent.call_with_progress(method, fields, &reporter) => result.map(Some),
+            () = wait_for_signals(stops, 1) => Ok(None),
+        };
+        reporter.finish();
+        result
+    }
+
+    /// Prints a finished phase. A closed output must not interrupt a restore, so errors are ignored.
+    pub(crate) fn report(&self, text: &str) {
+        let _ = self.ui.print_success(&format!("{text} ({:.1} s)\n", self.started.elapsed().as_secs_f64()));
+    }
+
+    pub(crate) fn setting(&self, name: &str) -> Duration {
+        Duration::from_secs(self.world.inventory.context()["computed"][name].as_u64().unwrap_or_default())
+    }
+
+    /// Waits until the agents have cleaned up, then records the outcome and releases the lock.
+    pub(crate) async fn close(mut self, outcome: Result<Exit, Failure>) -> Result<Exit, Failure> {
+        if self.locked.is_some() && !matches!(outcome, Ok(Exit::Aborted)) {
+            let mut stops = listen_for_stop_signals();
+            tokio::select! {
+                warnings = join_all(self.members.agents.iter_mut().map(RecoveryAgent::end)) => {
+                    warnings.iter().flatten().for_each(|warning| self.ui.print_error(&format!("warning: {warning}")));
+                }
+                () = wait_for_signals(&mut stops, 1) => return Ok(Exit::Aborted),
+            }
+        }
+        let recorded = match outcome {
+            Ok(Exit::Interrupted | Exit::Aborted) => OperationOutcome::Interrupted,
+            Ok(_) => OperationOutcome::Succeeded,
+            Err(_) => OperationOutcome::Failed,
+        };
+        if let Some(Err(error)) = self.operation.take().map(|operation| operation.finish(recorded)) {
+            self.ui.print_error(&format!("warning: cannot record this run in the history: {error}"));
+        }
+        outcome
+    }
+}

@@ -1,0 +1,71 @@
+//! Rules for the data directories of PostgreSQL and etcd.
+
+use crate::inventory::Inventory;
+use crate::inventory::value::path::{normal, within};
+use crate::problem::Problem;
+
+/// Home directories that packages create: the path, the service, and the key that may point into it.
+const PACKAGE_HOMES: [(&str, &str, &str); 2] =
+    [("/var/lib/postgresql", "PostgreSQL", "postgres.data"), ("/var/lib/etcd", "etcd", "etcd.data")];
+
+/// Returns the key and normalized path of each data directory that hacluster creates.
+fn data_dirs(inventory: &Inventory) -> Vec<(&'static str, String)> {
+    let mut data_dirs: Vec<(&str, &str)> = Vec::new();
+    if inventory.postgres.enabled.on() {
+        data_dirs.push(("etcd.data", &inventory.etcd.data));
+        data_dirs.extend(inventory.postgres.data.as_deref().map(|data| ("postgres.data", data)));
+    }
+    data_dirs.into_iter().map(|(key, path)| (key, normal(path))).collect()
+}
+
+/// Reports data directories that are equal or nested.
+pub(crate) fn overlapping(inventory: &Inventory) -> Vec<Problem> {
+    let data_dirs = data_dirs(inventory);
+    let mut problems = Vec::new();
+    for (index, (key, path)) in data_dirs.iter().enumerate() {
+        for (other_key, other) in &data_dirs[..index] {
+            if within(path, other) || within(other, path) {
+                let message = format!("`{key}` {path} and `{other_key}` {other} overlap");
+                let problem = inventory
+                    .problem("HAC-E035", key, message)
+                    .also(inventory.span(other_key), "the other directory");
+                problems.push(problem.help("use a separate directory for each service"));
+            }
+        }
+    }
+    problems
+}
+
+/// Reports data directories inside another package's home directory, or equal to the home directory of
+/// PostgreSQL.
+pub(crate) fn package_homes(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (key, path) in data_dirs(inventory) {
+        for (home, service, own_key) in PACKAGE_HOMES {
+            let is_allowed =
+                if key == own_key && own_key == "postgres.data" { path != home } else { key == own_key };
+            if within(&path, home) && !is_allowed {
+                let message = format!("`{key}` is {path}, but {home} is the home directory of {service}");
+                let problem = inventory.problem("HAC-E035", key, message);
+                let table = key.split('.').next().unwrap_or(key);
+                let example =
+                    if key == own_key { format!("{home}/data") } else { format!("/var/lib/{table}-data") };
+                problems.push(problem.help(format!("write for example \"{example}\"")));
+            }
+        }
+    }
+    problems
+}
+
+/// A data directory directly below /home may be a user's home directory.
+pub(crate) fn user_homes(inventory: &Inventory) -> Vec<Problem> {
+    let is_home =
+        |(_, path): &(&str, String)| path.strip_prefix("/home/").is_some_and(|name| !name.contains('/'));
+    let warning = |(key, path): (&str, String)| {
+        let message =
+            format!("`{key}` is {path}; if that is a user's home directory, its owner and mode will change");
+        let help = "for a new cluster, use a subdirectory; do not change the path of an existing cluster";
+        inventory.problem("HAC-W116", key, message).warning().help(help)
+    };
+    data_dirs(inventory).into_iter().filter(is_home).map(warning).collect()
+}

@@ -1,0 +1,120 @@
+//! Rules for `[[postgres.grant]]`.
+
+use crate::component::postgres::config::objects::{GrantOn, PostgresGrant, Privilege};
+use crate::inventory::Inventory;
+use crate::problem::Problem;
+
+pub(crate) fn errors(inventory: &Inventory) -> Vec<Problem> {
+    let each = inventory.postgres.grant.iter().enumerate();
+    each.flat_map(|(index, grant)| {
+        let all =
+            [privilege_errors(grant), target_errors(inventory, grant), duplicate_errors(inventory, index)]
+                .concat();
+        let path = move |key: &str| format!("postgres.grant[{index}]{key}");
+        let problem = move |error: GrantError| {
+            inventory.problem("HAC-E059", &path(&error.key), error.message).help(error.help)
+        };
+        all.into_iter().map(problem).collect::<Vec<_>>()
+    })
+    .collect()
+}
+
+/// A problem with a grant. `key` is appended to the grant's path, and is empty for the whole grant.
+#[derive(Clone)]
+struct GrantError {
+    key: String,
+    message: String,
+    help: String,
+}
+
+fn grant_error(key: &str, message: impl Into<String>, help: impl Into<String>) -> GrantError {
+    GrantError { key: key.to_owned(), message: message.into(), help: help.into() }
+}
+
+fn privilege_errors(grant: &PostgresGrant) -> Vec<GrantError> {
+    let on = grant.target();
+    let known = on.privileges();
+    if grant.privileges.is_empty() {
+        return vec![grant_error(
+            "",
+            "the grant has no privileges",
+            format!("add privileges = [\"{}\"]", known[0]),
+        )];
+    }
+    let unsupported = grant.privileges.iter().enumerate();
+    let unsupported =
+        unsupported.filter(|(_, item)| **item != Privilege::All && !known.contains(&item.as_str()));
+    let to_error = |(index, item): (usize, &Privilege)| {
+        let message = format!("{item} is not a privilege on a {}", singular(on));
+        grant_error(
+            &format!(".privileges[{index}]"),
+            message,
+            format!("available privileges: {} and ALL{}", known.join(", "), table_hint(on)),
+        )
+    };
+    unsupported.map(to_error).collect()
+}
+
+/// Checks that `on` and `schema` agree, and that the user does not already own the database.
+fn target_errors(inventory: &Inventory, grant: &PostgresGrant) -> Vec<GrantError> {
+    let on = grant.target();
+    let mut all = Vec::new();
+    match (&grant.schema, on) {
+        (Some(_), GrantOn::Database) => {
+            all.push(grant_error(
+                ".on",
+                "on = \"database\" cannot be combined with `schema`",
+                "remove one of the two lines",
+            ));
+        }
+        (None, GrantOn::Schema | GrantOn::Tables | GrantOn::Sequences) => {
+            let message = format!("on = \"{on}\" requires a schema");
+            all.push(grant_error(".on", message, "add a line schema = \"public\""));
+        }
+        _ => {}
+    }
+    let mut databases = inventory.postgres.database.iter();
+    let owns = databases.any(|item| {
+        item.instance == grant.instance && item.name == grant.database && item.owner == grant.user
+    });
+    if owns && on != GrantOn::Schema {
+        let message =
+            format!("\"{}\" owns \"{}\" and already has these privileges", grant.user, grant.database);
+        all.push(grant_error(".user", message, "remove the grant"));
+    }
+    all
+}
+
+/// Reports a second grant to the same user on the same object, because each would revoke the privileges
+/// of the other.
+fn duplicate_errors(inventory: &Inventory, index: usize) -> Vec<GrantError> {
+    let grants = &inventory.postgres.grant;
+    let key = |item: &PostgresGrant| {
+        (item.instance, item.user.clone(), item.database.clone(), item.schema.clone(), item.target())
+    };
+    let is_duplicate = grants[..index].iter().any(|other| key(other) == key(&grants[index]));
+    let message = format!("\"{}\" has two grants on the same object", grants[index].user);
+    if is_duplicate {
+        vec![grant_error("", message, "merge the privileges into one grant")]
+    } else {
+        Vec::new()
+    }
+}
+
+fn singular(on: GrantOn) -> &'static str {
+    match on {
+        GrantOn::Database => "database",
+        GrantOn::Schema => "schema",
+        GrantOn::Tables => "table",
+        GrantOn::Sequences => "sequence",
+    }
+}
+
+/// Returns a hint suffix for users who list a table privilege on a database or schema.
+fn table_hint(on: GrantOn) -> &'static str {
+    match on {
+        GrantOn::Database => "; for tables add schema and on = \"tables\"",
+        GrantOn::Schema => "; for its tables add on = \"tables\"",
+        GrantOn::Tables | GrantOn::Sequences => "",
+    }
+}

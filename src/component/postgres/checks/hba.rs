@@ -1,0 +1,118 @@
+//! Rules for `[[postgres.hba]]`, the client authentication rules of `pg_hba.conf`.
+
+use crate::component::postgres::config::objects::{HbaType, PostgresHba};
+use crate::inventory::Inventory;
+use crate::problem::Problem;
+
+use super::objects::{database_names, undeclared_name, user_names};
+
+const METHODS: &[&str] = &["scram-sha-256", "cert", "peer", "reject"];
+
+/// Authentication methods that hacluster rejects, each with the reason.
+const REJECTED_METHODS: &[(&str, &str)] = &[
+    ("trust", "lets anyone who can reach the port log in as any user without a password"),
+    ("password", "sends the password in clear text"),
+    ("md5", "requires hashes that are usable as passwords; this cluster stores only SCRAM verifiers"),
+    ("ident", "trusts the user name that the client machine reports"),
+];
+
+/// Returns a problem that points at `key` in the rule at `index`.
+fn problem(
+    inventory: &Inventory,
+    index: usize,
+    key: &str,
+    message: String,
+    help: impl Into<String>,
+) -> Problem {
+    inventory.problem("HAC-E058", &format!("postgres.hba[{index}].{key}"), message).help(help)
+}
+
+pub(crate) fn methods(inventory: &Inventory) -> Vec<Problem> {
+    let rules = inventory.postgres.hba.iter().enumerate();
+    rules.filter_map(|(index, rule)| method(inventory, index, rule)).collect()
+}
+
+fn method(inventory: &Inventory, index: usize, rule: &PostgresHba) -> Option<Problem> {
+    let method = &*rule.method;
+    let error = |message: String, help: &str| Some(problem(inventory, index, "method", message, help));
+    if let Some((_, reason)) = REJECTED_METHODS.iter().find(|(refused, _)| *refused == method) {
+        return error(
+            format!("the method {method} {reason}"),
+            "write method = \"scram-sha-256\", or remove the line",
+        );
+    }
+    if !METHODS.contains(&method) {
+        let message = format!("`method` is \"{method}\"; allowed methods are {}", METHODS.join(", "));
+        return error(message, "write method = \"scram-sha-256\", or remove the line");
+    }
+    match (method, rule.r#type) {
+        ("peer", HbaType::Hostssl | HbaType::Host | HbaType::Hostnossl) => error(
+            "peer works only for local connections, because the kernel identifies the client".to_owned(),
+            "write type = \"local\", or another method",
+        ),
+        ("cert", HbaType::Local | HbaType::Host | HbaType::Hostnossl) => error(
+            "cert requires TLS, because a certificate identifies the client".to_owned(),
+            "write type = \"hostssl\", or another method",
+        ),
+        _ => None,
+    }
+}
+
+pub(crate) fn addresses(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (index, rule) in inventory.postgres.hba.iter().enumerate() {
+        let local = rule.r#type == HbaType::Local;
+        if local && rule.address.is_some() {
+            let message =
+                "a local rule cannot have an address, because it applies to the Unix socket".to_owned();
+            problems.push(problem(inventory, index, "address", message, "remove the line"));
+        }
+        let missing = !local && rule.address.is_none();
+        if missing && !inventory.is_written(&format!("postgres.hba[{index}].address")) {
+            let message = format!("a {} rule requires an address", rule.r#type);
+            let help = format!("add a line address = \"{}\"", inventory.network.subnet);
+            problems.push(problem(inventory, index, "address", message, help));
+        }
+    }
+    problems
+}
+
+pub(crate) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (index, rule) in inventory.postgres.hba.iter().enumerate() {
+        let user = rule.user.strip_prefix('+').unwrap_or(&rule.user);
+        if user != "all" {
+            let (path, known) = (format!("postgres.hba[{index}].user"), user_names(inventory, rule.instance));
+            problems.extend(undeclared_name(inventory, &path, "user", (rule.instance, user), &known));
+        }
+        let is_builtin =
+            ["all", "postgres", "replication", "sameuser", "samerole"].contains(&&*rule.database);
+        if !is_builtin {
+            let (path, known) =
+                (format!("postgres.hba[{index}].database"), database_names(inventory, rule.instance));
+            problems.extend(undeclared_name(
+                inventory,
+                &path,
+                "database",
+                (rule.instance, &rule.database),
+                &known,
+            ));
+        }
+    }
+    problems
+}
+
+/// Warns about rules that allow connections without TLS.
+pub(crate) fn without_tls(inventory: &Inventory) -> Vec<Problem> {
+    let allows_plaintext = |rule: &PostgresHba| {
+        matches!(rule.r#type, HbaType::Host | HbaType::Hostnossl) && &*rule.method != "reject"
+    };
+    let rules = inventory.postgres.hba.iter().enumerate().filter(|(_, rule)| allows_plaintext(rule));
+    let warn = |(index, rule): (usize, &PostgresHba)| {
+        let message =
+            format!("type = \"{}\" allows unencrypted connections, which others can read", rule.r#type);
+        let path = format!("postgres.hba[{index}].type");
+        inventory.problem("HAC-W058", &path, message).warning().help("write type = \"hostssl\"")
+    };
+    rules.map(warn).collect()
+}

@@ -1,0 +1,16 @@
+//! Inventory rules for PostgreSQL: its parameters, directories and declared objects.
+//!
+//! Parameters are checked against the catalog in `postgres_settings`. `registry::checks` lists the rules,
+//! and `inventory::check` describes the conventions that they follow.
+
+pub(crate) mod directories;
+pub(crate) mod failover;
+pub(crate) mod grants;
+pub(crate) mod hba;
+pub(crate) mod objects;
+pub(crate) mod parameter_words;
+pub(crate) mod parameters;
+pub(crate) mod relations;
+pub(crate) mod server_parameters;
+pub(crate) mod slots;
+pub(crate) mod target_server;

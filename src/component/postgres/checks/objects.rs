@@ -1,0 +1,269 @@
+//! Rules for the PostgreSQL users and databases that the inventory declares.
+
+use std::collections::BTreeMap;
+
+use crate::component::postgres::config::objects::{PostgresDatabase, PostgresInstance, PostgresUser};
+use crate::inventory::Inventory;
+use crate::inventory::suggest::nearest;
+use crate::problem::Problem;
+use crate::secrets::BUILTIN_SECRETS;
+
+/// Roles that hacluster and Patroni manage, and SQL or `pg_hba.conf` keywords, each with the reason.
+const RESERVED_USERS: &[(&str, &str)] = &[
+    ("postgres", "it is the superuser, which Patroni manages"),
+    ("replicator", "it is the replication user, which Patroni manages"),
+    ("rewind_user", "it is the pg_rewind user, which Patroni manages"),
+    ("public", "in SQL it means all roles"),
+    ("none", "in SQL it means no role"),
+    ("all", "in pg_hba rules it means every user"),
+];
+const RESERVED_DATABASES: &[(&str, &str)] = &[
+    ("postgres", "it always exists, and hacluster connects to it"),
+    ("template0", "it is a template for new databases"),
+    ("template1", "it is a template for new databases"),
+    ("replication", "in pg_hba rules it matches replication connections"),
+    ("all", "in pg_hba rules it means every database"),
+    ("sameuser", "in pg_hba rules it means the database named after the user"),
+    ("samerole", "in pg_hba rules it means a database named after one of the user's roles"),
+];
+/// The predefined PostgreSQL roles that `member_of` accepts.
+const PREDEFINED_ROLES: &[&str] = &[
+    "pg_checkpoint",
+    "pg_create_subscription",
+    "pg_execute_server_program",
+    "pg_maintain",
+    "pg_monitor",
+    "pg_read_all_data",
+    "pg_read_all_settings",
+    "pg_read_all_stats",
+    "pg_read_server_files",
+    "pg_signal_backend",
+    "pg_stat_scan_tables",
+    "pg_use_reserved_connections",
+    "pg_write_all_data",
+    "pg_write_server_files",
+];
+
+/// A user or database name, with its server and the key path that declares it.
+struct DeclaredName {
+    instance: PostgresInstance,
+    name: String,
+    path: String,
+}
+
+fn users(inventory: &Inventory) -> Vec<DeclaredName> {
+    let users = inventory.postgres.user.iter().enumerate();
+    let named = |(index, user): (usize, &PostgresUser)| DeclaredName {
+        instance: user.instance,
+        name: user.name.to_string(),
+        path: format!("postgres.user[{index}].name"),
+    };
+    timescaledb_name(inventory, "timescaledb.owner").chain(users.map(named)).collect()
+}
+
+fn databases(inventory: &Inventory) -> Vec<DeclaredName> {
+    let databases = inventory.postgres.database.iter().enumerate();
+    let named = |(index, one): (usize, &PostgresDatabase)| DeclaredName {
+        instance: one.instance,
+        name: one.name.to_string(),
+        path: format!("postgres.database[{index}].name"),
+    };
+    timescaledb_name(inventory, "timescaledb.database").chain(databases.map(named)).collect()
+}
+
+/// Returns the user or database that `[timescaledb]` creates through the key at `path`.
+fn timescaledb_name(inventory: &Inventory, path: &str) -> impl Iterator<Item = DeclaredName> {
+    let name = inventory.setting(path).and_then(|name| name.as_str());
+    let named = name.map(|name| DeclaredName {
+        instance: PostgresInstance::Timescaledb,
+        name: name.to_owned(),
+        path: path.to_owned(),
+    });
+    named.into_iter()
+}
+
+pub(crate) fn duplicates(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for (kind, names) in [("user", users(inventory)), ("database", databases(inventory))] {
+        let mut seen: BTreeMap<(&str, String), String> = BTreeMap::new();
+        for DeclaredName { instance, name, path } in names {
+            let Some(first) = seen.insert((instance.as_str(), name.clone()), path.clone()) else { continue };
+            let message = format!("the {kind} \"{name}\" is declared twice");
+            let problem = inventory.problem("HAC-E032", &path, message).label("declared again here");
+            let first = inventory.span(&first);
+            problems.push(problem.also(first, "first declared here").help("remove one of the declarations"));
+        }
+    }
+    problems
+}
+
+pub(crate) fn reserved(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    let kinds = [
+        ("a user name", users(inventory), RESERVED_USERS),
+        ("a database name", databases(inventory), RESERVED_DATABASES),
+    ];
+    for (kind, names, reserved) in kinds {
+        for DeclaredName { name, path, .. } in names {
+            let system = name.starts_with("pg_").then_some("PostgreSQL reserves the prefix pg_");
+            let known = reserved.iter().find(|(word, _)| *word == name).map(|(_, reason)| *reason);
+            let Some(reason) = known.or(system) else { continue };
+            let message = format!("\"{name}\" cannot be {kind}: {reason}");
+            let other = name.trim_start_matches("pg_");
+            problems.push(
+                inventory
+                    .problem("HAC-E033", &path, message)
+                    .help(format!("write for example \"app-{other}\"")),
+            );
+        }
+    }
+    problems
+}
+
+/// Returns a problem if `name` is not in `known`. `kind` is "user" or "database".
+pub(crate) fn undeclared_name(
+    inventory: &Inventory,
+    path: &str,
+    kind: &str,
+    (instance, name): (PostgresInstance, &str),
+    known: &[String],
+) -> Option<Problem> {
+    if known.iter().any(|other| other == name) {
+        return None;
+    }
+    let help = match nearest(name, known.iter().map(String::as_str)) {
+        Some(near) => format!("did you mean \"{near}\"?"),
+        None if instance == PostgresInstance::Cluster => {
+            format!("add a [[postgres.{kind}]] table with name = \"{name}\"")
+        }
+        None => {
+            format!("add a [[postgres.{kind}]] table with name = \"{name}\" and instance = \"{instance}\"")
+        }
+    };
+    Some(
+        inventory
+            .problem("HAC-E043", path, format!("the {kind} \"{name}\" is not declared in the inventory"))
+            .help(help),
+    )
+}
+
+fn names_on_server(list: Vec<DeclaredName>, instance: PostgresInstance) -> Vec<String> {
+    list.into_iter().filter(|one| one.instance == instance).map(|one| one.name).collect()
+}
+
+pub(crate) fn user_names(inventory: &Inventory, instance: PostgresInstance) -> Vec<String> {
+    names_on_server(users(inventory), instance)
+}
+
+pub(crate) fn database_names(inventory: &Inventory, instance: PostgresInstance) -> Vec<String> {
+    names_on_server(databases(inventory), instance)
+}
+
+pub(crate) fn unknown_references(inventory: &Inventory) -> Vec<Problem> {
+    let postgres = &inventory.postgres;
+    let users = |instance: PostgresInstance| user_names(inventory, instance);
+    let with = |instance: PostgresInstance, more: &[&str]| -> Vec<String> {
+        users(instance).into_iter().chain(more.iter().map(|name| (*name).to_owned())).collect()
+    };
+    let mut problems = Vec::new();
+    for (index, user) in postgres.user.iter().enumerate() {
+        for (position, group) in user.member_of.iter().enumerate() {
+            let path = format!("postgres.user[{index}].member_of[{position}]");
+            let known = with(user.instance, PREDEFINED_ROLES);
+            problems.extend(undeclared_name(inventory, &path, "user", (user.instance, group), &known));
+        }
+    }
+    for (index, database) in postgres.database.iter().enumerate() {
+        let path = format!("postgres.database[{index}].owner");
+        problems.extend(undeclared_name(
+            inventory,
+            &path,
+            "user",
+            (database.instance, &database.owner),
+            &with(database.instance, &["postgres"]),
+        ));
+    }
+    for (index, grant) in postgres.grant.iter().enumerate() {
+        let path = |key: &str| format!("postgres.grant[{index}].{key}");
+        let known = users(grant.instance);
+        problems.extend(undeclared_name(
+            inventory,
+            &path("user"),
+            "user",
+            (grant.instance, &grant.user),
+            &known,
+        ));
+        let databases = database_names(inventory, grant.instance);
+        let database = (grant.instance, &*grant.database);
+        problems.extend(undeclared_name(inventory, &path("database"), "database", database, &databases));
+    }
+    problems
+}
+
+fn groups(user: &PostgresUser) -> impl Iterator<Item = &str> {
+    user.member_of.iter().map(|group| &**group)
+}
+
+/// Reports roles that are directly or indirectly members of themselves.
+pub(crate) fn membership_cycles(inventory: &Inventory) -> Vec<Problem> {
+    let users = &inventory.postgres.user;
+    let mut problems = Vec::new();
+    for (index, user) in users.iter().enumerate() {
+        let (mut pending, mut seen): (Vec<&str>, Vec<&str>) = (vec![&user.name], Vec::new());
+        while let Some(name) = pending.pop() {
+            let same = |other: &&PostgresUser| other.instance == user.instance && &*other.name == name;
+            let groups = users.iter().filter(same).flat_map(groups);
+            let new: Vec<&str> = groups.filter(|group| !seen.contains(group)).collect();
+            seen.extend(&new);
+            pending.extend(new);
+        }
+        if seen.contains(&&*user.name) {
+            let through: Vec<String> = groups(user).map(|group| format!("\"{group}\"")).collect();
+            let message =
+                format!("\"{}\" is a member of {}, and therefore of itself", user.name, through.join(", "));
+            let path = format!("postgres.user[{index}].member_of");
+            problems.push(
+                inventory
+                    .problem("HAC-E043", &path, message)
+                    .help("remove one membership to break the cycle"),
+            );
+        }
+    }
+    problems
+}
+
+/// Reports password secrets that are built in, shared by two users, or ruled out by another key.
+pub(crate) fn passwords(inventory: &Inventory) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
+    let users = &inventory.postgres.user;
+    // `duplicates` already reports a user that is declared twice.
+    let is_duplicate = |one: usize, other: usize| {
+        users[one].name == users[other].name && users[one].instance == users[other].instance
+    };
+    for (index, user) in users.iter().enumerate() {
+        let Some(secret) = &user.password else { continue };
+        let path = format!("postgres.user[{index}].password");
+        let path = if inventory.is_written(&path) { path } else { format!("postgres.user[{index}].name") };
+        let problem = |message: String| inventory.problem("HAC-E061", &path, message);
+        if BUILTIN_SECRETS.contains(&secret.name()) {
+            let message = format!("{secret} is a built-in secret of the cluster");
+            problems.push(problem(message).help("omit `password` to give the user a separate secret"));
+        } else if !user.set_password {
+            let message = format!("\"{}\" has a password, but set_password is false", user.name);
+            problems.push(problem(message).help("remove either `password` or set_password = false"));
+        } else if !user.login {
+            let message = format!("\"{}\" has a password, but login is false", user.name);
+            problems.push(problem(message).help("remove either `password` or login = false"));
+        } else if let Some(first) =
+            seen.insert(secret.to_string(), index).filter(|first| !is_duplicate(*first, index))
+        {
+            let message = format!("{secret} is the password of two users");
+            let first = inventory.span(&format!("postgres.user[{first}]"));
+            problems.push(
+                problem(message).also(first, "the first user").help("use a separate secret for each user"),
+            );
+        }
+    }
+    problems
+}

@@ -1,0 +1,68 @@
+//! Rules for logical replication slots.
+
+use super::objects::{database_names, undeclared_name};
+use crate::component::postgres::config::objects::{PostgresInstance, PostgresSlot};
+use crate::inventory::{Inventory, Scalar};
+use crate::problem::Problem;
+
+const CODE: &str = "HAC-E067";
+
+fn slots(inventory: &Inventory) -> impl Iterator<Item = (usize, &PostgresSlot)> {
+    inventory.postgres.slot.iter().enumerate()
+}
+
+/// Checks that slot names use only the characters that PostgreSQL allows, and differ from each other
+/// and from the slots that Patroni creates for members.
+pub(crate) fn names(inventory: &Inventory) -> Vec<Problem> {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_';
+    let normalize = |name: &str| name.to_lowercase().replace(|c| !is_allowed(c), "_");
+    let members: Vec<String> = inventory.hosts().iter().map(|host| normalize(&host.name)).collect();
+    let problem = |(index, slot): (usize, &PostgresSlot)| {
+        let name = &*slot.name;
+        let (message, help) = if !name.chars().all(is_allowed) {
+            (format!("the slot name {name:?} can contain only a-z, 0-9 and _"), normalize(name))
+        } else if members.iter().any(|member| member == name) {
+            (
+                format!("Patroni already uses the slot {name:?} for the member of that name"),
+                format!("{name}_changes"),
+            )
+        } else if inventory.postgres.slot[..index].iter().any(|other| *other.name == *name) {
+            (format!("the slot {name:?} is declared twice"), format!("{name}_2"))
+        } else {
+            return None;
+        };
+        let path = format!("postgres.slot[{index}].name");
+        Some(inventory.problem(CODE, &path, message).help(format!("write for example {help:?}")))
+    };
+    slots(inventory).filter_map(problem).collect()
+}
+
+pub(crate) fn unknown_databases(inventory: &Inventory) -> Vec<Problem> {
+    let known: Vec<String> = database_names(inventory, PostgresInstance::Cluster)
+        .into_iter()
+        .chain(["postgres".to_owned()])
+        .collect();
+    let missing = |(index, slot): (usize, &PostgresSlot)| {
+        undeclared_name(
+            inventory,
+            &format!("postgres.slot[{index}].database"),
+            "database",
+            (PostgresInstance::Cluster, &slot.database),
+            &known,
+        )
+    };
+    slots(inventory).filter_map(missing).collect()
+}
+
+/// Reports a `wal_level` that rules out logical slots. If the parameter is omitted, hacluster sets it.
+pub(crate) fn wal_level(inventory: &Inventory) -> Vec<Problem> {
+    let level = inventory.postgres.parameters.get("wal_level").map(Scalar::to_string);
+    let level = level.filter(|level| {
+        !inventory.postgres.slot.is_empty() && !level.trim_matches('"').eq_ignore_ascii_case("logical")
+    });
+    let problem = |level: String| {
+        let message = format!("`wal_level` is {level}, but logical replication slots require \"logical\"");
+        inventory.problem(CODE, "postgres.parameters.wal_level", message).help("remove the line")
+    };
+    level.into_iter().map(problem).collect()
+}

@@ -1,0 +1,115 @@
+//! The users, databases, extensions, grants and `pg_hba` rules of one `PostgreSQL` instance, as lists for
+//! playbooks to iterate over. They include the objects that the instance's component adds.
+
+use serde_json::{Value, json};
+
+use super::objects::{PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresUser};
+use crate::inventory::table::Table as _;
+use crate::inventory::tables::Tables;
+
+/// The superuser that exists in every instance.
+const SUPERUSER: &str = "postgres";
+
+pub(crate) struct Contents {
+    instance: PostgresInstance,
+    users: Vec<PostgresUser>,
+    databases: Vec<PostgresDatabase>,
+    grants: Vec<PostgresGrant>,
+    hba: Vec<PostgresHba>,
+}
+
+impl Contents {
+    pub(crate) fn of(tables: &Tables, instance: PostgresInstance) -> Self {
+        let postgres = &tables.postgres;
+        let (owner, database) = timescaledb_defaults(tables, instance).unzip();
+        let users = postgres.user.iter().filter(|item| item.instance == instance).cloned();
+        let databases = postgres.database.iter().filter(|item| item.instance == instance).cloned();
+        Self {
+            instance,
+            users: owner.into_iter().chain(users).collect(),
+            databases: database.into_iter().chain(databases).collect(),
+            grants: postgres.grant.iter().filter(|item| item.instance == instance).cloned().collect(),
+            hba: postgres.hba.iter().filter(|item| item.instance == instance).cloned().collect(),
+        }
+    }
+
+    /// Returns each list with its name, in the form that playbook steps use.
+    pub(crate) fn lists(&self) -> [(&'static str, Value); 5] {
+        [
+            ("users", self.users.iter().map(user).collect()),
+            ("databases", self.databases.iter().map(database).collect()),
+            ("extensions", self.databases.iter().flat_map(|database| self.extensions(database)).collect()),
+            ("grants", self.grants.iter().map(|grant| self.grant(grant)).collect()),
+            ("hba", self.hba.iter().map(|rule| Value::from(rule.line())).collect()),
+        ]
+    }
+
+    /// Returns the extensions of `database`. In the `TimescaleDB` instance they always include `timescaledb`.
+    fn extensions(&self, database: &PostgresDatabase) -> Vec<Value> {
+        let implied = (self.instance == PostgresInstance::Timescaledb)
+            .then_some(PostgresInstance::Timescaledb.as_str());
+        let declared = database.extensions.iter().map(|name| &**name).filter(|name| Some(*name) != implied);
+        implied
+            .into_iter()
+            .chain(declared)
+            .map(|name| json!({ "database": database.name, "name": name }))
+            .collect()
+    }
+
+    fn grant(&self, grant: &PostgresGrant) -> Value {
+        let database = self.databases.iter().find(|database| database.name == grant.database);
+        json!({
+            "user": grant.user,
+            "database": grant.database,
+            "schema": grant.schema.as_deref().unwrap_or_default(),
+            "on": grant.target(),
+            "privileges": grant.expanded_privileges().join(" "),
+            "owner": database.map_or(SUPERUSER, |database| &*database.owner),
+        })
+    }
+}
+
+/// Returns the owner and database that `[timescaledb]` configures, if `instance` is that instance.
+fn timescaledb_defaults(
+    tables: &Tables,
+    instance: PostgresInstance,
+) -> Option<(PostgresUser, PostgresDatabase)> {
+    let setting = |key: &str| tables.setting(&format!("timescaledb.{key}"))?.as_str();
+    let (owner, database) = (setting("owner")?, setting("database")?);
+    let password = Some(setting("password")?.into());
+    let user = PostgresUser { name: owner.into(), password, instance, ..PostgresUser::defaults() };
+    let database = PostgresDatabase {
+        name: database.into(),
+        owner: owner.into(),
+        instance,
+        ..PostgresDatabase::defaults()
+    };
+    (instance == PostgresInstance::Timescaledb).then_some((user, database))
+}
+
+fn user(user: &PostgresUser) -> Value {
+    let attributes = [
+        ("login", user.login),
+        ("superuser", user.superuser),
+        ("createdb", user.createdb),
+        ("createrole", user.createrole),
+        ("replication", user.replication),
+    ];
+    let attributes: Vec<&str> = attributes.iter().filter(|(_, on)| *on).map(|(name, _)| *name).collect();
+    let groups: Vec<&str> = user.member_of.iter().map(|group| &**group).collect();
+    json!({
+        "name": user.name,
+        "password": user.password.as_ref().map_or("", |secret| secret.name()),
+        "attributes": attributes.join(" "),
+        "connection_limit": limit(user.connection_limit),
+        "member_of": groups.join(" "),
+    })
+}
+
+fn database(database: &PostgresDatabase) -> Value {
+    json!({ "name": database.name, "owner": database.owner, "connection_limit": limit(database.connection_limit) })
+}
+
+fn limit(limit: Option<u32>) -> i64 {
+    limit.map_or(-1, i64::from)
+}

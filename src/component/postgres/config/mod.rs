@@ -1,0 +1,138 @@
+//! The `[postgres]` table of the inventory, which also configures Patroni.
+//!
+//! `objects` has the nested tables for users, databases and the like, and `contents` turns them into
+//! template variables. `existing` converts the settings of an existing cluster into these tables.
+
+pub(crate) mod contents;
+pub mod existing;
+pub mod objects;
+
+use std::collections::BTreeMap;
+
+use crate::inventory::table::table;
+use crate::inventory::time_count::Seconds;
+use crate::inventory::value::Switch;
+use crate::inventory::value::address::Cidr;
+use crate::inventory::value::choice::{Scalar, choice};
+use crate::inventory::value::major::Major;
+use crate::inventory::value::text::HostPath;
+use objects::{PostgresDatabase, PostgresGrant, PostgresHba, PostgresInstance, PostgresSlot, PostgresUser};
+
+choice! {
+    /// A timing preset, which trades failure detection speed against tolerance of network jitter.
+    Preset: "\"normal\" or \"fast\"" { Normal = "normal", Fast = "fast" }
+    /// The source of the `PostgreSQL` and Patroni packages.
+    Packages: "\"debian\" or \"pgdg\"" { Debian = "debian", Pgdg = "pgdg" }
+    /// The distributed configuration store (DCS) that holds Patroni's leader lock.
+    Dcs: "\"etcd\"" { Etcd = "etcd" }
+    /// How the standbys that must confirm a commit are chosen.
+    SynchronousMode: "\"priority\" or \"quorum\"" { Priority = "priority", Quorum = "quorum" }
+    /// Use of a hardware or software watchdog by Patroni.
+    Watchdog: "\"automatic\", \"required\" or \"off\"" {
+        Automatic = "automatic", Required = "required", Off = "off",
+    }
+}
+
+table! {
+    /// `[postgres]`
+    Postgres {
+        /// enable the component; true if the table is present
+        enabled: Switch;
+        /// major version, 14 to 18
+        version: Major = Major::default();
+        /// package source: "debian" for the node's distribution, "pgdg" for the PostgreSQL project's
+        /// repository
+        packages: Packages = Packages::Debian;
+        /// PostgreSQL port
+        port: u16 = 5432;
+        /// port of Patroni's REST API
+        rest_port: u16 = 8008;
+        /// distributed configuration store that holds Patroni's leader lock
+        dcs: Dcs = Dcs::Etcd;
+        /// timing preset: "normal" tolerates network jitter, "fast" fails over sooner
+        preset: Preset = Preset::Normal;
+        /// TTL of the leader lock; the default depends on `preset`
+        ttl: Option<Seconds>;
+        /// interval between runs of Patroni's HA loop; the default depends on `preset`
+        loop_wait: Option<Seconds>;
+        /// time for which Patroni retries etcd and PostgreSQL operations; the default depends on `preset`
+        retry_timeout: Option<Seconds>;
+        /// use synchronous replication: commits wait for a standby while one is available
+        synchronous: bool = false;
+        /// with `synchronous`: "priority" waits for the standbys that Patroni chose, "quorum" for the fastest ones
+        synchronous_mode: SynchronousMode = SynchronousMode::Priority;
+        /// with `synchronous`: commits block while no standby is available
+        synchronous_mode_strict: bool = false;
+        /// with `synchronous`: number of standbys that must confirm a commit
+        synchronous_node_count: u32 = 1;
+        /// maximum replication lag in bytes at which a replica can be promoted
+        maximum_lag_on_failover: u64 = 33_554_432;
+        /// maximum number of connections; the same on every member
+        max_connections: u32 = 100;
+        /// additional PostgreSQL parameters
+        parameters: BTreeMap<String, Scalar>;
+        /// install and preload the TimescaleDB extension on every member; implied if a database declares it
+        timescaledb: bool = false;
+        /// networks that may connect; defaults to the LAN and the pod network
+        allow: Vec<Cidr>;
+        /// whether a watchdog resets the node if Patroni hangs
+        watchdog: Watchdog = Watchdog::Automatic;
+        /// data directory; /var/lib/postgresql/VERSION/CLUSTER by default
+        data: Option<HostPath>;
+        /// roles to create and keep as declared
+        user: Vec<PostgresUser>;
+        /// databases to create; they are never dropped
+        database: Vec<PostgresDatabase>;
+        /// privileges of users on databases that they do not own
+        grant: Vec<PostgresGrant>;
+        /// `pg_hba.conf` rules, placed before the default rules
+        hba: Vec<PostgresHba>;
+        /// logical replication slots that survive a switchover
+        slot: Vec<PostgresSlot>;
+    }
+}
+
+impl Postgres {
+    /// Returns true if a user, database or grant is declared for the Patroni cluster.
+    pub fn declares_objects(&self) -> bool {
+        let is_cluster = |instance: PostgresInstance| instance == PostgresInstance::Cluster;
+        self.user.iter().any(|user| is_cluster(user.instance))
+            || self.database.iter().any(|database| is_cluster(database.instance))
+            || self.grant.iter().any(|grant| is_cluster(grant.instance))
+    }
+}
+
+/// The timing values of a preset, chosen from lab measurements. Patroni's are in seconds, etcd's in
+/// milliseconds, and the VRRP interval is in hundredths of a second.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Timing {
+    pub ttl: u32,
+    pub loop_wait: u32,
+    pub retry_timeout: u32,
+    pub heartbeat_interval: u32,
+    pub election_timeout: u32,
+    pub vrrp_advert: u32,
+}
+
+impl Preset {
+    pub fn timing(self) -> Timing {
+        match self {
+            Self::Normal => Timing {
+                ttl: 30,
+                loop_wait: 5,
+                retry_timeout: 10,
+                heartbeat_interval: 200,
+                election_timeout: 2000,
+                vrrp_advert: 100,
+            },
+            Self::Fast => Timing {
+                ttl: 20,
+                loop_wait: 5,
+                retry_timeout: 5,
+                heartbeat_interval: 100,
+                election_timeout: 1000,
+                vrrp_advert: 30,
+            },
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Connection URLs for the databases in the inventory. They are computed without connecting to a
+//! host, and never contain a password.
+
+use serde_json::{Value, json};
+
+use crate::component::postgres::config::objects::{PostgresDatabase, PostgresInstance};
+use crate::error::{Failure, Reason};
+use crate::report::ui::Ui;
+use crate::workspace::world::World;
+
+/// Prints the URL of each database and the command that shows its owner's password.
+pub(crate) fn print_urls(ui: &Ui, world: &World) -> Result<(), Failure> {
+    let inventory = &world.inventory;
+    if inventory.postgres.database.is_empty() {
+        let failure = Failure::new(Reason::Usage, "the inventory declares no database");
+        return Err(failure.hint("add [[postgres.database]] with a name and an owner"));
+    }
+    let context = inventory.context();
+    for database in &inventory.postgres.database {
+        let url = database_url(world, database);
+        let user = context["postgres"]["user"].as_array().into_iter().flatten();
+        let is_owner =
+            |user: &&Value| user["name"] == *database.owner && user["instance"] == database.instance.as_str();
+        let user = user.clone().find(is_owner);
+        let secret = user
+            .and_then(|user| user["password"].as_str())
+            .unwrap_or("postgres.superuser")
+            .trim_start_matches("secret://");
+        ui.json(&json!({ "type": "dsn", "database": &*database.name, "url": url, "secret": secret }))?;
+        ui.print(&format!("{url}\n  password: hacluster secrets get {secret}\n"))?;
+    }
+    Ok(())
+}
+
+/// Returns the URL for connecting to the primary as the superuser, without a password.
+pub(crate) fn superuser_url(world: &World) -> String {
+    primary_url(world, "postgres", "postgres")
+}
+
+fn database_url(world: &World, database: &PostgresDatabase) -> String {
+    if database.instance == PostgresInstance::Cluster {
+        return primary_url(world, &database.owner, &database.name);
+    }
+    let instance = database.instance.as_str();
+    let port = &world.inventory.context()[instance]["port"];
+    let host = world
+        .hosts
+        .iter()
+        .find(|host| host.has(instance))
+        .map_or("HOST".to_owned(), |host| host.address.to_string());
+    format!("postgresql://{}@{host}:{port}/{}?sslmode=require", database.owner, database.name)
+}
+
+/// Returns a URL that reaches the primary: through the VIP if there is one, and otherwise by
+/// listing all members for the client to try.
+fn primary_url(world: &World, user: &str, database: &str) -> String {
+    let port = world.inventory.postgres.port;
+    let members = world.hosts.iter().filter(|host| host.has("postgres"));
+    let members: Vec<String> = members.map(|host| format!("{}:{port}", host.address)).collect();
+    let (hosts, extra_options) = match world.inventory.vip.database {
+        Some(vip) => (format!("{vip}:{port}"), ""),
+        None => (members.join(","), "&target_session_attrs=read-write"),
+    };
+    format!("postgresql://{user}@{hosts}/{database}?sslmode=require{extra_options}")
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cmd::tests::load_workspace;
+
+    #[test]
+    fn url_uses_the_vip_or_the_host_of_the_instance() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join("cluster.toml");
+        let more = r#"
+            [[postgres.user]]
+            name = "shop"
+            [[postgres.database]]
+            name = "shop"
+            owner = "shop"
+            [[postgres.user]]
+            name = "shop"
+            instance = "timescaledb"
+            [[postgres.database]]
+            name = "heat"
+            owner = "shop"
+            instance = "timescaledb"
+        "#;
+        std::fs::write(&file, include_str!("../../../../inventories/lab.toml").to_owned() + more).unwrap();
+        let world = load_workspace(file);
+        let url = super::database_url(&world, &world.inventory.postgres.database[0]);
+        assert_eq!(url, "postgresql://shop@192.168.15.200:5432/shop?sslmode=require");
+        let url = super::database_url(&world, &world.inventory.postgres.database[1]);
+        assert_eq!(url, "postgresql://shop@192.168.15.101:5433/heat?sslmode=require");
+    }
+}

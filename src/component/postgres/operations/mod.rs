@@ -1,0 +1,7 @@
+//! Operations that commands perform on PostgreSQL itself, outside a plan.
+//!
+//! `dsn` computes connection URLs, and `upgrade` builds the script for a major upgrade. Operations on the
+//! members of the cluster are in `patroni::operations`, and restores are in `pgbackrest::operations`.
+
+pub(crate) mod dsn;
+pub(crate) mod upgrade;

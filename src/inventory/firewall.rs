@@ -1,0 +1,40 @@
+//! The `[firewall]` table.
+
+use super::table::table;
+use super::value::Switch;
+use super::value::address::Cidr;
+use super::value::choice::choice;
+use super::value::text::Name;
+
+choice! {
+    /// The transport protocol of a port.
+    Transport: "\"tcp\" or \"udp\"" { Tcp = "tcp", Udp = "udp" }
+}
+
+table! {
+    /// `[firewall]`: traffic that is not explicitly allowed is dropped.
+    Firewall {
+        /// enable the component; true if the table is present
+        enabled: Switch;
+        /// networks that may connect over SSH; any by default, to avoid locking you out
+        ssh_from: Vec<Cidr>;
+        /// networks that may reach every port, such as a management VPN
+        trust: Vec<Cidr>;
+        /// additional ports to open
+        allow: Vec<FirewallAllow>;
+    }
+}
+
+table! {
+    /// `[[firewall.allow]]`: a port of a service that hacluster does not manage.
+    FirewallAllow {
+        /// port to open
+        port: u16;
+        /// "tcp" or "udp"
+        protocol: Transport = Transport::Tcp;
+        /// source network to allow; any by default
+        from: Option<Cidr>;
+        /// nodes on which to open the port; all by default
+        hosts: Vec<Name>;
+    }
+}

@@ -1,0 +1,125 @@
+//! The list of inventory rules. `inventory::check` describes the conventions that they follow.
+
+use crate::component::etcd::checks as etcd;
+use crate::component::ingress::checks as ingress;
+use crate::component::k3s::checks as k3s;
+use crate::component::metallb::checks as metallb;
+use crate::component::patroni::checks as patroni;
+use crate::component::postgres::checks as postgres;
+use crate::inventory::Inventory;
+use crate::inventory::check::free::FreeAddresses;
+use crate::inventory::check::{
+    acknowledged, addresses, cluster, components, firewall, jump, limits, names, ports, references, sites,
+    timing, unused_keys, vip,
+};
+use crate::problem::Problem;
+
+/// A pure check that returns no problems if the inventory satisfies it.
+type Rule = fn(&Inventory) -> Vec<Problem>;
+
+/// A rule whose hint suggests an unused address.
+type AddressRule = fn(&Inventory, &FreeAddresses<'_>) -> Vec<Problem>;
+
+const ADDRESS_RULES: &[AddressRule] = &[
+    addresses::duplicates,
+    addresses::outside_subnet,
+    vip::missing_database_vip,
+    vip::used_by_node,
+    vip::duplicates,
+    vip::outside_subnet,
+    vip::in_dhcp_range,
+    vip::kubernetes_router_id,
+];
+
+const RULES: &[Rule] = &[
+    names::duplicates,
+    names::reserved,
+    addresses::unusable,
+    addresses::wrong_subnet,
+    addresses::in_dhcp_range,
+    vip::router_id,
+    sites::duplicate_names,
+    sites::overlapping_subnets,
+    sites::candidates_outside_vip_lan,
+    metallb::contains_used_address,
+    metallb::in_dhcp_range,
+    metallb::outside_subnet,
+    metallb::missing_ingress_vip,
+    k3s::overlapping_k3s_networks,
+    cluster::no_nodes,
+    etcd::single_node,
+    etcd::etcd_layout,
+    etcd::too_many_members,
+    k3s::even_k3s_servers,
+    patroni::candidates::no_failover_candidate,
+    references::unknown_nodes,
+    references::unknown_roles,
+    references::missing_components,
+    references::missing_roles,
+    components::unknown_tags,
+    components::missing_dependencies,
+    components::declared_validations,
+    unused_keys::warnings,
+    metallb::servicelb_conflict,
+    k3s::missing_kubernetes_roles,
+    ingress::single_ingress_replica,
+    ingress::certificate_without_hostnames,
+    ports::conflicts,
+    ports::in_node_port_range,
+    ports::etcd_port_overflow,
+    ports::below_1024,
+    firewall::trusts_all_addresses,
+    firewall::blocked_jump_host,
+    firewall::redundant_rules,
+    firewall::empty_host_lists,
+    patroni::timing::patroni_minima,
+    patroni::timing::patroni_ttl,
+    etcd::timing,
+    timing::ssh,
+    jump::through_itself,
+    jump::repeated_hops,
+    limits::zero_limits,
+    cluster::schema_version,
+    patroni::candidates::synchronous_nas,
+    patroni::synchronous::options_without_mode,
+    patroni::synchronous::standby_count,
+    patroni::synchronous::unused_nosync,
+    patroni::synchronous::local_commits,
+    patroni::candidates::low_lag_limit,
+    postgres::parameters::managed,
+    postgres::parameters::unknown_names,
+    postgres::parameters::bad_values,
+    postgres::parameters::unknown_time_zones,
+    postgres::parameters::below_patroni_minimum,
+    postgres::server_parameters::names_and_values,
+    postgres::parameter_words::unknown_keywords,
+    postgres::parameter_words::conflicting_date_styles,
+    postgres::relations::reserved_connections,
+    postgres::relations::wal_size,
+    postgres::objects::duplicates,
+    postgres::objects::reserved,
+    postgres::objects::unknown_references,
+    postgres::objects::membership_cycles,
+    postgres::objects::passwords,
+    postgres::target_server::disabled_servers,
+    postgres::grants::errors,
+    postgres::slots::names,
+    postgres::slots::unknown_databases,
+    postgres::slots::wal_level,
+    postgres::hba::methods,
+    postgres::hba::addresses,
+    postgres::hba::unknown_references,
+    postgres::hba::without_tls,
+    postgres::failover::forbidden_parameters,
+    postgres::directories::overlapping,
+    postgres::directories::package_homes,
+    postgres::directories::user_homes,
+    acknowledged::known_codes,
+];
+
+/// Runs every rule and returns all errors and warnings.
+pub(crate) fn all(inventory: &Inventory) -> Vec<Problem> {
+    let free = FreeAddresses::new(inventory);
+    let addresses = ADDRESS_RULES.iter().flat_map(|rule| rule(inventory, &free));
+    addresses.chain(RULES.iter().flat_map(|rule| rule(inventory))).collect()
+}

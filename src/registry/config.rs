@@ -1,0 +1,9 @@
+//! The product settings that the engine needs for template variables, secret references, drafts and
+//! package sources.
+
+pub(crate) use crate::component::ingress::config::Certificate;
+pub(crate) use crate::component::k3s::config::reserved_memory::reserved_memory;
+pub(crate) use crate::component::postgres::config::Packages;
+pub(crate) use crate::component::postgres::config::contents::Contents;
+pub(crate) use crate::component::postgres::config::existing::Found;
+pub(crate) use crate::component::postgres::config::objects::{PostgresInstance, PostgresUser, password_of};
