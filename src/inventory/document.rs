@@ -21,7 +21,7 @@ use super::legacy::Legacy;
 use super::reader::Reader;
 use super::syntax::{encoding, line_end};
 use super::tables::Tables;
-use super::{redact, syntax};
+use super::{literal_secrets, syntax};
 
 const INVENTORY: encoding::Wanted = encoding::Wanted {
     what: "an inventory",
@@ -47,7 +47,7 @@ pub(super) fn read(
         Err(problem) => return (None, vec![problem]),
     };
     let mended = line_end::replace_bare_cr(text);
-    let (text, found) = redact::redact(mended.as_ref().map_or(text, |(text, _)| text));
+    let (text, found) = literal_secrets::redact(mended.as_ref().map_or(text, |(text, _)| text));
     let source = Source::new(name, text);
     let mut early: Vec<Problem> = mended.map(|(_, at)| line_end::problem(&source, at)).into_iter().collect();
     for secret in found.into_iter().take(MAX_PROBLEMS) {

@@ -11,16 +11,16 @@ pub(super) const PKI: &str = "pki";
 
 /// The attributes of a node that determine its default roles.
 pub(super) struct NodeAttributes<'a> {
-    pub(crate) name: &'a Name,
+    pub(super) name: &'a Name,
     pub(super) tags: &'a [Name],
-    pub(crate) address: Ipv4Addr,
+    pub(super) address: Ipv4Addr,
     /// Position in the file, from 0.
-    pub(crate) index: usize,
-    pub(crate) is_nas: bool,
+    pub(super) index: usize,
+    pub(super) is_nas: bool,
 }
 
 /// A role, and a predicate for the nodes that have it by default.
-pub(crate) type Rule = (&'static str, fn(&BuiltIn, &NodeAttributes<'_>) -> bool);
+pub(super) type Rule = (&'static str, fn(&BuiltIn, &NodeAttributes<'_>) -> bool);
 
 /// The built-in roles, in dependency order.
 pub(super) const RULES: &[Rule] = &[
@@ -49,6 +49,6 @@ pub(super) const RULES: &[Rule] = &[
 pub(crate) const IN_KUBERNETES: [&str; 4] = ["k3s_node", "metallb", "ingress", "cloudflare"];
 
 /// Returns the names of the built-in roles.
-pub(crate) fn names() -> impl Iterator<Item = &'static str> + Clone {
+pub(super) fn names() -> impl Iterator<Item = &'static str> + Clone {
     RULES.iter().map(|(role, _)| *role)
 }

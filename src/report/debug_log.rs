@@ -12,8 +12,9 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 
 use super::sanitize::sanitize_line;
+use crate::redact::SecretMask;
 use crate::redact::redact_text;
-use crate::secrets::{SecretMask, Secrets};
+use crate::secrets::Secrets;
 
 /// The masks of all secrets that this process has loaded or generated.
 static MASKS: Mutex<Vec<SecretMask>> = Mutex::new(Vec::new());

@@ -9,13 +9,11 @@
 //! takes three such applies, one for each `CaRotationStage`.
 //!
 //! `SecretsStore` keeps the file next to the inventory, in plaintext or encrypted with age.
-//! `SecretMask` removes secret values from output, and `Salvage` rebuilds a lost file from the
+//! `Secrets::mask` removes secret values from output, and `Salvage` rebuilds a lost file from the
 //! hosts. No error message includes a secret value.
 
 mod generation;
 mod file_format;
-mod forms;
-mod mask;
 mod recovery;
 mod store;
 mod ca_rotation;
@@ -26,13 +24,13 @@ use rand::distr::{Alphanumeric, SampleString as _};
 
 pub use ca_rotation::{CaRotation, CaRotationStage};
 pub use generation::generation_number;
-pub use mask::SecretMask;
 pub use recovery::Salvage;
 pub use store::{DecryptionPaths, SecretsFileForm, SecretsStore};
 
 use crate::age::AgeError;
 use crate::format_version::{NewerFormat, UPGRADE_HINT};
 use crate::pki::{CertificateAuthority, PkiError};
+use crate::redact::SecretMask;
 use crate::secret::Secret;
 
 /// The built-in secrets, which are generated when the file is created.

@@ -18,8 +18,9 @@ use crate::inventory::{self, Host, Inventory, InventoryDraft, VirtualRouter};
 use crate::plan::{ObservedState, Planner, Selection, Selector};
 use crate::playbook::{self, Playbook};
 use crate::problem::{Problem, Problems};
+use crate::redact::SecretMask;
 use crate::render::Renderer;
-use crate::secrets::{SecretMask, Secrets, SecretsStore};
+use crate::secrets::{Secrets, SecretsStore};
 
 /// The inventory, playbooks, templates and secrets, and the resource graph built from them.
 #[derive(Debug)]

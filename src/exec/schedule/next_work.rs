@@ -1,12 +1,16 @@
-//! Selects the next piece of work: which steps can share a batch, and in which order the members of
-//! a group are changed.
+//! Selects the next piece of work: which steps can share a batch, when the members of a group start
+//! together, and in which order they are changed.
+//!
+//! A change that needs confirmation stays in the same batch as the units that it notifies.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use petgraph::algo::has_path_connecting;
 use petgraph::graph::NodeIndex;
 
 use super::Schedule;
 use super::task::{NodeState, Work};
+use crate::expand::Resource;
 use crate::facts::View;
 use crate::graph::GraphNode;
 use crate::group::GroupId;
@@ -250,5 +254,108 @@ impl Schedule<'_> {
             .filter(|(node, _)| !self.state(*node).has_ended() && !self.needs_no_work(*node))
             .filter(|(_, index)| self.rolling_group(*index, view) == Some(group))
             .collect()
+    }
+
+    /// Returns the work that starts a group's members, once every member is ready or has dropped
+    /// out.
+    pub(crate) fn next_formation(&self, view: &View) -> Option<Work> {
+        GroupId::ALL.into_iter().find_map(|group| {
+            if self.is_rolling || (group.is_formed(view) && !self.is_group_stopped(group, view)) {
+                return None;
+            }
+            let is_member_unit = |index: usize| {
+                matches!(self.resources[index].kind, Kind::Unit(_))
+                    && !self.resources[index].guest
+                    && self.rolling_group(index, view) == Some(group)
+            };
+            let members: Vec<(NodeIndex, usize)> =
+                self.resource_nodes().filter(|(_, index)| is_member_unit(*index)).collect();
+            let settled =
+                members.iter().all(|(node, _)| self.is_ready(*node) || self.state(*node).has_ended());
+            let steps: Vec<usize> =
+                members.iter().filter(|(node, _)| self.is_ready(*node)).map(|(_, index)| *index).collect();
+            let free = steps.iter().all(|step| !self.busy_hosts.contains(&self.tasks[step].host));
+            (settled && free && !steps.is_empty()).then_some(Work::Form { group, steps })
+        })
+    }
+
+    /// Returns whether the group has data but all of its members are stopped, with no other member
+    /// changes pending. The members must then start together, because a single member would wait
+    /// for the others.
+    pub(crate) fn is_group_stopped(&self, group: GroupId, view: &View) -> bool {
+        if !group.is_formed(view) || group.is_healthy(view) {
+            return false;
+        }
+        let is_member = |resource: &Resource| {
+            resource.group == Some(group) && resource.rolling && resource.makes_member()
+        };
+        let steps = self.resource_nodes().filter(|(_, index)| is_member(&self.resources[*index]));
+        let (units, others): (Vec<_>, Vec<_>) =
+            steps.partition(|(_, index)| matches!(self.resources[*index].kind, Kind::Unit(_)));
+        let is_stopped = |(node, index): &(NodeIndex, usize)| {
+            self.tasks.get(index).is_some_and(|task| task.starts_unit) && !self.state(*node).has_succeeded()
+        };
+        units.iter().any(is_stopped)
+            && units.iter().all(|unit| is_stopped(unit) || !self.tasks.contains_key(&unit.1))
+            && others.iter().all(|(_, index)| self.tasks.get(index).is_none_or(|task| !task.has_change))
+    }
+
+    /// Returns whether a change that needs confirmation must wait, because a unit that it notifies
+    /// cannot join the batch yet.
+    ///
+    /// If the change were confirmed before the unit loaded it, a power failure in between would
+    /// activate an untested change with nothing to revert it.
+    pub(crate) fn must_wait_for_notified_unit(&self, index: usize) -> bool {
+        self.resources[index].confirm
+            && self.resource_nodes().find(|(_, other)| *other == index).is_some_and(|(node, _)| {
+                let mut units = self.notified_units(index);
+                units.any(|unit| self.is_blocked(unit, node))
+            })
+    }
+
+    /// Returns whether the step's dependents must go into a later batch. This holds for serial
+    /// steps, except those that need confirmation, whose units must follow in the same batch.
+    pub(crate) fn ends_batch(&self, index: usize) -> bool {
+        self.tasks.get(&index).is_some_and(|task| task.is_serial) && !self.resources[index].confirm
+    }
+
+    /// Returns the waiting units on the same host that the step notifies.
+    fn notified_units(&self, index: usize) -> impl Iterator<Item = NodeIndex> {
+        let step = &self.resources[index];
+        let is_notified = |other: usize| match &self.resources[other].kind {
+            Kind::Unit(unit) if self.resources[other].hosts == step.hosts => {
+                let name = unit.full_name();
+                step.notifies.iter().any(|(notified, _)| *notified == name)
+            }
+            _ => false,
+        };
+        self.resource_nodes()
+            .filter(move |(node, other)| {
+                is_notified(*other) && *self.state(*node) == NodeState::Waiting && !self.needs_no_work(*node)
+            })
+            .map(|(node, _)| node)
+    }
+
+    /// Returns whether `unit` has an unfinished dependency that neither depends on `change` nor can
+    /// join its batch.
+    fn is_blocked(&self, unit: NodeIndex, change: NodeIndex) -> bool {
+        let (mut stack, mut seen) = (vec![unit], BTreeSet::new());
+        while let Some(node) = stack.pop() {
+            for (from, edge) in self.graph.predecessors(node) {
+                let depends_on_change = || has_path_connecting(&self.graph.dag, change, from, None);
+                if self.is_satisfied(from, edge, node) || !seen.insert(from) || depends_on_change() {
+                    continue;
+                }
+                if !self.needs_no_work(from) && !self.needs_confirmation(from) {
+                    return true;
+                }
+                stack.push(from);
+            }
+        }
+        false
+    }
+
+    fn needs_confirmation(&self, node: NodeIndex) -> bool {
+        matches!(self.graph.dag[node], GraphNode::Resource(index) if self.resources[index].confirm)
     }
 }

@@ -10,7 +10,7 @@ use super::fake_host::MEMBER_URL;
 use super::fake_patroni::FakePatroni;
 use super::test_cluster::TestCluster;
 use crate::exec::event::Outcome;
-use crate::exec::worker::crash_loop::CrashLoop;
+use crate::exec::worker::health_poll::CrashLoop;
 use crate::group::GroupId;
 
 /// Returns a cluster with Patroni on both hosts and a changed file. `on_change` is the unit's

@@ -1,46 +1,58 @@
-//! The worker, which performs the work that the scheduler selects. It sends batches, collects step
-//! results and probes the host again, because a step counts as changed only if the new probe
-//! confirms it.
+//! The worker, which performs the work that the scheduler selects.
+//!
+//! One [`Worker`] is shared by all concurrent work of a run, and `perform` is its entry point. This file
+//! has the path of a batch: upload the bundle files, record the batch in the journal, send it, confirm a
+//! change that could lock hacluster out, and verify the result. The other modules build on that path:
+//!
+//! - `group_steps` starts members, changes them one at a time and waits at gates.
+//! - `health_poll` probes the groups for those waits.
+//! - `rollback` reverts changes that make a service unhealthy.
+//! - `ledgers` records ownership and finishes the run.
+//!
+//! A step counts as changed only if a new probe shows no difference. Unless a new connection confirms a
+//! change that could lock hacluster out, the host reverts it when a timer expires or at its next boot.
+//! No lock on the worker's state is held across an `await`.
 
-pub(crate) mod config_rollback;
-pub(crate) mod confirm;
-pub(crate) mod crash_loop;
-pub(crate) mod disruption_budget;
-pub(crate) mod finish;
 pub(crate) mod group_steps;
 pub(crate) mod health_poll;
 pub(crate) mod ledgers;
-pub(crate) mod repair;
-pub(crate) mod rolling_restart;
-pub(crate) mod unit_rollback;
-pub(crate) mod upload_bundle;
-pub(crate) mod verify;
+mod rollback;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use data_encoding::HEXLOWER;
+use tokio::time::{sleep, sleep_until};
 
 use super::batch::BatchStep;
 use super::batch::compose::ordered_batch;
+use super::batch::revert_timer::{REVERT_SECONDS, confirm_script};
 use super::batch::runner::BatchRunner;
 use super::batch::step_result::{StepResult, failure_message};
 use super::connections::RunConnections;
 use super::event::{Event, EventSink, Outcome};
 use super::freshness::ProbeFreshness;
-use super::journal::{self, Journal, JournalRecord};
+use super::gather::probe_all;
+use super::journal;
+use super::journal::{Journal, JournalRecord};
 use super::lock::ClusterLock;
 use super::mutex::lock;
 use super::schedule::task::Work;
 use super::step_action::StepAction;
 use super::summary::{RunSummary, now};
+use super::upload::Upload;
 use crate::facts::{Needs, View};
 use crate::plan::{Assessment, ObservedState, Planner, Selection};
-use crate::resource::Change;
+use crate::redact::redact_value;
+use crate::resource::{BundleFile, Change, FieldChange, is_sensitive_field};
 use crate::secrets::Secrets;
+use crate::transport::Connection;
 
 /// The state that all concurrent work of a run shares. Resources are identified by their index.
 pub(super) struct Worker<'a> {
@@ -77,6 +89,28 @@ pub(super) struct Worker<'a> {
     /// Whether the run has been stopped, so that no new work may start.
     pub is_stopped: AtomicBool,
     pub sink: Arc<dyn EventSink>,
+}
+
+/// The size of one upload chunk.
+const CHUNK_BYTES: u64 = 4 << 20;
+
+/// The pause before each connection attempt, in tenths of a second. There are few attempts because
+/// sshd penalizes clients for refused logins.
+const PAUSES: [u64; 4] = [0, 20, 40, 80];
+const TENTH: Duration = if cfg!(test) { Duration::from_millis(1) } else { Duration::from_millis(100) };
+/// The number of attempts, 2 s apart, to reach a host after its revert timer has expired.
+const ATTEMPTS_AFTER_REVERT: u32 = 15;
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Runs the confirmation script over a new connection and returns its output.
+async fn try_confirm(link: &Arc<Connection>, id: &str) -> Result<String, String> {
+    let fresh = link.reopen().await.map_err(|error| error.to_string())?;
+    let output =
+        fresh.run(&confirm_script(id), CONFIRM_TIMEOUT, None).await.map_err(|error| error.to_string())?;
+    if !output.success() {
+        return Err(output.redacted_error_text());
+    }
+    Ok(output.stdout_text().trim().to_owned())
 }
 
 impl Worker<'_> {
@@ -258,6 +292,191 @@ impl Worker<'_> {
         self.freshness.record_change();
         results.map_err(|error| error.to_string())
     }
+
+    /// Uploads the files that `steps` need and that the bundle contains.
+    pub(super) async fn upload_bundle_files(
+        &self,
+        host: &str,
+        steps: &[(usize, Vec<usize>)],
+    ) -> Result<(), String> {
+        let Some(bundle) = &self.bundle else { return Ok(()) };
+        for (index, _) in steps {
+            let Some(assessment) = self.assessment(*index) else { continue };
+            for bundle_file in assessment.kind.manage().required_bundle_files(&assessment.change) {
+                let file = bundle.join(&bundle_file.file);
+                if file.is_file() {
+                    self.upload_file(host, &file, &bundle_file).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn upload_file(&self, host: &str, file: &Path, bundle_file: &BundleFile) -> Result<(), String> {
+        let read_error = |error: std::io::Error| format!("{}: {error}", file.display());
+        let link = self.connections.get(host).ok_or_else(|| format!("{host} is no longer connected"))?;
+        let mut source = File::open(file).map_err(read_error)?;
+        let total = source.metadata().map_err(read_error)?.len();
+        let (mut upload, mut sent) = (Upload::start(&link, &bundle_file.file).await?, 0);
+        loop {
+            let mut chunk = Vec::new();
+            source.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(read_error)?;
+            if chunk.is_empty() {
+                return upload.finish().await;
+            }
+            sent += chunk.len();
+            upload.send(chunk).await?;
+            let what = format!("uploading {}, {} of {} MiB", bundle_file.source, sent >> 20, total >> 20);
+            self.sink.event(Event::Progress { host: host.to_owned(), what });
+        }
+    }
+
+    /// Confirms the change `id`, whose revert timer started at `armed_at` or slightly later. Fails
+    /// if the host reverted the change or stays unreachable.
+    pub(super) async fn confirm_change(&self, host: &str, id: &str, armed_at: Instant) -> Result<(), String> {
+        let link = self.connections.get(host).ok_or("the node is not connected")?;
+        let mut why = String::new();
+        for pause in PAUSES {
+            sleep(TENTH * u32::try_from(pause).unwrap_or(u32::MAX)).await;
+            match try_confirm(&link, id).await {
+                Ok(response) => {
+                    return self.handle_confirm_response(
+                        host,
+                        &response,
+                        "the confirmation arrived too late",
+                    );
+                }
+                Err(error) => why = error,
+            }
+        }
+        let seen = format!("cannot open a new connection, so the node will roll back the change: {why}");
+        self.sink.event(Event::waiting(host, seen));
+        sleep_until((armed_at + Duration::from_secs(REVERT_SECONDS + 1)).into()).await;
+        for _ in 0..ATTEMPTS_AFTER_REVERT {
+            if let Ok(response) = try_confirm(&link, id).await {
+                return self.handle_confirm_response(host, &response, &why);
+            }
+            sleep(TENTH * 20).await;
+        }
+        Err(format!(
+            "cannot open a new connection ({why}), and {host} is still unreachable: check its console"
+        ))
+    }
+
+    fn handle_confirm_response(&self, host: &str, response: &str, why: &str) -> Result<(), String> {
+        match response {
+            "reverted" => Err(format!(
+                "cannot open a new connection within {REVERT_SECONDS} s ({why}): \
+                 {host} rolled back the change and is reachable again"
+            )),
+            "confirmed" => {
+                let text = format!("{host}: a new connection succeeded, so the change is confirmed");
+                self.sink.event(Event::Note { text });
+                Ok(())
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Probes the applied resources again and returns `Changed` for each that no longer differs, or
+    /// `Failed` otherwise.
+    pub(super) async fn verify(&self, host: &str, indices: &[usize]) -> Vec<(usize, Outcome)> {
+        let mut outcomes = Vec::new();
+        // A new member has no data until its unit starts, so the gate verifies it instead.
+        let (verifiable, later): (Vec<usize>, Vec<usize>) = indices.iter().partition(|index| {
+            self.assessment(**index).is_none_or(|a| a.change.new_value("start") != Some("first"))
+        });
+        outcomes.extend(later.into_iter().map(|index| (index, Outcome::Changed)));
+        if verifiable.is_empty() {
+            return outcomes;
+        }
+        let (began, all_resources) = (Instant::now(), self.resources_for_final_probe(host, &verifiable));
+        if let Err(why) = self.reprobe(host, all_resources.as_ref().unwrap_or(&verifiable)).await {
+            let why = format!("applied, but the result could not be verified: {why}");
+            outcomes
+                .extend(verifiable.into_iter().map(|index| (index, Outcome::Failed { why: why.clone() })));
+            return outcomes;
+        }
+        if all_resources.is_some() {
+            self.freshness.record_full_probe(host, began);
+        }
+        for index in verifiable {
+            let outcome = match self.reassess(index, host) {
+                Ok(assessment) if assessment.change.is_none() => Outcome::Changed,
+                Ok(assessment) => Outcome::Failed {
+                    why: self.rollback_reason(index, host).unwrap_or_else(|| {
+                        format!(
+                            "applied, but the resource still differs: {}",
+                            describe_difference(&assessment)
+                        )
+                    }),
+                },
+                Err(why) => Outcome::Failed { why },
+            };
+            outcomes.push((index, outcome));
+        }
+        outcomes
+    }
+
+    /// Returns all resources of `host` if probing them now can replace the final probe of the run.
+    /// That requires that no work other than `done` remains on the host, and that no other host can
+    /// affect its facts.
+    fn resources_for_final_probe(&self, host: &str, done: &[usize]) -> Option<Vec<usize>> {
+        let is_pending = |a: &Assessment| a.host == host && a.change.needs_work() && !done.contains(&a.index);
+        if lock(&self.assessments).values().any(is_pending) {
+            return None;
+        }
+        let resources = self.planner.resources;
+        let is_on_host = |index: &usize| resources[*index].hosts.iter().any(|other| other == host);
+        let all: Vec<usize> = (0..resources.len()).filter(is_on_host).collect();
+        self.probe_needs(&all).is_local().then_some(all)
+    }
+
+    fn probe_needs(&self, indices: &[usize]) -> Needs {
+        let mut needs = Needs::default();
+        for index in indices {
+            self.planner.resources[*index].kind.manage().add_needs(&mut needs);
+        }
+        needs
+    }
+
+    /// Probes the facts that `indices` need on `host`, and polls the groups if one of the resources
+    /// depends on group state. Fails if `host` is unreachable.
+    pub(super) async fn reprobe(&self, host: &str, indices: &[usize]) -> Result<(), String> {
+        self.reprobe_after(host, indices, Instant::now()).await
+    }
+
+    /// Like `reprobe`, but reuses a poll of the groups that began after `since`.
+    pub(super) async fn reprobe_after(
+        &self,
+        host: &str,
+        indices: &[usize],
+        since: Instant,
+    ) -> Result<(), String> {
+        let mut resources = indices.iter().map(|index| &self.planner.resources[*index]);
+        let needs_groups = resources.any(|r| r.group.is_some() && (r.rolling || r.once.is_some()));
+        let needs = BTreeMap::from([(host.to_owned(), self.probe_needs(indices))]);
+        let mut gathered = probe_all(&self.connections.probers(), &needs, &()).await;
+        if gathered.failed.contains_key(host) && self.connections.reopen(host).await.is_some() {
+            gathered = probe_all(&self.connections.probers(), &needs, &()).await;
+        }
+        lock(&self.observed).refresh(gathered.ok, &gathered.failed, now());
+        if needs_groups {
+            self.poll_groups_after(since).await;
+        }
+        gathered.failed.remove(host).map_or(Ok(()), |unreachable| Err(unreachable.why))
+    }
+
+    /// Assesses one resource against the current facts and stores the assessment.
+    pub(super) fn reassess(&self, index: usize, host: &str) -> Result<Assessment, String> {
+        let assessment = self
+            .planner
+            .assess(index, host, &lock(&self.observed))
+            .map_err(|problems| problems.to_string())?;
+        lock(&self.actions).extend(StepAction::from_assessment(&assessment).map(|action| (index, action)));
+        lock(&self.assessments).insert(index, assessment.clone());
+        Ok(assessment)
+    }
 }
 
 /// Returns the outcome of a step without an exit status: skipped if a dependency did not succeed,
@@ -267,6 +486,25 @@ fn never_ran_outcome(steps: &[BatchStep], results: &[StepResult], position: usiz
         Some(first) => Outcome::Skipped { because: steps[*first].ids.join(", ") },
         None => {
             Outcome::Failed { why: format!("the step did not run: {}", results[position].lines.join("; ")) }
+        }
+    }
+}
+
+/// Describes the remaining differences of an assessment, without revealing secret values.
+pub(crate) fn describe_difference(assessment: &Assessment) -> String {
+    match &assessment.change {
+        Change::Late(why) | Change::Unreadable(why) | Change::Refused(why) => why.clone(),
+        Change::Remove => "it still exists".to_owned(),
+        change => {
+            let row = |field: &FieldChange| {
+                let FieldChange { name, from, to } = field;
+                if is_sensitive_field(name) {
+                    format!("its {name} differs")
+                } else {
+                    format!("{name} is {:?}, not {:?}", redact_value(name, from), redact_value(name, to))
+                }
+            };
+            change.fields().iter().map(row).collect::<Vec<_>>().join("; ")
         }
     }
 }

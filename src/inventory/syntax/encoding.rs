@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::problem::Problem;
 use crate::span::Source;
 
-use crate::inventory::redact::redact;
+use crate::inventory::literal_secrets::redact;
 
 /// Describes the expected kind of file in error messages.
 #[derive(Debug, Clone, Copy)]

@@ -9,7 +9,6 @@ pub(crate) mod letters;
 pub(crate) mod line;
 pub(crate) mod line_end;
 pub(crate) mod line_errors;
-pub(crate) mod literal;
 pub(crate) mod misfit;
 pub(crate) mod single;
 

@@ -5,49 +5,28 @@
 
 use std::ops::Range;
 
-use super::catalog::Catalog;
-use super::schema::Schema;
-use super::syntax::literal::{string_literals, value_span};
-use crate::redact::{self, Redactor, is_secret_name};
+use super::toml_literal::{string_literals, value_span};
+use super::{Redactor, is_secret_name};
+
+/// Returns true if the schema has a table with the first name, and a key in it with the second.
+pub(crate) type KnownKey = fn(&str, &str) -> bool;
 
 /// A literal secret, with its key and the span that was redacted.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Found {
-    pub(super) key: String,
-    pub(super) span: Range<usize>,
+pub(crate) struct LiteralSecret {
+    pub(crate) key: String,
+    pub(crate) span: Range<usize>,
     /// The enclosing table. Empty if the secret is part of a longer string.
-    table: String,
-}
-
-impl Found {
-    pub(super) fn help(&self, schema: &Schema) -> String {
-        if self.table.is_empty() {
-            return "remove the secret from this string; hacluster stores secrets in a separate file"
-                .to_owned();
-        }
-        if schema.keys(&self.table).iter().any(|key| key.name == self.key && key.expects.contains("://")) {
-            return format!(
-                "write {} = \"secret://name\"; store the value with `hacluster secrets`",
-                self.key
-            );
-        }
-        "remove the secret; hacluster generates its own, which you manage with `hacluster secrets`".to_owned()
-    }
-}
-
-/// Replaces every literal secret with asterisks. Also works on other file formats and on text that is
-/// already redacted.
-pub fn redacted(text: &str) -> String {
-    redact(text).0
+    pub(crate) table: String,
 }
 
 /// Returns the redacted text and the secrets that were found.
-pub(super) fn redact(text: &str) -> (String, Vec<Found>) {
+pub(crate) fn redact_toml(text: &str, is_known_key: KnownKey) -> (String, Vec<LiteralSecret>) {
     let mut found = Vec::new();
     let mut hidden = Vec::new();
     find_private_keys(text, &mut found);
     let (mut start, mut table, mut redactor) = (0, "?", Redactor::default());
-    let mut scan = ListScan { scanned_until: 0, is_terminated: true };
+    let mut scan = ListScan { scanned_until: 0, is_terminated: true, is_known_key };
     for line in text.split_inclusive('\n') {
         let place = start..start + line.len();
         start = place.end;
@@ -94,20 +73,24 @@ fn find_outside_values(redactor: &mut Redactor, line: &str) -> impl Iterator<Ite
     });
     let (code, comment) = line.trim_end().split_at(mark.map_or(line.trim_end().len(), |(at, _)| at));
     let in_comment =
-        redact::find_secret_span(comment).map(|span| code.len() + span.start..code.len() + span.end);
+        super::find_secret_span(comment).map(|span| code.len() + span.start..code.len() + span.end);
     let code = (redactor.is_inside_secret() || !code.contains('='))
         .then(|| redactor.next_secret_span(code))
         .flatten();
     code.into_iter().chain(in_comment)
 }
 
-fn find_private_keys(text: &str, found: &mut Vec<Found>) {
+fn find_private_keys(text: &str, found: &mut Vec<LiteralSecret>) {
     let mut from = 0;
     while let Some(at) = text[from..].find("-----BEGIN ") {
         let start = from + at;
         let end = text[start..].find("-----END ").map_or(text.len(), |end| start + end);
         if text[start..end].lines().next().is_some_and(|line| line.contains("PRIVATE KEY")) {
-            found.push(Found { key: "private key".to_owned(), span: start..end, table: String::new() });
+            found.push(LiteralSecret {
+                key: "private key".to_owned(),
+                span: start..end,
+                table: String::new(),
+            });
         }
         from = end.max(start + 1);
     }
@@ -119,7 +102,7 @@ fn find_assignments(
     line: Range<usize>,
     table: &str,
     scan: &mut ListScan,
-    found: &mut Vec<Found>,
+    found: &mut Vec<LiteralSecret>,
 ) {
     for (at, _) in text[line.clone()].match_indices('=') {
         let equals = line.start + at;
@@ -144,13 +127,14 @@ fn find_assignments(
         let range = value_span(text, value, line.end);
         let content = &text[range.clone()];
         if !content.is_empty() && !content.starts_with("secret://") && !["true", "false"].contains(&content) {
-            found.push(Found { key: key.to_owned(), span: range, table: table.to_owned() });
+            found.push(LiteralSecret { key: key.to_owned(), span: range, table: table.to_owned() });
         }
     }
 }
 
 /// Progress through lists and inline tables, which ensures that each is scanned only once.
 struct ListScan {
+    is_known_key: KnownKey,
     scanned_until: usize,
     is_terminated: bool,
 }
@@ -162,14 +146,8 @@ fn find_in_list(
     place: Range<usize>,
     (name, table): (&str, &str),
     scan: &mut ListScan,
-    found: &mut Vec<Found>,
+    found: &mut Vec<LiteralSecret>,
 ) {
-    let known = |key: &str| {
-        Catalog::built_in()
-            .schema()
-            .tables()
-            .any(|(table, keys)| table == name && keys.iter().any(|k| k.name == key))
-    };
     let whole = scan
         .is_terminated
         .then(|| string_literals(text, place.start..text.len()))
@@ -178,14 +156,15 @@ fn find_in_list(
     let (inside, end) = whole.unwrap_or_else(|| string_literals(text, place.clone()));
     scan.scanned_until = end.unwrap_or(place.end);
     for (key, span) in inside {
-        if !text[span.clone()].starts_with("secret://") && !known(key) && !span.is_empty() {
-            found.push(Found { key: name.to_owned(), span, table: table.to_owned() });
+        if !text[span.clone()].starts_with("secret://") && !(scan.is_known_key)(name, key) && !span.is_empty()
+        {
+            found.push(LiteralSecret { key: name.to_owned(), span, table: table.to_owned() });
         }
     }
 }
 
 /// Finds `password=...` in connection strings, `user:password@` in URLs, and age private keys.
-fn find_inside_strings(text: &str, line: Range<usize>, found: &mut Vec<Found>) {
+fn find_inside_strings(text: &str, line: Range<usize>, found: &mut Vec<LiteralSecret>) {
     let body = &text[line.clone()];
     for name in ["password=", "passwd=", "pwd="] {
         for (at, _) in body.match_indices(name) {
@@ -214,54 +193,12 @@ fn find_inside_strings(text: &str, line: Range<usize>, found: &mut Vec<Found>) {
 /// The number of secrets at each end of the list that are searched for an enclosing span.
 const SEARCH_WINDOW: usize = 64;
 
-fn push(found: &mut Vec<Found>, key: &str, span: Range<usize>) {
+fn push(found: &mut Vec<LiteralSecret>, key: &str, span: Range<usize>) {
     // An enclosing secret is either on the same line, and so at the end of the list, or a multi-line
     // private key, and so at its start.
     let near = found.iter().rev().take(SEARCH_WINDOW).chain(found.iter().take(SEARCH_WINDOW));
     let known = near.into_iter().any(|other| other.span.start <= span.start && span.end <= other.span.end);
     if !span.is_empty() && !known {
-        found.push(Found { key: key.to_owned(), span, table: String::new() });
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn redacts_only_secrets() {
-        let cases = [
-            ("password = \"hunter2\"", "password = \"*******\""),
-            ("password = \"hun\\\"ter2\" # x", "password = \"*********\" # x"),
-            ("password = \"hunter2", "password = \"*******"),
-            ("x = { api_key = 'hunter2', y = 1 }", "x = { api_key = '*******', y = 1 }"),
-            ("token = hunter2", "token = *******"),
-            ("password = \"secret://redis\"", "password = \"secret://redis\""),
-            ("password_encryption = \"scram-sha-256\"", "password_encryption = \"scram-sha-256\""),
-            ("conninfo = \"user=x password=hunter2\"", "conninfo = \"user=x password=*******\""),
-            ("url = \"postgres://u:hunter2@h/db\"", "url = \"postgres://u:*******@h/db\""),
-            ("recipients = [\"AGE-SECRET-KEY-1HUNTER2\"]", "recipients = [\"***********************\"]"),
-            ("# password = \"example\"", "# password = *********"),
-            ("port = 1 # pw: hunter2", "port = 1 # pw: *******"),
-            ("api_key: hunter2", "api_key: *******"),
-            ("pw = 'hunter2'", "pw = '*******'"),
-            ("backup_key = \"hunter2\"", "backup_key = \"*******\""),
-            ("address = \"fd00::1\" # the first", "address = \"fd00::1\" # the first"),
-            ("password = \"\"\"hunter2\nmore\"\"\"", "password = \"\"\"*******\n****\"\"\""),
-            ("passwords = [\"x1\", 'x2']", "passwords = [\"**\", '**']"),
-            ("tokens = [\n  \"x1\",\n]\na = \"b\"", "tokens = [\n  \"**\",\n]\na = \"b\""),
-            (
-                "secrets = { a = \"x1\", recipients = [\"b\"] }",
-                "secrets = { a = \"**\", recipients = [\"b\"] }",
-            ),
-            ("secret_id = \"x1\"\nPrivateKey = \"x1=\"", "secret_id = \"**\"\nPrivateKey = \"***\""),
-            ("password:\n  x1=\nport: 1", "password:\n  ***\nport: 1"),
-            ("password: \"{{ secret('redis') }}\"", "password: \"{{ secret('redis') }}\""),
-            ("ключ_password = \"é\"", "ключ_password = \"**\""),
-        ];
-        for (text, expected) in cases {
-            assert_eq!(redact(text).0, expected);
-            assert_eq!(redacted(expected), expected, "redaction is idempotent");
-        }
+        found.push(LiteralSecret { key: key.to_owned(), span, table: String::new() });
     }
 }

@@ -1,16 +1,24 @@
-//! Heuristic redaction of secrets in text that hacluster did not produce, such as command output
-//! and existing files.
+//! Redaction of secrets in text that hacluster displays or stores. There are three methods:
 //!
-//! The heuristics use names and syntax only, so they also cover secrets whose values hacluster does
-//! not know. `name` recognizes names that suggest a secret, `line` finds a secret within one line,
-//! and [`Redactor`] tracks values that span several lines.
+//! - [`SecretMask`] replaces known values with their names, in every encoding that `forms` lists.
+//! - Heuristics cover secrets whose values hacluster does not know, for example in command output and
+//!   existing files. `name` recognizes names that suggest a secret, `line` finds a secret within one
+//!   line, and [`Redactor`] tracks values that span several lines.
+//! - `toml_text` applies the heuristics to a TOML file before it is parsed, and preserves byte offsets.
+//!
+//! If both apply, use the mask first, because the heuristics may hide only part of a known value.
 
+mod forms;
 mod line;
+mod mask;
 mod name;
+pub(crate) mod toml_literal;
+pub(crate) mod toml_text;
 
 use std::ops::Range;
 
 pub use line::find_secret_span;
+pub use mask::SecretMask;
 pub use name::is_secret_name;
 
 pub const REDACTED: &str = "(hidden)";

@@ -12,7 +12,7 @@ pub struct SecretMask(Vec<(Secret, String)>);
 
 impl SecretMask {
     /// Builds a mask from pairs of name and value.
-    pub(super) fn new<'a>(values: impl Iterator<Item = (String, &'a str)>) -> Self {
+    pub(crate) fn new<'a>(values: impl Iterator<Item = (String, &'a str)>) -> Self {
         let labelled_forms = |(name, value)| {
             forms(value).into_iter().map(move |form| (Secret::new(form), format!("({name})")))
         };

@@ -1,26 +1,37 @@
-//! Rollback of cluster-wide settings.
+//! Rollback of changes that make a service unhealthy, and the repair of groups before a run.
 //!
-//! A change is dry-run on every reachable member before it is applied. After the rolling restart it
-//! is committed if all members are healthy, and rolled back otherwise. Unverified changes that an
-//! earlier run left behind are handled in the same way.
+//! A cluster-wide setting is dry-run on every reachable member before it is applied. After the rolling
+//! restart it is committed if all members are healthy, and rolled back otherwise.
+//!
+//! If a change makes a unit unhealthy, the failing host restores its previous files by itself. The worker
+//! restores them on the hosts where the unit has not been restarted yet, and corrects the run's summary.
+//!
+//! Members may be down before a run because an earlier run left an unverified change, or because they
+//! need a setting from the plan in order to start. Both cases are repaired first.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 
 use super::Worker;
-use super::health_poll::pause_after_poll;
+use super::health_poll::{VERIFY_SECONDS, pause_after_poll};
 use crate::exec::batch::BatchStep;
 use crate::exec::batch::step_result::failure_message;
+use crate::exec::error::ApplyError;
 use crate::exec::event::{Event, Outcome};
-use crate::exec::journal::JournalRecord;
+use crate::exec::journal::{Journal, JournalRecord};
+use crate::exec::lock::ClusterLock;
 use crate::exec::mutex::lock;
-use crate::exec::summary::now;
+use crate::exec::run::Apply;
+use crate::exec::summary::{RunSummary, now};
 use crate::expand::Resource;
+use crate::facts::View;
 use crate::group::GroupId;
-use crate::plan::Assessment;
-use crate::resource::{Script, UnverifiedChange, VerificationStatus};
+use crate::plan::{Assessment, ObservedState, Plan, Planner};
+use crate::resource::{Kind, Repair, Script, UnverifiedChange, VerificationStatus};
+use crate::shell::quote;
 
 /// The number of seconds that members have to become healthy after a rollback.
 const RECOVERY_SECONDS: u64 = if cfg!(test) { 3 } else { 60 };
@@ -258,6 +269,214 @@ impl Worker<'_> {
             let text = "settings were changed, but some members still have a pending restart: the next \
                         `hacluster apply` continues the rolling restart";
             self.sink.event(Event::Note { text: text.to_owned() });
+        }
+    }
+
+    /// Remembers which of the failed steps on `host` are units.
+    pub(crate) fn mark_failed_units(&self, host: &str, outcomes: &[(usize, Outcome)]) {
+        for (index, outcome) in outcomes {
+            if let (Kind::Unit(unit), Outcome::Failed { .. }) =
+                (&self.planner.resources[*index].kind, outcome)
+            {
+                lock(&self.failed_units).insert((host.to_owned(), unit.full_name()));
+            }
+        }
+    }
+
+    /// Returns an explanation if the resource's change was rolled back.
+    pub(crate) fn rollback_reason(&self, index: usize, host: &str) -> Option<String> {
+        if lock(&self.rolled_back).contains(&index) {
+            return Some("rolled back: not all members were healthy with the change".to_owned());
+        }
+        let failed_units = lock(&self.failed_units);
+        let notified = &self.planner.resources[index].notifies;
+        let (unit, _) =
+            notified.iter().find(|(unit, _)| failed_units.contains(&(host.to_owned(), unit.clone())))?;
+        Some(format!("rolled back: {unit} is unhealthy with the change on this or another node"))
+    }
+
+    /// Rolls back the changes that await a restart on other hosts, for each rolling or serial unit
+    /// that failed. Otherwise those hosts would load the faulty change at their next boot.
+    pub(crate) async fn roll_back_pending_changes(&self) {
+        let failed_units = lock(&self.failed_units).clone();
+        let resources = self.planner.resources;
+        let unit = |r: &Resource| match (&r.kind, r.host()) {
+            (Kind::Unit(unit), Some(host)) if r.rolling || r.serial => {
+                Some((host.to_owned(), unit.full_name()))
+            }
+            _ => None,
+        };
+        let failed = resources.iter().filter(|r| unit(r).is_some_and(|unit| failed_units.contains(&unit)));
+        let steps: BTreeSet<(&str, &str)> = failed.map(|r| (&*r.playbook, &*r.step)).collect();
+        let peers = resources.iter().filter(|r| steps.contains(&(&*r.playbook, &*r.step))).filter_map(unit);
+        let mut by_host: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for (host, unit) in peers.filter(|unit| !failed_units.contains(unit)) {
+            by_host.entry(host).or_default().push(unit);
+        }
+        join_all(by_host.iter().map(|(host, units)| self.roll_back_pending_on_host(host, units))).await;
+    }
+
+    async fn roll_back_pending_on_host(&self, host: &str, units: &[String]) {
+        if self.connections.get(host).is_none() || !self.lock.fences.contains_key(host) {
+            return;
+        }
+        let ids: Vec<String> = units.iter().map(|unit| format!("{host}/put back for:{unit}")).collect();
+        let steps: Vec<BatchStep> = ids
+            .iter()
+            .zip(units)
+            .map(|(id, unit)| {
+                BatchStep::new(id.clone(), Script::new(format!("hac_withdraw {}", quote(unit))))
+            })
+            .collect();
+        let results = self.send_batch(host, &steps).await;
+        for id in ids {
+            self.record(&JournalRecord::StepEnded { id, outcome: "changed".to_owned(), time: now() });
+        }
+        let results = match results {
+            Ok(results) => results,
+            Err(why) => {
+                let text = format!("{host}: cannot roll back the changes that are pending a restart: {why}");
+                return self.sink.event(Event::Note { text });
+            }
+        };
+        for (unit, result) in units.iter().zip(results).filter(|(_, receipt)| !receipt.lines.is_empty()) {
+            lock(&self.failed_units).insert((host.to_owned(), unit.clone()));
+            let text =
+                format!("{host}: rollback before {unit} loaded the change: {}", result.lines.join("; "));
+            self.sink.event(Event::Note { text });
+        }
+    }
+
+    /// Counts resources that were changed and later rolled back as failed instead of changed.
+    pub(crate) fn count_rollbacks_as_failed(&self, differing: &[(usize, String)], summary: &mut RunSummary) {
+        for (index, host) in differing {
+            let id = &self.planner.resources[*index].id;
+            if let Some(why) = self.rollback_reason(*index, host)
+                && !summary.failed.iter().any(|(other, _)| other == id)
+            {
+                summary.changed = summary.changed.saturating_sub(1);
+                summary.actions.remove(id.as_str());
+                summary.failed.push((id.to_string(), why));
+            }
+        }
+    }
+
+    /// Resolves the unverified changes of earlier runs and applies the changes that unhealthy
+    /// members need. This must happen before any step waits for a group.
+    async fn repair_groups(&self) {
+        self.commit_or_roll_back(None, true).await;
+        let mut repairs = self.selected_repairs();
+        if !repairs.is_empty() && repairs.iter().all(|(_, repair)| repair.can_wait) {
+            self.wait_for_self_recovery(&repairs).await;
+            repairs = self.selected_repairs();
+        }
+        for (assessment, Repair { script, .. }) in repairs {
+            if let Err(why) = self.dry_run(&assessment).await {
+                self.sink.event(Event::Note { text: why });
+            } else if let Err(why) =
+                self.run_auxiliary_script(&assessment.host, "cure", &assessment.id, &script).await
+            {
+                self.sink.event(Event::Note { text: format!("{}: {why}", assessment.id) });
+            } else {
+                let text = format!(
+                    "{}: applied first, because members that are down need it to start",
+                    assessment.id
+                );
+                self.sink.event(Event::Note { text });
+                self.restart_unhealthy_members(self.planner.resources[assessment.index].group).await;
+            }
+        }
+    }
+
+    fn selected_repairs(&self) -> Vec<(Assessment, Repair)> {
+        let observed = lock(&self.observed);
+        find_repairs(&self.planner, &observed).into_iter().filter(|(a, _)| self.is_selected(a)).collect()
+    }
+
+    /// Gives members time to recover without a repair. After a power failure they take a while to
+    /// start, whatever their settings.
+    async fn wait_for_self_recovery(&self, repairs: &[(Assessment, Repair)]) {
+        let started = Instant::now();
+        let mut poll_started = started;
+        for group in repairs.iter().filter_map(|(a, _)| self.planner.resources[a.index].group) {
+            let is_healthy = |view: &View| {
+                group.is_healthy(view) && self.check_unhealthy_members(group, None, view).is_none()
+            };
+            while started.elapsed() < Duration::from_secs(VERIFY_SECONDS) && !is_healthy(&self.view()) {
+                self.sink.event(Event::waiting(group.name(), group.describe_members(&self.view())));
+                pause_after_poll(poll_started).await;
+                poll_started = Instant::now();
+                self.poll_groups().await;
+            }
+        }
+    }
+
+    fn is_selected(&self, assessment: &Assessment) -> bool {
+        self.selection.exclusion_reason(&self.planner.resources[assessment.index], &assessment.host).is_none()
+    }
+}
+
+/// Returns the changes that must be applied first, because members that are down may need them in
+/// order to start.
+fn find_repairs(planner: &Planner<'_>, observed: &ObservedState) -> Vec<(Assessment, Repair)> {
+    let resources = planner.resources.iter().enumerate().filter(|(_, r)| r.once.is_some());
+    let assessed = resources.filter_map(|(index, r)| {
+        let host = planner.host_of(r, observed)?;
+        planner.assess(index, &host, observed).ok()
+    });
+    let with_repair = |a: Assessment| {
+        let repair = a.kind.manage().repair(&a.change, &observed.view)?;
+        Some((a, repair))
+    };
+    assessed.filter_map(with_repair).collect()
+}
+
+impl<'a> Apply<'a> {
+    /// Repairs groups before the main loop if that is necessary, and then computes the plan again.
+    pub(in crate::exec) async fn repair_and_replan(
+        &mut self,
+        run: &str,
+        held: ClusterLock,
+        journal: Journal,
+    ) -> Result<(ClusterLock, Journal), ApplyError> {
+        let is_unverified = |r: &Resource| r.kind.manage().unverified_change(&self.observed.view).is_some();
+        if !self.planner.resources.iter().any(is_unverified)
+            && find_repairs(&self.planner, &self.observed).is_empty()
+        {
+            return Ok((held, journal));
+        }
+        let worker = self.with_empty_plan().into_worker(run.to_owned(), held, journal, &BTreeMap::new());
+        worker.repair_groups().await;
+        let Worker { lock: held, journal, observed, .. } = worker;
+        self.observed = Mutex::into_inner(observed).unwrap_or_else(PoisonError::into_inner);
+        let mut journal = Mutex::into_inner(journal).unwrap_or_else(PoisonError::into_inner);
+        if let Err(error) = self.replan().await {
+            journal.write(&JournalRecord::RunEnded { time: now() })?;
+            return Err(error);
+        }
+        Ok((held, journal))
+    }
+
+    /// Returns a copy of this run with an empty plan. The observations are moved into the copy.
+    fn with_empty_plan(&mut self) -> Apply<'a> {
+        Apply {
+            planner: self.planner,
+            plan: Plan::default(),
+            observed: std::mem::take(&mut self.observed),
+            observed_at: self.observed_at,
+            connections: self.connections.clone(),
+            cluster: self.cluster.clone(),
+            inventory_text: String::new(),
+            inventory: self.inventory.clone(),
+            step_timeout: self.step_timeout,
+            run_timeout: self.run_timeout,
+            state_dir: self.state_dir.clone(),
+            bundle: self.bundle.clone(),
+            auto_approve: self.auto_approve,
+            fail_fast: self.fail_fast,
+            selection: self.selection.clone(),
+            parallelism: self.parallelism.clone(),
+            sink: std::sync::Arc::clone(&self.sink),
         }
     }
 }

@@ -1,0 +1,79 @@
+//! Applies `redact::toml_text` to an inventory, and gives the hint for a secret that is written in it.
+
+use super::catalog::Catalog;
+use super::schema::Schema;
+use crate::redact::toml_text::{LiteralSecret, redact_toml};
+
+impl LiteralSecret {
+    pub(super) fn help(&self, schema: &Schema) -> String {
+        if self.table.is_empty() {
+            return "remove the secret from this string; hacluster stores secrets in a separate file"
+                .to_owned();
+        }
+        if schema.keys(&self.table).iter().any(|key| key.name == self.key && key.expects.contains("://")) {
+            return format!(
+                "write {} = \"secret://name\"; store the value with `hacluster secrets`",
+                self.key
+            );
+        }
+        "remove the secret; hacluster generates its own, which you manage with `hacluster secrets`".to_owned()
+    }
+}
+
+/// Replaces every literal secret with asterisks. Also works on other file formats and on text that is
+/// already redacted.
+pub fn redacted(text: &str) -> String {
+    redact(text).0
+}
+
+/// Returns the redacted text and the secrets that were found.
+pub(super) fn redact(text: &str) -> (String, Vec<LiteralSecret>) {
+    redact_toml(text, is_built_in_key)
+}
+
+fn is_built_in_key(table: &str, key: &str) -> bool {
+    let mut tables = Catalog::built_in().schema().tables();
+    tables.any(|(name, keys)| name == table && keys.iter().any(|known| known.name == key))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn redacts_only_secrets() {
+        let cases = [
+            ("password = \"hunter2\"", "password = \"*******\""),
+            ("password = \"hun\\\"ter2\" # x", "password = \"*********\" # x"),
+            ("password = \"hunter2", "password = \"*******"),
+            ("x = { api_key = 'hunter2', y = 1 }", "x = { api_key = '*******', y = 1 }"),
+            ("token = hunter2", "token = *******"),
+            ("password = \"secret://redis\"", "password = \"secret://redis\""),
+            ("password_encryption = \"scram-sha-256\"", "password_encryption = \"scram-sha-256\""),
+            ("conninfo = \"user=x password=hunter2\"", "conninfo = \"user=x password=*******\""),
+            ("url = \"postgres://u:hunter2@h/db\"", "url = \"postgres://u:*******@h/db\""),
+            ("recipients = [\"AGE-SECRET-KEY-1HUNTER2\"]", "recipients = [\"***********************\"]"),
+            ("# password = \"example\"", "# password = *********"),
+            ("port = 1 # pw: hunter2", "port = 1 # pw: *******"),
+            ("api_key: hunter2", "api_key: *******"),
+            ("pw = 'hunter2'", "pw = '*******'"),
+            ("backup_key = \"hunter2\"", "backup_key = \"*******\""),
+            ("address = \"fd00::1\" # the first", "address = \"fd00::1\" # the first"),
+            ("password = \"\"\"hunter2\nmore\"\"\"", "password = \"\"\"*******\n****\"\"\""),
+            ("passwords = [\"x1\", 'x2']", "passwords = [\"**\", '**']"),
+            ("tokens = [\n  \"x1\",\n]\na = \"b\"", "tokens = [\n  \"**\",\n]\na = \"b\""),
+            (
+                "secrets = { a = \"x1\", recipients = [\"b\"] }",
+                "secrets = { a = \"**\", recipients = [\"b\"] }",
+            ),
+            ("secret_id = \"x1\"\nPrivateKey = \"x1=\"", "secret_id = \"**\"\nPrivateKey = \"***\""),
+            ("password:\n  x1=\nport: 1", "password:\n  ***\nport: 1"),
+            ("password: \"{{ secret('redis') }}\"", "password: \"{{ secret('redis') }}\""),
+            ("ключ_password = \"é\"", "ключ_password = \"**\""),
+        ];
+        for (text, expected) in cases {
+            assert_eq!(redact(text).0, expected);
+            assert_eq!(redacted(expected), expected, "redaction is idempotent");
+        }
+    }
+}
