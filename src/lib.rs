@@ -5,7 +5,7 @@
 //! may change in any release.
 //!
 //! The modules are listed in layer order: each may use only those listed before it, which
-//! `tests/house.rs` enforces. The exceptions are `component`, which has one directory per product,
+//! `tests/architecture.rs` enforces. The exceptions are `component`, which has one directory per product,
 //! and `registry`, which lists the products. Their files belong to the layers of other modules.
 
 pub mod plain_file;

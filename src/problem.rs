@@ -92,7 +92,7 @@ impl Problem {
         self
     }
 
-    pub fn place(&self) -> SourceLocation {
+    pub fn location(&self) -> SourceLocation {
         let span = self.labels.first().map_or(0..0, |(span, _)| span.clone());
         SourceLocation { source: Arc::clone(&self.source), span }
     }
@@ -105,7 +105,7 @@ impl fmt::Display for Problem {
             Severity::Error => "error",
             Severity::Warning => "warning",
         };
-        write!(f, "{}: {severity}[{}]: {}", self.place(), self.code, self.message)
+        write!(f, "{}: {severity}[{}]: {}", self.location(), self.code, self.message)
     }
 }
 

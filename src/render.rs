@@ -119,12 +119,12 @@ impl Renderer {
     }
 
     /// Returns the location of `line` in the template `name`, if it occurs there verbatim exactly once.
-    pub fn place(&self, name: &str, line: &str) -> Option<SourceLocation> {
+    pub fn location(&self, name: &str, line: &str) -> Option<SourceLocation> {
         let source = self.sources.get(name)?;
         let mut found = source.text.match_indices(line).filter(|_| !line.trim().is_empty());
         let (at, _) = found.next()?;
-        let place = SourceLocation { source: Arc::clone(source), span: at..at + line.len() };
-        found.next().is_none().then_some(place)
+        let location = SourceLocation { source: Arc::clone(source), span: at..at + line.len() };
+        found.next().is_none().then_some(location)
     }
 
     /// Renders the template `name`.
@@ -275,7 +275,7 @@ fn playbook_problem(error: &Error, at: &SourceLocation) -> Problem {
 mod tests {
     use super::*;
 
-    fn place() -> SourceLocation {
+    fn location() -> SourceLocation {
         SourceLocation { source: Source::new("p.toml", "x"), span: 0..1 }
     }
 
@@ -283,7 +283,7 @@ mod tests {
     fn prints_strings_and_numbers_and_refuses_the_rest() {
         let renderer = Renderer::new(None, None);
         let context = minijinja::context! { name => "a", n => 3, flag => true, list => vec!["x", "y"] };
-        let line = |text: &str| renderer.line(text, &place(), &context);
+        let line = |text: &str| renderer.line(text, &location(), &context);
         assert_eq!(line("{{ name }}-{{ n }}").unwrap(), "a-3");
         assert_eq!(line("{{ list|join(',') }} {{ flag|tojson }}").unwrap(), "x,y true");
         assert!(line("{{ flag }}").unwrap_err().to_string().contains("use a filter"));

@@ -37,22 +37,22 @@ command = { run = "shop", creates = "/run/shop" }
 const TEMPLATE: &str = "shop.procs={{ shop.procs }} {{ shop.level }} {{ computed.postgres_hosts|length }}\n";
 
 fn shop(playbook: &str, table: &str) -> TestProject {
-    let place = TestProject::new(&format!("{VALID_INVENTORY}\n[shop]\n{table}"));
+    let project = TestProject::new(&format!("{VALID_INVENTORY}\n[shop]\n{table}"));
     for (directory, name, text) in [("playbooks", "shop.toml", playbook), ("templates", "shop.j2", TEMPLATE)]
     {
-        fs::create_dir(place.path().join(directory)).unwrap();
-        fs::write(place.path().join(directory).join(name), text).unwrap();
+        fs::create_dir(project.path().join(directory)).unwrap();
+        fs::write(project.path().join(directory).join(name), text).unwrap();
     }
-    place
+    project
 }
 
 #[test]
 fn old_names_work_until_fmt_replaces_them() {
-    let place = shop(PLAYBOOK, "procs = 8 # busy\nlevel = \"norm\"\n");
-    let rendered = || place.run(&["render", "--host", "node1", "shop.j2"]).out;
-    let read = |name: &str| fs::read_to_string(place.path().join(name)).unwrap();
+    let project = shop(PLAYBOOK, "procs = 8 # busy\nlevel = \"norm\"\n");
+    let rendered = || project.run(&["render", "--host", "node1", "shop.j2"]).out;
+    let read = |name: &str| fs::read_to_string(project.path().join(name)).unwrap();
     assert_eq!(rendered(), "shop.procs=8 normal 3\n");
-    let ended = place.run(&["validate"]);
+    let ended = project.run(&["validate"]);
     assert_eq!(ended.code, 0);
     insta::assert_snapshot!(ended.err, @r#"
     cluster.toml:31:1: warning[HAC-W120]: `shop.procs` is deprecated; use `workers`
@@ -63,7 +63,7 @@ fn old_names_work_until_fmt_replaces_them() {
     hint: `hacluster fmt --upgrade` updates the files without changing their meaning
     "#);
 
-    assert_eq!(place.run(&["fmt", "--upgrade"]).code, 0);
+    assert_eq!(project.run(&["fmt", "--upgrade"]).code, 0);
     assert!(
         read("cluster.toml").ends_with("workers = 8                       # busy\nlevel   = \"normal\"\n")
     );
@@ -72,13 +72,16 @@ fn old_names_work_until_fmt_replaces_them() {
         read("templates/shop.j2"),
         "shop.procs={{ shop.workers }} {{ shop.level }} {{ computed.with.postgres|length }}\n"
     );
-    assert_eq!((rendered().as_str(), place.run(&["validate"]).err.as_str()), ("shop.procs=8 normal 3\n", ""));
+    assert_eq!(
+        (rendered().as_str(), project.run(&["validate"]).err.as_str()),
+        ("shop.procs=8 normal 3\n", "")
+    );
 }
 
 #[test]
 fn an_old_step_name_selects_the_same_resources() {
-    let place = shop(PLAYBOOK, "");
-    let graph = |target| place.run(&["graph", "--steps", "--target", target]);
+    let project = shop(PLAYBOOK, "");
+    let graph = |target| project.run(&["graph", "--steps", "--target", target]);
     let (old, new) = (graph("shop/how it is set"), graph("shop/config"));
     assert!(new.out.contains("shop.conf"), "{}", new.err);
     assert_eq!((old.code, &old.out), (0, &new.out));
@@ -106,13 +109,13 @@ fn an_alias_must_lead_to_something() {
 
 #[test]
 fn an_acknowledged_warning_hides_no_other() {
-    let place = shop(PLAYBOOK, "workers = 1\n[backup]\nhost = \"node1\"\n");
-    let file = place.path().join("cluster.toml");
+    let project = shop(PLAYBOOK, "workers = 1\n[backup]\nhost = \"node1\"\n");
+    let file = project.path().join("cluster.toml");
     let text = fs::read_to_string(&file).unwrap();
     let shown = |codes: &str| {
         fs::write(&file, text.replace("[cluster]", &format!("[cluster]\nacknowledged_warnings = [{codes}]")))
             .unwrap();
-        let out = place.run(&["--json", "validate"]).out;
+        let out = project.run(&["--json", "validate"]).out;
         ["shop-1", "HAC-W101"].map(|code| out.contains(code))
     };
     assert_eq!(shown(""), [true, true]);
@@ -140,7 +143,7 @@ fn each_built_in_warning_has_its_own_code() {
                     .iter()
                     .any(|dir| name.starts_with(dir)))
     };
-    for (_, text) in crate::house::rust_files("src").into_iter().filter(|(name, _)| is_rule(name)) {
+    for (_, text) in crate::architecture::rust_files("src").into_iter().filter(|(name, _)| is_rule(name)) {
         let code = text.split("#[cfg(test)]").next().unwrap();
         let literals =
             code.split("\"HAC-W").skip(1).filter(|rest| rest.starts_with(|c: char| c.is_ascii_digit()));

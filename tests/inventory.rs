@@ -45,7 +45,7 @@ fn format_problem(problem: &Problem) -> String {
         let (line, column) = problem.source.line_column(offset);
         format!("{line}:{column}")
     };
-    let mut text = format!("#! {} {} {}\n", problem.code, at(problem.place().span.start), problem.message);
+    let mut text = format!("#! {} {} {}\n", problem.code, at(problem.location().span.start), problem.message);
     if let Some(help) = &problem.help {
         writeln!(text, "#?   {help}").unwrap();
     }
@@ -200,7 +200,7 @@ fn example_inventories_are_valid_and_cover_every_table() {
         // Both clusters have a single site.
         let tables = Catalog::built_in().schema().tables().map(|(table, _)| table);
         for table in tables.filter(|table| !["", "site"].contains(table)) {
-            assert!(read.place_of(table).is_some(), "{name} has no [{table}]");
+            assert!(read.location_of(table).is_some(), "{name} has no [{table}]");
         }
         assert_eq!(read.votes().tolerated(), ["any 2 nodes", "nas"], "{name}");
     }
@@ -257,7 +257,7 @@ proptest! {
 fn derived_values_are_located_at_their_source() {
     let text = example_inventory("lab.toml");
     let read = inventory::parse("lab.toml", text.as_bytes()).unwrap();
-    let at = |path: &str| read.place_of(path).map(|place| text[place.span].to_owned());
+    let at = |path: &str| read.location_of(path).map(|location| text[location.span].to_owned());
     assert_eq!(at("vip.database").as_deref(), Some("\"192.168.15.200\""));
     assert_eq!(at("vip.virtual_router_id").as_deref(), Some("\"192.168.15.200\""));
     assert_eq!(at("postgres.ttl").as_deref(), Some("\"fast\""));

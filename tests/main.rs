@@ -4,7 +4,7 @@
 
 mod aliases;
 mod alone;
-mod house;
+mod architecture;
 mod cases;
 mod cli;
 mod cli_reference;

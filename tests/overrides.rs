@@ -8,15 +8,15 @@ use hacluster::{builtin, inventory, playbook};
 
 use crate::cli::{TestProject, VALID_INVENTORY};
 
-pub(crate) fn write(place: &TestProject, path: &str, text: &str) {
-    let path = place.path().join(path);
+pub(crate) fn write(project: &TestProject, path: &str, text: &str) {
+    let path = project.path().join(path);
     fs::create_dir_all(path.parent().unwrap()).unwrap();
     fs::write(path, text).unwrap();
 }
 
 /// Runs a command and returns `CODE file:line message | hint` for each problem.
-pub(crate) fn problems(place: &TestProject, command: &[&str]) -> Vec<String> {
-    let ended = place.run(&[command, &["--json"]].concat());
+pub(crate) fn problems(project: &TestProject, command: &[&str]) -> Vec<String> {
+    let ended = project.run(&[command, &["--json"]].concat());
     let records =
         ended.out.lines().chain(ended.err.lines()).filter_map(|line| serde_json::from_str(line).ok());
     let describe = |record: serde_json::Value| {
@@ -33,19 +33,19 @@ pub(crate) fn codes(problems: &[String]) -> Vec<&str> {
 }
 
 fn with_files(files: &[(&str, &str)]) -> TestProject {
-    let place = TestProject::new(VALID_INVENTORY);
+    let project = TestProject::new(VALID_INVENTORY);
     for (path, text) in files {
-        write(&place, path, text);
+        write(&project, path, text);
     }
-    place
+    project
 }
 
 fn validate(files: &[(&str, &str)]) -> Vec<String> {
     problems(&with_files(files), &["validate"])
 }
 
-fn resources(place: &TestProject) -> Vec<Resource> {
-    let (files, unreadable) = playbook::files(Some(&place.path().join("playbooks")));
+fn resources(project: &TestProject) -> Vec<Resource> {
+    let (files, unreadable) = playbook::files(Some(&project.path().join("playbooks")));
     assert_eq!(unreadable, []);
     let context = inventory::parse("cluster.toml", VALID_INVENTORY.as_bytes()).unwrap().context();
     expand(&playbook::read(&files).unwrap(), &context, &Renderer::new(None, None)).unwrap()
@@ -56,11 +56,11 @@ fn the_documented_patch_adds_replaces_and_disables_steps() {
     let page = include_str!("../docs/guides/writing-playbooks.md");
     let patch = page.split("```toml\n").find(|block| block.starts_with("[patch]")).unwrap();
     // The patch has the file name of the built-in playbook, and must not replace it.
-    let place = with_files(&[("playbooks/base.toml", patch.split("```").next().unwrap())]);
-    let ended = place.run(&["validate"]);
+    let project = with_files(&[("playbooks/base.toml", patch.split("```").next().unwrap())]);
+    let ended = project.run(&["validate"]);
     assert_eq!((ended.code, ended.err.as_str()), (0, ""));
     assert!(ended.out.contains("playbook base is patched by playbooks/base.toml"), "{}", ended.out);
-    let resources = resources(&place);
+    let resources = resources(&project);
     let find = |id: &str| resources.iter().find(|resource| resource.id == format!("node1/{id}"));
     assert_eq!(find("file:/etc/chrony/conf.d/office.conf").unwrap().notifies[0].0, "chrony.service");
     assert!(format!("{:?}", find("sysctl:vm.swappiness").unwrap().kind).contains("\"10\""));
@@ -167,10 +167,10 @@ fn a_byte_order_mark_and_crlf_change_nothing() {
                     file = { path = \"/etc/a\", content = \"\"\"\none\ntwo\n\"\"\" }\n";
     let template = "#!/bin/sh\n{% if true %}\necho {{ host.name }}\n{% endif %}\n";
     let result = |save: fn(&str) -> String| {
-        let place =
+        let project =
             with_files(&[("playbooks/mine.toml", &save(playbook)), ("templates/a.j2", &save(template))]);
-        let own = resources(&place).into_iter().find(|resource| resource.playbook == "mine").unwrap();
-        let renderer = Renderer::new(Some(&place.path().join("templates")), None);
+        let own = resources(&project).into_iter().find(|resource| resource.playbook == "mine").unwrap();
+        let renderer = Renderer::new(Some(&project.path().join("templates")), None);
         let facts = hacluster::facts::Facts::default();
         (format!("{:?}", own.kind), own.render(&renderer, "a.j2", &facts).unwrap())
     };

@@ -123,7 +123,7 @@ fn rust_files_below(dir: &Path) -> Vec<PathBuf> {
 /// A row that names an unknown measurement could never be filled in.
 #[test]
 fn every_promised_measurement_is_taken_by_a_drill() {
-    let drills: String = crate::house::rust_files("tests").into_iter().map(|(_, text)| text).collect();
+    let drills: String = crate::architecture::rust_files("tests").into_iter().map(|(_, text)| text).collect();
     let promises: Promises = read_toml("tests/promises.toml");
     for Promise { drill, figure, .. } in &promises.promise {
         assert!(drills.contains(&format!("\"{drill}\"")), "there is no drill {drill}");

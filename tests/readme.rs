@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Parser as _;
 use clap::error::ErrorKind;
 use hacluster::cli::Cli;
-use hacluster::inventory::{Inventory, Row, Who};
+use hacluster::inventory::{AllowedClients, Inventory, PortRule};
 use hacluster::span::Source;
 use hacluster::{inventory, playbook};
 
@@ -178,7 +178,7 @@ fn every_documented_command_parses() {
 #[test]
 fn messages_suggest_only_existing_commands() {
     let mut named = 0;
-    for (name, text) in crate::house::rust_files("src") {
+    for (name, text) in crate::architecture::rust_files("src") {
         for rest in text.split("`hacluster ").skip(1) {
             let command = rest.split('`').next().unwrap_or_default();
             let args = ["hacluster"]
@@ -214,13 +214,13 @@ fn documented_scripts_exist() {
 
 /// Formats a row of the port map as `docs/guides/firewall.md` shows it, with the port numbers of
 /// `inventory`.
-fn port_row(row: &Row, inventory: &Inventory) -> String {
-    let who = |who: &Who| match who {
-        Who::Role(role) => format!("hosts with `{role}`"),
-        Who::Operators => "`firewall.ssh_from`".to_owned(),
-        Who::Clients => "`postgres.allow`, `[[postgres.hba]]`".to_owned(),
-        Who::Lan => "the LAN".to_owned(),
-        Who::Pods => "pods".to_owned(),
+fn port_row(row: &PortRule, inventory: &Inventory) -> String {
+    let who = |who: &AllowedClients| match who {
+        AllowedClients::Role(role) => format!("hosts with `{role}`"),
+        AllowedClients::Operators => "`firewall.ssh_from`".to_owned(),
+        AllowedClients::Clients => "`postgres.allow`, `[[postgres.hba]]`".to_owned(),
+        AllowedClients::Lan => "the LAN".to_owned(),
+        AllowedClients::Pods => "pods".to_owned(),
     };
     let number = inventory.number(row).unwrap();
     let port = if row.protocol == "vrrp" {

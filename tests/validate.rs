@@ -8,8 +8,8 @@ use hacluster::secrets::{DecryptionPaths, Secrets, SecretsStore};
 use crate::cli::{TestProject, VALID_INVENTORY};
 
 /// `CODE place: sentence | help` of each problem, as JSON tells it.
-fn said(place: &TestProject) -> Vec<String> {
-    let ended = place.run(&["validate", "--json"]);
+fn problem_lines(project: &TestProject) -> Vec<String> {
+    let ended = project.run(&["validate", "--json"]);
     let lines = ended.out.lines().chain(ended.err.lines());
     let all = lines.filter_map(|line| serde_json::from_str::<serde_json::Value>(line).ok());
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
@@ -30,10 +30,10 @@ fn said(place: &TestProject) -> Vec<String> {
 }
 
 fn with_playbook(inventory: &str, playbook: &[u8]) -> TestProject {
-    let place = TestProject::new(inventory);
-    fs::create_dir(place.path().join("playbooks")).unwrap();
-    fs::write(place.path().join("playbooks/mine.toml"), playbook).unwrap();
-    place
+    let project = TestProject::new(inventory);
+    fs::create_dir(project.path().join("playbooks")).unwrap();
+    fs::write(project.path().join("playbooks/mine.toml"), playbook).unwrap();
+    project
 }
 
 const MINE: &str = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"etcd\"\n\
@@ -43,19 +43,21 @@ const MINE: &str = "[playbook]\nname = \"mine\"\ntitle = \"mine\"\non = \"etcd\"
 fn one_run_names_what_is_wrong_in_every_file() {
     let inventory = VALID_INVENTORY.replace("\"192.168.15.102\"", "\"192.168.15.101\"")
         + "[ssh]\nkey = \"nowhere\"\n[limits]\npakages = 3\n[[postgres.user]]\nname = \"app\"\npassword = \"secret://ap\"\n";
-    let place = with_playbook(&inventory, MINE.replace("name = \"a\"", "nam = \"a\"").as_bytes());
-    let said = said(&place);
-    let codes: Vec<&str> = said.iter().map(|line| &line[..8]).collect();
-    assert_eq!(codes, ["HAC-E020", "HAC-W115", "HAC-E063", "HAC-E082"], "{said:#?}");
-    let place = TestProject::new(&inventory);
+    let project = with_playbook(&inventory, MINE.replace("name = \"a\"", "nam = \"a\"").as_bytes());
+    let lines = problem_lines(&project);
+    let codes: Vec<&str> = lines.iter().map(|line| &line[..8]).collect();
+    assert_eq!(codes, ["HAC-E020", "HAC-W115", "HAC-E063", "HAC-E082"], "{lines:#?}");
+    let project = TestProject::new(&inventory);
     assert!(
-        self::said(&place).iter().any(|line| line.starts_with("HAC-E043 cluster.toml:32 `limits.pakages`"))
+        problem_lines(&project)
+            .iter()
+            .any(|line| line.starts_with("HAC-E043 cluster.toml:32 `limits.pakages`"))
     );
 }
 
 #[test]
 fn a_playbook_is_told_of_as_an_inventory_is() {
-    let of = |playbook: &[u8]| said(&with_playbook(VALID_INVENTORY, playbook)).join("\n");
+    let of = |playbook: &[u8]| problem_lines(&with_playbook(VALID_INVENTORY, playbook)).join("\n");
     let changed = |from: &str, to: &str| of(MINE.replace(from, to).as_bytes());
     let utf16: Vec<u8> = MINE.encode_utf16().flat_map(u16::to_le_bytes).collect();
     let utf32: Vec<u8> = MINE.chars().flat_map(|c| u32::from(c).to_be_bytes()).collect();
@@ -78,8 +80,8 @@ fn a_playbook_is_told_of_as_an_inventory_is() {
         ),
         (changed("\"etcd\"", "\"redis\""), "HAC-W043 mine.toml:4 no node has the role \"redis\""),
     ];
-    for (said, expected) in cases {
-        assert!(said.contains(expected) && said.lines().count() == 1, "{said}\n{expected}");
+    for (output, expected) in cases {
+        assert!(output.contains(expected) && output.lines().count() == 1, "{output}\n{expected}");
     }
 }
 
@@ -88,48 +90,49 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
     let user = |name: &str, secret: &str| {
         format!("{VALID_INVENTORY}[[postgres.user]]\nname = \"{name}\"\npassword = \"secret://{secret}\"\n")
     };
-    let made = |inventory: &str| {
-        let place = TestProject::new(inventory);
+    let create_project = |inventory: &str| {
+        let project = TestProject::new(inventory);
         let secrets = Secrets::generate("cold", 1_790_000_000).unwrap();
         SecretsStore::for_inventory(
-            &place.path().join("cluster.toml"),
+            &project.path().join("cluster.toml"),
             Vec::new(),
             DecryptionPaths::default(),
         )
         .create(&secrets)
         .unwrap();
-        place
+        project
     };
     let seed = include_str!("../inventories/cold-storage.toml").replace("~/.ssh/id_ed25519", "");
     let seed = seed.replace("key      = \"\"", "");
     let fine = [
-        made(&user("app2", "postgres-app2")),
-        made(&seed),
+        create_project(&user("app2", "postgres-app2")),
+        create_project(&seed),
         TestProject::new(&user("app2", "postgres-app2")),
         TestProject::new(&seed),
     ];
-    for place in &fine {
-        let errors: Vec<String> = said(place).into_iter().filter(|line| line.starts_with("HAC-E")).collect();
+    for project in &fine {
+        let errors: Vec<String> =
+            problem_lines(project).into_iter().filter(|line| line.starts_with("HAC-E")).collect();
         assert_eq!(errors, Vec::<String>::new());
     }
-    for place in [made(&user("app2", "own")), TestProject::new(&user("app2", "own"))] {
-        assert!(said(&place).concat().contains("HAC-E063"));
+    for project in [create_project(&user("app2", "own")), TestProject::new(&user("app2", "own"))] {
+        assert!(problem_lines(&project).concat().contains("HAC-E063"));
     }
     let sealed = TestProject::new(&user("app2", "postgres.supersuer"));
     fs::write(sealed.path().join("secrets.age"), "age-encryption.org/v1\n").unwrap();
-    assert!(said(&sealed).concat().contains("did you mean \"secret://postgres.superuser\"?"));
+    assert!(problem_lines(&sealed).concat().contains("did you mean \"secret://postgres.superuser\"?"));
     let sealed = TestProject::new(&user("app2", "own"));
     fs::write(sealed.path().join("secrets.age"), "age-encryption.org/v1\n").unwrap();
-    assert_eq!(said(&sealed), Vec::<String>::new());
+    assert_eq!(problem_lines(&sealed), Vec::<String>::new());
 }
 
 #[test]
 fn a_release_that_hosts_cannot_fetch_is_told_at_once() {
-    let place = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
-    insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.9+k3s1: step "binary" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.36.3+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
-    let place =
+    let project = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
+    insta::assert_snapshot!(problem_lines(&project).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.9+k3s1: step "binary" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.36.3+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
+    let project =
         TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.3+k3s1\"\nairgap = true\n"));
-    insta::assert_snapshot!(said(&place).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.3+k3s1: step "airgap-images" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
+    insta::assert_snapshot!(problem_lines(&project).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.3+k3s1: step "airgap-images" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
 }
 
 /// The component of docs/guides/writing-playbooks.md, beside a file that asks for it.
@@ -140,21 +143,23 @@ fn a_component_of_the_users_own_has_a_table_like_any_other() {
     let playbook = playbook.split("```").next().unwrap();
     let template = page.split("```jinja\n").nth(1).unwrap().split("```").next().unwrap();
     let with = |table: &str| {
-        let place = with_playbook(&format!("{VALID_INVENTORY}{table}"), playbook.as_bytes());
-        fs::create_dir_all(place.path().join("templates/rsyncd")).unwrap();
-        fs::write(place.path().join("templates/rsyncd/secrets.j2"), template).unwrap();
-        place
+        let project = with_playbook(&format!("{VALID_INVENTORY}{table}"), playbook.as_bytes());
+        fs::create_dir_all(project.path().join("templates/rsyncd")).unwrap();
+        fs::write(project.path().join("templates/rsyncd/secrets.j2"), template).unwrap();
+        project
     };
-    assert_eq!(said(&with("[rsyncd]\nslots = 7\n")), Vec::<String>::new());
-    let wrong = said(&with("[rsyncd]\nslots = 700\nport = 5432\nfolder = \"files\"\nhosts = [\"nobody\"]\n"));
+    assert_eq!(problem_lines(&with("[rsyncd]\nslots = 7\n")), Vec::<String>::new());
+    let wrong = problem_lines(&with(
+        "[rsyncd]\nslots = 700\nport = 5432\nfolder = \"files\"\nhosts = [\"nobody\"]\n",
+    ));
     insta::assert_snapshot!(wrong.join("\n"), @r#"
     HAC-E098 cluster.toml:30 `rsyncd.slots` is 700: more than 100 copies at once leave the disk no time for anything else | write slots = 4
     HAC-E034 cluster.toml:32 `rsyncd.folder` is "files"; a path on a node must start with / | write "/files"
     HAC-E043 cluster.toml:33 `rsyncd.hosts[0]` is "nobody", which is not a node in the inventory | nodes in the inventory: node1, node2, node3
     "#);
-    let clash = said(&with("[rsyncd]\nport = 5432\n"));
+    let clash = problem_lines(&with("[rsyncd]\nport = 5432\n"));
     assert!(clash.len() == 1 && clash[0].starts_with("HAC-E049"), "{clash:?}");
-    let unknown = said(&TestProject::new(&format!("{VALID_INVENTORY}[rsyncd]\n")));
+    let unknown = problem_lines(&TestProject::new(&format!("{VALID_INVENTORY}[rsyncd]\n")));
     insta::assert_snapshot!(unknown.join("\n"), @"HAC-E010 cluster.toml:29 unknown table `rsyncd` | valid keys: cluster, network, site, ssh, secrets, node, truenas, vip, etcd, postgres, s3, k3s, metallb, ingress, cloudflare, firewall, packages, drift, limits, app, backup, dns, dumps, haproxy, manifests, node_exporter, pgbouncer, pihole, postgres_exporter, redis, sentinel, timescaledb");
     let shown = with("[rsyncd]\n").run(&["explain", "rsyncd.slots"]);
     insta::assert_snapshot!(shown.out, @"

@@ -67,7 +67,7 @@ impl<'a, 't> Rewriter<'a, 't> {
         if let DeValue::Table(table) = rewriter.root.into_inner() {
             *document = table;
         }
-        rewriter.upgrade.deprecations.sort_by_key(|problem| problem.place().span.start);
+        rewriter.upgrade.deprecations.sort_by_key(|problem| problem.location().span.start);
         rewriter.upgrade
     }
 

@@ -52,7 +52,7 @@ fn a_playbook_is_rewritten_with_its_comments() {
     let found = upgrade(&old);
     assert!(found.errors.is_empty());
     let lines =
-        found.deprecations.iter().map(|warning| warning.source.line_column(warning.place().span.start).0);
+        found.deprecations.iter().map(|warning| warning.source.line_column(warning.location().span.start).0);
     assert_eq!(lines.collect::<Vec<_>>(), [5, 11, 12, 18, 18, 22]);
     let expected = old
         .replace("service =", "unit =")

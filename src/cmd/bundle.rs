@@ -16,9 +16,9 @@ use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
 use crate::report::ui::Ui;
 use crate::resource::{Kind, PinnedFile};
+use crate::workspace::Workspace;
 use crate::workspace::bundle_dir::BUNDLE_DIR;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 /// A download or container image that belongs in the offline bundle.
 #[derive(PartialEq, Eq)]
@@ -69,12 +69,12 @@ impl BundleArtifact {
 }
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &BundleArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Skip)?;
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
     let dir = args.dir.clone().unwrap_or_else(|| globals.file.with_file_name(BUNDLE_DIR));
     let failed =
         |error: std::io::Error| Failure::new(Reason::Internal, format!("{}: {error}", dir.display()));
     fs::create_dir_all(&dir).map_err(failed)?;
-    let mut artifacts = required_artifacts(&world.resources);
+    let mut artifacts = required_artifacts(&workspace.resources);
     artifacts
         .retain(|artifact| args.arch.as_deref().is_none_or(|only| ["", only].contains(&artifact.arch())));
     for artifact in &artifacts {

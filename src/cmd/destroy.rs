@@ -8,20 +8,20 @@ use crate::error::{Exit, Failure};
 use crate::pipeline::snapshot::SnapshotOptions;
 use crate::plan::{PlanPermissions, Selection};
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DestroyArgs) -> Result<Exit, Failure> {
-    let mut world = World::load(globals, SecretsAccess::Required)?;
-    world.prepare_destroy()?;
+    let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    workspace.prepare_destroy()?;
     let allowed = PlanPermissions { destroy: args.data, adopt: Vec::new() };
     let options = SnapshotOptions { diff: false, allowed, selection: Selection::default() };
-    let name = world.name().to_owned();
+    let name = workspace.name().to_owned();
     let confirm: Consent<'_> = &|lost| {
         let data_kept_notice =
             "\nAll cluster services will be stopped and removed. Data and backups are kept.\n";
         ui.print(if lost.is_empty() { data_kept_notice } else { lost })?;
         consent::confirm_cluster_name(ui, &name, args.confirm.as_deref())
     };
-    block_on(apply::plan_and_apply(ui, &mut world, &ApplyArgs::default(), options, None, confirm))?
+    block_on(apply::plan_and_apply(ui, &mut workspace, &ApplyArgs::default(), options, None, confirm))?
 }

@@ -18,9 +18,10 @@ use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, Failure> {
-    let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
-    let selection = Selection::new(Selector { on: args.on.clone(), ..Selector::default() }, &world.hosts)?;
-    let names = world.hosts.iter().map(|host| host.name.as_str());
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
+    let selection =
+        Selection::new(Selector { on: args.on.clone(), ..Selector::default() }, &workspace.hosts)?;
+    let names = workspace.hosts.iter().map(|host| host.name.as_str());
     let names: Vec<&str> = names.filter(|name| selection.includes_host(name)).collect();
     let script = match &args.command[..] {
         [text] => text.clone(),
@@ -29,7 +30,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExecArgs) -> Result<Exit, F
     let timeout = Duration::from_secs(args.timeout.into());
     let reporter = Reporter::for_read_only(ui);
     let results = block_on(async {
-        let reached = connect::connect_hosts(&world, &names, &reporter).await?;
+        let reached = connect::connect_hosts(&workspace, &names, &reporter).await?;
         reporter.finish();
         let run = async |name: &&str| match (reached.ok.get(*name), reached.failed.get(*name)) {
             (Some(link), _) => link.run(&script, timeout, None).await.map_err(|error| error.to_string()),

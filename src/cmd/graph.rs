@@ -16,25 +16,25 @@ use crate::graph::{ComponentSummary, Edge, Graph, GraphNode};
 use crate::report::diagram::ComponentDiagram;
 use crate::report::ui::Ui;
 use crate::shared::Shared;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &GraphArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Skip)?;
-    let selection = world.select_with_aliases(ui, &args.select)?;
-    world.check_selection(&selection, [])?;
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    let selection = workspace.select_with_aliases(ui, &args.select)?;
+    workspace.check_selection(&selection, [])?;
     let is_selected =
         |resource: &Resource| resource.hosts.iter().any(|host| selection.covers(resource, host));
     let subgraph = (!selection.is_everything())
-        .then(|| world.graph.dependency_subgraph(|index| is_selected(&world.resources[index])));
-    let graph = subgraph.as_ref().unwrap_or(&world.graph);
+        .then(|| workspace.graph.dependency_subgraph(|index| is_selected(&workspace.resources[index])));
+    let graph = subgraph.as_ref().unwrap_or(&workspace.graph);
     let steps: BTreeSet<usize> = graph.resources().collect();
-    let components = world.components(|index| steps.contains(&index));
-    ui.json(&graph_to_json(graph, &world.resources, &components))?;
+    let components = workspace.components(|index| steps.contains(&index));
+    ui.json(&graph_to_json(graph, &workspace.resources, &components))?;
     let picture = ComponentDiagram::new(&components);
     let text = match (args.format, args.steps) {
-        (GraphFormat::Dot, true) => steps_to_dot(graph, &world.resources),
-        (GraphFormat::Mermaid, true) => steps_to_mermaid(graph, &world.resources),
+        (GraphFormat::Dot, true) => steps_to_dot(graph, &workspace.resources),
+        (GraphFormat::Mermaid, true) => steps_to_mermaid(graph, &workspace.resources),
         (GraphFormat::Svg, true) => return Err(too_many_steps_error()),
         (GraphFormat::Dot, false) => picture.dot(),
         (GraphFormat::Mermaid, false) => picture.mermaid(),

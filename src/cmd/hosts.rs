@@ -16,9 +16,9 @@ use crate::report::ui::Ui;
 use crate::transport::{
     Dialer, OfferedKey, SshTarget, TransportError, pin_host_key, scan_host_keys, verify_host_key,
 };
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
-use crate::workspace::world::World;
 
 /// The result of comparing a host's key with the known-hosts files.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,20 +45,20 @@ struct HostKeyScan {
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &HostsCommand) -> Result<Exit, Failure> {
     let HostsCommand::Trust(args) = command;
-    trust(ui, &tolerant_load::world(ui, globals, SecretsAccess::Skip)?, args)
+    trust(ui, &tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?, args)
 }
 
 /// Scans and trusts the keys of the hosts in `args`. Returns `Exit::Unreachable` if a host could
 /// not be scanned.
-pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Failure> {
-    let (targets, unknown_names) = block_on(connect::resolve_targets(world, &args.nodes))??;
-    world.check_hosts(&unknown_names)?;
+pub(super) fn trust(ui: &Ui, workspace: &Workspace, args: &TrustArgs) -> Result<Exit, Failure> {
+    let (targets, unknown_names) = block_on(connect::resolve_targets(workspace, &args.nodes))??;
+    workspace.check_hosts(&unknown_names)?;
     let mut exit = Exit::Clean;
     // Hosts are handled one at a time. An unreachable host does not stop the others.
     for target in targets {
         let host = target.name.clone();
         let with_location = |failure| {
-            source_location::add_connection_hints(world, failure, &host, UnreachableKind::Untrusted)
+            source_location::add_connection_hints(workspace, failure, &host, UnreachableKind::Untrusted)
         };
         match block_on(scan_host(target, args))? {
             Ok(scan) => trust_scanned_host(ui, &scan, args).map_err(with_location)?,
@@ -67,7 +67,7 @@ pub(super) fn trust(ui: &Ui, world: &World, args: &TrustArgs) -> Result<Exit, Fa
             }
             Err(error) => {
                 let mut hosts = BTreeMap::from([(host, classify_unreachable(&error))]);
-                source_location::annotate_unreachable(world, &mut hosts);
+                source_location::annotate_unreachable(workspace, &mut hosts);
                 print_unreachable(ui, &hosts)?;
                 exit = Exit::Unreachable;
             }
@@ -95,9 +95,11 @@ async fn scan_host(target: SshTarget, args: &TrustArgs) -> Result<HostKeyScan, T
     let status = match verify_host_key(&target, &dialer).await {
         Ok(()) => HostKeyStatus::Known,
         Err(TransportError::HostKeyUnknown(_)) => HostKeyStatus::New,
-        Err(TransportError::HostKeyChanged(change)) => {
-            HostKeyStatus::Changed { file: change.place.file, line: change.place.line, pinned: change.pinned }
-        }
+        Err(TransportError::HostKeyChanged(change)) => HostKeyStatus::Changed {
+            file: change.location.file,
+            line: change.location.line,
+            pinned: change.pinned,
+        },
         Err(error) => return Err(error),
     };
     Ok(HostKeyScan { target, offers, status })

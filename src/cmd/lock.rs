@@ -17,15 +17,15 @@ use crate::workspace::tolerant_load;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<Exit, Failure> {
     let LockCommand::Status = command;
-    let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
-    let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
+    let names: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
     // Every probe returns the host's identity, which includes the lock.
     let needs: BTreeMap<String, Needs> =
         names.iter().map(|name| ((*name).to_owned(), Needs::default())).collect();
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = connect::connect_probers(&world, &names, &reporter).await?;
-        connect::observe(&world, &reached, &needs, &reporter).await
+        let reached = connect::connect_probers(&workspace, &names, &reporter).await?;
+        connect::observe(&workspace, &reached, &needs, &reporter).await
     });
     reporter.finish();
     let observed = observed??;

@@ -1,7 +1,7 @@
 //! The commands, and the code that they share.
 //!
 //! [`main`] parses the command line and dispatches to the command's module. A typical command loads a
-//! `World` from the local files, connects to the nodes inside `block_on`, and prints through `Ui`. It
+//! `Workspace` from the local files, connects to the nodes inside `block_on`, and prints through `Ui`. It
 //! returns an [`Exit`] code or a [`Failure`]; failures are printed here, as text or JSON.
 
 mod adopt;

@@ -14,31 +14,31 @@ use crate::pipeline::{ownership, saved};
 use crate::report::Reporter;
 use crate::report::plan::PlanReport;
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, Failure> {
     let start = Instant::now();
-    let mut world = World::load(globals, SecretsAccess::Required)?;
+    let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
     let allowed = ownership::plan_permissions(&args.allow);
-    ownership::mark_adopted(&mut world, &allowed.adopt)?;
-    let selection = world.select_with_aliases(ui, &args.select)?;
+    ownership::mark_adopted(&mut workspace, &allowed.adopt)?;
+    let selection = workspace.select_with_aliases(ui, &args.select)?;
     let diff = !args.no_diff && (!args.summary || args.html.is_some());
     let options = SnapshotOptions { diff, allowed, selection };
-    crate::workspace::overrides::check(&world)?;
-    validate::warn(ui, &world)?;
+    crate::workspace::overrides::check(&workspace)?;
+    validate::warn(ui, &workspace)?;
     let reporter = Reporter::for_read_only(ui);
     let reading = block_on_this_thread(async {
-        let names = snapshot::managed_host_names(&world);
-        let reached = connect::connect_probers_lazily(&world, &names, &reporter).await?;
-        snapshot::take_snapshot(&mut world, ui, &reached, &options, &reporter).await
+        let names = snapshot::managed_host_names(&workspace);
+        let reached = connect::connect_probers_lazily(&workspace, &names, &reporter).await?;
+        snapshot::take_snapshot(&mut workspace, ui, &reached, &options, &reporter).await
     });
     reporter.finish();
     let reading = reading??;
     if let Some(path) = &args.out {
-        saved::write_plan(&world, &reading, options.allowed.clone(), path)?;
+        saved::write_plan(&workspace, &reading, options.allowed.clone(), path)?;
     }
-    let report = PlanReportBuilder::new(&world, &reading, ui.is_verbose()).report(start.elapsed());
+    let report = PlanReportBuilder::new(&workspace, &reading, ui.is_verbose()).report(start.elapsed());
     if let Some(path) = &args.html {
         html_file::write_html(&report.html(&html_file::current_time_text(), ui.is_verbose())?, path)?;
     }
@@ -50,7 +50,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &PlanArgs) -> Result<Exit, F
     }
     let has_changes = reading.selected_changes().next().is_some();
     let changes = if args.detailed_exitcode && has_changes { Exit::Differs } else { Exit::Clean };
-    Ok(changes.max(reading.selection_exit(&world, &options.selection)))
+    Ok(changes.max(reading.selection_exit(&workspace, &options.selection)))
 }
 
 /// Describes the files written for `--html` and `--out`.

@@ -17,8 +17,8 @@ use crate::report::Reporter;
 use crate::report::sanitize::sanitize_text;
 use crate::report::ui::Ui;
 use crate::secrets::Secrets;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 use serde_json::json;
 
 /// The template to render and the host to render it for.
@@ -28,42 +28,44 @@ struct RenderRequest<'a> {
 }
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RenderArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Skip)?;
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
     match (&args.probe, &args.template, &args.host) {
-        (Some(host), _, _) => print_probe_script(ui, &world, host),
-        (None, Some(template), Some(host)) => print_template(ui, &world, &RenderRequest { template, host }),
+        (Some(host), _, _) => print_probe_script(ui, &workspace, host),
+        (None, Some(template), Some(host)) => {
+            print_template(ui, &workspace, &RenderRequest { template, host })
+        }
         _ => Err(Failure::new(Reason::Usage, "specify a template and a host".to_owned())),
     }
 }
 
 /// Prints the probe script that `plan` sends to `host`.
-fn print_probe_script(ui: &Ui, world: &World, host: &str) -> Result<Exit, Failure> {
-    world.check_hosts([&host.to_owned()])?;
-    let all = needs(&world.resources);
+fn print_probe_script(ui: &Ui, workspace: &Workspace, host: &str) -> Result<Exit, Failure> {
+    workspace.check_hosts([&host.to_owned()])?;
+    let all = needs(&workspace.resources);
     let text = probe_body(all.get(host).unwrap_or(&Needs::default()), "hacluster");
     ui.json(&json!({ "type": "probe", "host": host, "text": text }))?;
     ui.print(&text)?;
     Ok(Exit::Clean)
 }
 
-fn print_template(ui: &Ui, world: &World, args: &RenderRequest<'_>) -> Result<Exit, Failure> {
-    world.check_hosts([&args.host.to_owned()])?;
-    if !world.renderer.has(args.template) {
-        return Err(unknown_template_error(world, args.template));
+fn print_template(ui: &Ui, workspace: &Workspace, args: &RenderRequest<'_>) -> Result<Exit, Failure> {
+    workspace.check_hosts([&args.host.to_owned()])?;
+    if !workspace.renderer.has(args.template) {
+        return Err(unknown_template_error(workspace, args.template));
     }
-    let facts = if may_use_facts(&world.renderer, args.template) {
-        gather_facts(ui, world, args.host)?
+    let facts = if may_use_facts(&workspace.renderer, args.template) {
+        gather_facts(ui, workspace, args.host)?
     } else {
         Facts::default()
     };
-    let referred = world.inventory.secrets_referred();
-    let of_components = world.inventory.secrets_of_components();
+    let referred = workspace.inventory.secrets_referred();
+    let of_components = workspace.inventory.secrets_of_components();
     let referred = referred.iter().map(|one| one.name.as_str());
     let secret_names: Vec<&str> =
         referred.chain(of_components.iter().map(|(_, name)| name.as_str())).collect();
-    let secrets = Arc::new(Secrets::generate(world.name(), now())?.with_generated(&secret_names));
-    let renderer = world.renderer_with(Some(Arc::clone(&secrets)));
-    let found = resources_using_template(world, args);
+    let secrets = Arc::new(Secrets::generate(workspace.name(), now())?.with_generated(&secret_names));
+    let renderer = workspace.renderer_with(Some(Arc::clone(&secrets)));
+    let found = resources_using_template(workspace, args);
     if found.is_empty() {
         return Err(Failure::new(
             Reason::Usage,
@@ -85,9 +87,9 @@ fn print_template(ui: &Ui, world: &World, args: &RenderRequest<'_>) -> Result<Ex
 
 /// Returns the host's resources that use the template. If there are none, returns any one resource
 /// of the host to provide a rendering context.
-fn resources_using_template<'w>(world: &'w World, args: &RenderRequest<'_>) -> Vec<&'w Resource> {
+fn resources_using_template<'w>(workspace: &'w Workspace, args: &RenderRequest<'_>) -> Vec<&'w Resource> {
     let here =
-        || world.resources.iter().filter(|resource| resource.hosts.iter().any(|host| host == args.host));
+        || workspace.resources.iter().filter(|resource| resource.hosts.iter().any(|host| host == args.host));
     let users: Vec<&Resource> =
         here().filter(|resource| resource.kind.manage().templates().contains(&args.template)).collect();
     if users.is_empty() { here().take(1).collect() } else { users }
@@ -99,12 +101,12 @@ fn may_use_facts(renderer: &Renderer, name: &str) -> bool {
     ["host.facts", "include", "import", "extends"].iter().any(|keyword| text.contains(keyword))
 }
 
-fn gather_facts(ui: &Ui, world: &World, host: &str) -> Result<Facts, Failure> {
+fn gather_facts(ui: &Ui, workspace: &Workspace, host: &str) -> Result<Facts, Failure> {
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = connect::connect_probers(world, &[host], &reporter).await?;
+        let reached = connect::connect_probers(workspace, &[host], &reporter).await?;
         let needs = [(host.to_owned(), Needs::default())].into();
-        connect::observe(world, &reached, &needs, &reporter).await
+        connect::observe(workspace, &reached, &needs, &reporter).await
     });
     reporter.finish();
     let mut observed = observed??;
@@ -118,12 +120,12 @@ fn render_failure(error: RenderError) -> Failure {
     }
 }
 
-fn unknown_template_error(world: &World, name: &str) -> Failure {
+fn unknown_template_error(workspace: &Workspace, name: &str) -> Failure {
     let failure = Failure::new(Reason::Usage, format!("unknown template {name}"));
     let near = |known: &&str| strsim::jaro_winkler(known, name) > 0.8;
-    let mut near: Vec<&str> = world.renderer.names().filter(near).collect();
+    let mut near: Vec<&str> = workspace.renderer.names().filter(near).collect();
     if near.is_empty() {
-        near = world.renderer.names().collect();
+        near = workspace.renderer.names().collect();
     }
     failure.hint(format!("available templates include {}", near.join(", ")))
 }

@@ -12,31 +12,32 @@ use crate::group::GroupId;
 use crate::report::ui::Ui;
 use crate::shell::words;
 use crate::transport::SshTarget;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
-use crate::workspace::world::World;
 
 const LEADER: &str = "leader";
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &SshArgs) -> Result<Exit, Failure> {
-    let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
-    let has_host_named_leader = world.hosts.iter().any(|host| host.name == LEADER);
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
+    let has_host_named_leader = workspace.hosts.iter().any(|host| host.name == LEADER);
     let name = if args.node == LEADER && !has_host_named_leader {
-        find_primary(ui, &world)?
+        find_primary(ui, &workspace)?
     } else {
         args.node.clone()
     };
-    world.check_hosts([&name])?;
-    let target = connect::ssh_targets(&world, &[&name], &Arc::default()).remove(0);
-    let key = world.inventory.ssh.key.as_ref();
-    let key = key.map(|key| connect::local_path(&world, key).to_string_lossy().into_owned());
+    workspace.check_hosts([&name])?;
+    let target = connect::ssh_targets(&workspace, &[&name], &Arc::default()).remove(0);
+    let key = workspace.inventory.ssh.key.as_ref();
+    let key = key.map(|key| connect::local_path(&workspace, key).to_string_lossy().into_owned());
     // `exec` replaces this process, so that ssh has full control of the terminal.
     let error = Command::new("ssh").args(ssh_arguments(&target, key.as_deref())).args(&args.command).exec();
     Err(Failure::new(Reason::Usage, format!("cannot run ssh: {error}")).hint("install openssh-client"))
 }
 
-fn find_primary(ui: &Ui, world: &World) -> Result<String, Failure> {
-    let (_, observed) = block_on(connect::connect_and_observe_all(ui, world, &status::group_needs(world)))??;
+fn find_primary(ui: &Ui, workspace: &Workspace) -> Result<String, Failure> {
+    let (_, observed) =
+        block_on(connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)))??;
     let none = || {
         Failure::new(Reason::Unsafe, "PostgreSQL has no primary")
             .hint("check the members with `hacluster status`")

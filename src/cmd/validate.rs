@@ -9,25 +9,25 @@ use crate::inventory::Votes;
 use crate::problem::{Problem, Problems};
 use crate::report::problems;
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 use crate::workspace::{deprecations, overrides, preview, tolerance_warning};
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
-    let (world, mut problems) = World::examine(globals, SecretsAccess::Skip)?;
-    problems.extend(local_files::ssh_file_problems(&world));
-    problems.extend(world.undefined_secret_problems());
-    problems.extend(preview::template_problems(&world));
-    problems.extend(overrides::missing_files(&world));
-    problems.extend(world.warnings());
-    problems.retain(|problem| !world.inventory.acknowledges(problem));
-    let warnings = Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &world))?;
-    show_warnings(ui, &world, &warnings)?;
-    let votes = world.inventory.votes();
-    let (hosts, resources) = (world.hosts.len(), world.resources.len());
+    let (workspace, mut problems) = Workspace::examine(globals, SecretsAccess::Skip)?;
+    problems.extend(local_files::ssh_file_problems(&workspace));
+    problems.extend(workspace.undefined_secret_problems());
+    problems.extend(preview::template_problems(&workspace));
+    problems.extend(overrides::missing_files(&workspace));
+    problems.extend(workspace.warnings());
+    problems.retain(|problem| !workspace.inventory.acknowledges(problem));
+    let warnings = Problems::check(problems).inspect_err(|_| deprecations::print_on_error(ui, &workspace))?;
+    show_warnings(ui, &workspace, &warnings)?;
+    let votes = workspace.inventory.votes();
+    let (hosts, resources) = (workspace.hosts.len(), workspace.resources.len());
     ui.json(&json!({
         "type": "valid",
-        "cluster": world.name(),
+        "cluster": workspace.name(),
         "hosts": hosts,
         "resources": resources,
         "votes": votes.layout(),
@@ -38,25 +38,25 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     if ui.is_quiet() {
         return Ok(Exit::Clean);
     }
-    for line in world.custom_playbook_notes() {
+    for line in workspace.custom_playbook_notes() {
         ui.print(&format!("{line}."))?;
     }
     let valid = ui.paint().green("valid");
     ui.print(&format!(
         "{}: {valid}. {hosts} nodes, {resources} resources{}.",
-        world.name(),
+        workspace.name(),
         describe_votes(&votes)
     ))?;
     Ok(Exit::Clean)
 }
 
 /// Prints the warnings about the inventory and the playbooks.
-pub(super) fn warn(ui: &Ui, world: &World) -> Result<(), Failure> {
-    show_warnings(ui, world, &world.warnings())
+pub(super) fn warn(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
+    show_warnings(ui, workspace, &workspace.warnings())
 }
 
-fn show_warnings(ui: &Ui, world: &World, warnings: &[Problem]) -> Result<(), Failure> {
-    deprecations::print_for_files(ui, world);
+fn show_warnings(ui: &Ui, workspace: &Workspace, warnings: &[Problem]) -> Result<(), Failure> {
+    deprecations::print_for_files(ui, workspace);
     for warning in warnings {
         ui.json(&problems::json(warning))?;
     }
@@ -66,7 +66,7 @@ fn show_warnings(ui: &Ui, world: &World, warnings: &[Problem]) -> Result<(), Fai
             "hint: to accept a warning, add its code to [cluster]: acknowledged_warnings = [{code:?}]"
         ));
     }
-    tolerance_warning::warn_if_reduced(ui, world)
+    tolerance_warning::warn_if_reduced(ui, workspace)
 }
 
 /// Returns a suffix such as `, votes 1,1,1,2 (quorum 3): can lose any 2 nodes, or nas`.

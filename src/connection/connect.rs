@@ -20,7 +20,7 @@ use crate::plan::ObservedState;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Dialer, Keyring, Prober, SshTarget, expand_home};
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Open connections, by host name.
 pub(crate) type HostConnections = BTreeMap<String, Arc<Connection>>;
@@ -50,19 +50,19 @@ impl UserEnvironment {
 }
 
 /// Returns the SSH targets of the named hosts, which authenticate with `keyring`.
-pub(crate) fn ssh_targets(world: &World, names: &[&str], keyring: &Arc<Keyring>) -> Vec<SshTarget> {
+pub(crate) fn ssh_targets(workspace: &Workspace, names: &[&str], keyring: &Arc<Keyring>) -> Vec<SshTarget> {
     let home = UserEnvironment::from_env();
     let wanted = |name: &str| names.contains(&name);
-    let hosts = world.hosts.iter().filter(|host| wanted(&host.name));
-    hosts.map(|host| target(world, host, &home, keyring)).collect()
+    let hosts = workspace.hosts.iter().filter(|host| wanted(&host.name));
+    hosts.map(|host| target(workspace, host, &home, keyring)).collect()
 }
 
-fn target(world: &World, host: &Host, home: &UserEnvironment, keyring: &Arc<Keyring>) -> SshTarget {
-    let ssh = &world.inventory.ssh;
+fn target(workspace: &Workspace, host: &Host, home: &UserEnvironment, keyring: &Arc<Keyring>) -> SshTarget {
+    let ssh = &workspace.inventory.ssh;
     // A file named in the inventory replaces OpenSSH's default files.
     let default_files = || vec![home.home_dir.join(".ssh/known_hosts"), PathBuf::from(GLOBAL_KNOWN_HOSTS)];
     let known_hosts =
-        ssh.known_hosts.as_ref().map_or_else(default_files, |path| vec![resolve_path(world, home, path)]);
+        ssh.known_hosts.as_ref().map_or_else(default_files, |path| vec![resolve_path(workspace, home, path)]);
     let hop = |name: String, address: String, port: u16, user: &str, via: Option<Arc<SshTarget>>| SshTarget {
         name,
         address,
@@ -85,16 +85,16 @@ fn target(world: &World, host: &Host, home: &UserEnvironment, keyring: &Arc<Keyr
 /// Resolves names of hosts or jump hosts to SSH targets, and also returns the unknown names.
 /// Private keys are loaded only if a jump host requires a login.
 pub(crate) async fn resolve_targets(
-    world: &World,
+    workspace: &Workspace,
     names: &[String],
 ) -> Result<(Vec<SshTarget>, Vec<String>), Failure> {
-    let has_jump_hosts = world.hosts.iter().any(|host| !host.ssh_jump.is_empty());
-    let keyring = if has_jump_hosts { load_keyring(world).await? } else { Arc::default() };
-    let hosts: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    let has_jump_hosts = workspace.hosts.iter().any(|host| !host.ssh_jump.is_empty());
+    let keyring = if has_jump_hosts { load_keyring(workspace).await? } else { Arc::default() };
+    let hosts: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
     let hops =
         |target| std::iter::successors(Some(Arc::new(target)), |next: &Arc<SshTarget>| next.via.clone());
     let known: Vec<Arc<SshTarget>> =
-        ssh_targets(world, &hosts, &keyring).into_iter().flat_map(hops).collect();
+        ssh_targets(workspace, &hosts, &keyring).into_iter().flat_map(hops).collect();
     let find = |name: &String| {
         known.iter().find(|target| &target.name == name).map(|target| SshTarget::clone(target))
     };
@@ -103,22 +103,22 @@ pub(crate) async fn resolve_targets(
 }
 
 /// Loads the private keys, prompting for a passphrase if necessary.
-async fn load_keyring(world: &World) -> Result<Arc<Keyring>, Failure> {
-    let (home, ssh) = (UserEnvironment::from_env(), &world.inventory.ssh);
+async fn load_keyring(workspace: &Workspace) -> Result<Arc<Keyring>, Failure> {
+    let (home, ssh) = (UserEnvironment::from_env(), &workspace.inventory.ssh);
     let default_paths = || DEFAULT_KEYS.iter().map(|name| home.home_dir.join(".ssh").join(name)).collect();
-    let paths = ssh.key.as_ref().map_or_else(default_paths, |key| vec![resolve_path(world, &home, key)]);
+    let paths = ssh.key.as_ref().map_or_else(default_paths, |key| vec![resolve_path(workspace, &home, key)]);
     let files = SshKeyFiles { paths, is_explicit: ssh.key.is_some() };
     let keyring = keys::load_keyring(&files, home.agent_socket.clone().filter(|_| ssh.agent)).await;
-    keyring.map(Arc::new).map_err(|failure| source_location::add_key_hint(world, failure, "ssh.key"))
+    keyring.map(Arc::new).map_err(|failure| source_location::add_key_hint(workspace, failure, "ssh.key"))
 }
 
 /// Resolves a path from the inventory to a file on this machine.
-pub(crate) fn local_path(world: &World, path: &str) -> PathBuf {
-    resolve_path(world, &UserEnvironment::from_env(), path)
+pub(crate) fn local_path(workspace: &Workspace, path: &str) -> PathBuf {
+    resolve_path(workspace, &UserEnvironment::from_env(), path)
 }
 
-fn resolve_path(world: &World, home: &UserEnvironment, path: &str) -> PathBuf {
-    relative_to_inventory(&world.file, &expand_home(Path::new(path), &home.home_dir))
+fn resolve_path(workspace: &Workspace, home: &UserEnvironment, path: &str) -> PathBuf {
+    relative_to_inventory(&workspace.file, &expand_home(Path::new(path), &home.home_dir))
 }
 
 /// Resolves `path` against the directory of the inventory `file`, whatever the working directory
@@ -129,11 +129,11 @@ fn relative_to_inventory(file: &Path, path: &Path) -> PathBuf {
 
 /// Connects to the named hosts and returns only read-only handles.
 pub(crate) async fn connect_probers(
-    world: &World,
+    workspace: &Workspace,
     names: &[&str],
     sink: &dyn EventSink,
 ) -> Result<HostResults<Prober>, Failure> {
-    Ok(probers_for(&connect_hosts(world, names, sink).await?))
+    Ok(probers_for(&connect_hosts(workspace, names, sink).await?))
 }
 
 /// Returns probers for a command that probes every named host.
@@ -141,14 +141,15 @@ pub(crate) async fn connect_probers(
 /// With more than `MAX_OPEN_CONNECTIONS` hosts, each is connected on demand, so an unreachable host
 /// is detected only when it is probed.
 pub(crate) async fn connect_probers_lazily(
-    world: &World,
+    workspace: &Workspace,
     names: &[&str],
     sink: &dyn EventSink,
 ) -> Result<HostResults<Prober>, Failure> {
     if names.len() <= MAX_OPEN_CONNECTIONS {
-        return connect_probers(world, names, sink).await;
+        return connect_probers(workspace, names, sink).await;
     }
-    let (targets, dialer) = (ssh_targets(world, names, &load_keyring(world).await?), Dialer::default());
+    let (targets, dialer) =
+        (ssh_targets(workspace, names, &load_keyring(workspace).await?), Dialer::default());
     let prober = |target: SshTarget| (target.name.clone(), Prober::on_demand(target, &dialer));
     Ok(HostResults { ok: targets.into_iter().map(prober).collect(), failed: BTreeMap::new() })
 }
@@ -161,63 +162,63 @@ pub(crate) fn probers_for(connections: &HostResults<Arc<Connection>>) -> HostRes
 }
 
 pub(crate) async fn connect_hosts(
-    world: &World,
+    workspace: &Workspace,
     names: &[&str],
     sink: &dyn EventSink,
 ) -> Result<HostResults<Arc<Connection>>, Failure> {
-    let keyring = load_keyring(world).await?;
-    let mut gathered = connect(&ssh_targets(world, names, &keyring), sink).await;
-    source_location::annotate_unreachable(world, &mut gathered.failed);
+    let keyring = load_keyring(workspace).await?;
+    let mut gathered = connect(&ssh_targets(workspace, names, &keyring), sink).await;
+    source_location::annotate_unreachable(workspace, &mut gathered.failed);
     Ok(gathered)
 }
 
 /// Connects to every host, and returns the connections together with the gathered facts.
 pub(crate) async fn connect_and_observe_all(
     ui: &Ui,
-    world: &World,
+    workspace: &Workspace,
     needs: &BTreeMap<String, Needs>,
 ) -> Result<(HostResults<Arc<Connection>>, ObservedState), Failure> {
-    let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    let names: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
     let reporter = Reporter::for_read_only(ui);
-    let reached = connect_hosts(world, &names, &reporter).await;
+    let reached = connect_hosts(workspace, &names, &reporter).await;
     let reached = reached.inspect_err(|_| reporter.finish())?;
-    let observed = observe(world, &probers_for(&reached), needs, &reporter).await;
+    let observed = observe(workspace, &probers_for(&reached), needs, &reporter).await;
     reporter.finish();
     Ok((reached, observed?))
 }
 
 /// Connects to a node that is no longer in the inventory, using the SSH settings of the first host.
 pub(crate) async fn connect_unlisted_node(
-    world: &World,
+    workspace: &Workspace,
     name: &str,
     address: &str,
     sink: &dyn EventSink,
 ) -> Result<HostResults<Arc<Connection>>, Failure> {
-    let keyring = load_keyring(world).await?;
-    let first: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).take(1).collect();
+    let keyring = load_keyring(workspace).await?;
+    let first: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).take(1).collect();
     let like = |like| SshTarget { name: name.to_owned(), address: address.to_owned(), ..like };
-    let target: Vec<SshTarget> = ssh_targets(world, &first, &keyring).into_iter().map(like).collect();
+    let target: Vec<SshTarget> = ssh_targets(workspace, &first, &keyring).into_iter().map(like).collect();
     Ok(connect(&target, sink).await)
 }
 
 /// Probes each host once, then queries the reachable hosts about the unreachable ones. Fails if no
 /// host is reachable.
 pub(crate) async fn observe(
-    world: &World,
+    workspace: &Workspace,
     reached: &HostResults<Prober>,
     needs: &BTreeMap<String, Needs>,
     sink: &dyn EventSink,
 ) -> Result<ObservedState, Failure> {
     let probed: HostResults<Facts> = probe_all(&reached.ok, needs, sink).await;
     let (mut unreachable, mut lost) = (reached.failed.clone(), probed.failed);
-    source_location::annotate_unreachable(world, &mut lost);
+    source_location::annotate_unreachable(workspace, &mut lost);
     unreachable.extend(lost);
     if probed.ok.is_empty() && !unreachable.is_empty() {
-        return Err(no_host_error::no_usable_host_error(world, &unreachable));
+        return Err(no_host_error::no_usable_host_error(workspace, &unreachable));
     }
     let mut observed = ObservedState::new(probed.ok, unreachable, now());
-    observed.renames = world.renames();
-    let peer_queries = peer_probe::peer_probes(&world.hosts, world.vip(), needs, &observed);
+    observed.renames = workspace.renames();
+    let peer_queries = peer_probe::peer_probes(&workspace.hosts, workspace.vip(), needs, &observed);
     if !peer_queries.is_empty() {
         observed.update(probe_all(&reached.ok, &peer_queries, sink).await.ok, now());
     }

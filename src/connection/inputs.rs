@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 
 use crate::expand::Resource;
 use crate::resource::Kind;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Returns the sorted keys of the flattened inventory `flat` that resource `index` refers to
 /// directly.
 pub(crate) fn referenced_inventory_keys(
-    world: &World,
+    workspace: &Workspace,
     index: usize,
     flat: &BTreeMap<String, String>,
 ) -> Vec<String> {
-    let mut names = referenced_names(world, index);
+    let mut names = referenced_names(workspace, index);
     names.retain(|name| flat.contains_key(name));
     names.sort();
     names.dedup();
@@ -22,10 +22,10 @@ pub(crate) fn referenced_inventory_keys(
 }
 
 /// Returns every name that the step and templates of resource `index` refer to.
-pub(crate) fn referenced_names(world: &World, index: usize) -> Vec<String> {
-    let resource = &world.resources[index];
+pub(crate) fn referenced_names(workspace: &Workspace, index: usize) -> Vec<String> {
+    let resource = &workspace.resources[index];
     let templates = resource.kind.manage().templates().into_iter();
-    let mut names: Vec<String> = templates.flat_map(|name| world.renderer.reads(name)).collect();
+    let mut names: Vec<String> = templates.flat_map(|name| workspace.renderer.reads(name)).collect();
     names.extend(placeholders(step_text(resource)));
     if let Kind::Package(package) = &resource.kind {
         names.push(format!("packages.versions.{}", package.name));
@@ -35,7 +35,7 @@ pub(crate) fn referenced_names(world: &World, index: usize) -> Vec<String> {
 
 /// Returns the playbook text of the step that defines the resource.
 fn step_text(resource: &Resource) -> &str {
-    let text = resource.place.source.text.get(resource.place.span.start..).unwrap_or_default();
+    let text = resource.location.source.text.get(resource.location.span.start..).unwrap_or_default();
     let body = text.trim_start_matches("[[step]]");
     &body[..body.find("[[step]]").unwrap_or(body.len())]
 }

@@ -12,23 +12,24 @@ use super::connect::local_path;
 use crate::cli::Globals;
 use crate::error::{Failure, Reason};
 use crate::problem::Problem;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Returns a problem for `ssh.key` and for `ssh.known_hosts` if the file is unusable.
-pub(crate) fn ssh_file_problems(world: &World) -> Vec<Problem> {
-    let ssh = &world.inventory.ssh;
+pub(crate) fn ssh_file_problems(workspace: &Workspace) -> Vec<Problem> {
+    let ssh = &workspace.inventory.ssh;
     let key = ssh
         .key
         .iter()
-        .filter_map(|path| Some(("ssh.key", path, private_key_problem(&local_path(world, path))?)));
+        .filter_map(|path| Some(("ssh.key", path, private_key_problem(&local_path(workspace, path))?)));
     let hosts = ssh.known_hosts.iter();
-    let hosts = hosts
-        .filter_map(|path| Some(("ssh.known_hosts", path, known_hosts_problem(&local_path(world, path))?)));
+    let hosts = hosts.filter_map(|path| {
+        Some(("ssh.known_hosts", path, known_hosts_problem(&local_path(workspace, path))?))
+    });
     let problem = |(key, path, (fault, help)): (&str, &crate::inventory::LocalPath, (String, String))| {
-        let location = world.inventory.place_of(key)?;
+        let location = workspace.inventory.location_of(key)?;
         let message = format!("`{key}` is \"{path}\": {fault}");
         // A machine that only validates, such as a CI runner, does not need the key.
-        let is_missing = matches!(local_path(world, path).try_exists(), Ok(false));
+        let is_missing = matches!(local_path(workspace, path).try_exists(), Ok(false));
         let code = if is_missing { "HAC-W115" } else { "HAC-E065" };
         let problem = Problem::error(&location.source, code, location.span, message).help(help);
         Some(if is_missing { problem.warning() } else { problem })

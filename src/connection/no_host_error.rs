@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use super::source_location;
 use crate::error::{Failure, Reason};
 use crate::plan::{Unreachable, UnreachableKind};
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The maximum number of causes or inventory lines listed in one hint. The rest are counted.
 const MAX_LISTED: usize = 8;
@@ -24,11 +24,14 @@ struct UnreachableGroup {
 
 /// Returns one error that covers all unreachable hosts, with a hint for each distinct piece of
 /// advice.
-pub(crate) fn no_usable_host_error(world: &World, unreachable: &BTreeMap<String, Unreachable>) -> Failure {
+pub(crate) fn no_usable_host_error(
+    workspace: &Workspace,
+    unreachable: &BTreeMap<String, Unreachable>,
+) -> Failure {
     // The key is the advice with the host's name replaced, so that similar failures are grouped.
     let mut groups: BTreeMap<String, UnreachableGroup> = BTreeMap::new();
     for (host, error) in unreachable {
-        let lines = source_location::connection_lines(world, host, error.kind);
+        let lines = source_location::connection_lines(workspace, host, error.kind);
         let why = error.why.strip_suffix(&lines.join("\n")).unwrap_or(&error.why).trim_end();
         let (cause, advice) = why.split_once('\n').unwrap_or((why, ""));
         let group = groups.entry(replace_whole_word(advice, host, HOSTS_PLACEHOLDER)).or_default();
@@ -120,17 +123,17 @@ mod tests {
     use super::*;
     use crate::cmd::tests::load_workspace;
 
-    fn lab() -> World {
+    fn lab() -> Workspace {
         load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into())
     }
 
     /// Returns the lines of the rendered error, without the inventory's directory.
     fn error_lines(kind: UnreachableKind, why: impl Fn(&str) -> String) -> Vec<String> {
-        let world = lab();
+        let workspace = lab();
         let entry = |host: &str| (host.to_owned(), Unreachable { kind, why: why(host) });
         let mut hosts: BTreeMap<String, Unreachable> = ["node1", "node2", "node3", "nas"].map(entry).into();
-        source_location::annotate_unreachable(&world, &mut hosts);
-        let text = no_usable_host_error(&world, &hosts).text(crate::report::ui::OutputStyle::default());
+        source_location::annotate_unreachable(&workspace, &mut hosts);
+        let text = no_usable_host_error(&workspace, &hosts).text(crate::report::ui::OutputStyle::default());
         let dir = concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/");
         text.replace(dir, "").lines().map(str::to_owned).collect()
     }

@@ -8,41 +8,41 @@ use crate::exec::RunSummary;
 use crate::inventory::Host;
 use crate::plan::{Unreachable, UnreachableKind};
 use crate::report::problems::{format_location, quote_location};
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The maximum number of inventory lines quoted for one failed step.
 const MAX_QUOTED_LINES: usize = 3;
 
 /// Attaches to each unreachable host the inventory lines used to connect to it.
-pub(crate) fn annotate_unreachable(world: &World, hosts: &mut BTreeMap<String, Unreachable>) {
+pub(crate) fn annotate_unreachable(workspace: &Workspace, hosts: &mut BTreeMap<String, Unreachable>) {
     for (host, error) in hosts {
-        for line in connection_lines(world, host, error.kind) {
+        for line in connection_lines(workspace, host, error.kind) {
             error.why = format!("{}\n{line}", error.why);
         }
-        if error.kind == UnreachableKind::Silent && is_managed_nas_guest(world, host) {
+        if error.kind == UnreachableKind::Silent && is_managed_nas_guest(workspace, host) {
             error.why.push_str("\nthis node runs on TrueNAS; run `hacluster apply` to create or start it");
         }
     }
 }
 
 /// Returns whether `host` is the machine that hacluster creates on TrueNAS.
-fn is_managed_nas_guest(world: &World, host: &str) -> bool {
-    world.hosts.iter().any(Host::is_truenas)
-        && world.hosts.iter().any(|known| known.is_nas && known.name == host)
+fn is_managed_nas_guest(workspace: &Workspace, host: &str) -> bool {
+    workspace.hosts.iter().any(Host::is_truenas)
+        && workspace.hosts.iter().any(|known| known.is_nas && known.name == host)
 }
 
 /// Returns the quoted inventory lines that are relevant to a connection failure of this kind.
-pub(crate) fn connection_lines(world: &World, host: &str, kind: UnreachableKind) -> Vec<String> {
+pub(crate) fn connection_lines(workspace: &Workspace, host: &str, kind: UnreachableKind) -> Vec<String> {
     let uses_jump_host = |known: &Host| known.ssh_jump.iter().any(|jump| jump.to_string() == host);
     // A name that is not a host may be a jump host.
-    let behind = || Some((world.hosts.iter().position(uses_jump_host)?, UnreachableKind::Behind));
-    let own = world.hosts.iter().position(|known| known.name == host).map(|index| (index, kind));
+    let behind = || Some((workspace.hosts.iter().position(uses_jump_host)?, UnreachableKind::Behind));
+    let own = workspace.hosts.iter().position(|known| known.name == host).map(|index| (index, kind));
     let Some((index, kind)) = own.or_else(behind) else { return Vec::new() };
-    let known = &world.hosts[index];
+    let known = &workspace.hosts[index];
     let (table, address) = (&known.path, if known.is_truenas() { "runs_on" } else { "address" });
     let written = |key: &str| {
-        let own = world.inventory.written(&format!("{table}.{key}"));
-        own.or_else(|| world.inventory.written(&format!("ssh.{key}")))
+        let own = workspace.inventory.written(&format!("{table}.{key}"));
+        own.or_else(|| workspace.inventory.written(&format!("ssh.{key}")))
     };
     let keys: &[&str] = match kind {
         UnreachableKind::Silent
@@ -62,17 +62,17 @@ pub(crate) fn connection_lines(world: &World, host: &str, kind: UnreachableKind)
 
 /// Adds the inventory lines used to connect to `host` as hints.
 pub(crate) fn add_connection_hints(
-    world: &World,
+    workspace: &Workspace,
     failure: Failure,
     host: &str,
     kind: UnreachableKind,
 ) -> Failure {
-    connection_lines(world, host, kind).into_iter().fold(failure, Failure::hint)
+    connection_lines(workspace, host, kind).into_iter().fold(failure, Failure::hint)
 }
 
 /// Adds the inventory line that sets `key` as a hint, if there is one.
-pub(crate) fn add_key_hint(world: &World, failure: Failure, key: &str) -> Failure {
-    match world.inventory.written(key) {
+pub(crate) fn add_key_hint(workspace: &Workspace, failure: Failure, key: &str) -> Failure {
+    match workspace.inventory.written(key) {
         Some(location) => failure.hint(quote_location(&location)),
         None => failure,
     }
@@ -80,8 +80,8 @@ pub(crate) fn add_key_hint(world: &World, failure: Failure, key: &str) -> Failur
 
 /// Appends to each failed step's error its location in the playbook and the inventory lines that it
 /// reads.
-pub(crate) fn annotate_failed_steps(world: &World, summary: &mut RunSummary) {
-    let flat = world.flat_inventory();
+pub(crate) fn annotate_failed_steps(workspace: &Workspace, summary: &mut RunSummary) {
+    let flat = workspace.flat_inventory();
     // Packages in one apt transaction fail together, so no single step is to blame.
     let all = summary.failed.clone();
     let is_package = |id: &str| id.contains("/package:");
@@ -92,11 +92,13 @@ pub(crate) fn annotate_failed_steps(world: &World, summary: &mut RunSummary) {
         if failed_together(id, why) {
             continue;
         }
-        let Some(index) = world.resources.iter().position(|resource| resource.id == *id) else { continue };
-        let step = &world.resources[index].place;
-        let mut locations: Vec<String> = referenced_inventory_keys(world, index, &flat)
+        let Some(index) = workspace.resources.iter().position(|resource| resource.id == *id) else {
+            continue;
+        };
+        let step = &workspace.resources[index].location;
+        let mut locations: Vec<String> = referenced_inventory_keys(workspace, index, &flat)
             .iter()
-            .filter_map(|key| world.inventory.written(key))
+            .filter_map(|key| workspace.inventory.written(key))
             .map(|location| quote_location(&location))
             .collect();
         locations.dedup();
@@ -111,16 +113,16 @@ mod tests {
     use super::*;
     use crate::cmd::tests::load_workspace;
 
-    fn lab() -> World {
+    fn lab() -> Workspace {
         load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into())
     }
 
     #[test]
     fn an_unreachable_host_quotes_its_inventory_lines() {
-        let world = lab();
+        let workspace = lab();
         let quoted = |host: &str, kind| -> Vec<String> {
             let end = |line: &String| line.rsplit_once(".toml:").map_or("", |(_, end)| end).to_owned();
-            connection_lines(&world, host, kind).iter().map(end).collect()
+            connection_lines(&workspace, host, kind).iter().map(end).collect()
         };
         assert_eq!(quoted("node2", UnreachableKind::Silent), [r#"24: address = "192.168.15.102""#]);
         assert_eq!(quoted("nas", UnreachableKind::NoRoot), [r#"13: user        = "root""#]);
@@ -136,11 +138,11 @@ mod tests {
 
     #[test]
     fn a_failed_step_cites_its_playbook_and_inventory_values() {
-        let world = lab();
+        let workspace = lab();
         let annotate = |id: &str| {
             let mut summary =
                 RunSummary { failed: vec![(id.to_owned(), "no".to_owned())], ..RunSummary::default() };
-            annotate_failed_steps(&world, &mut summary);
+            annotate_failed_steps(&workspace, &mut summary);
             summary.failed[0].1.clone()
         };
         let message = annotate("node1/file:/etc/patroni/config.yml");

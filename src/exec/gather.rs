@@ -175,8 +175,7 @@ mod tests {
         let timed_out = TransportError::Timeout { node, what, after: Duration::from_secs(1) };
         let (node, peer) = names();
         let location = KnownHostsLocation { file: "/known_hosts".into(), line: 1 };
-        let untrusted =
-            TransportError::HostKeyRevoked { node, peer, place: location, shown: "a key".to_owned() };
+        let untrusted = TransportError::HostKeyRevoked { node, peer, location, shown: "a key".to_owned() };
         let no_root = TransportError::NoRoot(Box::new(no_root));
         let errors = [no_route, behind, no_root, refused, unreadable, untrusted, timed_out];
         let kinds = [NoRoute, Behind, Rootless, Refused, Unreadable, Untrusted, Silent];

@@ -69,8 +69,10 @@ impl<'a> Expansion<'a> {
         for step in playbook.steps() {
             let instance = |item, context| StepInstance { playbook, step, host: name, hosts, item, context };
             if step.uses_item {
-                let own =
-                    step.each.as_ref().map(|each| self.each_items(Some(each), &step.place.source, &context));
+                let own = step
+                    .each
+                    .as_ref()
+                    .map(|each| self.each_items(Some(each), &step.location.source, &context));
                 for item in own.transpose()?.as_ref().unwrap_or(&all) {
                     self.expand_step(&instance(Some(item), with_item(item, &context).into()))?;
                 }
@@ -112,7 +114,7 @@ impl<'a> Expansion<'a> {
     }
 
     fn expand_step(&mut self, instance: &StepInstance<'_>) -> Result<(), Problems> {
-        if !self.is_enabled(instance.step.when.as_ref(), &instance.step.place.source, &instance.context)? {
+        if !self.is_enabled(instance.step.when.as_ref(), &instance.step.location.source, &instance.context)? {
             return Ok(());
         }
         let kinds = self.kinds(instance)?;
@@ -158,7 +160,7 @@ impl<'a> Expansion<'a> {
             guest: self.guest,
             limit: instance.step.limit.clone(),
             notifies,
-            place: instance.step.place.clone(),
+            location: instance.step.location.clone(),
             context: instance.context.clone(),
         });
         Ok(())
@@ -184,11 +186,11 @@ impl<'a> Expansion<'a> {
             first.on = first.on.union(&other.on);
             return Ok(());
         }
-        let place = &instance.step.place;
+        let location = &instance.step.location;
         Err(Problem::error(
-            &place.source,
+            &location.source,
             "HAC-E087",
-            place.span.clone(),
+            location.span.clone(),
             format!("{} is already managed by another step", first.id),
         )
         .help(format!(
@@ -205,7 +207,7 @@ impl<'a> Expansion<'a> {
             let StepKind::One(Kind::Unit(unit)) = &target.kind else { continue };
             // Skip a unit whose `when` condition excludes this node.
             if !target.uses_item
-                && !self.is_enabled(target.when.as_ref(), &target.place.source, &instance.context)?
+                && !self.is_enabled(target.when.as_ref(), &target.location.source, &instance.context)?
             {
                 continue;
             }
@@ -214,10 +216,13 @@ impl<'a> Expansion<'a> {
                 let playbook = instance.playbook;
                 for item in self.each_items(playbook.each.as_ref(), &playbook.source, &instance.context)? {
                     let context = with_item(&item, &instance.context);
-                    found.push((self.fill(unit, &target.place, &context)?.full_name(), unit.on_change));
+                    found.push((self.fill(unit, &target.location, &context)?.full_name(), unit.on_change));
                 }
             } else {
-                found.push((self.fill(unit, &target.place, &instance.context)?.full_name(), unit.on_change));
+                found.push((
+                    self.fill(unit, &target.location, &instance.context)?.full_name(),
+                    unit.on_change,
+                ));
             }
         }
         Ok(found)
@@ -226,7 +231,7 @@ impl<'a> Expansion<'a> {
 
 /// Rejects a path that is not absolute and normalized, because its target would not be obvious.
 fn check_paths(step: &Step, kind: &Kind) -> Result<(), Problems> {
-    let SourceLocation { source, span } = &*step.place;
+    let SourceLocation { source, span } = &*step.location;
     let written = source.text.get(span.clone()).unwrap_or_default();
     let invalid = kind
         .manage()
@@ -234,11 +239,11 @@ fn check_paths(step: &Step, kind: &Kind) -> Result<(), Problems> {
         .into_iter()
         .find_map(|path| Some((path, path_error(path, written.contains("{{"))?)));
     let Some((path, reason)) = invalid else { return Ok(()) };
-    let place = written.find(&format!("\"{path}\"")).map(|at| span.start + at);
-    let place = place.map_or(span.clone(), |at| at..at + path.len() + 2);
+    let offset = written.find(&format!("\"{path}\"")).map(|at| span.start + at);
+    let location = offset.map_or(span.clone(), |at| at..at + path.len() + 2);
     let message = format!("step {:?} cannot use {path:?}: {reason}", step.name);
     let help = "use an absolute, normalized path such as \"/etc/app/app.conf\"";
-    Err(Problem::error(source, "HAC-E034", place, message).help(help).into())
+    Err(Problem::error(source, "HAC-E034", location, message).help(help).into())
 }
 
 fn with_item(item: &Json, context: &Value) -> Value {

@@ -18,7 +18,7 @@ impl Expansion<'_> {
         let StepInstance { step, context, .. } = instance;
         match &step.kind {
             StepKind::One(kind) => Ok(vec![self.render_kind(kind, instance)?]),
-            StepKind::Packages(list) => self.packages(list, &step.place, context),
+            StepKind::Packages(list) => self.packages(list, &step.location, context),
             StepKind::Sysctls(map) => self.sysctls(map, instance),
         }
     }
@@ -33,12 +33,12 @@ impl Expansion<'_> {
         if let Some(kind) = self.kind_cache.get(&literal_key) {
             return Ok(kind.clone());
         }
-        let rendered_key = (step.name.clone(), self.fill_to_json(kind, &step.place, context)?);
+        let rendered_key = (step.name.clone(), self.fill_to_json(kind, &step.location, context)?);
         if let Some(kind) = self.kind_cache.get(&rendered_key) {
             return Ok(kind.clone());
         }
         let literal = serde_json::to_value(kind).is_ok_and(|written| written == rendered_key.1);
-        let mut kind: Kind = deserialize(&rendered_key.1, &step.place)?;
+        let mut kind: Kind = deserialize(&rendered_key.1, &step.location)?;
         kind.manage_mut().set_step_name(&step.name);
         self.kind_cache.insert(if literal { literal_key } else { rendered_key }, kind.clone());
         Ok(kind)
@@ -69,7 +69,7 @@ impl Expansion<'_> {
         map: &BTreeMap<String, String>,
         instance: &StepInstance<'_>,
     ) -> Result<Vec<Kind>, Problems> {
-        let map: BTreeMap<String, String> = self.fill(map, &instance.step.place, &instance.context)?;
+        let map: BTreeMap<String, String> = self.fill(map, &instance.step.location, &instance.context)?;
         let lines: String = map.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
         let (playbook, step) = instance.playbook.original_names(&instance.step.name);
         let name = format!("{playbook} {step}").replace(|c: char| !c.is_alphanumeric(), "-");

@@ -55,7 +55,7 @@ pub struct Resource {
     pub limit: Option<ArcStr>,
     /// The units to restart or reload when this resource changes.
     pub notifies: Vec<(String, OnChange)>,
-    pub place: Shared<SourceLocation>,
+    pub location: Shared<SourceLocation>,
     context: Shared<Value>,
 }
 
@@ -78,7 +78,7 @@ impl Resource {
             guest: false,
             limit: None,
             notifies: Vec::new(),
-            place: SourceLocation { source: Source::new(format!("the ledger of {host}"), ""), span: 0..0 }
+            location: SourceLocation { source: Source::new(format!("the ledger of {host}"), ""), span: 0..0 }
                 .into(),
             context: Value::UNDEFINED.into(),
         }

@@ -177,9 +177,9 @@ fn cycle_error(dag: &Dag, resources: &[Resource]) -> Problem {
         );
     };
     Problem::error(
-        &first.place.source,
+        &first.location.source,
         "HAC-E088",
-        first.place.span.clone(),
+        first.location.span.clone(),
         format!("dependency cycle between steps: {names}"),
     )
     .help("remove one `after`, `notify` or `needs` entry to break the cycle")

@@ -7,7 +7,7 @@ use serde_json::{Map, Value as Json};
 
 use super::declaration::{Declaration, Names, declaration, inherited_aliases, read_aliases, rename_settings};
 use super::key::Key;
-use super::port_map::{PORT_MAP, Row};
+use super::port_map::{PORT_MAP, PortRule};
 use super::role;
 use super::schema::Schema;
 use super::table::Table as _;
@@ -87,7 +87,7 @@ impl Catalog {
     }
 
     /// Returns all listening ports, built-in and declared.
-    pub fn ports(&self) -> impl Iterator<Item = &'static Row> {
+    pub fn ports(&self) -> impl Iterator<Item = &'static PortRule> {
         PORT_MAP.iter().chain(self.components.iter().flat_map(|component| component.ports))
     }
 }

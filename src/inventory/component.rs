@@ -17,12 +17,12 @@ pub struct Component {
 pub fn components(tables: &Tables) -> Vec<Component> {
     let built_in = BUILT_IN_COMPONENTS.iter().map(|(name, table, _)| Component {
         name,
-        enabled: wants(tables, name),
+        enabled: is_enabled(tables, name),
         table,
     });
     let declared = tables.catalog.components().map(|component| Component {
         name: component.name,
-        enabled: wants(tables, component.name),
+        enabled: is_enabled(tables, component.name),
         table: component.name,
     });
     built_in.chain(declared).collect()
@@ -34,9 +34,9 @@ pub(super) fn component_of(role: &str) -> &str {
 }
 
 /// Returns true if the inventory enables the component that `role` belongs to.
-pub(crate) fn wants(tables: &Tables, role: &str) -> bool {
+pub(crate) fn is_enabled(tables: &Tables, role: &str) -> bool {
     let role = component_of(role);
     BUILT_IN_COMPONENTS.iter().any(|(name, _, enabled)| *name == role && enabled(tables))
-        || tables.wanted().any(|component| component.name == role)
+        || tables.enabled_components().any(|component| component.name == role)
         || (role == PKI && tables.is_needed(PKI))
 }

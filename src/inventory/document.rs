@@ -23,7 +23,7 @@ use super::syntax::{encoding, line_end};
 use super::tables::Tables;
 use super::{literal_secrets, syntax};
 
-const INVENTORY: encoding::Wanted = encoding::Wanted {
+const INVENTORY: encoding::ExpectedFile = encoding::ExpectedFile {
     what: "an inventory",
     start: "start with a [cluster] line, followed by name = \"home\"",
 };
@@ -98,15 +98,16 @@ fn fatal_problem(source: &Arc<Source>, document: &Spanned<DeTable<'_>>, valid: b
                 .help("see the README for a minimal inventory, and inventories/lab.toml for every table"),
         );
     }
-    let too_many = |place: Range<usize>, message: String| Problem::error(source, "HAC-E005", place, message);
+    let too_many =
+        |location: Range<usize>, message: String| Problem::error(source, "HAC-E005", location, message);
     if let Some(DeValue::Array(nodes)) = document.get_ref().get("node").map(Spanned::get_ref)
         && let Some(node) = nodes.get(MAX_NODES)
     {
         let problem = too_many(node.span(), format!("the file exceeds the limit of {MAX_NODES} nodes"));
         return Some(problem.help("split it into several clusters"));
     }
-    let (name, place) = find_oversized(document.get_ref(), "the file", 0)?;
-    let problem = too_many(place, format!("{name} exceeds the limit of {MAX_ENTRIES} entries"));
+    let (name, location) = find_oversized(document.get_ref(), "the file", 0)?;
+    let problem = too_many(location, format!("{name} exceeds the limit of {MAX_ENTRIES} entries"));
     Some(problem.help("check that this is the right file, and remove the excess entries"))
 }
 
@@ -161,7 +162,7 @@ fn model(
     let mut reader = Reader::new(source, catalog.schema());
     let tables = Tables::read(document, catalog, &mut reader);
     let read =
-        Inventory { tables, places: reader.places, source: Arc::clone(source), warnings: Vec::new(), legacy };
+        Inventory { tables, spans: reader.spans, source: Arc::clone(source), warnings: Vec::new(), legacy };
 
     let secrets: Vec<usize> = problems
         .iter()
@@ -172,7 +173,7 @@ fn model(
         .problems
         .iter()
         .chain(&problems)
-        .map(|problem| problem.place().span)
+        .map(|problem| problem.location().span)
         .chain(reader.incomplete)
         .collect();
     let visible =

@@ -6,11 +6,11 @@ use super::edit::node_block;
 use super::file::Inventory;
 use super::layout::format_inventory;
 use super::load::parse;
-use super::reader::Places;
+use super::reader::Spans;
 use super::value::address::Cidr;
 use super::value::major::Major;
 use crate::problem::Problems;
-use crate::registry::config::Found;
+use crate::registry::config::ExistingSettings;
 
 /// A node of the new cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,7 +40,7 @@ pub struct InventoryDraft {
     /// A second public key, whose private key is stored away from this machine.
     pub recovery_recipient: Option<String>,
     /// The existing installation on the nodes, if there is one.
-    pub found: Option<Found>,
+    pub found: Option<ExistingSettings>,
 }
 
 /// The role changes that make a node a witness.
@@ -70,7 +70,7 @@ impl InventoryDraft {
         let nodes: String =
             self.all().map(|machine| node_block(&machine.name, machine.address, &[])).collect();
         let text = head + &ssh + &nodes + "[etcd]\nenabled = false\n[postgres]\nenabled = false\n";
-        Ok(Inventory { places: Places::default(), ..parse("the machines", text.as_bytes())? })
+        Ok(Inventory { spans: Spans::default(), ..parse("the machines", text.as_bytes())? })
     }
 
     pub fn text(&self) -> String {

@@ -4,7 +4,7 @@ use super::key::Key;
 use super::schema::Schema;
 
 /// Returns the first quoted value in a type description, such as `"10s"`.
-pub(super) fn named_in(expects: &str) -> Option<String> {
+pub(super) fn first_quoted_value(expects: &str) -> Option<String> {
     expects.split('"').nth(1).map(|text| format!("\"{text}\""))
 }
 
@@ -34,7 +34,7 @@ pub(super) fn value(schema: &Schema, table: &str, key: &Key) -> Option<String> {
         _ => "\"home\"",
     };
     let is_accepted = |value: &String| (key.accepts)(value);
-    let known = named_in(key.expects)
+    let known = first_quoted_value(key.expects)
         .filter(is_accepted)
         .or_else(|| schema.default_of(&format!("{table}.{}", key.name)));
     known

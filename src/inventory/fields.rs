@@ -50,7 +50,7 @@ impl<'a, 't> Fields<'a, 't> {
     ) -> Option<V> {
         let path = self.join(key);
         let value = self.table.get(key)?;
-        self.reader.place(&path, value.span());
+        self.reader.record_span(&path, value.span());
         read(value, &path, self.reader)
     }
 
@@ -75,7 +75,8 @@ impl<'a, 't> Fields<'a, 't> {
         if self.reader.is_full() {
             return;
         }
-        let misspelt: Vec<&str> = self.unknown().filter_map(|key| suggest::meant(key, self.keys)).collect();
+        let misspelt: Vec<&str> =
+            self.unknown().filter_map(|key| suggest::intended_key(key, self.keys)).collect();
         for known in self.keys {
             let absent = known.required && !self.table.contains_key(known.name);
             if absent {
@@ -97,10 +98,10 @@ impl<'a, 't> Fields<'a, 't> {
 
     /// Returns a sentence about the type of the suggested key if that key rejects `value`, or an empty
     /// string.
-    fn type_note(&self, meant: Option<&str>, value: &Spanned<DeValue<'_>>) -> String {
+    fn type_note(&self, intended: Option<&str>, value: &Spanned<DeValue<'_>>) -> String {
         let raw = self.reader.source.text.get(value.span()).unwrap_or_default();
-        let meant = self.keys.iter().find(|key| Some(key.name) == meant);
-        let rejecting = meant.filter(|key| !self.path.is_empty() && !(key.accepts)(raw));
+        let intended = self.keys.iter().find(|key| Some(key.name) == intended);
+        let rejecting = intended.filter(|key| !self.path.is_empty() && !(key.accepts)(raw));
         rejecting.map_or_else(String::new, |key| format!(" It expects {}", key.expects))
     }
 
@@ -108,7 +109,7 @@ impl<'a, 't> Fields<'a, 't> {
     fn hint(&self, word: &str, value: &Spanned<DeValue<'_>>) -> String {
         let (schema, table) = (self.reader.schema, table_of(&self.path));
         let raw = self.reader.source.text.get(value.span()).unwrap_or_default();
-        let near = suggest::meant(word, self.keys);
+        let near = suggest::intended_key(word, self.keys);
         let has_header = raw.starts_with('[') && !is_list_literal(value, raw);
         if let Some(near) = near.filter(|near| self.table.contains_key(*near)) {
             let header = suggest::styled(schema, table, near);

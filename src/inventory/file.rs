@@ -11,16 +11,16 @@ use super::context;
 use super::host::{Host, hosts};
 use super::legacy::Legacy;
 use super::quorum::Votes;
-use super::reader::Places;
+use super::reader::Spans;
 use super::tables::Tables;
-use crate::registry::defaults::TAKEN_FROM;
+use crate::registry::defaults::DERIVED_DEFAULTS;
 
 /// A parsed `cluster.toml` with its defaults filled in. It derefs to its tables, so `inventory.postgres.port`
 /// is a value and `inventory.place_of("postgres.port")` is its location.
 #[derive(Debug, Clone)]
 pub struct Inventory {
     pub(super) tables: Tables,
-    pub(super) places: Places,
+    pub(super) spans: Spans,
     pub(super) source: Arc<Source>,
     pub(super) warnings: Vec<Problem>,
     pub(super) legacy: Legacy,
@@ -88,14 +88,14 @@ impl Inventory {
     /// Returns the location of the value at `path`, such as `vip.database` or `node[0].address`. For an unset
     /// value, falls back to the key that supplies its default, then to its table. Returns `None` if the file
     /// has neither.
-    pub fn place_of(&self, path: &str) -> Option<SourceLocation> {
+    pub fn location_of(&self, path: &str) -> Option<SourceLocation> {
         let span = self.find(path)?;
         Some(SourceLocation { source: Arc::clone(&self.source), span })
     }
 
     /// Returns the location of the key `name` in a free-form table, such as `postgres.parameters`.
     pub fn name_of(&self, path: &str, name: &str) -> Option<SourceLocation> {
-        let value = self.places.get(path)?.clone();
+        let value = self.spans.get(path)?.clone();
         let before = self.source.text.get(..value.start)?.trim_end();
         let before = before.strip_suffix('=').unwrap_or(before).trim_end().trim_end_matches(['"', '\'']);
         let span = if before.ends_with(name) { before.len() - name.len()..before.len() } else { value };
@@ -104,17 +104,17 @@ impl Inventory {
 
     /// Returns the location of the value at `path` only if the file sets it explicitly.
     pub fn written(&self, path: &str) -> Option<SourceLocation> {
-        let span = self.places.get(path)?.clone();
+        let span = self.spans.get(path)?.clone();
         Some(SourceLocation { source: Arc::clone(&self.source), span })
     }
 
     fn find(&self, path: &str) -> Option<Range<usize>> {
-        if let Some(span) = self.places.get(path) {
+        if let Some(span) = self.spans.get(path) {
             return Some(span.clone());
         }
-        let default_key = TAKEN_FROM.iter().find(|(key, _)| *key == path).map(|(_, from)| *from);
+        let default_key = DERIVED_DEFAULTS.iter().find(|(key, _)| *key == path).map(|(_, from)| *from);
         let default_key = default_key.or_else(|| self.tables.catalog.taken_from(path));
-        if let Some(span) = default_key.and_then(|from| self.places.get(from)) {
+        if let Some(span) = default_key.and_then(|from| self.spans.get(from)) {
             return Some(span.clone());
         }
         let parent = &path[..path.rfind(['.', '['])?];
@@ -127,7 +127,7 @@ impl Inventory {
     }
 
     pub(crate) fn is_written(&self, path: &str) -> bool {
-        self.places.contains_key(path)
+        self.spans.contains_key(path)
     }
 
     /// Creates an error that points at the value at `path`.

@@ -8,9 +8,9 @@ use serde::{Serialize, Serializer};
 use super::reader::Node;
 use super::reader::Reader;
 use super::value::address::parse_ipv4;
-use super::value::characters::{harmless, quoted};
+use super::value::characters::{check_characters, quoted};
 use super::value::dns_name::dns_name;
-use super::value::invalid::Wrong;
+use super::value::invalid::InvalidValue;
 use super::value::system_names::user;
 use super::value::{Value, read_text};
 
@@ -26,41 +26,42 @@ pub struct JumpHost {
 }
 
 impl JumpHost {
-    fn parse(text: &str) -> Result<Self, Wrong> {
-        harmless(text)?;
+    fn parse(text: &str) -> Result<Self, InvalidValue> {
+        check_characters(text)?;
         if let Some((_, rest)) = text.split_once("://") {
-            return Err(Wrong::new("HAC-E030", format!("is {}, a URL, not a jump host", quoted(text)))
-                .help(format!("write \"{}\"", rest.trim_end_matches('/'))));
+            let message = format!("is {}, a URL, not a jump host", quoted(text));
+            let help = format!("write \"{}\"", rest.trim_end_matches('/'));
+            return Err(InvalidValue::new("HAC-E030", message).help(help));
         }
         if text.contains(',') {
             let items: Vec<String> = text.split(',').map(|item| format!("{:?}", item.trim())).collect();
-            return Err(Wrong::new(
-                "HAC-E030",
-                format!("is {}, which lists several jump hosts", quoted(text)),
-            )
-            .help(format!("write each as a separate list item: {}", items.join(", "))));
+            let message = format!("is {}, which lists several jump hosts", quoted(text));
+            let help = format!("write each as a separate list item: {}", items.join(", "));
+            return Err(InvalidValue::new("HAC-E030", message).help(help));
         }
         let (account, host_port) = match text.split_once('@') {
             Some((account, host_port)) => (Some(account), host_port),
             None => (None, text),
         };
         if account == Some("") {
-            return Err(Wrong::new("HAC-E030", format!("is {}: no user precedes the @", quoted(text)))
-                .help(format!("write \"ops{text}\", or \"{host_port}\" to use `ssh.user`")));
+            let message = format!("is {}: no user precedes the @", quoted(text));
+            let help = format!("write \"ops{text}\", or \"{host_port}\" to use `ssh.user`");
+            return Err(InvalidValue::new("HAC-E030", message).help(help));
         }
-        let within = |what: &str, wrong: Wrong| match account {
-            Some(_) => {
-                Wrong { message: format!("is {}; its {what} {}", quoted(text), wrong.message), ..wrong }
-            }
-            None => wrong,
+        let within = |what: &str, invalid: InvalidValue| match account {
+            Some(_) => InvalidValue {
+                message: format!("is {}; its {what} {}", quoted(text), invalid.message),
+                ..invalid
+            },
+            None => invalid,
         };
-        account.map_or(Ok(()), user).map_err(|wrong| within("user", wrong))?;
-        let (host, port) = parse_host_port(host_port).map_err(|wrong| within("host", wrong))?;
+        account.map_or(Ok(()), user).map_err(|invalid| within("user", invalid))?;
+        let (host, port) = parse_host_port(host_port).map_err(|invalid| within("host", invalid))?;
         let port = match port {
             None => 22,
             Some(port) => port.parse().ok().filter(|port| *port > 0).ok_or_else(|| {
                 let message = format!("is {}: {port:?} is not a port from 1 to 65535", quoted(text));
-                Wrong::new("HAC-E012", message).help(format!("write for example \"{host}:22\""))
+                InvalidValue::new("HAC-E012", message).help(format!("write for example \"{host}:22\""))
             })?,
         };
         Ok(Self { user: account.map(str::to_owned), host: host.to_owned(), port, text: text.to_owned() })
@@ -68,7 +69,7 @@ impl JumpHost {
 }
 
 /// Splits `host[:port]` and validates the host.
-fn parse_host_port(host_port: &str) -> Result<(&str, Option<&str>), Wrong> {
+fn parse_host_port(host_port: &str) -> Result<(&str, Option<&str>), InvalidValue> {
     let (host, port) = split_host_port(host_port)?;
     if host.parse::<Ipv6Addr>().is_err() {
         let digits = host.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') && !host.is_empty();
@@ -78,9 +79,9 @@ fn parse_host_port(host_port: &str) -> Result<(&str, Option<&str>), Wrong> {
 }
 
 /// Splits `host[:port]`. An IPv6 address must be in brackets if a port follows.
-fn split_host_port(host_port: &str) -> Result<(&str, Option<&str>), Wrong> {
+fn split_host_port(host_port: &str) -> Result<(&str, Option<&str>), InvalidValue> {
     let brackets = |why: &str| {
-        Wrong::new("HAC-E030", format!("is {}: {why}", quoted(host_port)))
+        InvalidValue::new("HAC-E030", format!("is {}: {why}", quoted(host_port)))
             .help("write an IPv6 address like \"[fd00::1]:22\"")
     };
     if let Some(rest) = host_port.strip_prefix('[') {

@@ -107,7 +107,7 @@ impl Legacy {
 
     /// Returns true if `problem` is about a value in a table that the translation disabled.
     pub(super) fn suppresses(&self, problem: &Problem) -> bool {
-        let start = problem.place().span.start;
+        let start = problem.location().span.start;
         NEWER_CHECKS.contains(&problem.code) && self.disabled.iter().any(|span| span.contains(&start))
     }
 
@@ -286,7 +286,7 @@ fn apply_aliases(rewriter: &mut Rewriter<'_, '_>, catalog: &Catalog) {
 /// Returns the setting that `problem` is about, if the first release accepted and ignored it.
 pub fn formerly_ignored_setting(problem: &Problem) -> Option<&'static str> {
     let (document, _) = DeTable::parse_recoverable(&problem.source.text);
-    let start = problem.place().span.start;
+    let start = problem.location().span.start;
     let contains_problem = |setting: &&str| {
         let (table, key) =
             setting.split_once('.').map_or((*setting, None), |(table, key)| (table, Some(key)));

@@ -7,7 +7,7 @@ use crate::registry::tables::BuiltIn;
 
 /// A group of clients that may connect to a port from outside its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Who {
+pub enum AllowedClients {
     /// Nodes with this role.
     Role(&'static str),
     /// `firewall.ssh_from`
@@ -37,7 +37,7 @@ pub(super) enum Number {
 
 /// One listening port in the port map.
 #[derive(Debug, Clone)]
-pub struct Row {
+pub struct PortRule {
     pub name: &'static str,
     pub service: &'static str,
     /// The role of the nodes that listen on the port.
@@ -46,22 +46,27 @@ pub struct Row {
     pub protocol: &'static str,
     pub(super) number: Number,
     /// The allowed clients. Empty if the service listens on 127.0.0.1 or needs no remote access.
-    pub from: &'static [Who],
+    pub from: &'static [AllowedClients],
     pub why: &'static str,
     /// The HTTP path of the Prometheus metrics.
     pub metrics: Option<&'static str>,
 }
 
-const fn row(name: &'static str, service: &'static str, on: &'static str, protocol: &'static str) -> Row {
-    Row { name, service, on, protocol, number: Number::Fixed(0), from: &[], why: "", metrics: None }
+const fn row(
+    name: &'static str,
+    service: &'static str,
+    on: &'static str,
+    protocol: &'static str,
+) -> PortRule {
+    PortRule { name, service, on, protocol, number: Number::Fixed(0), from: &[], why: "", metrics: None }
 }
 
-impl Row {
+impl PortRule {
     const fn at(self, number: Number) -> Self {
         Self { number, ..self }
     }
 
-    const fn open(self, from: &'static [Who], why: &'static str) -> Self {
+    const fn open(self, from: &'static [AllowedClients], why: &'static str) -> Self {
         Self { from, why, ..self }
     }
 
@@ -81,16 +86,16 @@ pub(super) fn member_port(base: u16, at: u16) -> u16 {
     base.saturating_add(at * 10)
 }
 
+use AllowedClients::{Clients, Lan, Operators, Pods, Role};
 use Number::{Fixed, Key, Member, Ssh};
-use Who::{Clients, Lan, Operators, Pods, Role};
 
-const ETCD: Who = Role("etcd");
-const PATRONI: Who = Role("patroni");
-const K3S: Who = Role("k3s");
-const K3S_NODE: Who = Role("k3s_node");
-const METALLB: Who = Role("metallb");
+const ETCD: AllowedClients = Role("etcd");
+const PATRONI: AllowedClients = Role("patroni");
+const K3S: AllowedClients = Role("k3s");
+const K3S_NODE: AllowedClients = Role("k3s_node");
+const METALLB: AllowedClients = Role("metallb");
 
-const fn local(service: &'static str, on: &'static str, port: u16) -> Row {
+const fn local(service: &'static str, on: &'static str, port: u16) -> PortRule {
     row("local", service, on, "tcp").at(Fixed(port)).open(&[], "listens on 127.0.0.1")
 }
 
@@ -98,7 +103,7 @@ const fn local(service: &'static str, on: &'static str, port: u16) -> Row {
 ///
 /// The service name of an open port is a comment in the firewall rules, so renaming it changes a file on
 /// the nodes.
-pub(super) const PORT_MAP: &[Row] = &[
+pub(super) const PORT_MAP: &[PortRule] = &[
     row("ssh", "sshd", "base", "tcp").at(Ssh).open(&[Operators], "SSH access for operators and hacluster"),
     row("ntp", "chrony", "base", "udp").at(Fixed(123)).open(&[Lan], "time synchronisation"),
     row("etcd-clients", "etcd's clients", "etcd", "tcp")

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::host::Host;
-use super::port_map::{Number, Row, Who, member_port};
+use super::port_map::{AllowedClients, Number, PortRule, member_port};
 use super::tables::Tables;
 use super::value::address::Cidr;
 
@@ -37,7 +37,7 @@ pub fn ports(tables: &Tables, host: &Host) -> Vec<Port> {
     rows.flat_map(|row| ports_of_row(tables, host, row)).collect()
 }
 
-fn ports_of_row(tables: &Tables, host: &Host, row: &Row) -> Vec<Port> {
+fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
     let port = |number: u16, service: String| {
         let path = match row.number {
             Number::Ssh => format!("{}.port", host.path),
@@ -64,7 +64,7 @@ fn ports_of_row(tables: &Tables, host: &Host, row: &Row) -> Vec<Port> {
 
 /// Returns the networks that may connect to each port, by row name. The list is empty for local ports.
 pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, Vec<String>> {
-    let of = |row: &Row| -> Vec<String> {
+    let of = |row: &PortRule| -> Vec<String> {
         let mut all: Vec<String> = row.from.iter().flat_map(|who| networks(tables, hosts, *who)).collect();
         all.sort();
         all.dedup();
@@ -73,15 +73,15 @@ pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, V
     tables.catalog.ports().map(|row| (row.name, of(row))).collect()
 }
 
-fn networks(tables: &Tables, hosts: &[Host], who: Who) -> Vec<String> {
+fn networks(tables: &Tables, hosts: &[Host], who: AllowedClients) -> Vec<String> {
     let text = |networks: &[Cidr]| networks.iter().map(Cidr::to_string).collect();
     match who {
-        Who::Role(role) => {
+        AllowedClients::Role(role) => {
             let peers = hosts.iter().filter(|host| host.has(role));
             peers.map(|host| host.address.to_string()).collect()
         }
-        Who::Operators => text(&tables.firewall.ssh_from),
-        Who::Clients => {
+        AllowedClients::Operators => text(&tables.firewall.ssh_from),
+        AllowedClients::Clients => {
             let rules = tables.postgres.hba.iter().filter(|rule| &*rule.method != "reject");
             text(
                 &rules
@@ -90,7 +90,7 @@ fn networks(tables: &Tables, hosts: &[Host], who: Who) -> Vec<String> {
                     .collect::<Vec<_>>(),
             )
         }
-        Who::Lan => text(&tables.near()),
-        Who::Pods => text(&[tables.k3s.pod_cidr]),
+        AllowedClients::Lan => text(&tables.near()),
+        AllowedClients::Pods => text(&[tables.k3s.pod_cidr]),
     }
 }

@@ -11,19 +11,19 @@ use crate::problem::{MAX_PROBLEMS, Problem};
 use crate::span::Source;
 
 use super::schema::{self, Schema};
-use super::value::invalid::Wrong;
+use super::value::invalid::InvalidValue;
 use super::value::mismatch;
 
 /// The span of each value by its path, such as `vip.database` or `node[0].address`. The span of a table
 /// is its header.
-pub(crate) type Places = BTreeMap<String, Range<usize>>;
+pub(crate) type Spans = BTreeMap<String, Range<usize>>;
 
 pub(crate) type Node<'a, 't> = &'a Spanned<DeValue<'t>>;
 
 pub(crate) struct Reader {
     pub(super) source: Arc<Source>,
     pub(crate) schema: &'static Schema,
-    pub(super) places: Places,
+    pub(super) spans: Spans,
     pub(super) problems: Vec<Problem>,
     /// Names of the top-level tables of the file.
     pub(super) tables: Vec<String>,
@@ -41,7 +41,7 @@ impl Reader {
         Self {
             source: Arc::clone(source),
             schema,
-            places: Places::new(),
+            spans: Spans::new(),
             problems: Vec::new(),
             tables: Vec::new(),
             incomplete: Vec::new(),
@@ -60,27 +60,27 @@ impl Reader {
         self.problems.len() >= MAX_PROBLEMS || self.is_test_only
     }
 
-    pub(super) fn place(&mut self, path: &str, span: Range<usize>) {
-        self.places.insert(path.to_owned(), span);
+    pub(super) fn record_span(&mut self, path: &str, span: Range<usize>) {
+        self.spans.insert(path.to_owned(), span);
     }
 
     /// Records the spans of the single table `path` under `path[0]` as well.
     pub(super) fn first_of_a_list(&mut self, path: &str) {
-        let inside = |(place, span): (&String, &Range<usize>)| {
-            let rest = place.strip_prefix(path).filter(|rest| rest.is_empty() || rest.starts_with('.'))?;
+        let inside = |(key, span): (&String, &Range<usize>)| {
+            let rest = key.strip_prefix(path).filter(|rest| rest.is_empty() || rest.starts_with('.'))?;
             Some((format!("{path}[0]{rest}"), span.clone()))
         };
-        let first: Vec<_> = self.places.iter().filter_map(inside).collect();
-        self.places.extend(first);
+        let first: Vec<_> = self.spans.iter().filter_map(inside).collect();
+        self.spans.extend(first);
     }
 
-    pub(crate) fn wrong(&mut self, wrong: Wrong, span: Range<usize>, path: &str) {
+    pub(crate) fn reject_value(&mut self, invalid: InvalidValue, span: Range<usize>, path: &str) {
         if self.problems.len() >= MAX_PROBLEMS {
             return;
         }
-        let message = format!("`{path}` {}", wrong.message);
-        let mut problem = Problem::error(&self.source, wrong.code, span, message);
-        problem.help = wrong.help;
+        let message = format!("`{path}` {}", invalid.message);
+        let mut problem = Problem::error(&self.source, invalid.code, span, message);
+        problem.help = invalid.help;
         self.problems.push(problem);
     }
 
@@ -96,20 +96,22 @@ impl Reader {
             return;
         }
         let raw = self.source.text.get(value.span()).unwrap_or_default();
-        let wrong = mismatch::explain(self.schema, value.get_ref(), raw, path, expects, accepts);
-        self.wrong(wrong, value.span(), path);
+        let invalid = mismatch::explain(self.schema, value.get_ref(), raw, path, expects, accepts);
+        self.reject_value(invalid, value.span(), path);
     }
 
     /// Reports `a.b = 1` where `a.b` is meant as one key and therefore needs quotes.
     pub(super) fn dotted(&mut self, path: &str, key: &str, value: Node<'_, '_>) {
         let raw = self.source.text.get(value.span()).unwrap_or_default();
         let name = format!("{}.{key}", path.rsplit('.').next().unwrap_or(path));
-        let wrong =
-            Wrong::new("HAC-E012", format!("is read as a table: {name} contains a dot and must be quoted"))
-                .help(format!("write \"{name}\" = {raw}"));
+        let invalid = InvalidValue::new(
+            "HAC-E012",
+            format!("is read as a table: {name} contains a dot and must be quoted"),
+        )
+        .help(format!("write \"{name}\" = {raw}"));
         let line = self.source.text[..value.span().start].rfind('\n').map_or(0, |at| at + 1);
         let start = self.source.text[line..].find(|c: char| !c.is_whitespace()).map_or(line, |at| line + at);
-        self.wrong(wrong, start..value.span().end, path);
+        self.reject_value(invalid, start..value.span().end, path);
     }
 
     /// Reports a single value where a list is expected. `expects` describes the list's items.
@@ -124,7 +126,7 @@ impl Reader {
             return;
         }
         let raw = self.source.text.get(value.span()).unwrap_or_default();
-        let wrong = mismatch::no_list(value.get_ref(), raw, path, expects, accepts);
-        self.wrong(wrong, value.span(), path);
+        let invalid = mismatch::no_list(value.get_ref(), raw, path, expects, accepts);
+        self.reject_value(invalid, value.span(), path);
     }
 }

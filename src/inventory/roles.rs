@@ -14,9 +14,9 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
         })
     };
     let is_dependency = |role: &str| role == PKI && tables.is_needed(PKI);
-    let built_in = RULES
-        .iter()
-        .filter(|(role, wants)| explicit(role).unwrap_or_else(|| wants(tables, node) || is_dependency(role)));
+    let built_in = RULES.iter().filter(|(role, is_default)| {
+        explicit(role).unwrap_or_else(|| is_default(tables, node) || is_dependency(role))
+    });
     let mut roles: Vec<&'static str> = built_in.map(|(role, _)| *role).collect();
     // An agent is not a K3s server, so it runs keepalived only if it also hosts the database.
     let (agent, data) = (roles.contains(&"k3s_agent"), roles.contains(&"patroni"));
@@ -25,8 +25,8 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
     let kubernetes = agent || roles.contains(&"k3s");
     roles.retain(|role| kubernetes || !IN_KUBERNETES.contains(role));
     for component in tables.catalog.components() {
-        let wants = || is_placed_on(component, tables, node, &roles);
-        if explicit(component.name).unwrap_or_else(wants) {
+        let is_default = || is_placed_on(component, tables, node, &roles);
+        if explicit(component.name).unwrap_or_else(is_default) {
             roles.push(component.name);
         }
     }
@@ -38,7 +38,7 @@ fn is_placed_on(component: &Declaration, tables: &Tables, node: &NodeAttributes<
     let table = tables.of(component);
     let belongs = |word: &str| roles.contains(&word) || node.tags.iter().any(|tag| &**tag == word);
     let named = |word: &str| word.strip_prefix('@').map_or(&**node.name == word, belongs);
-    component.is_wanted(table)
+    component.is_enabled_by(table)
         && Declaration::names(table, named).unwrap_or_else(|| match component.placement {
             Placement::All => true,
             Placement::Nodes => !node.is_nas,

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::file::Inventory;
 use crate::registry::config::Certificate;
 use crate::registry::config::PostgresUser;
-use crate::registry::config::password_of;
+use crate::registry::config::default_password_name;
 
 /// A `secret://name` reference.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,7 +54,7 @@ impl Inventory {
         ];
         let is_needed = |reference: &SecretReference| {
             needed.contains(&(reference.path.as_str(), true))
-                || self.wanted().any(|component| component.is_given(&reference.path))
+                || self.enabled_components().any(|component| component.is_given(&reference.path))
         };
         self.secrets_referred().into_iter().filter(is_needed).collect()
     }
@@ -63,7 +63,8 @@ impl Inventory {
     /// run on no node are skipped.
     pub fn secrets_of_components(&self) -> Vec<(&'static str, String)> {
         let hosts = self.hosts();
-        let runs = self.wanted().filter(|component| hosts.iter().any(|host| host.has(component.name)));
+        let runs =
+            self.enabled_components().filter(|component| hosts.iter().any(|host| host.has(component.name)));
         let secrets = runs.flat_map(|component| {
             component.secrets(self.of(component)).map(move |secret| (component.name, secret.to_owned()))
         });
@@ -72,7 +73,7 @@ impl Inventory {
 
     /// Returns true if `name` is the default secret name for the key `path`.
     fn is_default_secret(&self, path: &str, name: &str) -> bool {
-        let is_user_default = |user: &PostgresUser| password_of(user).name() == name;
+        let is_user_default = |user: &PostgresUser| default_password_name(user).name() == name;
         let user = path.strip_prefix("postgres.user[").and_then(|rest| rest.split(']').next()?.parse().ok());
         match user {
             Some(at) => self.postgres.user.get::<usize>(at).is_some_and(is_user_default),

@@ -68,7 +68,7 @@ pub fn nearest<'w>(word: &str, known: impl Iterator<Item = &'w str>) -> Option<&
 }
 
 /// Returns the key among `keys` for which `word` is a misspelling or a synonym.
-pub(super) fn meant<'k>(word: &str, keys: &'k [Key]) -> Option<&'k str> {
+pub(super) fn intended_key<'k>(word: &str, keys: &'k [Key]) -> Option<&'k str> {
     let own = || keys.iter().map(|key| key.name);
     nearest(word, own()).or_else(|| {
         let (_, canonical) = SYNONYMS.iter().find(|(synonym, _)| *synonym == word)?;
@@ -89,7 +89,7 @@ pub(super) fn unknown(
     if let Some((_, _, advice)) = REMOVED_KEYS.iter().find(|(of, key, _)| (*of, *key) == (table, word)) {
         return (*advice).to_owned();
     }
-    if let Some(near) = meant(word, keys) {
+    if let Some(near) = intended_key(word, keys) {
         return format!("did you mean `{}`?", styled(schema, table, near));
     }
     let synonym = SYNONYMS.iter().find(|(synonym, _)| *synonym == word).map(|(_, canonical)| *canonical);

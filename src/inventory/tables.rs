@@ -11,7 +11,7 @@ use toml::de::DeTable;
 use super::catalog::Catalog;
 use super::declaration::Declaration;
 use super::fields::Fields;
-use super::port_map::{Number, Row};
+use super::port_map::{Number, PortRule};
 use super::reader::Reader;
 use super::table::Table as _;
 use crate::registry::defaults::resolve;
@@ -52,7 +52,7 @@ impl Tables {
         reader.tables = table.keys().map(|key| key.get_ref().to_string()).collect();
         let keys = catalog.schema().keys("");
         let mut built_in = BuiltIn::fields(&mut Fields::new(table, document.span(), "", keys, reader));
-        resolve(&mut built_in, &reader.places);
+        resolve(&mut built_in, &reader.spans);
         // Serialising the tables cannot fail.
         let known = serde_json::to_value(&built_in).unwrap_or_default();
         let declared = catalog
@@ -68,8 +68,8 @@ impl Tables {
     }
 
     /// Returns the components that declare a table and are enabled in this inventory.
-    pub(crate) fn wanted(&self) -> impl Iterator<Item = &'static Declaration> {
-        self.catalog.components().filter(|component| component.is_wanted(self.of(component)))
+    pub(crate) fn enabled_components(&self) -> impl Iterator<Item = &'static Declaration> {
+        self.catalog.components().filter(|component| component.is_enabled_by(self.of(component)))
     }
 
     /// Returns true if the playbook `name` declares its own table.
@@ -85,11 +85,11 @@ impl Tables {
 
     /// Returns true if an enabled component depends on `name`.
     pub(super) fn is_needed(&self, name: &str) -> bool {
-        self.wanted().any(|component| component.needs.contains(&name))
+        self.enabled_components().any(|component| component.needs.contains(&name))
     }
 
     /// Returns the port number of `row`. For etcd, this is the port of a node's first member.
-    pub fn number(&self, row: &Row) -> Option<u16> {
+    pub fn number(&self, row: &PortRule) -> Option<u16> {
         match row.number {
             Number::Fixed(number) => Some(number),
             Number::Ssh => Some(self.ssh.port),

@@ -7,7 +7,7 @@ use toml::de::DeValue;
 
 use super::reader::{Node, Reader};
 use super::value::Value;
-use super::value::invalid::Wrong;
+use super::value::invalid::InvalidValue;
 use crate::duration::{self, Unit};
 
 /// The text by which the description of a type in this module can be recognised.
@@ -48,7 +48,7 @@ fn read_count<T: Value>(unit: Unit, value: Node<'_, '_>, path: &str, reader: &mu
             Some(None) => {
                 let message = format!("is {text:?}, which is not a whole number of {}", unit.name);
                 let help = format!("round the value to whole {}", unit.name);
-                reader.wrong(Wrong::new("HAC-E012", message).help(help), value.span(), path);
+                reader.reject_value(InvalidValue::new("HAC-E012", message).help(help), value.span(), path);
                 return None;
             }
             count => count.flatten(),

@@ -14,9 +14,9 @@ use crate::ledger::Ledger;
 use crate::plan::{Assessment, ObservedState, change_reason};
 use crate::report::problems::format_location;
 use crate::resource::{Fields, ResolveError};
+use crate::workspace::Workspace;
 use crate::workspace::flatten::{ChangedValue, FlatInventory, changed_values, flatten_inventory};
 use crate::workspace::secrets_access;
-use crate::workspace::world::World;
 
 /// The total number of steps that may be expanded for reverted inventories, about one or two
 /// seconds of work. Beyond it, causes are inferred from the variables that a step reads.
@@ -29,7 +29,7 @@ const MAX_LISTED_CAUSES: usize = 4;
 /// reverted.
 #[derive(Debug)]
 pub(crate) struct ChangeExplainer<'a> {
-    world: &'a World,
+    workspace: &'a Workspace,
     observed: &'a ObservedState,
     flat: FlatInventory,
     reverted_cache: RefCell<BTreeMap<String, Option<Rc<RevertedInventory>>>>,
@@ -43,15 +43,17 @@ struct RevertedInventory {
 }
 
 impl<'a> ChangeExplainer<'a> {
-    pub(crate) fn new(world: &'a World, observed: &'a ObservedState) -> Self {
-        Self { world, observed, flat: world.flat_inventory(), reverted_cache: RefCell::default() }
+    pub(crate) fn new(workspace: &'a Workspace, observed: &'a ObservedState) -> Self {
+        Self { workspace, observed, flat: workspace.flat_inventory(), reverted_cache: RefCell::default() }
     }
 
     /// Returns a clause that explains why the resource will change.
     pub(crate) fn reason(&self, assessment: &Assessment, ledger: Option<&Ledger>) -> String {
-        let location = |path: &str| self.world.inventory.place_of(path).map(|place| format_location(&place));
-        let describe_path = |path: &String| match location(path) {
-            Some(place) => format!("{path} changed ({place})"),
+        let locate = |path: &str| {
+            self.workspace.inventory.location_of(path).map(|location| format_location(&location))
+        };
+        let describe_path = |path: &String| match locate(path) {
+            Some(location) => format!("{path} changed ({location})"),
             None => format!("{path} changed"),
         };
         let causes = |ledger: &Ledger| -> Vec<String> {
@@ -69,7 +71,7 @@ impl<'a> ChangeExplainer<'a> {
     fn uses_secret(&self, assessment: &Assessment) -> bool {
         let content = assessment.kind.path_and_content().map(|(_, text)| text.expose());
         assessment.change.new_value("password").is_some()
-            || content.is_some_and(|text| self.world.masked(text) != text)
+            || content.is_some_and(|text| self.workspace.masked(text) != text)
     }
 
     /// Returns the paths of the inventory values that make the resource differ from the state in
@@ -77,12 +79,13 @@ impl<'a> ChangeExplainer<'a> {
     fn causes(&self, assessment: &Assessment, ledger: &Ledger) -> Vec<String> {
         let mut changes = changed_values(&ledger.inventory, &self.flat);
         // Skip defaults that an older release did not record: the user has not changed them.
-        changes
-            .retain(|change| change.before.is_some() || self.world.inventory.written(&change.path).is_some());
+        changes.retain(|change| {
+            change.before.is_some() || self.workspace.inventory.written(&change.path).is_some()
+        });
         // A release can change a default of a disabled component. Reverting that default would add
         // the component's table, which enables the component and changes unrelated files.
         changes.retain(|change| !stays_disabled(&change.path, &ledger.inventory, &self.flat));
-        let variables = referenced_names(self.world, assessment.index);
+        let variables = referenced_names(self.workspace, assessment.index);
         let is_referenced = |change: &ChangedValue| {
             variables.iter().any(|name| is_within(&change.path, name) || is_within(name, &change.path))
         };
@@ -123,7 +126,7 @@ impl<'a> ChangeExplainer<'a> {
     fn step_differs(&self, assessment: &Assessment, reverted: &RevertedInventory) -> Option<bool> {
         let Some(step) = reverted.steps.get(&*assessment.id) else { return Some(true) };
         let facts = self.observed.facts.get(&*assessment.host)?;
-        let current = self.desired_fields(&self.world.resources[assessment.index], facts).ok()?;
+        let current = self.desired_fields(&self.workspace.resources[assessment.index], facts).ok()?;
         match self.desired_fields(step, facts) {
             Ok(wanted) => Some(wanted != current),
             // The template rejects the old value for this host, so the value matters.
@@ -133,7 +136,7 @@ impl<'a> ChangeExplainer<'a> {
     }
 
     fn desired_fields(&self, step: &Resource, facts: &Facts) -> Result<Option<Fields>, ResolveError> {
-        let (renderer, secrets) = (&self.world.renderer, self.world.secrets.as_deref());
+        let (renderer, secrets) = (&self.workspace.renderer, self.workspace.secrets.as_deref());
         let kind = step.resolve(renderer, secrets, facts, self.observed.view.now)?;
         Ok(kind.manage().desired_state())
     }
@@ -145,7 +148,7 @@ impl<'a> ChangeExplainer<'a> {
         if let Some(cached) = self.reverted_cache.borrow().get(&key) {
             return cached.clone();
         }
-        let spent = self.reverted_cache.borrow().len() * self.world.resources.len();
+        let spent = self.reverted_cache.borrow().len() * self.workspace.resources.len();
         let reverted =
             if spent < MAX_EXPANDED_STEPS { self.expand_reverted(values).map(Rc::new) } else { None };
         self.reverted_cache.borrow_mut().insert(key, reverted.clone());
@@ -154,9 +157,9 @@ impl<'a> ChangeExplainer<'a> {
 
     fn expand_reverted(&self, values: &[ChangedValue]) -> Option<RevertedInventory> {
         let values = values.iter().rev().map(|change| (change.path.as_str(), change.before.as_ref()));
-        let inventory = self.world.inventory.with(values)?;
-        let context = secrets_access::template_context(&inventory, self.world.secrets.as_deref());
-        let steps = expand(&self.world.playbooks, &context, &self.world.renderer).ok()?;
+        let inventory = self.workspace.inventory.with(values)?;
+        let context = secrets_access::template_context(&inventory, self.workspace.secrets.as_deref());
+        let steps = expand(&self.workspace.playbooks, &context, &self.workspace.renderer).ok()?;
         let steps = steps.into_iter().map(|step| (step.id.to_string(), step)).collect();
         Some(RevertedInventory { flat: flatten_inventory(&inventory), steps })
     }
@@ -182,7 +185,7 @@ mod tests {
     use crate::cmd::tests::{TestProject, load_workspace};
     use crate::facts::{HostIdentity, Interface};
 
-    fn lab_workspace() -> World {
+    fn lab_workspace() -> Workspace {
         load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into())
     }
 
@@ -190,11 +193,11 @@ mod tests {
     /// nothing.
     #[test]
     fn every_value_can_be_written_back() {
-        let world = lab_workspace();
-        let now = world.flat_inventory();
+        let workspace = lab_workspace();
+        let now = workspace.flat_inventory();
         for (path, text) in &now {
             let value: Json = serde_json::from_str(text).unwrap();
-            let same = world.inventory.with([(path.as_str(), Some(&value))]).unwrap();
+            let same = workspace.inventory.with([(path.as_str(), Some(&value))]).unwrap();
             assert_eq!(changed_values(&now, &flatten_inventory(&same)), [], "{path} = {value}");
         }
     }
@@ -202,19 +205,20 @@ mod tests {
     /// Returns the causes reported for step `id` on an empty host that was last applied with
     /// `edits`.
     fn causes(id: &str, edits: &[(&str, Json)]) -> Vec<String> {
-        let world = lab_workspace();
+        let workspace = lab_workspace();
         let mut ledger = Ledger::new("lab", "salt".into());
-        let before = world.inventory.with(edits.iter().map(|(path, value)| (*path, Some(value)))).unwrap();
+        let before =
+            workspace.inventory.with(edits.iter().map(|(path, value)| (*path, Some(value)))).unwrap();
         ledger.inventory = flatten_inventory(&before);
-        let index = world.resources.iter().position(|resource| resource.id == id).unwrap();
-        let host = &*world.resources[index].hosts[0];
-        let address = world.hosts.iter().find(|one| one.name == host).unwrap().address.to_string();
+        let index = workspace.resources.iter().position(|resource| resource.id == id).unwrap();
+        let host = &*workspace.resources[index].hosts[0];
+        let address = workspace.hosts.iter().find(|one| one.name == host).unwrap().address.to_string();
         let interfaces = vec![Interface { name: "eth0".into(), addresses: vec![address] }];
         let identity = HostIdentity { interfaces, ..HostIdentity::default() };
         let facts = [(host.to_owned(), Facts { identity, ..Facts::default() })].into();
         let observed = ObservedState::new(facts, BTreeMap::new(), 1_790_000_000);
-        let assessment = world.planner().assess(index, host, &observed).unwrap();
-        ChangeExplainer::new(&world, &observed).causes(&assessment, &ledger)
+        let assessment = workspace.planner().assess(index, host, &observed).unwrap();
+        ChangeExplainer::new(&workspace, &observed).causes(&assessment, &ledger)
     }
 
     #[test]
@@ -236,16 +240,16 @@ mod tests {
     #[test]
     fn removed_key_with_a_dot_is_a_cause() {
         let edits = [("postgres.parameters", serde_json::json!({ "pg_stat_statements.max": 7000 }))];
-        let world = lab_workspace();
+        let workspace = lab_workspace();
         let reads = |one: &&Resource| one.kind.manage().templates().contains(&"patroni/dcs.json.j2");
-        let id = &world.resources.iter().find(reads).unwrap().id;
+        let id = &workspace.resources.iter().find(reads).unwrap().id;
         assert_eq!(causes(id, &edits), ["postgres.parameters.pg_stat_statements.max"]);
     }
 
     #[test]
     fn changed_default_of_a_disabled_component_is_not_a_cause() {
-        let world = TestProject::new().with_secrets().workspace();
-        let (mut before, now) = (world.flat_inventory(), world.flat_inventory());
+        let workspace = TestProject::new().with_secrets().workspace();
+        let (mut before, now) = (workspace.flat_inventory(), workspace.flat_inventory());
         assert!(stays_disabled("backup.differential", &before, &now));
         assert!(!stays_disabled("network.gateway", &before, &now));
         before.insert("backup.enabled".into(), "true".into());

@@ -20,45 +20,45 @@ use crate::report::plan::{
 use crate::resource::{
     Block, Change, FieldChange, Kind, is_sensitive_field, parse_pending_action, parse_pending_reason,
 };
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Builds the report for a plan from the workspace and the observed state of the hosts.
 #[derive(Debug)]
 pub(crate) struct PlanReportBuilder<'a> {
-    world: &'a World,
+    workspace: &'a Workspace,
     snapshot: &'a PlanSnapshot,
     explainer: ChangeExplainer<'a>,
     verbose: bool,
 }
 
 impl<'a> PlanReportBuilder<'a> {
-    pub(crate) fn new(world: &'a World, snapshot: &'a PlanSnapshot, verbose: bool) -> Self {
-        Self { world, snapshot, explainer: ChangeExplainer::new(world, &snapshot.observed), verbose }
+    pub(crate) fn new(workspace: &'a Workspace, snapshot: &'a PlanSnapshot, verbose: bool) -> Self {
+        Self { workspace, snapshot, explainer: ChangeExplainer::new(workspace, &snapshot.observed), verbose }
     }
 
     pub(crate) fn report(&self, elapsed: Duration) -> PlanReport {
-        let systems = self.world.systems(&self.snapshot.observed).warnings();
-        let remarks = self.world.custom_playbook_notes().into_iter().chain(systems);
+        let systems = self.workspace.systems(&self.snapshot.observed).warnings();
+        let remarks = self.workspace.custom_playbook_notes().into_iter().chain(systems);
         let remarks = remarks
             .chain(describe_kept_orphans(&self.snapshot.plan))
-            .chain(describe_foreign_hosts(self.world.name(), &self.snapshot.observed));
-        let overrides = ownership::unmanaged_overrides(self.world, &self.snapshot.observed).into_iter().map(
-            |(index, _, path)| {
+            .chain(describe_foreign_hosts(self.workspace.name(), &self.snapshot.observed));
+        let overrides = ownership::unmanaged_overrides(self.workspace, &self.snapshot.observed)
+            .into_iter()
+            .map(|(index, _, path)| {
                 format!(
                     "{}: overridden by {path}, which hacluster does not manage: {}",
-                    self.world.resources[index].id,
+                    self.workspace.resources[index].id,
                     ownership::override_advice(&path)
                 )
-            },
-        );
+            });
         let remarks = remarks.chain(overrides);
         let lost = describe_destroyed_data(self.snapshot.selected_changes())
             .into_iter()
             .map(|data| format!("permanently deleted: {data}"));
         PlanReport {
-            cluster: self.world.name().to_owned(),
+            cluster: self.workspace.name().to_owned(),
             actions: self.snapshot.selected_changes().map(|assessment| self.action(assessment)).collect(),
-            components: self.world.components(|_| true),
+            components: self.workspace.components(|_| true),
             effects: self.snapshot.effects.iter().cloned().chain(lost).collect(),
             remarks: remarks.collect(),
             selection: self.selection(),
@@ -82,7 +82,7 @@ impl<'a> PlanReportBuilder<'a> {
     /// selected.
     fn selection(&self) -> Option<SelectionSummary> {
         let to_waiting = |(index, why): (&usize, &String)| UnselectedChange {
-            id: self.world.resources[*index].id.to_string(),
+            id: self.workspace.resources[*index].id.to_string(),
             why: why.clone(),
         };
         let flags = Some(self.snapshot.selection_text.clone()).filter(|words| !words.is_empty());
@@ -94,12 +94,12 @@ impl<'a> PlanReportBuilder<'a> {
 
     /// Returns the reachable hosts in inventory order.
     fn reachable_hosts(&self) -> Vec<String> {
-        let names = self.world.hosts.iter().map(|host| &host.name);
+        let names = self.workspace.hosts.iter().map(|host| &host.name);
         names.filter(|name| self.snapshot.observed.facts.contains_key(*name)).cloned().collect()
     }
 
     fn action(&self, assessment: &Assessment) -> PlannedAction {
-        let resource = &self.world.resources[assessment.index];
+        let resource = &self.workspace.resources[assessment.index];
         let sign = change_sign(assessment);
         let text = assessment.kind.path_and_content().map(|(_, text)| text.expose());
         let fields = assessment.change.fields().iter();
@@ -123,7 +123,7 @@ impl<'a> PlanReportBuilder<'a> {
     /// hash is never shown.
     fn redacted_field(&self, field: &FieldChange) -> FieldChange {
         if !is_sensitive_field(&field.name) {
-            return redact_field(self.world, field);
+            return redact_field(self.workspace, field);
         }
         let from = if field.from.is_empty() { "" } else { "a different value" };
         FieldChange {
@@ -155,7 +155,7 @@ impl<'a> PlanReportBuilder<'a> {
         if assessment.foreign != ForeignStatus::NotForeign {
             return describe_adoption(
                 assessment,
-                content_diff(self.world, &self.snapshot.contents, assessment),
+                content_diff(self.workspace, &self.snapshot.contents, assessment),
             );
         }
         self.explainer.reason(assessment, self.snapshot.observed.ledger(&assessment.host))
@@ -164,9 +164,9 @@ impl<'a> PlanReportBuilder<'a> {
     fn diff(&self, assessment: &Assessment, sign: ActionKind) -> Option<String> {
         match assessment.kind.path_and_content() {
             Some((_, new)) if sign == ActionKind::Add => {
-                self.verbose.then(|| diff::added(&redact_text(&self.world.masked(new.expose()))))
+                self.verbose.then(|| diff::added(&redact_text(&self.workspace.masked(new.expose()))))
             }
-            _ => content_diff(self.world, &self.snapshot.contents, assessment),
+            _ => content_diff(self.workspace, &self.snapshot.contents, assessment),
         }
     }
 
@@ -177,7 +177,7 @@ impl<'a> PlanReportBuilder<'a> {
             by_host.insert(host, Vec::new());
         }
         for id in self.snapshot.plan.deferred.keys() {
-            let resource = self.world.resources.iter().find(|resource| &resource.id == id);
+            let resource = self.workspace.resources.iter().find(|resource| &resource.id == id);
             let host = resource.and_then(|r| r.hosts.iter().find(|host| unreachable.contains_key(*host)));
             if let Some(steps) = host.and_then(|host| by_host.get_mut(host.as_str())) {
                 steps.push(id.clone());
@@ -194,39 +194,43 @@ impl<'a> PlanReportBuilder<'a> {
 /// Returns the redacted diff of a resource, or `None` if its current content was not fetched or the
 /// new content cannot be rendered yet.
 pub(crate) fn content_diff(
-    world: &World,
+    workspace: &Workspace,
     contents: &FetchedContents,
     assessment: &Assessment,
 ) -> Option<String> {
     let Some((path, new)) = assessment.kind.path_and_content().map(|(path, text)| (path, text.expose()))
     else {
-        return dry_run_diff(world, contents, assessment);
+        return dry_run_diff(workspace, contents, assessment);
     };
-    let masked = world.masked(new);
+    let masked = workspace.masked(new);
     let old = contents.get(&(assessment.host.to_string(), path.to_owned()))?;
     let lines =
         matches!(assessment.kind, Kind::Block(_)).then(|| Block::managed_lines(old).unwrap_or_default());
     let old = lines.as_ref().unwrap_or(old);
-    let old = diff::redact_old_secrets(&world.masked(old), new, &masked);
+    let old = diff::redact_old_secrets(&workspace.masked(old), new, &masked);
     Some(diff::describe_changes(path, &redact_text(&old), &redact_text(&masked)))
 }
 
 /// Returns the redacted diff of a resource that is not a file, from the output of its dry run.
-fn dry_run_diff(world: &World, contents: &FetchedContents, assessment: &Assessment) -> Option<String> {
+fn dry_run_diff(
+    workspace: &Workspace,
+    contents: &FetchedContents,
+    assessment: &Assessment,
+) -> Option<String> {
     let kind = assessment.kind.manage();
     let output = contents.get(&(assessment.host.to_string(), kind.diff_query()?.0))?;
     let mut lines = Vec::new();
     for part in kind.parse_diff_parts(output) {
-        lines.push(world.masked(&part.title));
-        lines.extend(part.fields.iter().map(|field| field_diff(world, field)));
+        lines.push(workspace.masked(&part.title));
+        lines.extend(part.fields.iter().map(|field| field_diff(workspace, field)));
     }
     (!lines.is_empty()).then(|| diff::shorten(&lines.join("\n")))
 }
 
 /// Returns the redacted diff of one field of an object.
-pub(crate) fn field_diff(world: &World, FieldChange { name, from, to }: &FieldChange) -> String {
-    let new = world.masked(to);
-    let old = diff::redact_old_secrets(&world.masked(from), to, &new);
+pub(crate) fn field_diff(workspace: &Workspace, FieldChange { name, from, to }: &FieldChange) -> String {
+    let new = workspace.masked(to);
+    let old = diff::redact_old_secrets(&workspace.masked(from), to, &new);
     if old.contains('\n') || new.contains('\n') {
         return format!("{name}:\n{}", diff::unified(&redact_text(&old), &redact_text(&new)));
     }

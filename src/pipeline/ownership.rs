@@ -14,12 +14,12 @@ use crate::problem::Problems;
 use crate::prune::{DesiredState, orphaned_resources};
 use crate::report::text::pluralize;
 use crate::resource::{Change, Kind, RemovalPolicy};
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The maximum number of resources listed in one sentence. The rest are counted.
 const MAX_LISTED: usize = 4;
 
-impl World {
+impl Workspace {
     /// Adds the orphaned resources from the hosts' ledgers to the graph, and returns the facts that
     /// must be probed for them. If `destroy` is set, resources that hold data may be removed too.
     pub(crate) fn add_orphans(
@@ -52,10 +52,10 @@ pub(crate) fn plan_permissions(args: &AllowArgs) -> PlanPermissions {
 
 /// Applies `--adopt`: lets the matching steps take over existing files, as `overwrite = true` would.
 /// Fails if an argument matches nothing.
-pub(crate) fn mark_adopted(world: &mut World, paths: &[String]) -> Result<(), Failure> {
+pub(crate) fn mark_adopted(workspace: &mut Workspace, paths: &[String]) -> Result<(), Failure> {
     for path in paths {
         let mut found = path == "all";
-        for resource in &mut world.resources {
+        for resource in &mut workspace.resources {
             if let Kind::Unit(unit) = &mut resource.kind
                 && (path == "all" || unit.can_be_configured_by(path))
             {
@@ -109,9 +109,12 @@ pub(crate) fn check_no_conflicts<'a>(chosen: impl Iterator<Item = &'a Assessment
 
 /// Returns the unmanaged files that override a managed unit's configuration, each as the unit's
 /// resource index, the host and the path.
-pub(crate) fn unmanaged_overrides(world: &World, observed: &ObservedState) -> Vec<(usize, String, String)> {
+pub(crate) fn unmanaged_overrides(
+    workspace: &Workspace,
+    observed: &ObservedState,
+) -> Vec<(usize, String, String)> {
     let mut found = Vec::new();
-    for (index, resource) in world.resources.iter().enumerate() {
+    for (index, resource) in workspace.resources.iter().enumerate() {
         let (Kind::Unit(unit), Some(host)) = (&resource.kind, resource.host()) else { continue };
         let units = observed.facts.get(host).map(|facts| &facts.units);
         let fact = units.and_then(|units| units.get(&unit.full_name())?.present());

@@ -3,10 +3,10 @@
 
 use crate::redact::{redact_text, redact_value};
 use crate::resource::FieldChange;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
-pub(crate) fn redact_field(world: &World, field: &FieldChange) -> FieldChange {
-    redact_field_with(field, &|text| world.masked(text))
+pub(crate) fn redact_field(workspace: &Workspace, field: &FieldChange) -> FieldChange {
+    redact_field_with(field, &|text| workspace.masked(text))
 }
 
 /// Redacts a field, using `mask_known` for known secrets. An old line that differs from a new one

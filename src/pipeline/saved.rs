@@ -12,7 +12,7 @@ use crate::error::{Failure, Reason};
 use crate::plain_file;
 use crate::plan::{ConfigParts, PlanInputs, PlanPermissions, SavedPlan, SavedPlanError};
 use crate::report::problems::format_location;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The maximum number of resources or inputs listed in an error. The rest are counted.
 const MAX_LISTED: usize = 8;
@@ -22,13 +22,13 @@ const MAX_PLAN_BYTES: u64 = 64 * 1024 * 1024;
 /// Saves the selected changes to `path` atomically. An existing file is overwritten only if it is a
 /// saved plan.
 pub(crate) fn write_plan(
-    world: &World,
+    workspace: &Workspace,
     reading: &PlanSnapshot,
     allowed: PlanPermissions,
     path: &Path,
 ) -> Result<(), Failure> {
-    let parts = config_parts(world);
-    let basis = plan_inputs(world, &parts)?;
+    let parts = config_parts(workspace);
+    let basis = plan_inputs(workspace, &parts)?;
     let created_at = jiff::Timestamp::now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
     let salt = HEXLOWER.encode(&rand::random::<[u8; 16]>());
     let saved = SavedPlan::new(reading.selected_changes(), allowed, basis, salt, created_at);
@@ -60,12 +60,12 @@ pub(crate) fn read_plan(path: &Path) -> Result<SavedPlan, Failure> {
 }
 
 /// Fails if the configuration or the secrets have changed since the plan was saved.
-pub(crate) fn check_inputs_unchanged(world: &World, saved: &SavedPlan) -> Result<(), Failure> {
-    let parts = config_parts(world);
-    saved.check(plan_inputs(world, &parts)?).map_err(|stale| {
+pub(crate) fn check_inputs_unchanged(workspace: &Workspace, saved: &SavedPlan) -> Result<(), Failure> {
+    let parts = config_parts(workspace);
+    saved.check(plan_inputs(workspace, &parts)?).map_err(|stale| {
         let stale = match stale {
             SavedPlanError::Configuration(names) => {
-                SavedPlanError::Configuration(with_locations(world, &names))
+                SavedPlanError::Configuration(with_locations(workspace, &names))
             }
             other => other,
         };
@@ -75,14 +75,14 @@ pub(crate) fn check_inputs_unchanged(world: &World, saved: &SavedPlan) -> Result
 
 /// Fails if any resource that the plan touches has changed on its host since the plan was saved.
 pub(crate) fn check_hosts_unchanged(
-    world: &World,
+    workspace: &Workspace,
     saved: &SavedPlan,
     reading: &PlanSnapshot,
 ) -> Result<(), Failure> {
-    let Some(secrets) = &world.secrets else { return Err(missing_secrets_error()) };
+    let Some(secrets) = &workspace.secrets else { return Err(missing_secrets_error()) };
     let mut changed = saved.stale_changes(&reading.plan, secrets);
     for (index, why) in &reading.left_out {
-        let id = &world.resources[*index].id;
+        let id = &workspace.resources[*index].id;
         if saved.ids().any(|other| &other == id) && !changed.contains(&id.to_string()) {
             changed.push(format!("{id} ({why})"));
         }
@@ -110,23 +110,31 @@ fn missing_secrets_error() -> Failure {
         .hint("copy the secrets file from the machine on which the plan was created")
 }
 
-fn plan_inputs<'a>(world: &'a World, parts: &'a ConfigParts) -> Result<PlanInputs<'a>, Failure> {
-    let secrets = world.secrets.as_deref().ok_or_else(missing_secrets_error)?;
-    Ok(PlanInputs { cluster: world.name(), secrets, parts })
+fn plan_inputs<'a>(workspace: &'a Workspace, parts: &'a ConfigParts) -> Result<PlanInputs<'a>, Failure> {
+    let secrets = workspace.secrets.as_deref().ok_or_else(missing_secrets_error)?;
+    Ok(PlanInputs { cluster: workspace.name(), secrets, parts })
 }
 
 /// Returns the inputs of a plan other than secrets and facts: inventory values, playbooks and
 /// templates.
-fn config_parts(world: &World) -> ConfigParts {
-    let playbooks = world.playbooks.iter().map(|p| (format!("playbook {}", p.name), p.source.text.clone()));
-    let template =
-        |name: &str| (format!("template {name}"), world.renderer.text(name).unwrap_or_default().to_owned());
-    world.flat_inventory().into_iter().chain(playbooks).chain(world.renderer.names().map(template)).collect()
+fn config_parts(workspace: &Workspace) -> ConfigParts {
+    let playbooks =
+        workspace.playbooks.iter().map(|p| (format!("playbook {}", p.name), p.source.text.clone()));
+    let template = |name: &str| {
+        (format!("template {name}"), workspace.renderer.text(name).unwrap_or_default().to_owned())
+    };
+    workspace
+        .flat_inventory()
+        .into_iter()
+        .chain(playbooks)
+        .chain(workspace.renderer.names().map(template))
+        .collect()
 }
 
 /// Lists the changed inputs, with the location of each that is still in the inventory.
-fn with_locations(world: &World, names: &[String]) -> Vec<String> {
-    let locate = |name: &String| world.inventory.place_of(name).map(|place| format_location(&place));
+fn with_locations(workspace: &Workspace, names: &[String]) -> Vec<String> {
+    let locate =
+        |name: &String| workspace.inventory.location_of(name).map(|location| format_location(&location));
     let name = |name: &String| match locate(name).filter(|_| !name.contains(' ')) {
         Some(location) => format!("{name} ({location})"),
         None => name.clone(),

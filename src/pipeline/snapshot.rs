@@ -16,7 +16,7 @@ use crate::problem::Problems;
 use crate::report::ui::Ui;
 use crate::resource::Change;
 use crate::transport::Prober;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Current file contents, keyed by host and path, and dry-run output, keyed by host and query.
 pub(crate) type FetchedContents = BTreeMap<(String, String), String>;
@@ -43,8 +43,8 @@ pub(crate) struct PlanSnapshot {
 
 impl PlanSnapshot {
     /// Restricts the snapshot's changes and effects to `selection`.
-    fn select(mut self, world: &World, selection: &Selection) -> Self {
-        let (planner, view) = (world.planner(), &self.observed.view);
+    fn select(mut self, workspace: &Workspace, selection: &Selection) -> Self {
+        let (planner, view) = (workspace.planner(), &self.observed.view);
         self.left_out = planner.excluded_changes(selection, &self.plan, view);
         if !self.left_out.is_empty() {
             self.effects = planner.filter_plan(&self.plan, &self.left_out, view).effects;
@@ -59,8 +59,8 @@ impl PlanSnapshot {
     }
 
     /// Returns `Exit::Unreachable` if a host that the selection concerns is unreachable.
-    pub(crate) fn selection_exit(&self, world: &World, selection: &Selection) -> Exit {
-        let is_concerned = |host: &String| selection.affects_host(host, &world.resources);
+    pub(crate) fn selection_exit(&self, workspace: &Workspace, selection: &Selection) -> Exit {
+        let is_concerned = |host: &String| selection.affects_host(host, &workspace.resources);
         if self.observed.unreachable.keys().any(is_concerned) { Exit::Unreachable } else { Exit::Clean }
     }
 }
@@ -77,70 +77,70 @@ pub(crate) struct SnapshotOptions {
 /// Probes the hosts, generates missing secrets, computes the plan and runs the preflight checks.
 /// Also fetches file contents if diffs are requested.
 pub(crate) async fn take_snapshot(
-    world: &mut World,
+    workspace: &mut Workspace,
     ui: &Ui,
     reached: &HostResults<Prober>,
     options: &SnapshotOptions,
     sink: &dyn EventSink,
 ) -> Result<PlanSnapshot, Failure> {
     let started_at = Instant::now();
-    let mut needs = needs(&world.resources);
+    let mut needs = needs(&workspace.resources);
     // Hosts without resources are probed too, because their ledgers may list orphans.
-    for name in managed_host_names(world) {
+    for name in managed_host_names(workspace) {
         needs.entry(name.to_owned()).or_default();
     }
-    let mut observed = connect::observe(world, reached, &needs, sink).await?;
+    let mut observed = connect::observe(workspace, reached, &needs, sink).await?;
     drop(needs);
     connect::check_single_cluster(&observed)?;
-    Problems::check(world.systems(&observed).errors())?;
-    Problems::check(requirements::unmet_requirements(world, &observed))?;
-    add_and_probe_orphans(world, &mut observed, reached, options.allowed.destroy, sink).await?;
-    world.check_selection(&options.selection, observed.unreachable.keys())?;
-    world.ensure_secrets(&observed, ui)?;
-    let mut plan = world.planner().plan(&observed)?;
+    Problems::check(workspace.systems(&observed).errors())?;
+    Problems::check(requirements::unmet_requirements(workspace, &observed))?;
+    add_and_probe_orphans(workspace, &mut observed, reached, options.allowed.destroy, sink).await?;
+    workspace.check_selection(&options.selection, observed.unreachable.keys())?;
+    workspace.ensure_secrets(&observed, ui)?;
+    let mut plan = workspace.planner().plan(&observed)?;
     let ownership_queries = plan.package_ownership_needs();
     if !ownership_queries.is_empty() {
         observed.update(probe_all(&reached.ok, &ownership_queries, &()).await.ok, now());
-        plan = world.planner().plan(&observed)?;
+        plan = workspace.planner().plan(&observed)?;
     }
     let contents = if options.diff { fetch_contents(&plan, reached).await } else { BTreeMap::new() };
     let (left_out, effects, selection_text) = (ExcludedChanges::new(), plan.effects.clone(), String::new());
     let refusals = Vec::new();
     let reading =
         PlanSnapshot { observed, started_at, plan, left_out, effects, selection_text, contents, refusals };
-    let mut reading = reading.select(world, &options.selection);
-    run_preflight_checks(world, &mut reading, reached, sink).await;
+    let mut reading = reading.select(workspace, &options.selection);
+    run_preflight_checks(workspace, &mut reading, reached, sink).await;
     Ok(reading)
 }
 
 /// Runs the preflight checks on the selected changes, and stores the refusals and remarks in `reading`.
 async fn run_preflight_checks(
-    world: &World,
+    workspace: &Workspace,
     reading: &mut PlanSnapshot,
     reached: &HostResults<Prober>,
     sink: &dyn EventSink,
 ) {
     let (conflicts, first_run_refusals) = tokio::join!(
         address_conflicts::find_conflicts(
-            world,
+            workspace,
             &reading.observed,
             reading.selected_changes(),
             reached,
             sink
         ),
-        probe::find_blockers(world, &reading.observed, reading.selected_changes(), reached),
+        probe::find_blockers(workspace, &reading.observed, reading.selected_changes(), reached),
     );
     reading.refusals = checks::failed_assertions(reading.plan.changes());
     reading.refusals.extend(checks::host_blockers(&reading.observed, reading.selected_changes()));
     reading.refusals.extend(conflicts.refusals);
     reading.refusals.extend(requirements::missing_interfaces(
-        world,
+        workspace,
         &reading.observed,
         reading.selected_changes(),
     ));
     reading.refusals.extend(first_run_refusals);
     reading.refusals.extend(requirements::major_version_mismatch(
-        world,
+        workspace,
         &reading.observed,
         reading.selected_changes(),
     ));
@@ -149,13 +149,13 @@ async fn run_preflight_checks(
 
 /// Adds the orphaned resources to the graph and probes their current state.
 pub(crate) async fn add_and_probe_orphans(
-    world: &mut World,
+    workspace: &mut Workspace,
     observed: &mut ObservedState,
     reached: &HostResults<Prober>,
     destroy: bool,
     sink: &dyn EventSink,
 ) -> Result<(), Failure> {
-    let needs = world.add_orphans(observed, destroy)?;
+    let needs = workspace.add_orphans(observed, destroy)?;
     let probed = probe_all(&reached.ok, &needs, sink).await;
     observed.mark_unreachable(probed.failed);
     observed.update(probed.ok, now());
@@ -164,9 +164,9 @@ pub(crate) async fn add_and_probe_orphans(
 
 /// Returns the names of the hosts that have resources, or of all hosts if the cluster is being
 /// destroyed.
-pub(crate) fn managed_host_names(world: &World) -> Vec<&str> {
-    let holders: HashSet<&String> = world.resources.iter().flat_map(|resource| &resource.hosts).collect();
-    let hosts = world.hosts.iter().filter(|host| world.is_destroying || holders.contains(&host.name));
+pub(crate) fn managed_host_names(workspace: &Workspace) -> Vec<&str> {
+    let holders: HashSet<&String> = workspace.resources.iter().flat_map(|resource| &resource.hosts).collect();
+    let hosts = workspace.hosts.iter().filter(|host| workspace.is_destroying || holders.contains(&host.name));
     hosts.map(|host| host.name.as_str()).collect()
 }
 

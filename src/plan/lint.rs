@@ -43,8 +43,8 @@ fn finding_to_problem(
     secrets: Option<&Secrets>,
 ) -> Problem {
     let line = finding.line.checked_sub(1).and_then(|at| text.lines().nth(at));
-    let template_location = template.and_then(|name| renderer.place(name, line?));
-    let location = template_location.unwrap_or_else(|| SourceLocation::clone(&resource.place));
+    let template_location = template.and_then(|name| renderer.location(name, line?));
+    let location = template_location.unwrap_or_else(|| SourceLocation::clone(&resource.location));
     let at = if finding.line > 0 { format!(" at line {}", finding.line) } else { String::new() };
     let message = format!("{} would be invalid{at}: {}", resource.id, finding.message);
     let masked_message = secrets.map_or_else(|| message.clone(), |secrets| secrets.mask().redact(&message));

@@ -18,16 +18,16 @@ pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
         return vec![too_many_steps(step)];
     }
     for (index, step) in steps.iter().enumerate() {
-        let source = &step.place.source;
+        let source = &step.location.source;
         if let Some(first) = steps[..index].iter().find(|s| s.name == step.name) {
             problems.push(
                 Problem::error(
                     source,
                     "HAC-E085",
-                    step.place.span.clone(),
+                    step.location.span.clone(),
                     format!("two steps are named {:?}", step.name),
                 )
-                .also(first.place.span.clone(), "first defined here")
+                .also(first.location.span.clone(), "first defined here")
                 .help("give each step of a playbook a unique name"),
             );
         }
@@ -56,7 +56,7 @@ pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
 
 fn too_many_steps(step: &Step) -> Problem {
     let message = format!("the playbook exceeds the limit of {MAX_STEPS} steps");
-    let problem = Problem::error(&step.place.source, "HAC-E005", step.place.span.clone(), message);
+    let problem = Problem::error(&step.location.source, "HAC-E005", step.location.span.clone(), message);
     problem.help("split it into several playbooks")
 }
 
@@ -88,7 +88,7 @@ pub(super) fn check_roles(playbooks: &[Playbook]) -> Vec<Problem> {
 /// its initial members together.
 fn rolling_with_limit(step: &Step) -> Problem {
     let message = format!("step {:?} cannot have both `rolling` and `limit`", step.name);
-    Problem::error(&step.place.source, "HAC-E095", step.place.span.clone(), message)
+    Problem::error(&step.location.source, "HAC-E095", step.location.span.clone(), message)
         .help("remove the limit: the group changes one member at a time")
 }
 

@@ -102,7 +102,7 @@ pub struct Step {
     /// Whether the step runs once per item, because an `each` applies and the step refers to `it`.
     pub uses_item: bool,
     pub kind: StepKind,
-    pub place: Shared<SourceLocation>,
+    pub location: Shared<SourceLocation>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Deserialize)]

@@ -12,7 +12,7 @@ use super::check::check_steps;
 use super::model::{Body, Playbook, ReadBody, Step};
 use super::read::{RawStep, read_step};
 use crate::alias::{Aliases, Scope, upgrade_playbook};
-use crate::inventory::misfit;
+use crate::inventory::deserialization_problem;
 use crate::inventory::{document, nearest};
 use crate::problem::{Problem, Problems};
 use crate::span::{Source, SourceLocation};
@@ -46,8 +46,8 @@ pub(super) fn is_patch(source: &Source) -> bool {
 pub(super) fn apply(source: &Arc<Source>, playbooks: &mut [Playbook]) -> Result<(), Problems> {
     let mut document = document(source, &["step", "replace"])?;
     Problems::check(upgrade_playbook(document.get_mut(), source, Aliases::built_in()).errors)?;
-    let document =
-        Document::deserialize(document.into_deserializer()).map_err(|error| misfit(source, &error))?;
+    let document = Document::deserialize(document.into_deserializer())
+        .map_err(|error| deserialization_problem(source, &error))?;
     let target = &document.patch.playbook;
     let Some(index) = playbooks.iter().position(|playbook| playbook.name == *target.get_ref()) else {
         let message = format!("cannot patch {:?}: no playbook has that name", target.get_ref());
@@ -106,14 +106,14 @@ impl Editor<'_> {
         if self.steps.iter().any(|other| other.name == step.name) {
             let message = format!("playbook {} already has a step {:?}", self.playbook.name, step.name);
             let hint = "rename the step to add it, or write [[replace]] instead of [[step]] to replace it";
-            return self.refuse(step.place.span.clone(), message, hint);
+            return self.refuse(step.location.span.clone(), message, hint);
         }
         self.steps.push(step);
     }
 
     fn replace(&mut self, mut step: Step) {
         step.name = self.current_name(&step.name).into();
-        if let Some(index) = self.find("replace", &step.name, step.place.span.clone()) {
+        if let Some(index) = self.find("replace", &step.name, step.location.span.clone()) {
             self.steps[index] = step;
         }
     }
@@ -124,7 +124,7 @@ impl Editor<'_> {
             return;
         };
         let removed = self.steps.remove(index);
-        let is_original = |step: &&mut Step| Arc::ptr_eq(&step.place.source, &self.playbook.source);
+        let is_original = |step: &&mut Step| Arc::ptr_eq(&step.location.source, &self.playbook.source);
         for step in self.steps.iter_mut().filter(is_original) {
             // A step that waited for the removed step still waits for that step's predecessors.
             if step.after.iter().chain(&step.needs).any(|(other, _)| *other == *removed.name) {
@@ -146,11 +146,11 @@ impl Editor<'_> {
             self.refuse(span, message, &hint);
             return None;
         };
-        let place: &SourceLocation = &self.steps[index].place;
-        if Arc::ptr_eq(&place.source, &self.playbook.source) {
+        let location: &SourceLocation = &self.steps[index].location;
+        if Arc::ptr_eq(&location.source, &self.playbook.source) {
             return Some(index);
         }
-        let message = format!("cannot {action} {name:?}: the patch at {place} already defines that step");
+        let message = format!("cannot {action} {name:?}: the patch at {location} already defines that step");
         self.refuse(span, message, "keep only one of the two changes");
         None
     }

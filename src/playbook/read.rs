@@ -13,8 +13,8 @@ use super::check::check_steps;
 use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
 use super::step_aliases;
 use crate::group::GroupId;
-use crate::inventory::misfit;
-use crate::inventory::{PLAYBOOK_START, Wanted, document, language};
+use crate::inventory::deserialization_problem;
+use crate::inventory::{ExpectedFile, PLAYBOOK_START, document, language};
 use crate::problem::{Problem, Problems};
 use crate::registry::kinds::each_kind;
 use crate::release::RELEASES;
@@ -24,7 +24,7 @@ use crate::span::{Source, SourceLocation};
 
 type Text = Spanned<String>;
 
-const WANTED: Wanted = Wanted { what: "a playbook", start: PLAYBOOK_START };
+const EXPECTED_FILE: ExpectedFile = ExpectedFile { what: "a playbook", start: PLAYBOOK_START };
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -138,14 +138,14 @@ pub(super) fn read_playbook_lazily(source: &Arc<Source>) -> Option<Playbook> {
 }
 
 fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
-    if let Some(problem) = language(source, WANTED) {
+    if let Some(problem) = language(source, EXPECTED_FILE) {
         return Err(problem.into());
     }
     // `cause` and `refuse` are deprecated names, which are translated only after the syntax check.
     let mut document = document(source, &["step", "diagnosis", "port", "validation", "cause", "refuse"])?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
-    let document =
-        Document::deserialize(document.into_deserializer()).map_err(|error| misfit(source, &error))?;
+    let document = Document::deserialize(document.into_deserializer())
+        .map_err(|error| deserialization_problem(source, &error))?;
     let (mut steps, mut problems) = (Vec::new(), Vec::new());
     let playbook_has_each = document.playbook.get_ref().each.is_some();
     for raw in document.step {
@@ -212,7 +212,7 @@ pub(super) fn read_step(
         uses_item: (playbook_has_each || raw.each.is_some()) && kind.uses_item(),
         each: raw.each.map(spanned),
         kind,
-        place: SourceLocation { source: Arc::clone(source), span }.into(),
+        location: SourceLocation { source: Arc::clone(source), span }.into(),
     })
 }
 

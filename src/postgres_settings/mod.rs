@@ -69,7 +69,7 @@ mod tests {
             [Some(416.0), Some(416.0)]
         );
         assert_eq!((file_mode.validation_error("0640"), file_mode.example().as_str()), (None, "0600"));
-        let needs = file_mode.validation_error("01777").map(|misfit| misfit.expected);
+        let needs = file_mode.validation_error("01777").map(|invalid| invalid.expected);
         assert_eq!(needs.as_deref(), Some("a file mode, from 0000 to 0777"));
         assert_eq!(find("max_connections", 17).unwrap().parse_amount("0100"), None);
     }

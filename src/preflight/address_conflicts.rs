@@ -9,7 +9,7 @@ use crate::facts::{Fact, Facts, LanFact, LanNeeds, Needs};
 use crate::inventory::{Host, VirtualRouter};
 use crate::plan::{Assessment, ObservedState};
 use crate::transport::Prober;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The role, and the playbook, of the hosts that can hold a VIP.
 const KEEPALIVED_ROLE: &str = "keepalived";
@@ -27,35 +27,35 @@ pub(crate) struct AddressConflicts {
 ///
 /// The probe takes several seconds, so it only runs for VIPs that no cluster host holds yet.
 pub(crate) async fn find_conflicts<'a>(
-    world: &World,
+    workspace: &Workspace,
     observed: &ObservedState,
     chosen: impl Iterator<Item = &'a Assessment>,
     reached: &HostResults<Prober>,
     sink: &dyn EventSink,
 ) -> AddressConflicts {
-    let routers = unassigned_routers(world, observed, chosen);
+    let routers = unassigned_routers(workspace, observed, chosen);
     if routers.is_empty() {
         return AddressConflicts::default();
     }
-    let needs = lan_probe_needs(world, observed, &routers);
+    let needs = lan_probe_needs(workspace, observed, &routers);
     sink.event(Event::waiting(
         "the network",
         format!("checking whether {} is in use", format_addresses(&routers)),
     ));
     let probed = probe_all(&reached.ok, &needs, &()).await;
-    assess_conflicts(world, &routers, &probed.ok)
+    assess_conflicts(workspace, &routers, &probed.ok)
 }
 
 /// Returns the virtual routers whose VIP no host holds yet, or none if the plan does not change
 /// keepalived.
 fn unassigned_routers<'a>(
-    world: &World,
+    workspace: &Workspace,
     observed: &ObservedState,
     mut chosen: impl Iterator<Item = &'a Assessment>,
 ) -> Vec<VirtualRouter> {
-    let mut routers = world.virtual_routers();
+    let mut routers = workspace.virtual_routers();
     routers.retain(|router| !observed.view.addresses.contains_key(&router.address.to_string()));
-    if routers.is_empty() || !chosen.any(|a| world.resources[a.index].playbook == KEEPALIVED_ROLE) {
+    if routers.is_empty() || !chosen.any(|a| workspace.resources[a.index].playbook == KEEPALIVED_ROLE) {
         return Vec::new();
     }
     routers
@@ -65,8 +65,8 @@ fn format_addresses(routers: &[VirtualRouter]) -> String {
     routers.iter().map(|router| router.address.to_string()).collect::<Vec<_>>().join(" and ")
 }
 
-fn keepalived_hosts(world: &World) -> impl Iterator<Item = &Host> {
-    world.hosts.iter().filter(|host| host.has(KEEPALIVED_ROLE))
+fn keepalived_hosts(workspace: &Workspace) -> impl Iterator<Item = &Host> {
+    workspace.hosts.iter().filter(|host| host.has(KEEPALIVED_ROLE))
 }
 
 /// Returns the LAN probe for each keepalived host.
@@ -75,13 +75,13 @@ fn keepalived_hosts(world: &World) -> impl Iterator<Item = &Host> {
 /// because it is unreachable or took over after the facts were gathered. Its own address then has
 /// the same MAC as the VIP.
 fn lan_probe_needs(
-    world: &World,
+    workspace: &Workspace,
     observed: &ObservedState,
     routers: &[VirtualRouter],
 ) -> BTreeMap<String, Needs> {
     let vips = routers.iter().map(|router| router.address);
     let addresses: Vec<String> = vips
-        .chain(keepalived_hosts(world).map(|host| host.address))
+        .chain(keepalived_hosts(workspace).map(|host| host.address))
         .map(|address| address.to_string())
         .collect();
     let host_needs = |host: &Host| {
@@ -91,11 +91,11 @@ fn lan_probe_needs(
         let lan = Some(LanNeeds { interface, addresses: addresses.clone() });
         Some((host.name.clone(), Needs { lan, ..Needs::default() }))
     };
-    keepalived_hosts(world).filter_map(host_needs).collect()
+    keepalived_hosts(workspace).filter_map(host_needs).collect()
 }
 
 fn assess_conflicts(
-    world: &World,
+    workspace: &Workspace,
     routers: &[VirtualRouter],
     facts: &BTreeMap<String, Facts>,
 ) -> AddressConflicts {
@@ -117,21 +117,21 @@ fn assess_conflicts(
             .push(format!("cannot check whether {} is already in use ({why})", format_addresses(routers)));
     }
     for router in routers {
-        conflicts.refusals.extend(address_conflict(world, router, &scans));
-        conflicts.refusals.extend(router_id_conflict(world, router, &scans));
+        conflicts.refusals.extend(address_conflict(workspace, router, &scans));
+        conflicts.refusals.extend(router_id_conflict(workspace, router, &scans));
     }
     conflicts
 }
 
 /// Returns a message if a machine outside the cluster answers ARP requests for the VIP.
 fn address_conflict(
-    world: &World,
+    workspace: &Workspace,
     router: &VirtualRouter,
     scans: &BTreeMap<&str, &LanFact>,
 ) -> Option<String> {
     let address = router.address.to_string();
     let member_addresses: BTreeSet<String> =
-        keepalived_hosts(world).map(|host| host.address.to_string()).collect();
+        keepalived_hosts(workspace).map(|host| host.address.to_string()).collect();
     let all = || scans.iter().flat_map(|(host, lan)| lan.owners.iter().map(move |row| (*host, row)));
     let member_macs: BTreeSet<&str> = all()
         .filter(|(_, (ip, _))| member_addresses.contains(ip))
@@ -141,7 +141,7 @@ fn address_conflict(
         || all().filter(|(_, (ip, mac))| *ip == address && !member_macs.contains(mac.as_str()));
     let (_, (_, mac)) = foreign_owners().next()?;
     let observers = format_hosts(foreign_owners().map(|(host, _)| host));
-    let (name, location) = (router.name, location_suffix(world, &router.path()));
+    let (name, location) = (router.name, location_suffix(workspace, &router.path()));
     Some(format!(
         "VIP {address} is already in use by MAC {mac} (seen from {observers}): remove it from that machine \
          (find it with `ip neigh` or on the switch), or set `{name}` in [vip] to a free address{location}"
@@ -151,13 +151,13 @@ fn address_conflict(
 /// Returns a message if a machine outside the cluster sends VRRP advertisements with the same
 /// router ID.
 fn router_id_conflict(
-    world: &World,
+    workspace: &Workspace,
     router: &VirtualRouter,
     scans: &BTreeMap<&str, &LanFact>,
 ) -> Option<String> {
     let id = router.id;
     let cluster_addresses: BTreeSet<String> =
-        world.hosts.iter().map(|host| host.address.to_string()).collect();
+        workspace.hosts.iter().map(|host| host.address.to_string()).collect();
     let all = || scans.iter().flat_map(|(host, lan)| lan.routers.iter().map(move |row| (*host, row)));
     let foreign_routers =
         || all().filter(|(_, other)| other.id == id && !cluster_addresses.contains(&other.address));
@@ -170,7 +170,7 @@ fn router_id_conflict(
         "database" => ("virtual_router_id", "vip.virtual_router_id".to_owned()),
         name => (name, router.path()),
     };
-    let location = location_suffix(world, &path);
+    let location = location_suffix(workspace, &path);
     Some(format!(
         "VRRP router ID {id} is already in use by {address}, MAC {mac} (seen from {observers}): groups that share \
          an ID accept each other's advertisements; change `{setting}` in [vip] to get another ID (1 to 255){location}"
@@ -183,9 +183,10 @@ fn format_hosts<'h>(hosts: impl Iterator<Item = &'h str>) -> String {
 
 /// Returns the location of an inventory key as ` (cluster.toml:31)`, or an empty string if it has
 /// none.
-fn location_suffix(world: &World, path: &str) -> String {
-    let span = world.inventory.place_of(path);
-    span.map(|place| format!(" ({})", crate::report::problems::format_location(&place))).unwrap_or_default()
+fn location_suffix(workspace: &Workspace, path: &str) -> String {
+    let span = workspace.inventory.location_of(path);
+    span.map(|location| format!(" ({})", crate::report::problems::format_location(&location)))
+        .unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -194,15 +195,15 @@ mod tests {
     use crate::cmd::tests::load_workspace;
     use crate::facts::{Interface, VrrpRouter};
 
-    fn lab_workspace(dir: &tempfile::TempDir) -> World {
+    fn lab_workspace(dir: &tempfile::TempDir) -> Workspace {
         let file = dir.path().join("cluster.toml");
         std::fs::write(&file, include_str!("../../inventories/lab.toml")).unwrap();
         load_workspace(file)
     }
 
-    fn host_facts(world: &World, name: &str, lan: Option<Fact<LanFact>>) -> (String, Facts) {
+    fn host_facts(workspace: &Workspace, name: &str, lan: Option<Fact<LanFact>>) -> (String, Facts) {
         let mut facts = Facts { lan, ..Facts::default() };
-        let address = world.hosts.iter().find(|host| host.name == name).unwrap().address.to_string();
+        let address = workspace.hosts.iter().find(|host| host.name == name).unwrap().address.to_string();
         facts.identity.interfaces = vec![Interface { name: "eth7".into(), addresses: vec![address] }];
         (name.to_owned(), facts)
     }
@@ -219,11 +220,11 @@ mod tests {
 
     /// Assesses the LAN scans of node1, node2 and nas. node3 is unreachable.
     fn assess_scans(dir: &tempfile::TempDir, scans: [Option<Fact<LanFact>>; 3]) -> AddressConflicts {
-        let world = lab_workspace(dir);
+        let workspace = lab_workspace(dir);
         let names = ["node1", "node2", "nas"].into_iter();
         let facts: BTreeMap<String, Facts> =
-            names.zip(scans).map(|(name, lan)| host_facts(&world, name, lan)).collect();
-        assess_conflicts(&world, &world.virtual_routers(), &facts)
+            names.zip(scans).map(|(name, lan)| host_facts(&workspace, name, lan)).collect();
+        assess_conflicts(&workspace, &workspace.virtual_routers(), &facts)
     }
 
     #[test]
@@ -277,10 +278,11 @@ mod tests {
     #[test]
     fn probe_uses_the_interface_that_would_hold_the_vip() {
         let dir = tempfile::tempdir().unwrap();
-        let world = lab_workspace(&dir);
-        let facts = BTreeMap::from([host_facts(&world, "node1", None), host_facts(&world, "nas", None)]);
+        let workspace = lab_workspace(&dir);
+        let facts =
+            BTreeMap::from([host_facts(&workspace, "node1", None), host_facts(&workspace, "nas", None)]);
         let observed = ObservedState::new(facts, BTreeMap::new(), 1);
-        let probes = lan_probe_needs(&world, &observed, &world.virtual_routers());
+        let probes = lan_probe_needs(&workspace, &observed, &workspace.virtual_routers());
         let lan = probes["node1"].lan.as_ref().unwrap();
         assert_eq!((probes.len(), lan.interface.as_str()), (2, "eth7"));
         assert_eq!(

@@ -6,7 +6,7 @@ use crate::facts::{Fact, Facts};
 use crate::plan::ObservedState;
 use crate::resource::{Directory, Kind};
 use crate::shell::words;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// A script that prints one line for each directory: the type of the file system that would hold
 /// it, its path, and the mount point above it in /etc/fstab if that is not mounted.
@@ -31,12 +31,12 @@ pub(crate) struct NewDataDir<'a> {
 
 /// Returns the data directories of `host` that do not hold any data yet.
 pub(crate) fn new_data_dirs<'a>(
-    world: &'a World,
+    workspace: &'a Workspace,
     observed: &ObservedState,
     host: &str,
 ) -> Vec<NewDataDir<'a>> {
     let Some(facts) = observed.facts.get(host) else { return Vec::new() };
-    let host_resources = world.resources.iter().filter(|resource| resource.host() == Some(host));
+    let host_resources = workspace.resources.iter().filter(|resource| resource.host() == Some(host));
     let data = |kind: &'a Kind| match kind {
         Kind::Directory(directory) if directory.data => Some(&**directory),
         _ => None,
@@ -46,7 +46,7 @@ pub(crate) fn new_data_dirs<'a>(
         |path: &str, other: &str| other.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'));
     let is_unused = |directory: &&&Directory| !directory.may_hold_data(facts);
     // The Patroni playbook checks the cluster's own data directory.
-    let patroni_data = world.inventory.postgres.data.as_deref();
+    let patroni_data = workspace.inventory.postgres.data.as_deref();
     let describe = |directory: &&'a Directory| {
         let listing = facts.entries.get(&directory.path).and_then(Fact::present);
         NewDataDir {
@@ -68,7 +68,7 @@ pub(crate) fn probe_script(dirs: &[NewDataDir<'_>]) -> Option<String> {
 
 /// Returns a message for each directory that would lose its data or cannot be initialized.
 pub(crate) fn find_problems(host: &str, dirs: &[NewDataDir<'_>], facts: &Facts) -> Vec<String> {
-    let output = probe_script(dirs).and_then(|question| facts.query_outputs.get(&question)?.present());
+    let output = probe_script(dirs).and_then(|query| facts.query_outputs.get(&query)?.present());
     let mut problems = Vec::new();
     for line in output.map_or("", String::as_str).lines() {
         let mut columns = line.split(' ');

@@ -6,7 +6,7 @@ use crate::expand::Resource;
 use crate::facts::{Fact, Facts};
 use crate::inventory::{Host, Port, ports};
 use crate::resource::Kind;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// A script that prints one line per TCP listener: address, port, process name, PID and systemd
 /// unit.
@@ -44,7 +44,7 @@ impl<'s> Listener<'s> {
 /// Returns a message for each required port that another program is using. `starts` holds the
 /// playbooks whose units are about to start on the host.
 pub(crate) fn port_conflicts(
-    world: &World,
+    workspace: &Workspace,
     host: &Host,
     starts: &BTreeSet<&str>,
     facts: &Facts,
@@ -57,7 +57,7 @@ pub(crate) fn port_conflicts(
         };
         if let Kind::Unit(unit) = kind { Some(unit.full_name()) } else { None }
     };
-    let here = world.resources.iter().filter(|resource| resource.host() == Some(&host.name));
+    let here = workspace.resources.iter().filter(|resource| resource.host() == Some(&host.name));
     let managed_units: BTreeSet<String> = here.filter_map(unit).collect();
     let output = facts.query_outputs.get(LISTENERS_QUERY).and_then(Fact::present).map_or("", String::as_str);
     let is_foreign = |listener: &Listener<'_>| {
@@ -79,16 +79,16 @@ pub(crate) fn port_conflicts(
             host.name, port.number, port.service, owner.name, owner.pid
         ))
     };
-    required_ports(world, host, starts).iter().filter_map(describe).collect()
+    required_ports(workspace, host, starts).iter().filter_map(describe).collect()
 }
 
 /// Returns the TCP ports that the playbooks in `starts` are about to open on the host.
-pub(crate) fn required_ports(world: &World, host: &Host, starts: &BTreeSet<&str>) -> Vec<Port> {
+pub(crate) fn required_ports(workspace: &Workspace, host: &Host, starts: &BTreeSet<&str>) -> Vec<Port> {
     // The SSH port is skipped: the current connection shows that the right program has it.
     let is_about_to_open = |port: &Port| {
         port.protocol == "tcp" && port.number != host.ssh_port && starts.contains(playbook_for_role(port.on))
     };
-    ports(&world.inventory, host).into_iter().filter(is_about_to_open).collect()
+    ports(&workspace.inventory, host).into_iter().filter(is_about_to_open).collect()
 }
 
 /// Returns the playbook whose unit listens for `role`. For example, Patroni starts PostgreSQL.
@@ -111,7 +111,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.toml");
         std::fs::write(&file, include_str!("../../inventories/lab.toml")).unwrap();
-        let world = load_workspace(file);
+        let workspace = load_workspace(file);
         let output = "127.0.0.1 5432 postgres 812 postgresql@17-main.service\n\
                     0.0.0.0 8008 python3 9 patroni.service\n127.0.0.53 53 systemd-resolve 3 systemd-resolved.service\n\
                     * 2479 etcd 77 \n0.0.0.0 22 sshd 81 ssh@4.service\n";
@@ -120,7 +120,8 @@ mod tests {
             ..Facts::default()
         };
         let conflicts = |starts: &[&'static str]| {
-            port_conflicts(&world, &world.hosts[0], &starts.iter().copied().collect(), &facts).join("\n")
+            port_conflicts(&workspace, &workspace.hosts[0], &starts.iter().copied().collect(), &facts)
+                .join("\n")
         };
         insta::assert_snapshot!(conflicts(&["patroni", "etcd", "dns"]), @"
         node1: port 2479 for etcd's clients is in use by etcd (PID 77); stop that process, or change etcd.client_port
@@ -135,7 +136,7 @@ mod tests {
         let facts =
             Facts { query_outputs: [(LISTENERS_QUERY.to_owned(), output)].into(), ..Facts::default() };
         let refusals = |playbook| {
-            let mut world =
+            let mut workspace =
                 load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
             let kind = serde_json::from_str(r#"{"unit": {"name": "unbound"}}"#).unwrap();
             let orphan = Orphan {
@@ -143,8 +144,8 @@ mod tests {
                 reason: String::new(),
                 action: OrphanAction::Remove { also_removed: BTreeSet::new() },
             };
-            world.resources.push(Resource::orphaned("node1/unit:unbound", "node1", orphan, playbook));
-            port_conflicts(&world, &world.hosts[0], &["dns"].into(), &facts).len()
+            workspace.resources.push(Resource::orphaned("node1/unit:unbound", "node1", orphan, playbook));
+            port_conflicts(&workspace, &workspace.hosts[0], &["dns"].into(), &facts).len()
         };
         assert_eq!((refusals("dns"), refusals("another")), (0, 1));
     }

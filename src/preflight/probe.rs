@@ -11,7 +11,7 @@ use crate::inventory::Host;
 use crate::plan::{Assessment, ObservedState};
 use crate::resource::{Change, Kind};
 use crate::transport::Prober;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The services and packages that the plan starts or installs on one host.
 #[derive(Debug, Default)]
@@ -24,19 +24,19 @@ struct HostAdditions<'a> {
 
 /// Runs the probes and returns a message for each problem that blocks the apply.
 pub(crate) async fn find_blockers<'a>(
-    world: &'a World,
+    workspace: &'a Workspace,
     observed: &ObservedState,
     chosen: impl Iterator<Item = &'a Assessment>,
     reached: &HostResults<Prober>,
 ) -> Vec<String> {
-    let additions = additions_by_host(world, chosen);
-    let data_dirs = |host: &str| data_dirs::new_data_dirs(world, observed, host);
+    let additions = additions_by_host(workspace, chosen);
+    let data_dirs = |host: &str| data_dirs::new_data_dirs(workspace, observed, host);
     let host_needs = |host: &Host| {
         let (additions, mut needs) = (additions.get(&*host.name)?, Needs::default());
         if !additions.packages.is_empty() {
             needs.queries.insert(apt_dry_run::dry_run_query(&additions.packages));
         }
-        if !port_conflicts::required_ports(world, host, &additions.started_playbooks).is_empty() {
+        if !port_conflicts::required_ports(workspace, host, &additions.started_playbooks).is_empty() {
             needs.queries.insert(port_conflicts::LISTENERS_QUERY.to_owned());
         }
         if !additions.started_playbooks.is_empty() {
@@ -44,20 +44,21 @@ pub(crate) async fn find_blockers<'a>(
         }
         (!needs.queries.is_empty()).then(|| (host.name.clone(), needs))
     };
-    let probed = probe_all(&reached.ok, &world.hosts.iter().filter_map(host_needs).collect(), &()).await.ok;
+    let probed =
+        probe_all(&reached.ok, &workspace.hosts.iter().filter_map(host_needs).collect(), &()).await.ok;
     let mut blockers = Vec::new();
-    for host in &world.hosts {
+    for host in &workspace.hosts {
         let name = host.name.as_str();
         let (Some(additions), Some(facts)) = (additions.get(name), probed.get(name)) else { continue };
         blockers.extend(apt_dry_run::install_blockers(name, &additions.packages, facts));
         blockers.extend(data_dirs::find_problems(name, &data_dirs(name), facts));
-        blockers.extend(port_conflicts::port_conflicts(world, host, &additions.started_playbooks, facts));
+        blockers.extend(port_conflicts::port_conflicts(workspace, host, &additions.started_playbooks, facts));
     }
     blockers
 }
 
 fn additions_by_host<'a>(
-    world: &'a World,
+    workspace: &'a Workspace,
     chosen: impl Iterator<Item = &'a Assessment>,
 ) -> BTreeMap<&'a str, HostAdditions<'a>> {
     let mut additions: BTreeMap<&str, HostAdditions<'_>> = BTreeMap::new();
@@ -65,7 +66,7 @@ fn additions_by_host<'a>(
         match &assessment.kind {
             Kind::Unit(_) if assessment.change.new_value("state") == Some("active") => {
                 let on_host = additions.entry(&assessment.host).or_default();
-                on_host.started_playbooks.insert(&world.resources[assessment.index].playbook);
+                on_host.started_playbooks.insert(&workspace.resources[assessment.index].playbook);
             }
             Kind::Package(package) if matches!(assessment.change, Change::Create(_) | Change::Update(_)) => {
                 additions.entry(&assessment.host).or_default().packages.push(&package.name);

@@ -10,25 +10,25 @@ use crate::ledger::Ledger;
 use crate::plan::{Assessment, ObservedState};
 use crate::problem::Problem;
 use crate::report::problems::format_location;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Returns the requirements that no `apply` could satisfy.
-pub(crate) fn unmet_requirements(world: &World, observed: &ObservedState) -> Vec<Problem> {
-    missing_watchdogs(world, observed).into_iter().collect()
+pub(crate) fn unmet_requirements(workspace: &Workspace, observed: &ObservedState) -> Vec<Problem> {
+    missing_watchdogs(workspace, observed).into_iter().collect()
 }
 
 /// Returns a refusal if Patroni has selected changes and the data belongs to another PostgreSQL
 /// major version. `apply` would start a server that cannot read the data.
 pub(crate) fn major_version_mismatch<'a>(
-    world: &World,
+    workspace: &Workspace,
     observed: &ObservedState,
     mut chosen: impl Iterator<Item = &'a Assessment>,
 ) -> Option<String> {
-    let wanted = *world.inventory.postgres.version;
-    if !chosen.any(|assessment| world.resources[assessment.index].playbook == "patroni") {
+    let wanted = *workspace.inventory.postgres.version;
+    if !chosen.any(|assessment| workspace.resources[assessment.index].playbook == "patroni") {
         return None;
     }
-    let members = || world.hosts.iter().filter(|host| host.has("patroni")).map(|host| &host.name);
+    let members = || workspace.hosts.iter().filter(|host| host.has("patroni")).map(|host| &host.name);
     let patroni = |host: &String| observed.facts.get(host)?.services.patroni.as_ref()?.present();
     let running_version =
         members().filter_map(patroni).filter_map(PatroniFact::major_version).find(|served| *served != wanted);
@@ -42,8 +42,11 @@ pub(crate) fn major_version_mismatch<'a>(
     };
     let before = || observed.ledgers().filter_map(applied).find(|before| *before != wanted);
     let data_version = running_version.or_else(|| if has_new_data { None } else { before() })?;
-    let location =
-        world.inventory.place_of("postgres.version").map(|place| format_location(&place)).unwrap_or_default();
+    let location = workspace
+        .inventory
+        .location_of("postgres.version")
+        .map(|location| format_location(&location))
+        .unwrap_or_default();
     Some(format!(
         "the data is from PostgreSQL {data_version}, but the inventory has version = {wanted} ({location}); run `hacluster upgrade` to upgrade it"
     ))
@@ -52,7 +55,7 @@ pub(crate) fn major_version_mismatch<'a>(
 /// Returns a message for each host that has selected changes and lacks its configured network
 /// interface.
 pub(crate) fn missing_interfaces<'a>(
-    world: &World,
+    workspace: &Workspace,
     observed: &ObservedState,
     chosen: impl Iterator<Item = &'a Assessment>,
 ) -> Vec<String> {
@@ -68,11 +71,12 @@ pub(crate) fn missing_interfaces<'a>(
             |own| format!("{} is on {own}, so set interface = \"{own}\" or remove the setting", host.address),
         );
         let keys = [format!("{}.interface", host.path), "network.interface".to_owned()];
-        let location = keys.iter().find_map(|path| world.inventory.written(path));
-        let location = location.map(|place| format!(" ({})", format_location(&place))).unwrap_or_default();
+        let location = keys.iter().find_map(|path| workspace.inventory.written(path));
+        let location =
+            location.map(|location| format!(" ({})", format_location(&location))).unwrap_or_default();
         Some(format!("{}: network interface {configured} does not exist{location}; {fix}", host.name))
     };
-    world
+    workspace
         .hosts
         .iter()
         .filter(|host| changed_hosts.contains(host.name.as_str()))
@@ -81,14 +85,14 @@ pub(crate) fn missing_interfaces<'a>(
 }
 
 /// Reports the members that lack a required watchdog, because Patroni never promotes them.
-fn missing_watchdogs(world: &World, observed: &ObservedState) -> Option<Problem> {
-    if world.inventory.postgres.watchdog != Watchdog::Required {
+fn missing_watchdogs(workspace: &Workspace, observed: &ObservedState) -> Option<Problem> {
+    if workspace.inventory.postgres.watchdog != Watchdog::Required {
         return None;
     }
     let lacks_watchdog = |name: &str| observed.facts.get(name).is_some_and(|facts| !facts.identity.watchdog);
-    let members = world.hosts.iter().filter(|host| host.has("patroni") && lacks_watchdog(&host.name));
+    let members = workspace.hosts.iter().filter(|host| host.has("patroni") && lacks_watchdog(&host.name));
     let names: Vec<&str> = members.map(|host| host.name.as_str()).collect();
-    let location = world.inventory.place_of("postgres.watchdog").filter(|_| !names.is_empty())?;
+    let location = workspace.inventory.location_of("postgres.watchdog").filter(|_| !names.is_empty())?;
     let message = format!(
         "`postgres.watchdog` is \"required\", but /dev/watchdog is missing on {}; Patroni never promotes a node without it",
         names.join(", ")
@@ -111,7 +115,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.toml");
         std::fs::write(&file, include_str!("../../inventories/lab.toml")).unwrap();
-        let world = load_workspace(file);
+        let workspace = load_workspace(file);
         let refused = |served: Option<u32>, applied: &str, taken_over: bool| {
             let member = served.map(|major| serde_json::json!({ "server_version": major * 10_000 + 20 }));
             let patroni = PatroniFact { has_data: taken_over, member, ..PatroniFact::default() };
@@ -123,8 +127,8 @@ mod tests {
             facts.identity.interfaces =
                 vec![Interface { name: "eth0".into(), addresses: vec!["192.168.15.101".into()] }];
             let observed = ObservedState::new([("node1".to_owned(), facts)].into(), BTreeMap::new(), 1);
-            let plan = world.planner().plan(&observed).unwrap();
-            major_version_mismatch(&world, &observed, plan.changes())
+            let plan = workspace.planner().plan(&observed).unwrap();
+            major_version_mismatch(&workspace, &observed, plan.changes())
         };
         let why = refused(Some(15), "15", false).unwrap();
         assert!(
@@ -142,14 +146,14 @@ mod tests {
         let file = dir.path().join("cluster.toml");
         let text = include_str!("../../inventories/lab.toml");
         std::fs::write(&file, text.replace("[network]\n", "[network]\ninterface = \"bond9\"\n")).unwrap();
-        let world = load_workspace(file);
+        let workspace = load_workspace(file);
         let refused = |interface: &str| {
             let mut facts = Facts::default();
             let addresses = vec!["192.168.15.101".into()];
             facts.identity.interfaces = vec![Interface { name: interface.into(), addresses }];
             let observed = ObservedState::new([("node1".to_owned(), facts)].into(), BTreeMap::new(), 1);
-            let plan = world.planner().plan(&observed).unwrap();
-            let message = missing_interfaces(&world, &observed, plan.changes()).join("\n");
+            let plan = workspace.planner().plan(&observed).unwrap();
+            let message = missing_interfaces(&workspace, &observed, plan.changes()).join("\n");
             message.replace(&format!("{}/", dir.path().display()), "")
         };
         insta::assert_snapshot!(refused("bond0.15"), @r#"node1: network interface bond9 does not exist (cluster.toml:8); 192.168.15.101 is on bond0.15, so set interface = "bond0.15" or remove the setting"#);
@@ -162,7 +166,7 @@ mod tests {
         let file = dir.path().join("cluster.toml");
         let text = include_str!("../../inventories/lab.toml");
         std::fs::write(&file, text.replace("[postgres]\n", "[postgres]\nwatchdog = \"required\"\n")).unwrap();
-        let world = load_workspace(file);
+        let workspace = load_workspace(file);
         let host = |name: &str, watchdog: bool| {
             let mut facts = Facts::default();
             facts.identity.watchdog = watchdog;
@@ -170,7 +174,7 @@ mod tests {
         };
         let facts = [host("node1", true), host("node2", false), host("nas", false)];
         let observed = ObservedState::new(facts.into(), BTreeMap::new(), 1);
-        let problem = unmet_requirements(&world, &observed).pop().unwrap();
+        let problem = unmet_requirements(&workspace, &observed).pop().unwrap();
         let dir_prefix = format!("{}/", dir.path().display());
         let message = problem.to_string().replace(&dir_prefix, "");
         assert_eq!(
@@ -179,6 +183,6 @@ mod tests {
              node2, nas; Patroni never promotes a node without it"
         );
         let all = ObservedState::new([host("node1", true)].into(), BTreeMap::new(), 1);
-        assert_eq!(unmet_requirements(&world, &all), []);
+        assert_eq!(unmet_requirements(&workspace, &all), []);
     }
 }

@@ -16,7 +16,7 @@ const PUBLIC_KEY_SUFFIXES: &[&str] =
 /// The suffixes of names that describe a secret but do not hold one.
 const METADATA_SUFFIXES: &[&str] =
     &["_file", "_path", "_dir", "_command", "_encryption", "_ttl", "_lifetime", "_type", "_length", "_id"];
-const HARMLESS: &[&str] = &["initial_cluster_token"];
+const NOT_SECRET: &[&str] = &["initial_cluster_token"];
 /// Returns whether a value with this name may be a secret.
 pub fn is_secret_name(name: &str) -> bool {
     let name = to_snake_case(name);
@@ -25,7 +25,7 @@ pub fn is_secret_name(name: &str) -> bool {
         return true;
     }
     if METADATA_SUFFIXES.iter().any(|end| name.ends_with(end))
-        || HARMLESS.iter().any(|harmless| name.ends_with(harmless))
+        || NOT_SECRET.iter().any(|exception| name.ends_with(exception))
     {
         return false;
     }

@@ -28,18 +28,18 @@ pub(crate) fn redact_toml(text: &str, is_known_key: KnownKey) -> (String, Vec<Li
     let (mut start, mut table, mut redactor) = (0, "?", Redactor::default());
     let mut scan = ListScan { scanned_until: 0, is_terminated: true, is_known_key };
     for line in text.split_inclusive('\n') {
-        let place = start..start + line.len();
-        start = place.end;
+        let extent = start..start + line.len();
+        start = extent.end;
         if line.trim_start().starts_with('[') {
             table = line.trim().trim_matches(['[', ']']);
         }
         hidden.extend(
             find_outside_values(&mut redactor, line)
-                .map(|span| place.start + span.start..place.start + span.end),
+                .map(|span| extent.start + span.start..extent.start + span.end),
         );
         if !line.trim_start().starts_with('#') {
-            find_assignments(text, place.clone(), table, &mut scan, &mut found);
-            find_inside_strings(text, place, &mut found);
+            find_assignments(text, extent.clone(), table, &mut scan, &mut found);
+            find_inside_strings(text, extent, &mut found);
         }
     }
     let mut bytes = text.as_bytes().to_vec();
@@ -143,18 +143,18 @@ struct ListScan {
 /// `table`. If `name` is a table of the schema, the values of its known keys are skipped.
 fn find_in_list(
     text: &str,
-    place: Range<usize>,
+    extent: Range<usize>,
     (name, table): (&str, &str),
     scan: &mut ListScan,
     found: &mut Vec<LiteralSecret>,
 ) {
     let whole = scan
         .is_terminated
-        .then(|| string_literals(text, place.start..text.len()))
+        .then(|| string_literals(text, extent.start..text.len()))
         .filter(|(_, end)| end.is_some());
     scan.is_terminated = whole.is_some();
-    let (inside, end) = whole.unwrap_or_else(|| string_literals(text, place.clone()));
-    scan.scanned_until = end.unwrap_or(place.end);
+    let (inside, end) = whole.unwrap_or_else(|| string_literals(text, extent.clone()));
+    scan.scanned_until = end.unwrap_or(extent.end);
     for (key, span) in inside {
         if !text[span.clone()].starts_with("secret://") && !(scan.is_known_key)(name, key) && !span.is_empty()
         {

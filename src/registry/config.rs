@@ -5,5 +5,7 @@ pub(crate) use crate::component::ingress::config::Certificate;
 pub(crate) use crate::component::k3s::config::reserved_memory::reserved_memory;
 pub(crate) use crate::component::postgres::config::Packages;
 pub(crate) use crate::component::postgres::config::contents::Contents;
-pub(crate) use crate::component::postgres::config::existing::Found;
-pub(crate) use crate::component::postgres::config::objects::{PostgresInstance, PostgresUser, password_of};
+pub(crate) use crate::component::postgres::config::existing::ExistingSettings;
+pub(crate) use crate::component::postgres::config::objects::{
+    PostgresInstance, PostgresUser, default_password_name,
+};

@@ -3,14 +3,14 @@
 use std::net::Ipv4Addr;
 
 use super::tables::BuiltIn;
-use crate::component::postgres::config::objects::password_of;
-use crate::inventory::reader::Places;
+use crate::component::postgres::config::objects::default_password_name;
+use crate::inventory::reader::Spans;
 use crate::inventory::time_count::{Milliseconds, Seconds};
 use crate::inventory::value::Switch;
 use crate::inventory::{AddressRange, Cidr};
 
 /// Keys whose default [`resolve`] derives from another key, each paired with that source key.
-pub(crate) const TAKEN_FROM: &[(&str, &str)] = &[
+pub(crate) const DERIVED_DEFAULTS: &[(&str, &str)] = &[
     ("postgres.ttl", "postgres.preset"),
     ("postgres.loop_wait", "postgres.preset"),
     ("postgres.retry_timeout", "postgres.preset"),
@@ -25,12 +25,12 @@ pub(crate) const TAKEN_FROM: &[(&str, &str)] = &[
 ];
 
 /// Fills in the defaults that depend on other keys, so that the model holds every effective value.
-pub(crate) fn resolve(tables: &mut BuiltIn, places: &Places) {
-    resolve_database(tables, places);
+pub(crate) fn resolve(tables: &mut BuiltIn, spans: &Spans) {
+    resolve_database(tables, spans);
     resolve_edge(tables);
 }
 
-fn resolve_database(tables: &mut BuiltIn, places: &Places) {
+fn resolve_database(tables: &mut BuiltIn, spans: &Spans) {
     let near = tables.near();
     let (postgres, etcd) = (&mut tables.postgres, &mut tables.etcd);
     let timing = postgres.preset.timing();
@@ -39,14 +39,14 @@ fn resolve_database(tables: &mut BuiltIn, places: &Places) {
     postgres.retry_timeout.get_or_insert(Seconds(timing.retry_timeout));
     etcd.heartbeat_interval.get_or_insert(Milliseconds(timing.heartbeat_interval));
     etcd.election_timeout.get_or_insert(Milliseconds(timing.election_timeout));
-    if !places.contains_key("etcd.enabled") {
+    if !spans.contains_key("etcd.enabled") {
         etcd.enabled = Switch(postgres.enabled.on());
     }
     if postgres.allow.is_empty() {
         postgres.allow = near;
     }
     for user in postgres.user.iter_mut().filter(|user| user.login && user.set_password) {
-        user.password = user.password.take().or_else(|| Some(password_of(user)));
+        user.password = user.password.take().or_else(|| Some(default_password_name(user)));
     }
     let data = format!("/var/lib/postgresql/{}/{}", postgres.version, tables.cluster.name);
     postgres.data.get_or_insert_with(|| data.as_str().into());

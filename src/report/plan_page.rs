@@ -147,7 +147,7 @@ impl PlanReport {
     /// name may contain any character.
     fn anchor_id(&self, name: &str) -> String {
         let index = self.components.iter().position(|component| component.name == name);
-        index.map_or_else(String::new, |place| format!("component-{place}"))
+        index.map_or_else(String::new, |position| format!("component-{position}"))
     }
 
     /// Returns the diagram of all components, with the changing ones highlighted.

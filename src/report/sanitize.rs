@@ -25,14 +25,14 @@ pub fn sanitize_line(text: &str) -> String {
 /// Replaces each unsafe character with a placeholder of the same byte length, so that offsets into
 /// the text remain valid.
 pub(super) fn sanitize_preserving_offsets(text: &str) -> String {
-    let harmless = |c: char| match c {
+    let sanitize = |c: char| match c {
         '\n' | '\t' => c,
         c if c.is_ascii_control() => '?',
         c if c.is_control() => '¿',
         c if is_bidi_control(c) => '\u{fffd}',
         c => c,
     };
-    text.chars().map(harmless).collect()
+    text.chars().map(sanitize).collect()
 }
 
 /// Sanitizes `text` but keeps colour (SGR) sequences. This is the last filter before the terminal.

@@ -134,7 +134,7 @@ fn known_hosts_entries_decide_whether_a_certificate_is_trusted() {
                 format!("Unknown ({})", start.join(" "))
             }
             HostKeyVerdict::Changed { pin } => format!("Changed {}", pin.location.line),
-            HostKeyVerdict::Revoked { location: place } => format!("Revoked {}", place.line),
+            HostKeyVerdict::Revoked { location } => format!("Revoked {}", location.line),
         };
         assert_eq!(actual, expected, "{text}");
     }

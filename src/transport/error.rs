@@ -36,10 +36,10 @@ pub enum TransportError {
 
     /// The host presented a key that is marked `@revoked`. Nothing was run.
     #[error(
-        "{node}: the host key of {peer} is revoked by {place}: {shown}\n\
+        "{node}: the host key of {peer} is revoked by {location}: {shown}\n\
          generate a new host key (delete the old key, then run `ssh-keygen -A`) and pin it"
     )]
-    HostKeyRevoked { node: String, peer: String, place: KnownHostsLocation, shown: String },
+    HostKeyRevoked { node: String, peer: String, location: KnownHostsLocation, shown: String },
 
     /// The host key is trusted, but the host rejected every login key.
     #[error(
@@ -116,14 +116,14 @@ pub struct UnknownKey {
 /// The details of [`TransportError::HostKeyChanged`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{node}: the host key of {peer} has changed: {place} pins {pinned}, but the host presented {shown}\n\
+    "{node}: the host key of {peer} has changed: {location} pins {pinned}, but the host presented {shown}\n\
      either the host was reinstalled or this is a man-in-the-middle attack; if it was reinstalled, \
      verify the new fingerprint on the host's console with `ssh-keygen -lf {key_file}`, then run `hacluster hosts trust {node}`"
 )]
 pub struct ChangedKey {
     pub node: String,
     pub peer: String,
-    pub place: KnownHostsLocation,
+    pub location: KnownHostsLocation,
     pub pinned: String,
     pub shown: String,
     /// The path on the host of the public key that it presented.

@@ -20,8 +20,9 @@ fn outcome_is_unknown_if_the_script_may_have_run() {
 fn errors_are_classified_as_unreachable_or_untrusted() {
     let no_route = TransportError::NoRoute { node: node(), peer: "a".into() };
     let refused = TransportError::Io { node: node(), what: "log in".into(), why: "no".into() };
-    let place = KnownHostsLocation { file: PathBuf::from("/a"), line: 1 };
-    let revoked = TransportError::HostKeyRevoked { node: node(), peer: "a".into(), place, shown: "b".into() };
+    let location = KnownHostsLocation { file: PathBuf::from("/a"), line: 1 };
+    let revoked =
+        TransportError::HostKeyRevoked { node: node(), peer: "a".into(), location, shown: "b".into() };
     let via_jump = |why: &TransportError| TransportError::Jump {
         node: node(),
         jump: "j".into(),

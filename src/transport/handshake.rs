@@ -170,8 +170,8 @@ impl HostKeyGuard {
             HostKeyVerdict::Changed { pin } => {
                 self.changed_key_error(&pin, shown, fingerprint::key_file(key))
             }
-            HostKeyVerdict::Revoked { location: place } => {
-                TransportError::HostKeyRevoked { node, peer, place, shown }
+            HostKeyVerdict::Revoked { location } => {
+                TransportError::HostKeyRevoked { node, peer, location, shown }
             }
             HostKeyVerdict::Unknown { note } => {
                 let file = target.known_hosts.first().cloned().unwrap_or_default();
@@ -192,7 +192,7 @@ impl HostKeyGuard {
         TransportError::HostKeyChanged(Box::new(ChangedKey {
             node: self.target.name.clone(),
             peer: self.target.peer(),
-            place: pin.location.clone(),
+            location: pin.location.clone(),
             pinned: fingerprint::describe_key(&pin.key),
             shown,
             key_file,

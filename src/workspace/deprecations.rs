@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use toml::de::DeTable;
 
-use super::world::World;
+use super::Workspace;
 use crate::alias::{
     Aliases, Upgrade, VariableUse, deprecation_message, find_variable_uses, upgrade_playbook,
 };
@@ -34,17 +34,17 @@ pub(crate) fn print_for_argument(ui: &Ui, message: &str) {
 }
 
 /// Prints the deprecation warnings of the inventory and of the user's playbooks and templates.
-pub(crate) fn print_for_files(ui: &Ui, world: &World) {
-    let aliases = world.inventory.aliases();
-    let mut warnings = world.inventory.deprecations().to_vec();
-    for source in world.playbook_files.values().filter(|source| !source.is_built_in) {
+pub(crate) fn print_for_files(ui: &Ui, workspace: &Workspace) {
+    let aliases = workspace.inventory.aliases();
+    let mut warnings = workspace.inventory.deprecations().to_vec();
+    for source in workspace.playbook_files.values().filter(|source| !source.is_built_in) {
         warnings.extend(playbook_upgrade(source).deprecations);
         warnings.extend(variable_warnings(source, aliases));
     }
-    for (_, source) in world.renderer.sources().filter(|(_, source)| !source.is_built_in) {
+    for (_, source) in workspace.renderer.sources().filter(|(_, source)| !source.is_built_in) {
         warnings.extend(variable_warnings(&Arc::new(source.clone()), aliases));
     }
-    warnings.retain(|warning| !world.inventory.acknowledges(warning));
+    warnings.retain(|warning| !workspace.inventory.acknowledges(warning));
     for warning in &warnings {
         print(ui, &warning.to_string());
     }
@@ -54,8 +54,8 @@ pub(crate) fn print_for_files(ui: &Ui, world: &World) {
 }
 
 /// A table that the translation disabled can explain an error, so the warnings are printed with it.
-pub(crate) fn print_on_error(ui: &Ui, world: &World) {
-    for warning in world.inventory.deprecations() {
+pub(crate) fn print_on_error(ui: &Ui, workspace: &Workspace) {
+    for warning in workspace.inventory.deprecations() {
         print(ui, &warning.to_string());
     }
 }
@@ -92,13 +92,13 @@ pub(crate) fn variable_warnings(source: &Arc<Source>, aliases: &Aliases) -> Vec<
     uses.into_iter().map(warning).collect()
 }
 
-impl World {
+impl Workspace {
     /// Returns the former names of the declared resources.
     pub(crate) fn renames(&self) -> Renames {
         Renames::new(self.inventory.aliases(), &self.resources)
     }
 
-    /// Like [`World::select`], but also accepts former names, with a warning.
+    /// Like [`Workspace::select`], but also accepts former names, with a warning.
     pub(crate) fn select_with_aliases(&self, ui: &Ui, args: &SelectArgs) -> Result<Selection, Failure> {
         if args.target.is_empty() && args.exclude.is_empty() {
             return self.select(args);

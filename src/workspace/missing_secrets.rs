@@ -5,8 +5,8 @@
 
 use std::sync::Arc;
 
+use super::Workspace;
 use super::recovery_key;
-use super::world::World;
 use crate::error::{Failure, Reason};
 use crate::exec::now;
 use crate::expand::Resource;
@@ -24,7 +24,7 @@ fn was_referenced(ledger: &Ledger, secret: &str) -> bool {
     ledger.inventory.values().any(|applied| applied.contains(&value))
 }
 
-impl World {
+impl Workspace {
     /// Creates the secrets file if it is missing, then generates the values that the inventory
     /// requires and the file lacks. Fails if the hosts have already received newer secrets.
     pub(crate) fn ensure_secrets(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
@@ -143,7 +143,7 @@ impl World {
 
     fn missing_external_secret(&self, reference: &SecretReference) -> Option<Problem> {
         let (location, path, name) =
-            (self.inventory.place_of(&reference.path)?, self.secrets_path(), &reference.name);
+            (self.inventory.location_of(&reference.path)?, self.secrets_path(), &reference.name);
         let message =
             format!("`{}` cannot be generated and is missing from {}", reference.path, path.display());
         let help = format!("enter its value with `hacluster secrets set {name}`");
@@ -192,7 +192,7 @@ impl World {
         let referred = self.inventory.secrets_referred();
         let written = referred.iter().filter(|one| one.written && missing.contains(&one.name.as_str()));
         let problem = |one: &SecretReference| {
-            let location = self.inventory.place_of(&one.path)?;
+            let location = self.inventory.location_of(&one.path)?;
             let path = self.secrets_path();
             let message = format!("`{}` refers to a secret that is not in {}", one.path, path.display());
             let help = match nearest(&one.name, known.iter().copied()) {

@@ -1,6 +1,6 @@
 //! The local state that a command starts from. Nothing here connects to a node.
 //!
-//! `World` holds the inventory, playbooks, templates and secrets, and the resources expanded from them.
+//! `Workspace` holds the inventory, playbooks, templates and secrets, and the resources expanded from them.
 //! `tolerant_load` builds it for commands that must work although part of the inventory is invalid.
 //! The other modules locate the user's files, check overrides and deprecated names, and generate missing
 //! secrets. Secrets are written only by `plan`, `apply` and the `secrets` commands.
@@ -22,4 +22,277 @@ pub(crate) mod tolerant_load;
 pub(crate) mod user_files;
 pub(crate) mod user_playbooks;
 pub(crate) mod version_pins;
-pub(crate) mod world;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use crate::builtin::SourceFiles;
+use crate::cli::{Globals, SelectArgs};
+use crate::component::postgres::systems::SystemCompatibility;
+use crate::error::{Failure, Reason};
+use crate::expand::{Resource, expand};
+use crate::graph::{ComponentSummary, Graph};
+use crate::inventory::{self, Host, Inventory, InventoryDraft, VirtualRouter};
+use crate::plan::{ObservedState, Planner, Selection, Selector};
+use crate::playbook::{self, Playbook};
+use crate::problem::{Problem, Problems};
+use crate::redact::SecretMask;
+use crate::render::Renderer;
+use crate::secrets::{Secrets, SecretsStore};
+use flatten::flatten_inventory;
+use secrets_access::SecretsAccess;
+
+/// The inventory, playbooks, templates and secrets, and the resource graph built from them.
+#[derive(Debug)]
+pub(crate) struct Workspace {
+    pub(crate) inventory: Inventory,
+    pub(crate) hosts: Vec<Host>,
+    pub(crate) playbooks: Vec<Playbook>,
+    pub(crate) playbook_files: SourceFiles,
+    pub(crate) resources: Vec<Resource>,
+    pub(crate) graph: Graph,
+    pub(crate) renderer: Renderer,
+    pub(crate) secrets: Option<Arc<Secrets>>,
+    pub(crate) mask: SecretMask,
+    pub(crate) store: SecretsStore,
+    /// The reason why existing secrets were not loaded.
+    pub(crate) secrets_unavailable: Option<String>,
+    pub(crate) file: PathBuf,
+    /// True during `destroy`.
+    pub(crate) is_destroying: bool,
+    templates: Option<PathBuf>,
+}
+
+impl Workspace {
+    pub(crate) fn load(globals: &Globals, secrets_access: SecretsAccess) -> Result<Self, Failure> {
+        let (workspace, mut problems) = Self::examine(globals, secrets_access)?;
+        if !problems.is_empty() {
+            problems.extend(workspace.warnings());
+        }
+        Problems::check(problems)?;
+        Ok(workspace)
+    }
+
+    /// Loads the files and collects the errors of all of them. If a file has an error, the secrets are
+    /// not decrypted and the playbooks are not expanded.
+    pub(crate) fn examine(
+        globals: &Globals,
+        secrets_access: SecretsAccess,
+    ) -> Result<(Self, Vec<Problem>), Failure> {
+        Self::examine_skipping(globals, secrets_access, &[])
+    }
+
+    /// Like [`Workspace::examine`], but with the inventory tables and keys in `skipped` disabled.
+    pub(crate) fn examine_skipping(
+        globals: &Globals,
+        secrets_access: SecretsAccess,
+        skipped: &[&str],
+    ) -> Result<(Self, Vec<Problem>), Failure> {
+        let (files, catalog, mut problems) = user_files::read_playbooks(globals)?;
+        let (inventory, inventory_problems) = inventory::examine_skipping(&globals.file, catalog, skipped);
+        problems.extend(inventory_problems);
+        let templates = user_files::resolve_dir(globals.templates.as_deref(), &globals.file, "templates")?;
+        let playbooks = ok_or_record(playbook::read(&files), &mut problems);
+        let Some(inventory) = inventory else { return Err(sorted_problems(problems).into()) };
+        problems.extend(
+            playbooks.iter().flat_map(|playbooks| limits::check_unused_limits(&inventory, playbooks)),
+        );
+        let store = secrets_access::secrets_store(globals, &inventory);
+        let access = if problems.is_empty() { secrets_access } else { SecretsAccess::Skip };
+        let (secrets, secrets_unavailable) = secrets_access::load_secrets(&store, access)?;
+        let secrets = secrets.map(Arc::new);
+        let renderer = Renderer::new(templates.as_deref(), secrets.clone());
+        problems.extend(renderer.read_errors.iter().cloned());
+        let playbooks = playbooks.filter(|_| problems.is_empty()).unwrap_or_default();
+        let context = secrets_access::template_context(&inventory, secrets.as_deref());
+        let mut resources =
+            ok_or_record(expand(&playbooks, &context, &renderer), &mut problems).unwrap_or_default();
+        user_files::attach_local_files(&mut resources, &globals.file, &files, &renderer);
+        check_pins(&inventory, &resources, &mut problems);
+        let workspace = Self {
+            hosts: inventory.hosts(),
+            file: globals.file.clone(),
+            graph: Graph::build(&resources, &playbooks)?,
+            inventory,
+            playbooks,
+            playbook_files: files,
+            resources,
+            renderer,
+            mask: secrets.as_deref().map(Secrets::mask).unwrap_or_default(),
+            secrets,
+            store,
+            secrets_unavailable,
+            is_destroying: false,
+            templates,
+        };
+        problems.extend(workspace.missing_templates());
+        Ok((workspace, problems))
+    }
+
+    /// Returns a workspace with only the connection settings of an inventory that `init` has not written
+    /// yet.
+    pub(crate) fn from_draft(globals: &Globals, sketch: &InventoryDraft) -> Result<Self, Failure> {
+        let inventory = sketch.connection_inventory()?;
+        Ok(Self {
+            hosts: inventory.hosts(),
+            file: globals.file.clone(),
+            graph: Graph::build(&[], &[])?,
+            playbooks: Vec::new(),
+            playbook_files: SourceFiles::new(),
+            resources: Vec::new(),
+            renderer: Renderer::new(None, None),
+            secrets: None,
+            mask: SecretMask::default(),
+            store: secrets_access::secrets_store(globals, &inventory),
+            secrets_unavailable: None,
+            is_destroying: false,
+            templates: None,
+            inventory,
+        })
+    }
+
+    /// Removes all resources, so that a plan treats everything on the nodes as orphaned.
+    pub(crate) fn prepare_destroy(&mut self) -> Result<(), Failure> {
+        self.is_destroying = true;
+        self.resources.clear();
+        self.graph = Graph::build(&self.resources, &self.playbooks)?;
+        Ok(())
+    }
+
+    /// Returns an error for each step that refers to a template that does not exist.
+    fn missing_templates(&self) -> Vec<Problem> {
+        let missing = self.resources.iter().filter_map(|resource| {
+            let mut names = resource.kind.manage().templates().into_iter();
+            let name = names.find(|name| !self.renderer.has(name))?;
+            let location = &resource.location;
+            let message = format!("template {name} does not exist");
+            let problem = Problem::error(&location.source, "HAC-E089", location.span.clone(), message);
+            Some(problem.help("create it in templates/ next to the inventory, or correct the name"))
+        });
+        let mut problems: Vec<Problem> = missing.collect();
+        problems.dedup();
+        problems
+    }
+
+    pub(crate) fn planner(&self) -> Planner<'_> {
+        Planner {
+            resources: &self.resources,
+            graph: &self.graph,
+            renderer: &self.renderer,
+            secrets: self.secrets.as_deref(),
+        }
+    }
+
+    /// Returns the compatibility check for the systems of the reachable nodes.
+    pub(crate) fn systems<'a>(&'a self, observed: &'a ObservedState) -> SystemCompatibility<'a> {
+        SystemCompatibility { inventory: &self.inventory, hosts: &self.hosts, facts: &observed.facts }
+    }
+
+    /// Returns a renderer with the same templates and different secrets.
+    pub(crate) fn renderer_with(&self, secrets: Option<Arc<Secrets>>) -> Renderer {
+        Renderer::new(self.templates.as_deref(), secrets)
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.inventory.cluster.name
+    }
+
+    pub(crate) fn secrets_path(&self) -> PathBuf {
+        self.store.path().to_owned()
+    }
+
+    /// Returns the database VIP, if any node runs keepalived.
+    pub(crate) fn vip(&self) -> Option<String> {
+        let routers = self.virtual_routers();
+        routers.iter().find(|router| router.name == "database").map(|router| router.address.to_string())
+    }
+
+    /// Returns the VIPs, or an empty list if no node runs keepalived.
+    pub(crate) fn virtual_routers(&self) -> Vec<VirtualRouter> {
+        let has_keepalived = self.hosts.iter().any(|host| host.has("keepalived"));
+        self.inventory.virtual_routers().into_iter().filter(|_| has_keepalived).collect()
+    }
+
+    /// Returns the inventory as flat keys and values, the form stored in ledgers.
+    pub(crate) fn flat_inventory(&self) -> BTreeMap<String, String> {
+        flatten_inventory(&self.inventory)
+    }
+
+    /// Fails if any of `names` is not a node of the inventory.
+    pub(crate) fn check_hosts<'n>(&self, names: impl IntoIterator<Item = &'n String>) -> Result<(), Failure> {
+        for name in names {
+            if !self.hosts.iter().any(|host| &host.name == name) {
+                let known: Vec<&str> = self.hosts.iter().map(|host| host.name.as_str()).collect();
+                let message = format!("node {name} is not in {}", self.file.display());
+                return Err(
+                    Failure::new(Reason::Usage, message).hint(format!("known nodes: {}", known.join(", ")))
+                );
+            }
+        }
+        Ok(())
+    }
+
+    /// Builds the selection from the flags, and fails on an unknown node. Resource patterns are checked
+    /// later by `check_selection`, because they may match only a ledger entry.
+    pub(crate) fn select(&self, args: &SelectArgs) -> Result<Selection, Failure> {
+        // Treat an empty environment variable as unset.
+        let words = |list: &[String]| list.iter().filter(|word| !word.is_empty()).cloned().collect();
+        let selector =
+            Selector { target: words(&args.target), exclude: words(&args.exclude), on: words(&args.on) };
+        Selection::new(selector, &self.hosts).map_err(Failure::from)
+    }
+
+    /// Fails if a pattern of `selection` matches nothing. `unreachable` lists the nodes whose ledgers
+    /// could not be read.
+    pub(crate) fn check_selection<'h>(
+        &self,
+        selection: &Selection,
+        unreachable: impl IntoIterator<Item = &'h String>,
+    ) -> Result<(), Failure> {
+        let unreachable = unreachable.into_iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        selection.check(&self.resources).map_err(|unknown| match &*unreachable {
+            "" => Failure::from(unknown),
+            unreachable => Failure::from(unknown).hint(format!(
+                "the pattern may match an orphaned resource on an unreachable node: {unreachable}"
+            )),
+        })
+    }
+
+    /// Returns `text` with all secrets redacted.
+    pub(crate) fn masked(&self, text: &str) -> String {
+        self.mask.redact(text)
+    }
+
+    /// Summarizes the components in dependency order, with custom playbooks last. `is_selected` filters
+    /// the resources by index.
+    pub(crate) fn components(&self, is_selected: impl Fn(usize) -> bool) -> Vec<ComponentSummary> {
+        let known = inventory::components(&self.inventory);
+        let mut playbooks: Vec<&Playbook> = self.playbooks.iter().collect();
+        let position = |name: &str| known.iter().position(|component| component.name == name);
+        playbooks.sort_by_key(|playbook| position(&playbook.name).unwrap_or(known.len()));
+        let resources = self.resources.iter().enumerate();
+        ComponentSummary::all(
+            &playbooks,
+            resources.filter(|(index, _)| is_selected(*index)).map(|(_, resource)| resource),
+        )
+    }
+}
+
+/// Reports unused version pins and unpinned downloads, unless there are other problems already.
+fn check_pins(inventory: &Inventory, resources: &[Resource], problems: &mut Vec<Problem>) {
+    if problems.is_empty() {
+        problems.extend(version_pins::unused_version_pins(inventory, resources));
+        problems.extend(version_pins::unpinned_downloads(inventory, resources));
+    }
+}
+
+/// Returns the value of `read`, or appends its errors to `problems`.
+fn ok_or_record<T>(read: Result<T, Problems>, problems: &mut Vec<Problem>) -> Option<T> {
+    read.map_err(|Problems(more)| problems.extend(more)).ok()
+}
+
+/// Sorts `problems` by location.
+fn sorted_problems(problems: Vec<Problem>) -> Problems {
+    Problems::check(problems).map_or_else(|problems| problems, Problems)
+}

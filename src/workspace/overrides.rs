@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::Workspace;
 use super::preview::Preview;
 use super::secrets_access;
-use super::world::World;
 use crate::builtin;
 use crate::error::Failure;
 use crate::expand::{Resource, expand};
@@ -16,10 +16,11 @@ use crate::resource::Kind;
 use crate::span::Source;
 
 /// Returns a warning for each copy of a built-in file that has changed since.
-pub(crate) fn outdated_copies(world: &World) -> Vec<Problem> {
-    let playbooks = world.playbooks.iter().filter(|playbook| !playbook.source.is_built_in);
+pub(crate) fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
+    let playbooks = workspace.playbooks.iter().filter(|playbook| !playbook.source.is_built_in);
     let playbooks = playbooks.map(|playbook| (format!("playbooks/{}.toml", playbook.name), &playbook.source));
-    let templates = world.renderer.overrides().map(|(name, source)| (format!("templates/{name}"), source));
+    let templates =
+        workspace.renderer.overrides().map(|(name, source)| (format!("templates/{name}"), source));
     let warning = |(path, copy): (String, _)| outdated_copy_warning(&path, copy, builtin::text(&path)?);
     playbooks.chain(templates).filter_map(warning).collect()
 }
@@ -28,10 +29,10 @@ pub(crate) fn outdated_copies(world: &World) -> Vec<Problem> {
 ///
 /// Only commands that roll out configuration call this, so that `status`, `switchover` and
 /// `restore` work during an outage.
-pub(crate) fn check(world: &World) -> Result<(), Failure> {
-    let mut problems = missing_files(world);
+pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
+    let mut problems = missing_files(workspace);
     if !problems.is_empty() {
-        problems.extend(world.warnings());
+        problems.extend(workspace.warnings());
     }
     Problems::check(problems)?;
     Ok(())
@@ -39,15 +40,15 @@ pub(crate) fn check(world: &World) -> Result<(), Failure> {
 
 /// Returns an error for each file that a rendered file refers to, that the built-in playbook would
 /// install on that host, and that no step installs there.
-pub(crate) fn missing_files(world: &World) -> Vec<Problem> {
-    let originals = original_resources(world);
-    let dropped = dropped_files(world, &originals);
+pub(crate) fn missing_files(workspace: &Workspace) -> Vec<Problem> {
+    let originals = original_resources(workspace);
+    let dropped = dropped_files(workspace, &originals);
     if dropped.is_empty() {
         return Vec::new();
     }
-    let preview = Preview::new(world);
+    let preview = Preview::new(workspace);
     let mut problems = BTreeMap::new();
-    for resource in &world.resources {
+    for resource in &workspace.resources {
         let Some(dropped) = resource.host().and_then(|host| dropped.get(host)) else { continue };
         // Rendering errors are reported by `validate` and by the planner.
         let templates = resource.kind.manage().templates().into_iter();
@@ -58,34 +59,35 @@ pub(crate) fn missing_files(world: &World) -> Vec<Problem> {
         }
         for (path, original) in dropped.iter().filter(|(path, _)| texts.iter().any(|text| needs(text, path)))
         {
-            problems.entry(*path).or_insert_with(|| missing_file_error(world, resource, path, original));
+            problems.entry(*path).or_insert_with(|| missing_file_error(workspace, resource, path, original));
         }
     }
     problems.into_values().collect()
 }
 
 /// Expands the built-in versions of the playbooks that the user has replaced or patched.
-fn original_resources(world: &World) -> Vec<Resource> {
+fn original_resources(workspace: &Workspace) -> Vec<Resource> {
     let is_overridden = |name: &str| {
-        let in_use = world.playbooks.iter().find(|playbook| playbook.name == name);
+        let in_use = workspace.playbooks.iter().find(|playbook| playbook.name == name);
         in_use.is_none_or(|playbook| !playbook.source.is_built_in || !playbook.patches.is_empty())
     };
-    let has_overrides = world.playbooks.iter().any(|playbook| is_overridden(&playbook.name));
+    let has_overrides = workspace.playbooks.iter().any(|playbook| is_overridden(&playbook.name));
     if !has_overrides {
         return Vec::new();
     }
-    let context = secrets_access::template_context(&world.inventory, None);
+    let context = secrets_access::template_context(&workspace.inventory, None);
     let built_in = playbook::built_in().unwrap_or_default();
     let overridden = built_in.iter().filter(|playbook| is_overridden(&playbook.name));
     // A built-in playbook cannot be expanded if the copy gave its settings other types. Such a
     // copy is a component of its own.
-    let expanded = |playbook: &Playbook| expand(std::slice::from_ref(playbook), &context, &world.renderer);
+    let expanded =
+        |playbook: &Playbook| expand(std::slice::from_ref(playbook), &context, &workspace.renderer);
     overridden.flat_map(|playbook| expanded(playbook).unwrap_or_default()).collect()
 }
 
 /// Returns, by host, the paths that only the original resources install, each with its resource.
 fn dropped_files<'a>(
-    world: &World,
+    workspace: &Workspace,
     originals: &'a [Resource],
 ) -> BTreeMap<&'a str, BTreeMap<&'a str, &'a Resource>> {
     let mut dropped: BTreeMap<&str, BTreeMap<&str, &Resource>> = BTreeMap::new();
@@ -94,12 +96,12 @@ fn dropped_files<'a>(
         let Some(host) = original.host() else { continue };
         dropped.entry(host).or_default().extend(installed(original).into_iter().map(|path| (path, original)));
     }
-    for resource in &world.resources {
+    for resource in &workspace.resources {
         let Some(paths) = resource.host().and_then(|host| dropped.get_mut(host)) else { continue };
         let installed = installed(resource);
         let is_asserted =
             |path: &str| matches!(&resource.kind, Kind::Assert(one) if mentions(&one.check, path));
-        let is_own = !resource.place.source.is_built_in;
+        let is_own = !resource.location.source.is_built_in;
         paths.retain(|path, _| !(installed.contains(path) || is_own && is_asserted(path)));
     }
     dropped.retain(|_, paths| !paths.is_empty());
@@ -138,7 +140,7 @@ fn mentions(text: &str, path: &str) -> bool {
     })
 }
 
-fn missing_file_error(world: &World, user: &Resource, path: &str, original: &Resource) -> Problem {
+fn missing_file_error(workspace: &Workspace, user: &Resource, path: &str, original: &Resource) -> Problem {
     let (playbook, step) = (&original.playbook, &original.step);
     let message = format!(
         "{} needs {path}, but no step installs it: this override omits step {step:?} of the built-in \
@@ -149,7 +151,7 @@ fn missing_file_error(world: &World, user: &Resource, path: &str, original: &Res
         "restore that step, or change the template that refers to the file; if you install the file in \
          another way, add a step with assert = {{ check = \"test -e {path}\", message = \"file is missing\" }}"
     );
-    let overriding = world.playbooks.iter().find(|one| one.name == *playbook);
+    let overriding = workspace.playbooks.iter().find(|one| one.name == *playbook);
     let names_step = |file: &&Arc<Source>| file.text.contains(step.as_str());
     let (source, span) = match overriding.map(|one| (one, one.patches.iter().find(names_step))) {
         Some((_, Some(file))) => {
@@ -157,7 +159,7 @@ fn missing_file_error(world: &World, user: &Resource, path: &str, original: &Res
             (file, start..start + step.len())
         }
         Some((copy, None)) => (&copy.source, copy.span.clone()),
-        None => (&user.place.source, user.place.span.clone()),
+        None => (&user.location.source, user.location.span.clone()),
     };
     Problem::error(source, "HAC-E152", span, message).help(hint)
 }

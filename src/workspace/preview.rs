@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::Path;
 
-use super::world::World;
+use super::Workspace;
 use crate::expand::Resource;
 use crate::facts::{Facts, HostIdentity, Interface};
 use crate::inventory::Host;
@@ -20,10 +20,10 @@ pub(crate) struct Preview<'w> {
 }
 
 impl<'w> Preview<'w> {
-    pub(crate) fn new(world: &'w World) -> Self {
+    pub(crate) fn new(workspace: &'w Workspace) -> Self {
         Self {
-            renderer: world.renderer_with(None).with_secret_lookup(|_| PLACEHOLDER_SECRET.to_owned()),
-            hosts: world.hosts.iter().map(|host| (host.name.as_str(), host)).collect(),
+            renderer: workspace.renderer_with(None).with_secret_lookup(|_| PLACEHOLDER_SECRET.to_owned()),
+            hosts: workspace.hosts.iter().map(|host| (host.name.as_str(), host)).collect(),
         }
     }
 
@@ -41,7 +41,7 @@ impl<'w> Preview<'w> {
 
     /// Turns an error into a warning if the real facts of the host may avoid it.
     fn assess(&self, resource: &Resource, template: &str, problem: Problem) -> Problem {
-        let SourceLocation { source, span } = problem.place();
+        let SourceLocation { source, span } = problem.location();
         let failing = self.renderer.sources().find(|(_, one)| one.name == source.name);
         let failing = failing.map_or(template, |(name, _)| name);
         if !source.text.contains("facts") || self.renderer.compile(failing).is_err() {
@@ -50,7 +50,7 @@ impl<'w> Preview<'w> {
         let line = source.text.lines().nth(source.line_column(span.start).0 - 1).unwrap_or_default();
         let context = resource.template_context(&self.facts(resource));
         let is_undefined = |name: &String| {
-            let value = self.renderer.expression(name, &resource.place, &context);
+            let value = self.renderer.expression(name, &resource.location, &context);
             value.ok().is_none_or(|value| value.is_undefined())
         };
         if self.renderer.reads(failing).iter().filter(|name| line.contains(*name)).any(is_undefined) {
@@ -64,19 +64,19 @@ impl<'w> Preview<'w> {
 }
 
 /// Renders the templates that steps use, and compiles the user's other templates.
-pub(crate) fn template_problems(world: &World) -> Vec<Problem> {
-    let preview = Preview::new(world);
-    let own: BTreeSet<&str> = world.renderer.overrides().map(|(name, _)| name).collect();
+pub(crate) fn template_problems(workspace: &Workspace) -> Vec<Problem> {
+    let preview = Preview::new(workspace);
+    let own: BTreeSet<&str> = workspace.renderer.overrides().map(|(name, _)| name).collect();
     let (mut seen, mut problems) = (HashSet::new(), Vec::<Problem>::new());
     let mut failed = HashSet::new();
-    for resource in &world.resources {
+    for resource in &workspace.resources {
         for template in resource.kind.manage().templates() {
             // Many built-in templates loop over all hosts, so rendering them for every host would
             // take quadratic time. One host per combination of roles covers their branches.
             let roles = preview.host(resource).map(|host| &host.roles);
             let is_new = own.contains(template) || seen.insert((template, roles, &resource.item));
             if !is_new
-                || !world.renderer.has(template)
+                || !workspace.renderer.has(template)
                 || failed.contains(template)
                 || problems.len() > MAX_PROBLEMS
             {
@@ -89,7 +89,7 @@ pub(crate) fn template_problems(world: &World) -> Vec<Problem> {
         }
     }
     for name in own.into_iter().filter(|name| Path::new(name).extension().is_some_and(|end| end == "j2")) {
-        let Err(problem) = world.renderer.compile(name) else { continue };
+        let Err(problem) = workspace.renderer.compile(name) else { continue };
         if !problems.iter().any(|other| other.source.name == problem.source.name) {
             let hint = "no step uses this template at present; correct it or remove it";
             problems.push(Problem { code: "HAC-W154", ..problem }.warning().help(hint));

@@ -2,8 +2,8 @@
 
 use serde_json::json;
 
+use super::Workspace;
 use super::state_dir::inventory_state_dir;
-use super::world::World;
 use crate::error::Failure;
 use crate::exec::{check_journal_formats, last_applied_inventory};
 use crate::inventory::Inventory;
@@ -12,11 +12,11 @@ use crate::report::ui::Ui;
 
 /// Prints a warning for each component that tolerates less than it did in the last apply from this
 /// machine.
-pub(crate) fn warn_if_reduced(ui: &Ui, world: &World) -> Result<(), Failure> {
-    let state = inventory_state_dir(&world.file);
-    check_journal_formats(&state, world.name())?;
-    let Some(text) = last_applied_inventory(&state, world.name()) else { return Ok(()) };
-    for (title, now, before) in reduced_components(&world.inventory, &text) {
+pub(crate) fn warn_if_reduced(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
+    let state = inventory_state_dir(&workspace.file);
+    check_journal_formats(&state, workspace.name())?;
+    let Some(text) = last_applied_inventory(&state, workspace.name()) else { return Ok(()) };
+    for (title, now, before) in reduced_components(&workspace.inventory, &text) {
         ui.json(&json!({ "type": "survives_less", "component": title, "now": now, "before": before }))?;
         let (now, before) = (format_losses(&now), format_losses(&before));
         ui.note(&format!(

@@ -4,10 +4,10 @@
 //! error in such a setting stops `plan` and `apply`, but must not stop an operator during an
 //! outage. These commands skip the setting with a warning.
 
+use super::Workspace;
 use super::deprecations;
 use super::secrets_access::SecretsAccess;
 use super::user_files;
-use super::world::World;
 use crate::cli::Globals;
 use crate::error::Failure;
 use crate::inventory::{self, Inventory, formerly_ignored_setting};
@@ -16,12 +16,16 @@ use crate::report::ui::Ui;
 
 const CODE: &str = "HAC-W128";
 
-pub(crate) fn world(ui: &Ui, globals: &Globals, vault: SecretsAccess) -> Result<World, Failure> {
+pub(crate) fn workspace(
+    ui: &Ui,
+    globals: &Globals,
+    secrets_access: SecretsAccess,
+) -> Result<Workspace, Failure> {
     let loaded = load(ui, globals, |skipped| {
-        let (world, errors) = World::examine_skipping(globals, vault, skipped)?;
-        Ok((Some(world), errors))
+        let (workspace, errors) = Workspace::examine_skipping(globals, secrets_access, skipped)?;
+        Ok((Some(workspace), errors))
     })?;
-    loaded.map_or_else(|| World::load(globals, vault), Ok)
+    loaded.map_or_else(|| Workspace::load(globals, secrets_access), Ok)
 }
 
 pub(crate) fn inventory(ui: &Ui, globals: &Globals) -> Result<Inventory, Failure> {
@@ -58,7 +62,7 @@ fn load<T>(
             skipped.push(setting);
             warnings.push(format!(
                 "{}: warning[{CODE}]: this command skips `{setting}`, which `plan` refuses: {}",
-                error.place(),
+                error.location(),
                 error.message
             ));
         }

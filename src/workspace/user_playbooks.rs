@@ -1,11 +1,11 @@
 //! Notes and warnings about custom playbooks: overrides, patches, and playbooks that match no node.
 
+use super::Workspace;
 use super::overrides;
-use super::world::World;
 use crate::playbook::Playbook;
 use crate::problem::Problem;
 
-impl World {
+impl Workspace {
     /// Returns the warnings that the inventory does not acknowledge.
     pub(crate) fn warnings(&self) -> Vec<Problem> {
         let custom = self.playbooks.iter().filter(|playbook| !self.is_built_in(&playbook.name));

@@ -42,7 +42,7 @@ pub(crate) fn unpinned_downloads(inventory: &Inventory, resources: &[Resource]) 
         if download.files_for_version().next().is_some() || !reported.insert(path.clone()) {
             return None;
         }
-        let location = inventory.written(&path).unwrap_or_else(|| SourceLocation::clone(&resource.place));
+        let location = inventory.written(&path).unwrap_or_else(|| SourceLocation::clone(&resource.location));
         let mut available: Vec<&str> = download.files.iter().map(|file| &*file.version).collect();
         available.dedup();
         let message = format!(

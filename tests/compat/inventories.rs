@@ -85,8 +85,8 @@ fn tables_that_the_first_release_ignored_are_not_installed() {
 
 #[test]
 fn deprecations_are_short_lines_on_standard_error() {
-    let place = TestProject::new(&first_release("lab.toml").replace("key         =", "# key ="));
-    let ended = place.run(&["--json", "validate"]);
+    let project = TestProject::new(&first_release("lab.toml").replace("key         =", "# key ="));
+    let ended = project.run(&["--json", "validate"]);
     assert_eq!(ended.code, 0, "{}", ended.out);
     assert!(!ended.out.contains("problem"), "{}", ended.out);
     insta::assert_snapshot!(ended.err, @r#"
@@ -97,23 +97,23 @@ fn deprecations_are_short_lines_on_standard_error() {
     cluster.toml:52:1: warning[HAC-W120]: `redis.host` is deprecated; use `hosts`
     hint: `hacluster fmt --upgrade` updates the files without changing their meaning
     "#);
-    assert_eq!(place.run(&["--quiet", "validate"]).err, "");
+    assert_eq!(project.run(&["--quiet", "validate"]).err, "");
 }
 
 #[test]
 fn fmt_upgrades_only_on_request() {
     let old = first_release("cold-storage.toml");
-    let place = TestProject::new(&old);
-    let text = || fs::read_to_string(place.path().join("cluster.toml")).unwrap();
-    assert_eq!((place.run(&["fmt", "--upgrade", "--check"]).code, text()), (2, old));
-    assert_eq!(place.run(&["fmt"]).code, 0);
+    let project = TestProject::new(&old);
+    let text = || fs::read_to_string(project.path().join("cluster.toml")).unwrap();
+    assert_eq!((project.run(&["fmt", "--upgrade", "--check"]).code, text()), (2, old));
+    assert_eq!(project.run(&["fmt"]).code, 0);
     assert!(text().contains("\nplatform "));
-    assert_eq!(place.run(&["fmt", "--upgrade"]).code, 0);
+    assert_eq!(project.run(&["fmt", "--upgrade"]).code, 0);
     assert!(
         load(&text()).deprecations().is_empty()
             && text().contains("# TrueNAS SCALE: its members run as apps")
     );
-    assert_eq!(place.run(&["fmt", "--upgrade", "--check"]).code, 0);
+    assert_eq!(project.run(&["fmt", "--upgrade", "--check"]).code, 0);
 }
 
 #[test]
@@ -221,10 +221,10 @@ fn an_error_in_a_formerly_ignored_table_stops_only_planning() {
     const DATABASE: &str =
         "[[postgres.user]]\nname = \"app\"\n[[postgres.database]]\nname = \"app\"\nowner = \"app\"\n";
     let tables = "[backup]\n[k3s]\nversion = \"stable\"\n";
-    let place = TestProject::new(&format!("{VALID_INVENTORY}{DATABASE}{tables}"));
-    assert_eq!(place.run(&["validate"]).code, 1);
+    let project = TestProject::new(&format!("{VALID_INVENTORY}{DATABASE}{tables}"));
+    assert_eq!(project.run(&["validate"]).code, 1);
     for command in [&["status", "--dsn"][..], &["history"]] {
-        let ended = place.run(command);
+        let ended = project.run(command);
         assert_eq!((ended.code, ended.err.matches("HAC-W128").count()), (0, 2), "{}", ended.err);
     }
     let unpinned =
@@ -235,13 +235,13 @@ fn an_error_in_a_formerly_ignored_table_stops_only_planning() {
 
 #[test]
 fn templates_read_the_variables_of_the_first_release() {
-    let place =
+    let project =
         TestProject::new(&first_release("lab.toml").replace("[network]", "[network]\nsearch = [\"lan\"]"));
     let template = "{{ computed.postgres_hosts|length }} {{ computed.keepalived_hosts[0].name }} {{ host.platform }} \
                     {{ cluster.timezone }} {{ network.search[0] }} {{ redis.host }} {{ timescaledb.mode }} \
                     {{ cloudflare.zone }} {{ backup.archive_timeout }}\n";
-    fs::create_dir(place.path().join("templates")).unwrap();
-    fs::write(place.path().join("templates/old.j2"), template).unwrap();
-    let ended = place.run(&["render", "--host", "node1", "old.j2"]);
+    fs::create_dir(project.path().join("templates")).unwrap();
+    fs::write(project.path().join("templates/old.j2"), template).unwrap();
+    let ended = project.run(&["render", "--host", "node1", "old.j2"]);
     assert_eq!(ended.out, "4 node1 debian Etc/UTC lan node1 separate ailakshya.in 1m\n", "{}", ended.err);
 }

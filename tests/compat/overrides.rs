@@ -41,11 +41,11 @@ fn files(release: &str) -> BTreeMap<String, String> {
 }
 
 fn with_copies(inventory: &str, release: &str, is_copied: impl Fn(&str) -> bool) -> TestProject {
-    let place = TestProject::new(inventory);
+    let project = TestProject::new(inventory);
     for (path, text) in files(release).iter().filter(|(path, _)| is_copied(path)) {
-        write(&place, path, text);
+        write(&project, path, text);
     }
-    place
+    project
 }
 
 #[test]
@@ -56,9 +56,9 @@ fn copies_keep_working() {
         for prefix in ["playbooks/", "templates/", ""] {
             // With the current config.yml.j2, this playbook is refused: see below.
             let is_refused = |path: &str| (&*release, prefix, path) == ("d008000", "playbooks/", PATRONI);
-            let place =
+            let project =
                 with_copies(&inventory, &release, |path| path.starts_with(prefix) && !is_refused(path));
-            let ended = place.run(&["validate"]);
+            let ended = project.run(&["validate"]);
             assert_eq!(ended.code, 0, "{release} {prefix}: {}", ended.err);
         }
     }
@@ -76,14 +76,14 @@ fn a_copy_accepts_the_former_names_of_its_settings() {
 fn a_copy_under_a_former_name_replaces_the_built_in_playbook() {
     let inventory = VALID_INVENTORY.replace("[etcd]", "[etcd]\nlast_man_standing = true");
     for (old, new) in [("keeper", "etcd-auto-evict"), ("leaders", "leader-placement")] {
-        let (place, path) = (TestProject::new(&inventory), format!("playbooks/{old}.toml"));
-        write(&place, &path, &files("112e3be")[&path].replace("/usr/local/sbin/etcd-", "/opt/own-"));
-        let graph = |target| place.run(&["graph", "--steps", "--target", target]);
+        let (project, path) = (TestProject::new(&inventory), format!("playbooks/{old}.toml"));
+        write(&project, &path, &files("112e3be")[&path].replace("/usr/local/sbin/etcd-", "/opt/own-"));
+        let graph = |target| project.run(&["graph", "--steps", "--target", target]);
         let (by_old, by_new) = (graph(old), graph(new));
         assert!(by_new.out.contains("/opt/own-"), "{old}: {}", by_new.err);
         assert!(!by_new.out.contains("/usr/local/sbin/etcd-"), "{}", by_new.out);
         assert_eq!((by_old.code, by_old.out), (0, by_new.out));
-        assert!(problems(&place, &["validate"]).iter().any(|line| line.starts_with("HAC-W151")), "{old}");
+        assert!(problems(&project, &["validate"]).iter().any(|line| line.starts_with("HAC-W151")), "{old}");
     }
 }
 
@@ -95,13 +95,13 @@ fn with_old_patroni_playbook() -> TestProject {
 
 #[test]
 fn a_copy_that_omits_the_promotion_hook_is_refused() {
-    let place = with_old_patroni_playbook();
+    let project = with_old_patroni_playbook();
     for command in [&["validate"][..], &["plan"], &["apply", "--auto-approve"]] {
-        let found = problems(&place, command);
+        let found = problems(&project, command);
         let is_hook = |line: &String| line.starts_with("HAC-E152") && line.contains("/etc/patroni/may-lead");
         assert!(found.iter().any(is_hook), "{command:?}: {found:#?}");
     }
-    let found = problems(&place, &["validate"]);
+    let found = problems(&project, &["validate"]);
     insta::assert_snapshot!(
         "missing_promotion_hook",
         found.iter().find(|line| line.contains("may-lead")).unwrap()
@@ -110,9 +110,9 @@ fn a_copy_that_omits_the_promotion_hook_is_refused() {
 
 #[test]
 fn emergency_commands_ignore_the_refusal() {
-    let place = with_old_patroni_playbook();
+    let project = with_old_patroni_playbook();
     for command in [&["status"][..], &["switchover", "--auto-approve"], &["lock", "status"]] {
-        let ended = place.run(command);
+        let ended = project.run(command);
         assert!(
             ended.err.contains("missing-key") && !ended.err.contains("HAC-E152"),
             "{command:?}: {}",
@@ -124,13 +124,13 @@ fn emergency_commands_ignore_the_refusal() {
 #[test]
 fn an_edited_copy_without_a_marker_is_attributed_to_its_release() {
     for release in ["d008000", "112e3be"] {
-        let place = with_copies(VALID_INVENTORY, release, |path| path == "templates/patroni/config.yml.j2");
+        let project = with_copies(VALID_INVENTORY, release, |path| path == "templates/patroni/config.yml.j2");
         write(
-            &place,
+            &project,
             PATRONI,
             &files(release)[PATRONI].replace("\"python3-etcd\"]", "\"python3-etcd\", \"jq\"]"),
         );
-        let found = problems(&place, &["validate"]);
+        let found = problems(&project, &["validate"]);
         assert_eq!(codes(&found), ["HAC-W151", "HAC-W151"], "{found:#?}");
         assert!(found.iter().all(|line| line.contains(release)), "{found:#?}");
     }
@@ -138,7 +138,7 @@ fn an_edited_copy_without_a_marker_is_attributed_to_its_release() {
 
 #[test]
 fn the_hosts_file_keeps_localhost_where_a_copy_replaces_the_whole_file() {
-    let render = |place: &TestProject| place.run(&["render", "base/hosts.j2", "--host", "node1"]).out;
+    let render = |project: &TestProject| project.run(&["render", "base/hosts.j2", "--host", "node1"]).out;
     let whole = render(&with_copies(VALID_INVENTORY, "d008000", |path| path == "playbooks/base.toml"));
     assert!(whole.contains("\n127.0.0.1 localhost\n"), "{whole}");
     assert_eq!(whole, render(&with_copies(VALID_INVENTORY, "d008000", |path| path.contains("/base"))));

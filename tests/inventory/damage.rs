@@ -19,7 +19,7 @@ fn random(state: &mut u64) -> usize {
 fn check(name: &str, text: &str, max_problems: usize) {
     let result = inventory::parse(name, text.as_bytes());
     for problem in problems(&result) {
-        assert!(problem.place().span.end <= problem.source.text.len(), "{}", format_problem(problem));
+        assert!(problem.location().span.end <= problem.source.text.len(), "{}", format_problem(problem));
         assert!(problem.help.is_some(), "{}", format_problem(problem));
     }
     let count = problems(&result).len();

@@ -13,8 +13,8 @@ pub(super) type Edit = (Range<usize>, String);
 /// Returns the edits that the hint spells out, or none if it leaves the choice to the user.
 pub(super) fn edits(problem: &Problem) -> Vec<Edit> {
     let help = problem.help.as_deref().unwrap_or_default();
-    let place = problem.place();
-    let (text, span) = (&place.source.text, place.span);
+    let location = problem.location();
+    let (text, span) = (&location.source.text, location.span);
     if let Some((_, free)) = help.split_once("the next free address is ") {
         let value = format!("\"{free}\"");
         return match help.strip_prefix("add ").and_then(|rest| rest.split_once(" = \"...\" to [")) {

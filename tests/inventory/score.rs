@@ -23,25 +23,25 @@ fn render(problem: &Problem) -> String {
 }
 
 fn has_location(problem: &Problem, shown: &str) -> bool {
-    let (line, column) = problem.source.line_column(problem.place().span.start);
+    let (line, column) = problem.source.line_column(problem.location().span.start);
     shown.contains(&format!(":{line}:{column}]"))
 }
 
 /// Returns true if the output quotes the start of the source line, or an excerpt around the span.
 fn has_line(problem: &Problem, shown: &str) -> bool {
-    let (number, _) = problem.source.line_column(problem.place().span.start);
+    let (number, _) = problem.source.line_column(problem.location().span.start);
     let line = problem.source.text.lines().nth(number - 1).unwrap_or_default();
     let start: String =
         line.trim_start_matches('\u{feff}').chars().take(30).filter(|c| !c.is_control()).collect();
     let row = shown.lines().find(|row| row.trim_start().starts_with(&format!("{number} │")));
-    let around = problem.source.text[problem.place().span].chars().take(15).collect::<String>();
+    let around = problem.source.text[problem.location().span].chars().take(15).collect::<String>();
     row.is_some_and(|row| row.contains(start.trim()) || (row.contains('…') && row.contains(&around)))
 }
 
 /// Returns true if the message names the value or its key, so that it is clear without the snippet.
 /// Messages about secrets and syntax errors are exempt.
 fn has_value(problem: &Problem, _: &str) -> bool {
-    let SourceLocation { source, span } = problem.place();
+    let SourceLocation { source, span } = problem.location();
     let line = source.text[..span.start].rfind('\n').map_or(0, |at| at + 1);
     let line = source.text[line..].lines().next().unwrap_or_default();
     let key = line.split('=').next().unwrap_or_default().trim().trim_matches('"');
@@ -64,7 +64,7 @@ type Diagnostic = (&'static str, String, usize);
 
 fn diagnostics(text: &str) -> Vec<Diagnostic> {
     let result = inventory::parse("cluster.toml", text.as_bytes());
-    let line = |problem: &Problem| problem.source.line_column(problem.place().span.start).0;
+    let line = |problem: &Problem| problem.source.line_column(problem.location().span.start).0;
     problems(&result).iter().map(|problem| (problem.code, problem.message.clone(), line(problem))).collect()
 }
 

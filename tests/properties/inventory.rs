@@ -23,8 +23,8 @@ fn check_parse(bytes: &[u8]) -> TestCaseResult {
     };
     prop_assert!(result.is_ok() || !found.is_empty());
     for problem in found {
-        let (line, column) = problem.source.line_column(problem.place().span.start);
-        prop_assert!(line > 0 && column > 0 && problem.place().span.end <= problem.source.text.len());
+        let (line, column) = problem.source.line_column(problem.location().span.start);
+        prop_assert!(line > 0 && column > 0 && problem.location().span.end <= problem.source.text.len());
         prop_assert!(problem.help.is_some() && !problem.message.contains('\n'), "{}", problem);
     }
     let rendered = problems::text(found, OutputStyle::default());

@@ -63,20 +63,20 @@ proptest! {
     }
 
     #[test]
-    fn an_unknown_secret_is_redacted_if_its_key_looks_secret(value in "[a-zA-Z0-9+/]{8,24}", place in prop::sample::select(CONTEXTS)) {
-        let text = format!("port: 1\n{}\nhost: a\n", place.replace('X', &value));
+    fn an_unknown_secret_is_redacted_if_its_key_looks_secret(value in "[a-zA-Z0-9+/]{8,24}", context in prop::sample::select(CONTEXTS)) {
+        let text = format!("port: 1\n{}\nhost: a\n", context.replace('X', &value));
         let veiled = redact_text(&text);
         prop_assert!(!veiled.contains(&value), "{veiled}");
         prop_assert!(veiled.starts_with("port: 1\n"));
     }
 
     #[test]
-    fn a_previous_secret_never_appears_in_a_diff(old in VALUE, new in "[a-zA-Z0-9]{24}", place in prop::sample::select(CONTEXTS), at in 0_usize..3, form in 0_usize..7) {
+    fn a_previous_secret_never_appears_in_a_diff(old in VALUE, new in "[a-zA-Z0-9]{24}", context in prop::sample::select(CONTEXTS), at in 0_usize..3, form in 0_usize..7) {
         let secrets = Secrets::generate("cold", 1_790_000_000).unwrap().set("app", Secret::new(new.clone()));
         let new_text = format!("port: 1\npassword: \"{new}\"\nhost: a\n");
         let old_form = &encodings(&old)[form];
         let mut lines = vec!["port: 1".to_owned(), "host: b".to_owned()];
-        lines.insert(at.min(2), place.replace('X', old_form));
+        lines.insert(at.min(2), context.replace('X', old_form));
         let masked = secrets.mask().redact(&new_text);
         let hidden = redact_old_secrets(&secrets.mask().redact(&lines.join("\n")), &new_text, &masked);
         let shown = unified(&redact_text(&hidden), &redact_text(&masked));

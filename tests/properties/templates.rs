@@ -12,8 +12,8 @@ use super::{arbitrary_text, check_property};
 
 fn render_with_value(template: &str, value: &str) -> String {
     let context = minijinja::context! { value };
-    let place = SourceLocation { source: Source::new("p.toml", "x"), span: 0..1 };
-    Renderer::new(None, None).line(template, &place, &context).unwrap()
+    let location = SourceLocation { source: Source::new("p.toml", "x"), span: 0..1 };
+    Renderer::new(None, None).line(template, &location, &context).unwrap()
 }
 
 fn ssh_target() -> SshTarget {

@@ -74,7 +74,10 @@ async fn a_revoked_key_is_refused() {
     let revoked = daemon.read("host_ed25519.pub");
     std::fs::write(daemon.path("known_hosts"), format!("{pinned}@revoked * {revoked}")).unwrap();
     let error = daemon.connect_error(|_| ()).await;
-    assert!(matches!(&error, TransportError::HostKeyRevoked { place, .. } if place.line == 2), "{error}");
+    assert!(
+        matches!(&error, TransportError::HostKeyRevoked { location, .. } if location.line == 2),
+        "{error}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

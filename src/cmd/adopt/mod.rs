@@ -25,8 +25,8 @@ use crate::resource::Kind;
 use crate::scram;
 use crate::secret::Secret;
 use crate::secrets::Secrets;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 /// The resources that conflict with the old Patroni or affect its etcd, and so wait until it is gone.
 /// A copy of the playbook from an earlier release has the assertion under its former name.
@@ -39,34 +39,34 @@ const SERVICE_STEP: &str = "patroni/service";
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
 pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<Exit, Failure> {
-    let mut world = World::load(globals, SecretsAccess::Required)?;
-    crate::workspace::overrides::check(&world)?;
+    let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    crate::workspace::overrides::check(&workspace)?;
     let existing = block_on(async {
-        ExistingCluster::inspect(&connect_for_adoption(ui, &world).await?, &world).await
+        ExistingCluster::inspect(&connect_for_adoption(ui, &workspace).await?, &workspace).await
     })??;
     ui.print(&existing.describe_adoption())?;
-    consent::confirm_cluster_name(ui, world.name(), confirm)?;
+    consent::confirm_cluster_name(ui, workspace.name(), confirm)?;
     // First apply everything that can coexist with the old Patroni.
-    world.resources.retain(|resource| !DEFERRED_RESOURCES.iter().any(|id| resource.id.ends_with(id)));
-    world.graph = Graph::build(&world.resources, &world.playbooks)?;
+    workspace.resources.retain(|resource| !DEFERRED_RESOURCES.iter().any(|id| resource.id.ends_with(id)));
+    workspace.graph = Graph::build(&workspace.resources, &workspace.playbooks)?;
     let coexisting = SelectArgs { exclude: vec![SETTINGS_STEP.to_owned()], ..SelectArgs::default() };
-    let exit = apply_selected(ui, &mut world, coexisting)?;
+    let exit = apply_selected(ui, &mut workspace, coexisting)?;
     if exit != Exit::Clean {
         return Ok(exit);
     }
-    let mut world = World::load(globals, SecretsAccess::Required)?;
-    block_on(replace_patroni(ui, &world, &existing))??;
+    let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    block_on(replace_patroni(ui, &workspace, &existing))??;
     // Reload, because the superuser password may have been added to the secrets.
-    world = World::load(globals, SecretsAccess::Required)?;
+    workspace = Workspace::load(globals, SecretsAccess::Required)?;
     let exit = apply_selected(
         ui,
-        &mut world,
+        &mut workspace,
         SelectArgs { target: vec![SERVICE_STEP.to_owned()], ..SelectArgs::default() },
     )?;
     if exit != Exit::Clean {
         return Ok(exit);
     }
-    block_on(resume_failover(ui, &world, &existing.leader))??;
+    block_on(resume_failover(ui, &workspace, &existing.leader))??;
     ui.print_success("PostgreSQL now runs under the Patroni that hacluster manages.\n")?;
     apply::run(ui, globals, &apply_args(SelectArgs::default()))
 }
@@ -77,33 +77,33 @@ fn apply_args(select: SelectArgs) -> ApplyArgs {
 }
 
 /// Applies the selected resources, overwriting files of the old installation.
-fn apply_selected(ui: &Ui, world: &mut World, select: SelectArgs) -> Result<Exit, Failure> {
+fn apply_selected(ui: &Ui, workspace: &mut Workspace, select: SelectArgs) -> Result<Exit, Failure> {
     let args = apply_args(select);
     let allowed = ownership::plan_permissions(&args.allow);
-    ownership::mark_adopted(world, &allowed.adopt)?;
-    let options = SnapshotOptions { diff: false, allowed, selection: world.select(&args.select)? };
-    block_on(apply::plan_and_apply(ui, world, &args, options, None, &|_| Ok(())))?
+    ownership::mark_adopted(workspace, &allowed.adopt)?;
+    let options = SnapshotOptions { diff: false, allowed, selection: workspace.select(&args.select)? };
+    block_on(apply::plan_and_apply(ui, workspace, &args, options, None, &|_| Ok(())))?
 }
 
 /// Registers the existing data in the new etcd, and stops the old Patroni.
-async fn replace_patroni(ui: &Ui, world: &World, existing: &ExistingCluster) -> Result<(), Failure> {
+async fn replace_patroni(ui: &Ui, workspace: &Workspace, existing: &ExistingCluster) -> Result<(), Failure> {
     let missing = || Failure::new(Reason::Secrets, "the cluster's secrets are not available");
-    let secrets = world.secrets.as_deref().ok_or_else(missing)?;
-    let (leader, port) = (&existing.leader, world.inventory.postgres.port);
-    let hosts = connect_for_adoption(ui, world).await?;
+    let secrets = workspace.secrets.as_deref().ok_or_else(missing)?;
+    let (leader, port) = (&existing.leader, workspace.inventory.postgres.port);
+    let hosts = connect_for_adoption(ui, workspace).await?;
     let kept = hosts.run(leader, &adopt::password_script(), COMMAND_TIMEOUT).await?;
-    store_superuser_password(world, kept.trim_end_matches('\n'))?;
+    store_superuser_password(workspace, kept.trim_end_matches('\n'))?;
     hosts
         .run(
             leader,
-            adopt::create_roles_script(&server(world), &replication_roles(secrets)?).expose(),
+            adopt::create_roles_script(&server(workspace), &replication_roles(secrets)?).expose(),
             COMMAND_TIMEOUT,
         )
         .await?;
     hosts
         .run(
             leader,
-            &adopt::seed_script(port, &dcs_config(world, secrets, leader), &dynamic_config(world)?),
+            &adopt::seed_script(port, &dcs_config(workspace, secrets, leader), &dynamic_config(workspace)?),
             COMMAND_TIMEOUT,
         )
         .await?;
@@ -111,30 +111,31 @@ async fn replace_patroni(ui: &Ui, world: &World, existing: &ExistingCluster) -> 
 }
 
 /// Connects to all hosts. The connections only last as long as the async runtime that opened them.
-async fn connect_for_adoption(ui: &Ui, world: &World) -> Result<UnlockedHosts, Failure> {
-    let (reached, _) = connect::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
+async fn connect_for_adoption(ui: &Ui, workspace: &Workspace) -> Result<UnlockedHosts, Failure> {
+    let (reached, _) =
+        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     Ok(UnlockedHosts { links: reached.ok, command: "adopt" })
 }
 
 /// Resumes automatic failover.
-async fn resume_failover(ui: &Ui, world: &World, leader: &str) -> Result<(), Failure> {
+async fn resume_failover(ui: &Ui, workspace: &Workspace, leader: &str) -> Result<(), Failure> {
     let resume = "patronictl -c /etc/patroni/config.yml resume --wait";
-    connect_for_adoption(ui, world).await?.run(leader, resume, COMMAND_TIMEOUT).await.map(drop)
+    connect_for_adoption(ui, workspace).await?.run(leader, resume, COMMAND_TIMEOUT).await.map(drop)
 }
 
 /// Stores the existing superuser password, because applications may log in with it.
-fn store_superuser_password(world: &World, password: &str) -> Result<(), Failure> {
+fn store_superuser_password(workspace: &Workspace, password: &str) -> Result<(), Failure> {
     if scram::check_password(password).is_err() {
         return Ok(());
     }
-    let _lock = world.store.lock()?;
-    let secrets = world.store.load()?;
+    let _lock = workspace.store.lock()?;
+    let secrets = workspace.store.load()?;
     let kept = secrets.map(|secrets| secrets.set("postgres.superuser", Secret::new(password)));
-    Ok(kept.map_or(Ok(()), |kept| world.store.replace(&kept))?)
+    Ok(kept.map_or(Ok(()), |kept| workspace.store.replace(&kept))?)
 }
 
-fn server(world: &World) -> PostgresServer {
-    let postgres = &world.inventory.postgres;
+fn server(workspace: &Workspace) -> PostgresServer {
+    let postgres = &workspace.inventory.postgres;
     let psql = format!("/usr/lib/postgresql/{}/bin/psql", postgres.version);
     PostgresServer { psql, port: postgres.port.to_string() }
 }
@@ -153,11 +154,11 @@ fn replication_roles(secrets: &Secrets) -> Result<Vec<(&'static str, String)>, F
 }
 
 /// Returns the Patroni configuration for connecting to etcd.
-fn dcs_config(world: &World, secrets: &Secrets, leader: &str) -> Value {
+fn dcs_config(workspace: &Workspace, secrets: &Secrets, leader: &str) -> Value {
     json!({
-        "scope": world.name(), "namespace": "/hac/", "name": leader, "ttl": 30, "loop_wait": 10, "retry_timeout": 10,
+        "scope": workspace.name(), "namespace": "/hac/", "name": leader, "ttl": 30, "loop_wait": 10, "retry_timeout": 10,
         "etcd3": {
-            "hosts": world.inventory.context()["computed"]["etcd_endpoints"], "protocol": "https",
+            "hosts": workspace.inventory.context()["computed"]["etcd_endpoints"], "protocol": "https",
             "cacert": "/etc/patroni/tls/ca.crt", "cert": "/etc/patroni/tls/patroni.crt",
             "key": "/etc/patroni/tls/patroni.key", "username": "patroni",
             "password": secrets.get("etcd.patroni").map(Secret::expose),
@@ -166,10 +167,10 @@ fn dcs_config(world: &World, secrets: &Secrets, leader: &str) -> Value {
 }
 
 /// Renders Patroni's dynamic configuration, which is stored in etcd.
-fn dynamic_config(world: &World) -> Result<Value, Failure> {
-    let text = world.resources.iter().find_map(|resource| match &resource.kind {
+fn dynamic_config(workspace: &Workspace) -> Result<Value, Failure> {
+    let text = workspace.resources.iter().find_map(|resource| match &resource.kind {
         Kind::PatroniConfig(config) => {
-            resource.render(&world.renderer, &config.template, &Facts::default()).ok()
+            resource.render(&workspace.renderer, &config.template, &Facts::default()).ok()
         }
         _ => None,
     });

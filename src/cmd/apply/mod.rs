@@ -23,9 +23,9 @@ use crate::report::component_progress::ComponentProgress;
 use crate::report::ui::Ui;
 use crate::report::{Reporter, run as run_report};
 use crate::transport::Connection;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::state_dir::inventory_state_dir;
-use crate::workspace::world::World;
 use crate::workspace::{bundle_dir, limits};
 use nas_machine::MissingNasMachine;
 
@@ -33,21 +33,21 @@ use nas_machine::MissingNasMachine;
 pub(super) type Consent<'a> = &'a dyn Fn(&str) -> Result<(), Failure>;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, Failure> {
-    let mut world = World::load(globals, SecretsAccess::Required)?;
+    let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
     let saved = args.plan.as_deref().map(saved::read_plan).transpose()?;
     let selection = match &saved {
         Some(saved) => Selection::saved(saved.ids()),
-        None => world.select_with_aliases(ui, &args.select)?,
+        None => workspace.select_with_aliases(ui, &args.select)?,
     };
-    crate::workspace::overrides::check(&world)?;
-    validate::warn(ui, &world)?;
+    crate::workspace::overrides::check(&workspace)?;
+    validate::warn(ui, &workspace)?;
     if let Some(saved) = &saved {
-        saved::check_inputs_unchanged(&world, saved)?;
+        saved::check_inputs_unchanged(&workspace, saved)?;
     }
     let allowed = saved
         .as_ref()
         .map_or_else(|| ownership::plan_permissions(&args.allow), |saved| saved.allowed.clone());
-    ownership::mark_adopted(&mut world, &allowed.adopt)?;
+    ownership::mark_adopted(&mut workspace, &allowed.adopt)?;
     let options = SnapshotOptions { diff: !args.no_diff, allowed, selection };
     let is_full_apply = options.selection.is_everything();
     // A saved plan has already been reviewed.
@@ -57,18 +57,18 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
         if approved { Ok(()) } else { consent::confirm_yes(ui, &question) }
     };
     // Create a missing NAS machine first, because any other step may depend on it.
-    let missing = if is_full_apply { block_on(MissingNasMachine::detect(&world))?? } else { None };
+    let missing = if is_full_apply { block_on(MissingNasMachine::detect(&workspace))?? } else { None };
     if let Some(missing) = missing {
-        let options = options_with_selection(&options, missing.creation_steps(&world)?);
-        let exit = block_on(plan_and_apply(ui, &mut world, args, options, None, confirm))??;
+        let options = options_with_selection(&options, missing.creation_steps(&workspace)?);
+        let exit = block_on(plan_and_apply(ui, &mut workspace, args, options, None, confirm))??;
         if exit != Exit::Clean {
             return Ok(exit);
         }
-        missing.trust(ui, &world)?;
+        missing.trust(ui, &workspace)?;
     }
-    let exit = block_on(plan_and_apply(ui, &mut world, args, options, saved.as_ref(), confirm))??;
+    let exit = block_on(plan_and_apply(ui, &mut workspace, args, options, saved.as_ref(), confirm))??;
     if is_full_apply && exit == Exit::Clean {
-        world.advance_secrets_rotation(ui)?;
+        workspace.advance_secrets_rotation(ui)?;
     }
     Ok(exit)
 }
@@ -80,7 +80,7 @@ fn options_with_selection(options: &SnapshotOptions, selection: Selection) -> Sn
 
 pub(super) async fn plan_and_apply(
     ui: &Ui,
-    world: &mut World,
+    workspace: &mut Workspace,
     args: &ApplyArgs,
     options: SnapshotOptions,
     saved: Option<&SavedPlan>,
@@ -88,31 +88,32 @@ pub(super) async fn plan_and_apply(
 ) -> Result<Exit, Failure> {
     let start = Instant::now();
     let reporter = Arc::new(Reporter::new(ui));
-    let reached = connect::connect_hosts(world, &snapshot::managed_host_names(world), &*reporter).await?;
+    let reached =
+        connect::connect_hosts(workspace, &snapshot::managed_host_names(workspace), &*reporter).await?;
     let reading =
-        snapshot::take_snapshot(world, ui, &connect::probers_for(&reached), &options, &*reporter).await;
+        snapshot::take_snapshot(workspace, ui, &connect::probers_for(&reached), &options, &*reporter).await;
     reporter.finish();
     let reading = reading?;
     if let Some(saved) = saved {
-        saved::check_hosts_unchanged(world, saved, &reading)?;
+        saved::check_hosts_unchanged(workspace, saved, &reading)?;
     }
-    plan::show(ui, &PlanReportBuilder::new(world, &reading, ui.is_verbose()).report(start.elapsed()))?;
+    plan::show(ui, &PlanReportBuilder::new(workspace, &reading, ui.is_verbose()).report(start.elapsed()))?;
     ownership::check_no_conflicts(reading.selected_changes())?;
     checks::check_no_refusals(&reading.refusals)?;
-    let partial = reading.selection_exit(world, &options.selection);
+    let partial = reading.selection_exit(workspace, &options.selection);
     if reading.selected_changes().next().is_none() {
         return Ok(partial);
     }
     confirm(&data_loss_warning(&ownership::describe_destroyed_data(reading.selected_changes())))?;
     reporter.start_heartbeat();
-    let sink = progress_sink(ui, world, &reading, Arc::clone(&reporter));
-    let apply = build_apply(world, reading, reached.ok, options.selection, args, Arc::clone(&sink));
+    let sink = progress_sink(ui, workspace, &reading, Arc::clone(&reporter));
+    let apply = build_apply(workspace, reading, reached.ok, options.selection, args, Arc::clone(&sink));
     let summary = apply.run().await.map_err(Failure::from);
     sink.flush();
     reporter.finish();
     let mut summary = summary?;
-    likely_causes::append_likely_causes(world, &mut summary);
-    source_location::annotate_failed_steps(world, &mut summary);
+    likely_causes::append_likely_causes(workspace, &mut summary);
+    source_location::annotate_failed_steps(workspace, &mut summary);
     ui.json(&run_report::json(&summary))?;
     ui.print(&run_report::text(&summary, ui.paint()))?;
     Ok(exit(&summary).max(partial))
@@ -122,14 +123,15 @@ pub(super) async fn plan_and_apply(
 /// or JSON.
 fn progress_sink(
     ui: &Ui,
-    world: &World,
+    workspace: &Workspace,
     snapshot: &PlanSnapshot,
     reporter: Arc<Reporter>,
 ) -> Arc<dyn EventSink> {
     if ui.is_verbose() || ui.is_json() {
         return reporter;
     }
-    let components = world.resources.iter().map(|resource| (resource.id.clone(), resource.playbook.clone()));
+    let components =
+        workspace.resources.iter().map(|resource| (resource.id.clone(), resource.playbook.clone()));
     let planned = snapshot.selected_changes().filter(|step| step.change.needs_work());
     Arc::new(ComponentProgress::new(
         reporter,
@@ -139,7 +141,7 @@ fn progress_sink(
 }
 
 fn build_apply<'a>(
-    world: &'a World,
+    workspace: &'a Workspace,
     reading: PlanSnapshot,
     connections: BTreeMap<String, Arc<Connection>>,
     selection: Selection,
@@ -147,20 +149,20 @@ fn build_apply<'a>(
     sink: Arc<dyn EventSink>,
 ) -> Apply<'a> {
     Apply {
-        planner: world.planner(),
+        planner: workspace.planner(),
         plan: reading.plan,
         observed: reading.observed,
         observed_at: reading.started_at,
         connections,
-        cluster: world.name().to_owned(),
-        inventory_text: world.inventory.source().text.clone(),
-        inventory: world.flat_inventory(),
-        step_timeout: world.inventory.ssh.step_timeout.length(),
-        run_timeout: world.inventory.ssh.run_timeout.length(),
-        state_dir: inventory_state_dir(&world.file),
-        bundle: Some(world.file.with_file_name(bundle_dir::BUNDLE_DIR)),
+        cluster: workspace.name().to_owned(),
+        inventory_text: workspace.inventory.source().text.clone(),
+        inventory: workspace.flat_inventory(),
+        step_timeout: workspace.inventory.ssh.step_timeout.length(),
+        run_timeout: workspace.inventory.ssh.run_timeout.length(),
+        state_dir: inventory_state_dir(&workspace.file),
+        bundle: Some(workspace.file.with_file_name(bundle_dir::BUNDLE_DIR)),
         selection,
-        parallelism: limits::parallelism(&world.inventory, args.parallelism),
+        parallelism: limits::parallelism(&workspace.inventory, args.parallelism),
         auto_approve: args.auto_approve && args.plan.is_none(),
         fail_fast: args.fail_fast,
         sink,

@@ -11,7 +11,7 @@ use crate::inventory::Host;
 use crate::plan::{Selection, Selector, UnmatchedPattern, UnreachableKind};
 use crate::report::ui::Ui;
 use crate::shell::quote;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 const FINGERPRINT_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -23,34 +23,35 @@ pub(crate) struct MissingNasMachine {
 
 impl MissingNasMachine {
     /// Returns the NAS machine if it may have to be created.
-    pub(crate) async fn detect(world: &World) -> Result<Option<Self>, Failure> {
-        let find_host =
-            |is: fn(&Host) -> bool| world.hosts.iter().find(|host| is(host)).map(|host| host.name.clone());
+    pub(crate) async fn detect(workspace: &Workspace) -> Result<Option<Self>, Failure> {
+        let find_host = |is: fn(&Host) -> bool| {
+            workspace.hosts.iter().find(|host| is(host)).map(|host| host.name.clone())
+        };
         let (Some(truenas), Some(machine)) = (find_host(Host::is_truenas), find_host(|host| host.is_nas))
         else {
             return Ok(None);
         };
-        let reached = connect::connect_hosts(world, &[&truenas, &machine], &()).await?;
+        let reached = connect::connect_hosts(workspace, &[&truenas, &machine], &()).await?;
         let is_missing = reached.failed.get(&machine).is_some_and(|cause| might_be_missing(cause.kind));
         Ok((is_missing && reached.ok.contains_key(&truenas)).then_some(Self { truenas, machine }))
     }
 
     /// Returns the selection of the steps that create the machine: those on the TrueNAS host.
-    pub(crate) fn creation_steps(&self, world: &World) -> Result<Selection, UnmatchedPattern> {
-        Selection::new(Selector { on: vec![self.truenas.clone()], ..Selector::default() }, &world.hosts)
+    pub(crate) fn creation_steps(&self, workspace: &Workspace) -> Result<Selection, UnmatchedPattern> {
+        Selection::new(Selector { on: vec![self.truenas.clone()], ..Selector::default() }, &workspace.hosts)
     }
 
     /// Trusts the machine's host key, verified against the public key that is stored on TrueNAS.
-    pub(crate) fn trust(self, ui: &Ui, world: &World) -> Result<(), Failure> {
-        let fingerprint = vec![block_on(self.fingerprint(world))??];
+    pub(crate) fn trust(self, ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
+        let fingerprint = vec![block_on(self.fingerprint(workspace))??];
         let args = TrustArgs { nodes: vec![self.machine], fingerprint, accept_new: false };
-        hosts::trust(ui, world, &args).map(drop)
+        hosts::trust(ui, workspace, &args).map(drop)
     }
 
-    async fn fingerprint(&self, world: &World) -> Result<String, Failure> {
-        let key = format!("{}/machine/etc/ssh/ssh_host_ed25519_key.pub", world.inventory.truenas.dataset);
+    async fn fingerprint(&self, workspace: &Workspace) -> Result<String, Failure> {
+        let key = format!("{}/machine/etc/ssh/ssh_host_ed25519_key.pub", workspace.inventory.truenas.dataset);
         let failed = |why: String| Failure::new(Reason::Host, format!("{}: {why}", self.truenas));
-        let reached = connect::connect_hosts(world, &[&self.truenas], &()).await?;
+        let reached = connect::connect_hosts(workspace, &[&self.truenas], &()).await?;
         let link = reached
             .ok
             .get(&self.truenas)

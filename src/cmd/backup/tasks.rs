@@ -19,7 +19,7 @@ use crate::exec::{Event, EventSink as _, LockedHosts};
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::transport::{Connection, Output};
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The timeout of a backup operation, long enough for terabytes over a slow link.
 const OPERATION_TIMEOUT: Duration = Duration::from_hours(48);
@@ -27,8 +27,8 @@ const START_TIMEOUT: Duration = Duration::from_mins(1);
 const VERIFY: &str = "verify";
 
 /// Verifies all backups. Returns `Exit::Differs` if any is damaged.
-pub(crate) fn verify(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
-    let results = block_on(run_maintenance(ui, world, names, VERIFY))??;
+pub(crate) fn verify(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, Failure> {
+    let results = block_on(run_maintenance(ui, workspace, names, VERIFY))??;
     for MaintenanceResult { name, messages: told } in &results {
         ui.json(&json!({ "type": "verified", "name": name, "wrong": told }))?;
         let success = format!("{name}: all backups passed verification\n");
@@ -43,8 +43,9 @@ pub(crate) fn verify(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
 }
 
 /// Removes expired backups and prints which were removed.
-pub(crate) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Failure> {
-    for MaintenanceResult { name, messages: told } in block_on(run_maintenance(ui, world, names, "expire"))??
+pub(crate) fn expire(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, Failure> {
+    for MaintenanceResult { name, messages: told } in
+        block_on(run_maintenance(ui, workspace, names, "expire"))??
     {
         ui.json(&json!({ "type": "expired", "name": name, "removed": told }))?;
         let removed = if told.is_empty() { "nothing".to_owned() } else { told.join(", ") };
@@ -57,9 +58,14 @@ pub(crate) fn expire(ui: &Ui, world: &World, names: &[&str]) -> Result<Exit, Fai
 ///
 /// The unit is started on every host, but only the repository host or the primary takes the backup;
 /// the others skip it. The backup continues if hacluster stops waiting.
-pub(crate) async fn run_backup(ui: &Ui, world: &World, names: &[&str], kind: &str) -> Result<(), Failure> {
-    let reached = connect_to_hosts(ui, world, names).await?;
-    require_repository_host(world, &reached)?;
+pub(crate) async fn run_backup(
+    ui: &Ui,
+    workspace: &Workspace,
+    names: &[&str],
+    kind: &str,
+) -> Result<(), Failure> {
+    let reached = connect_to_hosts(ui, workspace, names).await?;
+    require_repository_host(workspace, &reached)?;
     let hosts = LockedHosts::lock(&reached, "backup now").await?;
     for host in reached.keys() {
         let failed = |why: String| Failure::new(Reason::Host, format!("{host}: {why}"));
@@ -83,13 +89,13 @@ pub(crate) async fn run_backup(ui: &Ui, world: &World, names: &[&str], kind: &st
 /// backups.
 async fn run_maintenance(
     ui: &Ui,
-    world: &World,
+    workspace: &Workspace,
     names: &[&str],
     verb: &str,
 ) -> Result<Vec<MaintenanceResult>, Failure> {
     let mut results = Vec::new();
-    let reached = connect_to_hosts(ui, world, names).await?;
-    require_repository_host(world, &reached)?;
+    let reached = connect_to_hosts(ui, workspace, names).await?;
+    require_repository_host(workspace, &reached)?;
     for (host, link) in &reached {
         let task = BackupTask { host, label: &format!("backup {verb}") };
         let output = task.run(ui, link, &maintenance_script(verb)).await?;
@@ -106,8 +112,8 @@ async fn run_maintenance(
     Ok(results)
 }
 
-fn require_repository_host(world: &World, reached: &connect::HostConnections) -> Result<(), Failure> {
-    match repository_host(world).filter(|host| !reached.contains_key(host)) {
+fn require_repository_host(workspace: &Workspace, reached: &connect::HostConnections) -> Result<(), Failure> {
+    match repository_host(workspace).filter(|host| !reached.contains_key(host)) {
         Some(host) => Err(Failure::new(Reason::Unreachable, format!("backup host `{host}` is unreachable"))
             .hint(format!("check the connection with `hacluster ssh {host}`"))),
         None => Ok(()),
@@ -116,11 +122,11 @@ fn require_repository_host(world: &World, reached: &connect::HostConnections) ->
 
 async fn connect_to_hosts(
     ui: &Ui,
-    world: &World,
+    workspace: &Workspace,
     names: &[&str],
 ) -> Result<BTreeMap<String, Arc<Connection>>, Failure> {
     let reporter = Reporter::for_read_only(ui);
-    let reached = connect::connect_hosts(world, names, &reporter).await;
+    let reached = connect::connect_hosts(workspace, names, &reporter).await;
     reporter.finish();
     Ok(reached?.ok)
 }

@@ -14,27 +14,27 @@ use crate::facts::Needs;
 use crate::plan::ObservedState;
 use crate::resource::Kind;
 use crate::transport::Prober;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Probes the nodes, and then runs the guards. Unless `trusted` is set, guards run only on nodes where
 /// the first probe confirmed that write protection works.
 pub(crate) async fn observe(
-    world: &World,
+    workspace: &Workspace,
     reached: &HostResults<Prober>,
     trusted: bool,
     sink: &dyn EventSink,
 ) -> Result<ObservedState, Failure> {
-    let mut first = needs(&world.resources);
-    let untrusted = custom_queries(world);
+    let mut first = needs(&workspace.resources);
+    let untrusted = custom_queries(workspace);
     for (host, needs) in &mut first {
         needs.checks.clear();
         needs.queries.retain(|ask| trusted || !untrusted.contains(&ask.as_str()));
-        services::add_status_needs(world, host, needs, &|resource| {
-            trusted || resource.place.source.is_built_in
+        services::add_status_needs(workspace, host, needs, &|resource| {
+            trusted || resource.location.source.is_built_in
         });
     }
-    let mut observed = connect::observe(world, reached, &first, sink).await?;
-    let mut guards = guards(world, trusted);
+    let mut observed = connect::observe(workspace, reached, &first, sink).await?;
+    let mut guards = guards(workspace, trusted);
     guards.retain(|host, _| observed.facts.get(host).is_some_and(|facts| trusted || facts.is_protected));
     let guard_results = probe_all(&reached.ok, &guards, sink).await;
     observed.unreachable.extend(guard_results.failed);
@@ -44,9 +44,9 @@ pub(crate) async fn observe(
 
 /// Returns the live queries of custom playbooks. They are not trusted to be read-only, and in the
 /// sandbox they could not reach their service.
-fn custom_queries(world: &World) -> BTreeSet<&str> {
+fn custom_queries(workspace: &Workspace) -> BTreeSet<&str> {
     let mut queries = BTreeSet::new();
-    for resource in world.resources.iter().filter(|resource| !resource.place.source.is_built_in) {
+    for resource in workspace.resources.iter().filter(|resource| !resource.location.source.is_built_in) {
         if let Kind::Unit(unit) = &resource.kind {
             queries.extend(unit.live.iter().map(|live| &*live.command));
         }
@@ -56,11 +56,11 @@ fn custom_queries(world: &World) -> BTreeSet<&str> {
 
 /// Returns the sandboxed and unsandboxed guards of each node. A guard that opts out of the sandbox is
 /// skipped unless it is built-in or `trusted` is set.
-fn guards(world: &World, trusted: bool) -> BTreeMap<String, Needs> {
+fn guards(workspace: &Workspace, trusted: bool) -> BTreeMap<String, Needs> {
     let mut guards: BTreeMap<String, Needs> = BTreeMap::new();
-    for resource in &world.resources {
+    for resource in &workspace.resources {
         let Some((text, confined)) = resource.kind.manage().guard() else { continue };
-        let is_unsandboxed = trusted || (confined == Some(false) && resource.place.source.is_built_in);
+        let is_unsandboxed = trusted || (confined == Some(false) && resource.location.source.is_built_in);
         for host in &resource.hosts {
             let needs = guards.entry(host.clone()).or_default();
             if is_unsandboxed {

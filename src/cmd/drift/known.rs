@@ -27,8 +27,9 @@ pub(crate) fn separate_known_drift(
         .enumerate()
         .filter(|(_, known_drift)| !report.drift.iter().any(|drift| entry_matches(known_drift, drift)));
     let remark = |(index, known_drift): (usize, &KnownDrift)| {
-        let location =
-            inventory.place_of(&format!("drift.known[{index}]")).map(|place| format_location(&place));
+        let location = inventory
+            .location_of(&format!("drift.known[{index}]"))
+            .map(|location| format_location(&location));
         format!(
             "No drift matches the drift.known entry {}: remove it from {}",
             known_drift.resource,

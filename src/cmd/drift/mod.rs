@@ -33,9 +33,9 @@ use crate::redact::redact_value;
 use crate::report::ui::Ui;
 use crate::report::{Reporter, drift::DriftFinding, drift::DriftReport};
 use crate::resource::{Kind, Unit, parse_pending_action, parse_pending_reason};
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
-use crate::workspace::world::World;
 use messages::{describe_drift, describe_pending};
 use notify::Notifier;
 
@@ -127,34 +127,35 @@ enum DriftCheckOutcome {
 }
 
 /// A component that was never planned has no secrets yet, which must not stop the check.
-fn load(ui: &Ui, globals: &Globals, vault: SecretsAccess) -> Result<World, Failure> {
-    let mut world = tolerant_load::world(ui, globals, vault)?;
-    if let Some(name) = world.missing_component_secret() {
-        world.renderer = world.renderer_with(None);
-        world.secrets = None;
-        world.secrets_unavailable =
+fn load(ui: &Ui, globals: &Globals, secrets_access: SecretsAccess) -> Result<Workspace, Failure> {
+    let mut workspace = tolerant_load::workspace(ui, globals, secrets_access)?;
+    if let Some(name) = workspace.missing_component_secret() {
+        workspace.renderer = workspace.renderer_with(None);
+        workspace.secrets = None;
+        workspace.secrets_unavailable =
             Some(format!("the secret {name} does not exist yet; run `hacluster plan`"));
     }
-    Ok(world)
+    Ok(workspace)
 }
 
 fn check(
     ui: &Ui,
     globals: &Globals,
     args: &DriftCheckArgs,
-    vault: SecretsAccess,
+    secrets_access: SecretsAccess,
 ) -> Result<DriftCheckOutcome, Failure> {
     let start = Instant::now();
-    let mut world = load(ui, globals, vault)?;
-    let selection = world.select_with_aliases(ui, &args.select)?;
+    let mut workspace = load(ui, globals, secrets_access)?;
+    let selection = workspace.select_with_aliases(ui, &args.select)?;
     let reporter = Reporter::for_read_only(ui);
     let read = block_on(async {
-        let reached = connect::connect_probers_lazily(&world, &managed_host_names(&world), &reporter).await?;
-        let mut observed = guards::observe(&world, &reached, args.trust_guards, &reporter).await?;
+        let reached =
+            connect::connect_probers_lazily(&workspace, &managed_host_names(&workspace), &reporter).await?;
+        let mut observed = guards::observe(&workspace, &reached, args.trust_guards, &reporter).await?;
         connect::check_single_cluster(&observed)?;
-        add_and_probe_orphans(&mut world, &mut observed, &reached, false, &reporter).await?;
-        world.check_selection(&selection, observed.unreachable.keys())?;
-        let plan = world.planner().plan(&observed)?;
+        add_and_probe_orphans(&mut workspace, &mut observed, &reached, false, &reporter).await?;
+        workspace.check_selection(&selection, observed.unreachable.keys())?;
+        let plan = workspace.planner().plan(&observed)?;
         let contents = fetch_contents(&plan, &reached).await;
         Ok::<_, Failure>((observed, plan, contents))
     });
@@ -163,10 +164,10 @@ fn check(
     if let Some(run) = lock::run_in_progress(&observed) {
         return Ok(DriftCheckOutcome::Skipped { run, exit: reachability_exit(&observed) });
     }
-    world.check_secrets_current(&observed)?;
-    let mut report = assess_drift(&world, &plan, &observed, &contents, &selection);
+    workspace.check_secrets_current(&observed)?;
+    let mut report = assess_drift(&workspace, &plan, &observed, &contents, &selection);
     if selection.is_everything() {
-        report.unhealthy = status::build_status(&world, &observed).troubles;
+        report.unhealthy = status::build_status(&workspace, &observed).troubles;
     }
     report.seconds = start.elapsed().as_secs_f64();
     Ok(DriftCheckOutcome::Report(Box::new(report)))
@@ -185,26 +186,28 @@ pub(super) fn exit_status(report: &DriftReport) -> Exit {
 
 /// Builds the report by classifying each planned change as drift, pending or unreadable.
 pub(super) fn assess_drift(
-    world: &World,
+    workspace: &Workspace,
     plan: &Plan,
     observed: &ObservedState,
     contents: &FetchedContents,
     selection: &Selection,
 ) -> DriftReport {
-    let covers = |a: &&Assessment| selection.covers(&world.resources[a.index], &a.host);
+    let covers = |a: &&Assessment| selection.covers(&workspace.resources[a.index], &a.host);
     let resources = plan.assessments.iter().filter(covers).count();
-    let mut report = DriftReport { resources, ..report_without_findings(world, plan, observed, selection) };
-    let explainer = ChangeExplainer::new(world, observed);
+    let mut report =
+        DriftReport { resources, ..report_without_findings(workspace, plan, observed, selection) };
+    let explainer = ChangeExplainer::new(workspace, observed);
     // Skip unchanged resources, so that the large ledgers are only parsed if necessary.
     let is_unchanged = |a: &&Assessment| a.change.is_none() && !a.lacks_secrets;
     for assessment in plan.assessments.iter().filter(covers).filter(|a| !is_unchanged(a)) {
         let ledger = observed.ledger(&assessment.host);
         let drift = || DriftFinding {
-            diff: content_diff(world, contents, assessment),
-            ..finding(assessment, describe_drift(world, assessment, ledger), String::new())
+            diff: content_diff(workspace, contents, assessment),
+            ..finding(assessment, describe_drift(workspace, assessment, ledger), String::new())
         };
-        let pending =
-            || finding(assessment, describe_pending(world, assessment), explainer.reason(assessment, ledger));
+        let pending = || {
+            finding(assessment, describe_pending(workspace, assessment), explainer.reason(assessment, ledger))
+        };
         match drift_verdict(assessment, ledger) {
             DriftVerdict::InSync => {}
             DriftVerdict::Unreadable(why) => report.unreadable.push(finding(assessment, Vec::new(), why)),
@@ -216,30 +219,30 @@ pub(super) fn assess_drift(
             }
         }
     }
-    report.drift.extend(unmanaged_overrides(world, observed, selection));
-    report.pending.extend(interrupted_restarts(world, observed, selection));
+    report.drift.extend(unmanaged_overrides(workspace, observed, selection));
+    report.pending.extend(interrupted_restarts(workspace, observed, selection));
     report.pending.extend(outdated_services(plan, observed));
     let is_complete = selection.is_everything() && report.unreachable.is_empty();
     let today = Date::at(observed.view.now);
-    known::separate_known_drift(&mut report, &world.inventory, &observed.renames, &today, is_complete);
+    known::separate_known_drift(&mut report, &workspace.inventory, &observed.renames, &today, is_complete);
     report
 }
 
 /// Returns a report that has only the cluster name, the host count, the unreachable hosts and the remarks.
 fn report_without_findings(
-    world: &World,
+    workspace: &Workspace,
     plan: &Plan,
     observed: &ObservedState,
     selection: &Selection,
 ) -> DriftReport {
     let unreachable_hosts = observed.unreachable.clone().into_iter();
     DriftReport {
-        cluster: world.name().to_owned(),
+        cluster: workspace.name().to_owned(),
         unreachable: unreachable_hosts
-            .filter(|(host, _)| selection.affects_host(host, &world.resources))
+            .filter(|(host, _)| selection.affects_host(host, &workspace.resources))
             .collect(),
         hosts: observed.facts.len(),
-        remarks: remarks(world, plan, observed),
+        remarks: remarks(workspace, plan, observed),
         ..DriftReport::default()
     }
 }
@@ -249,11 +252,15 @@ fn finding(assessment: &Assessment, what: Vec<String>, why: String) -> DriftFind
 }
 
 /// Returns a finding for each unmanaged file that overrides a managed unit.
-fn unmanaged_overrides(world: &World, observed: &ObservedState, selection: &Selection) -> Vec<DriftFinding> {
-    let found = ownership::unmanaged_overrides(world, observed).into_iter();
-    let chosen = found.filter(|(index, host, _)| selection.covers(&world.resources[*index], host));
+fn unmanaged_overrides(
+    workspace: &Workspace,
+    observed: &ObservedState,
+    selection: &Selection,
+) -> Vec<DriftFinding> {
+    let found = ownership::unmanaged_overrides(workspace, observed).into_iter();
+    let chosen = found.filter(|(index, host, _)| selection.covers(&workspace.resources[*index], host));
     let to_finding = |(index, host, path): (usize, String, String)| DriftFinding {
-        id: world.resources[index].id.to_string(),
+        id: workspace.resources[index].id.to_string(),
         host,
         what: vec![format!("overridden by {path}, which hacluster does not manage")],
         why: ownership::override_advice(&path),
@@ -263,14 +270,18 @@ fn unmanaged_overrides(world: &World, observed: &ObservedState, selection: &Sele
 }
 
 /// Returns the restarts and reloads that an interrupted apply left pending.
-fn interrupted_restarts(world: &World, observed: &ObservedState, selection: &Selection) -> Vec<DriftFinding> {
+fn interrupted_restarts(
+    workspace: &Workspace,
+    observed: &ObservedState,
+    selection: &Selection,
+) -> Vec<DriftFinding> {
     let is_selected = |host: &str, unit: &str| {
         let is_same_unit = |resource: &&Resource| match &resource.kind {
             Kind::Unit(other) => resource.host() == Some(host) && other.full_name() == unit,
             _ => false,
         };
         selection.is_everything()
-            || world.resources.iter().filter(is_same_unit).any(|r| selection.covers(r, host))
+            || workspace.resources.iter().filter(is_same_unit).any(|r| selection.covers(r, host))
     };
     let of_host = |(host, facts): (&String, &crate::facts::Facts)| -> Vec<DriftFinding> {
         let to_finding = |(unit, action): (&String, &String)| DriftFinding {
@@ -304,14 +315,14 @@ fn outdated_services(plan: &Plan, observed: &ObservedState) -> impl Iterator<Ite
 }
 
 /// Returns notes on orphaned resources and on the limits of this check.
-fn remarks(world: &World, plan: &Plan, observed: &ObservedState) -> Vec<String> {
+fn remarks(workspace: &Workspace, plan: &Plan, observed: &ObservedState) -> Vec<String> {
     let mut remarks = describe_kept_orphans(plan);
     let without_secrets = plan.assessments.iter().filter(|assessment| assessment.lacks_secrets).count();
     if without_secrets > 0 {
-        let why = world.secrets_unavailable.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
+        let why = workspace.secrets_unavailable.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
         remarks.push(format!(
             "Without {}{why}, {} could only be compared with the last apply, so configuration changes may be missed",
-            world.secrets_path().display(),
+            workspace.secrets_path().display(),
             crate::report::text::pluralize(without_secrets, "resource")
         ));
     }

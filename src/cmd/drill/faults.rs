@@ -6,17 +6,17 @@ use clap::ValueEnum as _;
 
 use crate::cli::Fault;
 use crate::inventory::Host;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Returns the faults that apply to this cluster, the least disruptive first. `FillDisk` runs only
 /// on request, because other programs may share the disk.
-pub(crate) fn applicable_faults(world: &World) -> Vec<Fault> {
-    let Some(member) = world.hosts.iter().find(|host| host.has("patroni")) else { return Vec::new() };
-    let in_turn = world.inventory.etcd.last_man_standing;
+pub(crate) fn applicable_faults(workspace: &Workspace) -> Vec<Fault> {
+    let Some(member) = workspace.hosts.iter().find(|host| host.has("patroni")) else { return Vec::new() };
+    let in_turn = workspace.inventory.etcd.last_man_standing;
     let is_applicable = |fault: &Fault| match fault {
         Fault::FillDisk => false,
         Fault::IsolateSequentially if !in_turn => false,
-        fault => !fault_targets(world, member, *fault).is_empty(),
+        fault => !fault_targets(workspace, member, *fault).is_empty(),
     };
     let mut faults: Vec<Fault> = Fault::value_variants().iter().copied().filter(is_applicable).collect();
     faults.reverse();
@@ -24,8 +24,8 @@ pub(crate) fn applicable_faults(world: &World) -> Vec<Fault> {
 }
 
 /// Returns the hosts that a fault targets, or none if the fault does not apply to this cluster.
-pub(crate) fn fault_targets<'w>(world: &'w World, leader: &'w Host, fault: Fault) -> Vec<&'w Host> {
-    let with = |role: &'static str| world.hosts.iter().filter(move |host| host.has(role));
+pub(crate) fn fault_targets<'w>(workspace: &'w Workspace, leader: &'w Host, fault: Fault) -> Vec<&'w Host> {
+    let with = |role: &'static str| workspace.hosts.iter().filter(move |host| host.has(role));
     let members = || with("patroni");
     let standbys = || members().filter(|host| host.name != leader.name);
     let nas = |nas: bool| members().filter(move |host| host.is_nas == nas);
@@ -39,7 +39,7 @@ pub(crate) fn fault_targets<'w>(world: &'w World, leader: &'w Host, fault: Fault
         Fault::IsolateSequentially if nas(true).next().is_some() => nas(false).collect(),
         Fault::IsolateSequentially => Vec::new(),
         Fault::CorruptBackup => {
-            let backup_host = &world.inventory.context()["backup"]["host"];
+            let backup_host = &workspace.inventory.context()["backup"]["host"];
             with("backup").filter(|host| backup_host == &host.name).collect()
         }
         Fault::RestorePitr => with("backup")
@@ -65,7 +65,7 @@ mod tests {
     use super::*;
     use crate::cmd::tests::load_workspace;
 
-    fn world(text: &str) -> World {
+    fn workspace(text: &str) -> Workspace {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.toml");
         std::fs::write(&file, text).unwrap();
@@ -74,13 +74,13 @@ mod tests {
 
     #[test]
     fn only_faults_that_apply_to_the_cluster_are_listed() {
-        let two = applicable_faults(&world(include_str!("../../../inventories/lab.toml")));
+        let two = applicable_faults(&workspace(include_str!("../../../inventories/lab.toml")));
         assert!(two.contains(&Fault::IsolateNas) && two.contains(&Fault::WipeStandby));
         assert!(!two.contains(&Fault::IsolateSequentially) && !two.contains(&Fault::FillDisk), "{two:?}");
         assert!(!two.contains(&Fault::RestorePitr), "it has no backups: {two:?}");
         let backed = include_str!("../../../inventories/lab.toml")
             .replace("[backup]\nenabled = false", "[backup]\nhost = \"nas\"");
-        let backed = world(&backed);
+        let backed = workspace(&backed);
         let hits = |fault| {
             fault_targets(&backed, &backed.hosts[0], fault)
                 .iter()
@@ -91,7 +91,7 @@ mod tests {
             (hits(Fault::CorruptBackup), hits(Fault::RestorePitr)),
             (vec!["nas".into()], vec!["node3".into()])
         );
-        let one = applicable_faults(&world(
+        let one = applicable_faults(&workspace(
             "[cluster]\nname = \"one\"\nha = false\n[network]\nsubnet = \"192.168.15.0/24\"\n[[node]]\nname = \"a\"\naddress = \"192.168.15.101\"\n[postgres]\n",
         ));
         assert!(!one.contains(&Fault::IsolateNas) && !one.contains(&Fault::WipeStandby), "{one:?}");

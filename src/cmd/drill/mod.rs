@@ -22,8 +22,8 @@ use crate::group::GroupId;
 use crate::inventory::Host;
 use crate::report::drill::{self as report, DrillCheck, DrillReport, DrillTimeline};
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 use scenario::DrillScenario;
 
 /// The timeout for one command on a host.
@@ -36,14 +36,14 @@ const FIRST: f64 = 60.0;
 const RECOVERY_TIMEOUT_SECONDS: f64 = 1200.0;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &DrillArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::IfReadable)?;
+    let workspace = Workspace::load(globals, SecretsAccess::IfReadable)?;
     let faults = match args.fault {
         FaultSelection::One(fault) => vec![fault],
-        FaultSelection::All => faults::applicable_faults(&world),
+        FaultSelection::All => faults::applicable_faults(&workspace),
     };
     let mut drills = Vec::new();
     for fault in faults {
-        let drill = block_on(run_drill(ui, &world, fault, args.confirm.as_deref()))??;
+        let drill = block_on(run_drill(ui, &workspace, fault, args.confirm.as_deref()))??;
         for line in drill.json() {
             ui.json(&line)?;
         }
@@ -61,15 +61,15 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DrillArgs) -> Result<Exit, 
 
 async fn run_drill(
     ui: &Ui,
-    world: &World,
+    workspace: &Workspace,
     fault: Fault,
     confirm: Option<&str>,
 ) -> Result<DrillReport, Failure> {
     let (reached, observed) =
-        connect::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
-    let scenario = DrillScenario::new(world, &observed, fault)?;
+        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+    let scenario = DrillScenario::new(workspace, &observed, fault)?;
     ui.print(&scenario.describe())?;
-    consent::confirm_cluster_name(ui, world.name(), confirm)?;
+    consent::confirm_cluster_name(ui, workspace.name(), confirm)?;
     let hosts = UnlockedHosts { links: reached.ok, command: "drill" };
     // Do not hold the lock during the drill: the service that repairs the etcd quorum waits while a
     // host is locked.
@@ -82,23 +82,23 @@ async fn run_drill(
         )
         .await?;
     let mut members = hosts.links.clone();
-    members.retain(|name, _| world.hosts.iter().any(|host| &host.name == name && host.has("patroni")));
-    let (listener, witness) = (Listener::default(), drill::witness_script(&dsn::superuser_url(world)));
+    members.retain(|name, _| workspace.hosts.iter().any(|host| &host.name == name && host.has("patroni")));
+    let (listener, witness) = (Listener::default(), drill::witness_script(&dsn::superuser_url(workspace)));
     let outcome = tokio::select! {
         () = listener.listen(&members, &witness) => Err(Failure::new(Reason::Internal, "no PostgreSQL member is reachable to run test writes")),
         result = inject_fault(ui, &hosts, &listener, &scenario) => result,
     }?;
     Ok(DrillReport {
-        cluster: world.name().to_owned(),
+        cluster: workspace.name().to_owned(),
         fault: fault.name(),
         affected_hosts: scenario.target_names(),
         fault_time: outcome.injected_at,
         has_recovered: outcome.has_recovered,
         check: outcome.proof,
         timeline: DrillTimeline::from_lines(&listener.lines(), listener.elapsed_seconds()),
-        rows: surviving_rows(ui, world).await?,
+        rows: surviving_rows(ui, workspace).await?,
         expected_downtime: scenario.max_downtime,
-        is_synchronous: world.inventory.postgres.synchronous,
+        is_synchronous: workspace.inventory.postgres.synchronous,
     })
 }
 
@@ -166,15 +166,15 @@ async fn wait_until_stable(listener: &Listener, within: f64) -> bool {
 }
 
 /// Returns the numbers of the drill's rows that exist on the current primary.
-async fn surviving_rows(ui: &Ui, world: &World) -> Result<HashSet<u64>, Failure> {
+async fn surviving_rows(ui: &Ui, workspace: &Workspace) -> Result<HashSet<u64>, Failure> {
     let (reached, observed) =
-        connect::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
+        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     let link = leader.as_ref().and_then(|leader| reached.ok.get(leader));
     let link = link.ok_or_else(|| Failure::new(Reason::Host, "PostgreSQL has no primary after the drill"))?;
     let output = link
         .run(
-            &drill::sql_command(drill::READ_AND_DROP_TABLE_SQL, world.inventory.postgres.port),
+            &drill::sql_command(drill::READ_AND_DROP_TABLE_SQL, workspace.inventory.postgres.port),
             COMMAND_TIMEOUT,
             None,
         )

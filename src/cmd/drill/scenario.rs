@@ -9,7 +9,7 @@ use crate::error::{Failure, Reason};
 use crate::group::GroupId;
 use crate::inventory::Host;
 use crate::plan::ObservedState;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The write downtime, in seconds, that is allowed for a fault that causes no failover.
 const NO_FAILOVER_DOWNTIME_SECONDS: u32 = 5;
@@ -19,7 +19,7 @@ const STAGGER_SECONDS: u32 = 120;
 
 #[derive(Debug)]
 pub(crate) struct DrillScenario<'w> {
-    world: &'w World,
+    workspace: &'w Workspace,
     pub(crate) fault: Fault,
     pub(crate) leader: &'w Host,
     /// The hosts that the fault is injected into.
@@ -35,16 +35,20 @@ pub(crate) struct DrillScenario<'w> {
 
 impl<'w> DrillScenario<'w> {
     /// Prepares a drill. Fails if the cluster is unhealthy or the fault does not apply to it.
-    pub(crate) fn new(world: &'w World, observed: &ObservedState, fault: Fault) -> Result<Self, Failure> {
-        let members: Vec<&Host> = world.hosts.iter().filter(|host| host.has("patroni")).collect();
+    pub(crate) fn new(
+        workspace: &'w Workspace,
+        observed: &ObservedState,
+        fault: Fault,
+    ) -> Result<Self, Failure> {
+        let members: Vec<&Host> = workspace.hosts.iter().filter(|host| host.has("patroni")).collect();
         let leader = primary_of_healthy_cluster(&members, observed)?;
-        let targets = faults::fault_targets(world, leader, fault);
+        let targets = faults::fault_targets(workspace, leader, fault);
         if targets.is_empty() {
             let message =
                 format!("cannot run this drill: the cluster has no {}", faults::missing_prerequisite(fault));
             return Err(Failure::new(Reason::Usage, message));
         }
-        let worst = losses::max_downtime_seconds(&world.inventory);
+        let worst = losses::max_downtime_seconds(&workspace.inventory);
         let stagger = if fault == Fault::IsolateSequentially { STAGGER_SECONDS } else { 0 };
         let max_downtime = match fault {
             Fault::PauseEtcd
@@ -52,12 +56,12 @@ impl<'w> DrillScenario<'w> {
             | Fault::CutInternet
             | Fault::CorruptBackup
             | Fault::RestorePitr => Some(NO_FAILOVER_DOWNTIME_SECONDS),
-            Fault::IsolateSequentially => world.inventory.etcd.last_man_standing.then_some(worst),
+            Fault::IsolateSequentially => workspace.inventory.etcd.last_man_standing.then_some(worst),
             // PostgreSQL stops only when it needs a new WAL segment.
             Fault::FillDisk => Some(2 * worst),
-            _ => stays_writable(world, leader, &targets).then_some(worst),
+            _ => stays_writable(workspace, leader, &targets).then_some(worst),
         };
-        Ok(Self { world, fault, leader, targets, max_downtime, duration: 2 * worst, stagger })
+        Ok(Self { workspace, fault, leader, targets, max_downtime, duration: 2 * worst, stagger })
     }
 
     pub(crate) fn target_names(&self) -> Vec<String> {
@@ -107,7 +111,7 @@ impl<'w> DrillScenario<'w> {
     /// Returns the script that injects the fault on the target at `index`, or `None` for a backup
     /// drill.
     pub(crate) fn fault_script(&self, index: usize) -> Option<String> {
-        let (host, inventory) = (self.targets[index], &self.world.inventory);
+        let (host, inventory) = (self.targets[index], &self.workspace.inventory);
         Some(match self.fault {
             Fault::KillLeader | Fault::KillTwo | Fault::PowerCut => drill::POWER_CUT_COMMAND.to_owned(),
             Fault::IsolateLeader | Fault::IsolateNas | Fault::IsolateSequentially => {
@@ -123,17 +127,17 @@ impl<'w> DrillScenario<'w> {
     }
 
     pub(crate) fn port(&self) -> u16 {
-        self.world.inventory.postgres.port
+        self.workspace.inventory.postgres.port
     }
 
     /// Returns the path of the backup repository on the backup host, and the stanza name.
     pub(crate) fn repository_and_stanza(&self) -> (String, String) {
-        let dir = self.world.inventory.context()["backup"]["path"].as_str().map(str::to_owned);
-        (dir.unwrap_or_default(), self.world.name().to_owned())
+        let dir = self.workspace.inventory.context()["backup"]["path"].as_str().map(str::to_owned);
+        (dir.unwrap_or_default(), self.workspace.name().to_owned())
     }
 
     fn data_dir(&self) -> String {
-        self.world.inventory.postgres.data.as_deref().unwrap_or_default().to_owned()
+        self.workspace.inventory.postgres.data.as_deref().unwrap_or_default().to_owned()
     }
 
     /// Returns the seconds for which the target at `index` stays isolated. All targets return at
@@ -154,12 +158,12 @@ impl<'w> DrillScenario<'w> {
 }
 
 /// Returns whether the cluster accepts writes while the `targets` are down.
-fn stays_writable(world: &World, leader: &Host, targets: &[&Host]) -> bool {
+fn stays_writable(workspace: &Workspace, leader: &Host, targets: &[&Host]) -> bool {
     let names: Vec<&str> = targets.iter().map(|host| host.name.as_str()).collect();
     let is_down = |host: &Host| names.contains(&host.name.as_str());
-    let has_primary = !is_down(leader) || losses::has_primary_without(&world.inventory, &names);
-    let is_restricted = losses::synchronous_restriction_without(&world.inventory, &names).is_some();
-    world.inventory.votes().survives(&names) && has_primary && !is_restricted
+    let has_primary = !is_down(leader) || losses::has_primary_without(&workspace.inventory, &names);
+    let is_restricted = losses::synchronous_restriction_without(&workspace.inventory, &names).is_some();
+    workspace.inventory.votes().survives(&names) && has_primary && !is_restricted
 }
 
 /// Returns the primary, or an error unless all members are healthy.
@@ -198,10 +202,10 @@ mod tests {
 
     /// Returns a cluster with node2 as the primary, in which the members in `unhealthy` are still
     /// starting.
-    fn observed(world: &World, unhealthy: &[&str]) -> ObservedState {
+    fn observed(workspace: &Workspace, unhealthy: &[&str]) -> ObservedState {
         let role = |host: &Host| if host.name == "node2" { "leader" } else { "replica" };
         let row = |host: &Host| json!({ "name": host.name, "role": role(host), "state": "running", "timeline": 1, "lag": 0 });
-        let cluster = json!({ "members": world.hosts.iter().map(row).collect::<Vec<_>>() });
+        let cluster = json!({ "members": workspace.hosts.iter().map(row).collect::<Vec<_>>() });
         let facts = |host: &Host| {
             let state = if unhealthy.contains(&host.name.as_str()) { "starting" } else { "running" };
             let member = json!({
@@ -218,10 +222,10 @@ mod tests {
             facts.services.patroni = Some(Fact::Present(fact));
             (host.name.clone(), facts)
         };
-        ObservedState::new(world.hosts.iter().map(facts).collect(), BTreeMap::new(), 1)
+        ObservedState::new(workspace.hosts.iter().map(facts).collect(), BTreeMap::new(), 1)
     }
 
-    fn world(text: &str) -> World {
+    fn workspace(text: &str) -> Workspace {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.toml");
         std::fs::write(&file, text).unwrap();
@@ -232,10 +236,10 @@ mod tests {
 
     #[test]
     fn each_fault_targets_the_expected_hosts() {
-        let world = world(LAB);
-        let observed = observed(&world, &[]);
+        let workspace = workspace(LAB);
+        let observed = observed(&workspace, &[]);
         let hit = |fault| {
-            let scenario = DrillScenario::new(&world, &observed, fault).unwrap();
+            let scenario = DrillScenario::new(&workspace, &observed, fault).unwrap();
             (scenario.target_names().join(" "), scenario.max_downtime)
         };
         assert_eq!(hit(Fault::KillLeader), ("node2".to_owned(), Some(31)));
@@ -246,15 +250,15 @@ mod tests {
 
     #[test]
     fn a_drill_requires_a_healthy_cluster() {
-        let world = world(LAB);
+        let workspace = workspace(LAB);
         let refused =
-            DrillScenario::new(&world, &observed(&world, &["node3"]), Fault::KillLeader).unwrap_err();
+            DrillScenario::new(&workspace, &observed(&workspace, &["node3"]), Fault::KillLeader).unwrap_err();
         assert_eq!(
             refused.message,
             "cannot start the drill: PostgreSQL on node3 is unhealthy; nothing was changed"
         );
         let refused =
-            DrillScenario::new(&world, &observed(&world, &["node2"]), Fault::KillLeader).unwrap_err();
+            DrillScenario::new(&workspace, &observed(&workspace, &["node2"]), Fault::KillLeader).unwrap_err();
         assert_eq!(refused.reason, Reason::Unsafe);
     }
 }

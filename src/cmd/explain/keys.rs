@@ -11,9 +11,9 @@ use crate::error::{Exit, Failure, Reason};
 use crate::inventory::{Catalog, Key, Schema, nearest};
 use crate::report::ui::Ui;
 use crate::span::SourceLocation;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::user_files;
-use crate::workspace::world::World;
 
 /// Prints the documentation of one inventory key, or of all keys in a table.
 pub(crate) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> Result<Exit, Failure> {
@@ -48,7 +48,7 @@ pub(crate) fn explain_key_or_table(ui: &Ui, globals: &Globals, topic: &str) -> R
     }
     // The key reference must also work if the inventory is missing or invalid.
     if table.is_some()
-        && let Ok(loaded) = World::load(globals, SecretsAccess::Skip)
+        && let Ok(loaded) = Workspace::load(globals, SecretsAccess::Skip)
     {
         print_manual_steps(ui, &loaded, topic)?;
     }
@@ -64,13 +64,14 @@ fn current_key(ui: &Ui, catalog: &Catalog, word: &str) -> String {
 }
 
 /// Prints the manual steps of a component, rendered with the inventory's values.
-fn print_manual_steps(ui: &Ui, world: &World, table: &str) -> Result<(), Failure> {
-    let Some(playbook) = world.playbooks.iter().find(|playbook| playbook.name == table) else {
+fn print_manual_steps(ui: &Ui, workspace: &Workspace, table: &str) -> Result<(), Failure> {
+    let Some(playbook) = workspace.playbooks.iter().find(|playbook| playbook.name == table) else {
         return Ok(());
     };
     let Some((text, span)) = &playbook.manual_steps else { return Ok(()) };
     let location = SourceLocation { source: Arc::clone(&playbook.source), span: span.clone() };
-    let text = world.renderer.line(text, &location, &Value::from(Serde(world.inventory.context())))?;
+    let text =
+        workspace.renderer.line(text, &location, &Value::from(Serde(workspace.inventory.context())))?;
     if !text.trim().is_empty() {
         ui.json(&json!({ "type": "by_hand", "table": table, "text": text }))?;
         ui.print(&format!("\n{text}"))?;

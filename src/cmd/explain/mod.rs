@@ -13,8 +13,8 @@ use crate::registry::sections::{LOSSES, outcomes_without};
 use crate::report::faults::FaultsReport;
 use crate::report::host_loss::HostLossReport;
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit, Failure> {
     if (args.html.is_some() || !args.without.is_empty()) && args.topic != Topic::Faults {
@@ -29,10 +29,10 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit
         ui.print(&format!("{code}: {rule}\n"))?;
         return Ok(Exit::Clean);
     }
-    let world = World::load(globals, SecretsAccess::Skip)?;
-    let faults = fault_tolerance(&world);
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    let faults = fault_tolerance(&workspace);
     if !args.without.is_empty() {
-        return explain_host_loss(ui, &world, &faults, &args.without);
+        return explain_host_loss(ui, &workspace, &faults, &args.without);
     }
     if let Some(path) = &args.html {
         html_file::write_html(&faults.html(&html_file::current_time_text())?, path)?;
@@ -44,28 +44,28 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ExplainArgs) -> Result<Exit
     Ok(Exit::Clean)
 }
 
-fn fault_tolerance(world: &World) -> FaultsReport {
+fn fault_tolerance(workspace: &Workspace) -> FaultsReport {
     FaultsReport {
-        cluster: world.name().to_owned(),
-        components: LOSSES.iter().filter_map(|losses| losses(&world.inventory)).collect(),
-        services: services::placements(world),
+        cluster: workspace.name().to_owned(),
+        components: LOSSES.iter().filter_map(|losses| losses(&workspace.inventory)).collect(),
+        services: services::placements(workspace),
     }
 }
 
 /// Prints what happens to each component if the hosts in `names` are lost.
 fn explain_host_loss(
     ui: &Ui,
-    world: &World,
+    workspace: &Workspace,
     faults: &FaultsReport,
     names: &[String],
 ) -> Result<Exit, Failure> {
-    let known: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    let known: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
     if let Some(name) = names.iter().find(|name| !known.contains(&name.as_str())) {
         let failure = Failure::new(Reason::Usage, format!("the inventory has no node \"{name}\""));
         return Err(failure.hint(format!("known nodes: {}", known.join(", "))));
     }
     let hosts: Vec<&str> = names.iter().map(String::as_str).collect();
-    let lost = HostLossReport { faults, outcomes: outcomes_without(&world.inventory, &hosts), hosts };
+    let lost = HostLossReport { faults, outcomes: outcomes_without(&workspace.inventory, &hosts), hosts };
     for line in lost.json() {
         ui.json(&line)?;
     }
@@ -85,14 +85,14 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("cluster.toml");
         std::fs::write(&file, include_str!("../../../inventories/lab.toml")).unwrap();
-        let world = load_workspace(file);
-        let faults = fault_tolerance(&world);
+        let workspace = load_workspace(file);
+        let faults = fault_tolerance(&workspace);
         let votes = [("node1", 1), ("node2", 1), ("node3", 1), ("nas", 2)];
         for set in 1..16_usize {
             let is_lost = |at: usize| set & (1 << at) != 0;
             let hosts: Vec<&str> = (0..4).filter(|at| is_lost(*at)).map(|at| votes[at].0).collect();
             let left: i32 = (0..4).filter(|at| !is_lost(*at)).map(|at| votes[at].1).sum();
-            let outcomes = outcomes_without(&world.inventory, &hosts);
+            let outcomes = outcomes_without(&workspace.inventory, &hosts);
             let rows = HostLossReport { faults: &faults, hosts: hosts.clone(), outcomes }.json();
             let outcome_of =
                 |what: &str| rows.iter().find(|row| row["what"] == what).unwrap()["then"].clone();

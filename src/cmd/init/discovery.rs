@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 
 use crate::cmd::block_on;
 use crate::component::patroni::operations::discovery;
-use crate::component::postgres::config::existing::Found;
+use crate::component::postgres::config::existing::ExistingSettings;
 use crate::connection::connect;
 use crate::error::{Failure, Reason};
 use crate::exec::probe_all;
@@ -15,7 +15,7 @@ use crate::inventory::{Cidr, InventoryDraft};
 use crate::release::OsRelease;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 const NETWORK_PROBE: &str = "ip -o -4 addr show; ip -4 route show default";
 /// The last octets that are tried first for the VIP, because DHCP servers rarely assign them.
@@ -34,17 +34,17 @@ struct HostInfo {
 /// Probes the machines, records their network and a free VIP in `draft`, and returns their facts.
 pub(crate) fn discover(
     ui: &Ui,
-    world: &World,
+    workspace: &Workspace,
     draft: &mut InventoryDraft,
 ) -> Result<BTreeMap<String, Facts>, Failure> {
-    let names: Vec<&str> = world.hosts.iter().map(|host| host.name.as_str()).collect();
+    let names: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
     let needs =
         Needs { queries: [NETWORK_PROBE.to_owned(), discovery::probe_script()].into(), ..Needs::default() };
     let needs = names.iter().map(|name| ((*name).to_owned(), needs.clone())).collect();
     let reporter = Reporter::for_read_only(ui);
     let result = block_on(async {
-        let reached = connect::connect_probers(world, &names, &reporter).await?;
-        let observed = connect::observe(world, &reached, &needs, &reporter).await?;
+        let reached = connect::connect_probers(workspace, &names, &reporter).await?;
+        let observed = connect::observe(workspace, &reached, &needs, &reporter).await?;
         if let Some(failed_host) = observed.unreachable.values().next() {
             let failure =
                 Failure::new(Reason::Unreachable, "cannot probe all nodes: the inventory was not written");
@@ -99,7 +99,7 @@ fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -
 }
 
 /// Returns the primary of a Patroni cluster that already runs on the machines, if there is one.
-fn find_existing_primary(facts: &BTreeMap<String, Facts>) -> Result<Option<Found>, Failure> {
+fn find_existing_primary(facts: &BTreeMap<String, Facts>) -> Result<Option<ExistingSettings>, Failure> {
     let query = discovery::probe_script();
     let mut members = Vec::new();
     for (host, facts) in facts {

@@ -19,9 +19,9 @@ use crate::inventory::{Cidr, InventoryDraft, Machine, Major};
 use crate::replace::parent_dir;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::operator_key;
 use crate::workspace::recovery_key::RecoveryKey;
-use crate::workspace::world::World;
 
 /// The `.gitignore` entry that keeps unencrypted secrets out of git.
 const GITIGNORE_ENTRY: &str = "secrets.toml\n";
@@ -40,13 +40,13 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &InitArgs) -> Result<Exit, F
     check_addresses(&machines, args)?;
     let mut draft = initial_draft(file, args, &machines);
     check_recovery_recipient(&draft)?;
-    let world = World::from_draft(globals, &draft)?;
+    let workspace = Workspace::from_draft(globals, &draft)?;
     let names = draft.all().map(|machine| machine.name.clone()).collect();
-    if hosts::trust(ui, &world, &crate::cli::TrustArgs { nodes: names, ..args.trust() })? != Exit::Clean {
+    if hosts::trust(ui, &workspace, &crate::cli::TrustArgs { nodes: names, ..args.trust() })? != Exit::Clean {
         let message = "some nodes are unreachable: the inventory was not written";
         return Err(Failure::new(Reason::Unreachable, message));
     }
-    let facts = discovery::discover(ui, &world, &mut draft)?;
+    let facts = discovery::discover(ui, &workspace, &mut draft)?;
     let table = apply_hostnames(&mut draft, &facts);
     if let (Some(found), None) = (&draft.found, &args.name) {
         draft.cluster = Some(found.scope.clone()).filter(|name| is_valid_name(name)).unwrap_or(draft.cluster);

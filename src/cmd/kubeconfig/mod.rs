@@ -17,18 +17,19 @@ use crate::plan::ObservedState;
 use crate::replace::replace_file;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &KubeconfigArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Skip)?;
-    let servers: Vec<&Host> = world.hosts.iter().filter(|host| host.has("k3s")).collect();
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    let servers: Vec<&Host> = workspace.hosts.iter().filter(|host| host.has("k3s")).collect();
     if servers.is_empty() {
         let message = format!("Kubernetes is not configured in {}", globals.file.display());
         return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable it"));
     }
-    let name = args.context.as_deref().unwrap_or(world.name());
-    let text = build_kubeconfig(&world, &servers, name, &read_server_kubeconfigs(ui, &world, &servers)?)?;
+    let name = args.context.as_deref().unwrap_or(workspace.name());
+    let text =
+        build_kubeconfig(&workspace, &servers, name, &read_server_kubeconfigs(ui, &workspace, &servers)?)?;
     if args.merge {
         let path = kubectl::default_kubeconfig_path();
         write_kubeconfig(ui, &path, &kubectl::merge_kubeconfig("kubectl", &path, &text)?)?;
@@ -43,14 +44,18 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &KubeconfigArgs) -> Result<E
     Ok(Exit::Clean)
 }
 
-fn read_server_kubeconfigs(ui: &Ui, world: &World, servers: &[&Host]) -> Result<ObservedState, Failure> {
+fn read_server_kubeconfigs(
+    ui: &Ui,
+    workspace: &Workspace,
+    servers: &[&Host],
+) -> Result<ObservedState, Failure> {
     let names: Vec<&str> = servers.iter().map(|host| host.name.as_str()).collect();
     let needs = Needs { contents: [PATH.to_owned()].into(), ..Needs::default() };
     let needs = names.iter().map(|name| ((*name).to_owned(), needs.clone())).collect();
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
-        let reached = connect::connect_probers(world, &names, &reporter).await?;
-        connect::observe(world, &reached, &needs, &reporter).await
+        let reached = connect::connect_probers(workspace, &names, &reporter).await?;
+        connect::observe(workspace, &reached, &needs, &reporter).await
     });
     reporter.finish();
     observed?
@@ -59,7 +64,7 @@ fn read_server_kubeconfigs(ui: &Ui, world: &World, servers: &[&Host]) -> Result<
 /// Returns the kubeconfig for this machine. Any server's file will do, because all servers share
 /// one CA.
 fn build_kubeconfig(
-    world: &World,
+    workspace: &Workspace,
     servers: &[&Host],
     name: &str,
     observed: &ObservedState,
@@ -72,8 +77,8 @@ fn build_kubeconfig(
         let message = format!("no reachable K3s server has {PATH}");
         return Err(Failure::new(Reason::Usage, message).hint("run `hacluster apply` to install K3s"));
     };
-    let address = world.inventory.vip.kubernetes.unwrap_or(address);
-    let url = format!("https://{address}:{}", world.inventory.k3s.port);
+    let address = workspace.inventory.vip.kubernetes.unwrap_or(address);
+    let url = format!("https://{address}:{}", workspace.inventory.k3s.port);
     Ok(for_remote_use(&config, name, &url))
 }
 

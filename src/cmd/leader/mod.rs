@@ -16,9 +16,9 @@ use crate::group::{GroupId, Handover};
 use crate::plan::ObservedState;
 use crate::report::ui::Ui;
 use crate::shell::quote;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
-use crate::workspace::world::World;
 
 /// The timeout of a request. A switchover takes seconds, but `reinit` copies all the data.
 const REQUEST_TIMEOUT: Duration = Duration::from_hours(48);
@@ -46,27 +46,27 @@ pub(super) fn run(ui: &Ui, globals: &Globals, action: LeaderAction<'_>) -> Resul
 }
 
 fn execute(ui: &Ui, globals: &Globals, action: LeaderAction<'_>, is_approved: bool) -> Result<Exit, Failure> {
-    let world = tolerant_load::world(ui, globals, SecretsAccess::IfReadable)?;
-    block_on(send_request(ui, &world, action, is_approved))??;
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::IfReadable)?;
+    block_on(send_request(ui, &workspace, action, is_approved))??;
     Ok(Exit::Clean)
 }
 
 async fn send_request(
     ui: &Ui,
-    world: &World,
+    workspace: &Workspace,
     action: LeaderAction<'_>,
     is_approved: bool,
 ) -> Result<(), Failure> {
-    let needs = status::group_needs(world);
-    let (reached, observed) = connect::connect_and_observe_all(ui, world, &needs).await?;
+    let needs = status::group_needs(workspace);
+    let (reached, observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
     // Maintenance mode must work without a leader, because the user may have stopped it manually.
     let member =
-        || world.hosts.iter().find(|host| host.has("patroni") && reached.ok.contains_key(&host.name));
+        || workspace.hosts.iter().find(|host| host.has("patroni") && reached.ok.contains_key(&host.name));
     let fallback =
         matches!(action, LeaderAction::Maintenance(..)).then(member).flatten().map(|host| host.name.clone());
     let leader = leader.or(fallback).ok_or_else(|| unsafe_state_error("PostgreSQL has no primary"))?;
-    let request = action.to_request(world, &observed, &leader)?;
+    let request = action.to_request(workspace, &observed, &leader)?;
     // Patroni rejects the request if the roles change while the question is open.
     if let Some(question) = request.question.as_deref().filter(|_| !is_approved) {
         consent::confirm_if_interactive(ui, question)?;
@@ -90,7 +90,7 @@ async fn send_request(
         return Err(failed(&last.map_or_else(|| output.redacted_error_text(), str::to_owned)));
     }
     if let LeaderAction::Maintenance(command) = action {
-        let members = world.hosts.iter().filter(|host| host.has("patroni"));
+        let members = workspace.hosts.iter().filter(|host| host.has("patroni"));
         let members = members.map(|host| host.name.as_str()).filter(|name| reached.ok.contains_key(*name));
         maintenance_timer::reset_resume_timers(&hosts, members, command).await.map_err(|why| failed(&why))?;
     }
@@ -142,31 +142,31 @@ impl PatroniRequest {
 impl LeaderAction<'_> {
     fn to_request(
         self,
-        world: &World,
+        workspace: &Workspace,
         observed: &ObservedState,
         leader: &str,
     ) -> Result<PatroniRequest, Failure> {
         let require_replica = |name: &str| {
-            world.check_hosts([&name.to_owned()])?;
+            workspace.check_hosts([&name.to_owned()])?;
             if name == leader { Err(unsafe_state_error(&format!("{name} is the primary"))) } else { Ok(()) }
         };
         Ok(match self {
             Self::Switchover(to) => {
                 to.map_or(Ok(()), require_replica)?;
-                switchover_request(world, observed, leader, to)?
+                switchover_request(workspace, observed, leader, to)?
             }
             Self::Restart(name) => {
-                world.check_hosts([&name.to_owned()])?;
-                let call = format!("restart {} {} --force", quote(world.name()), quote(name));
+                workspace.check_hosts([&name.to_owned()])?;
+                let call = format!("restart {} {} --force", quote(workspace.name()), quote(name));
                 PatroniRequest::patronictl("restart", &call, format!("Restarted PostgreSQL on {name}"))
             }
             Self::Reinit(name) => {
                 require_replica(name)?;
-                let call = format!("reinit {} {} --force --wait", quote(world.name()), quote(name));
+                let call = format!("reinit {} {} --force --wait", quote(workspace.name()), quote(name));
                 let question = Some(format!(
                     "This deletes the PostgreSQL data on {name} and copies it again from the primary, {leader}.\n\
                      Reinitialize {name} in cluster {}?",
-                    world.name()
+                    workspace.name()
                 ));
                 PatroniRequest {
                     question,
@@ -188,7 +188,7 @@ impl LeaderAction<'_> {
 
 /// Builds the request for a switchover to `to`, or to the best candidate.
 fn switchover_request(
-    world: &World,
+    workspace: &Workspace,
     observed: &ObservedState,
     leader: &str,
     to: Option<&str>,
@@ -206,9 +206,9 @@ fn switchover_request(
     let question = Some(format!(
         "Writes stop for about 1 s, and connections to {leader} are closed.\n\
          Switch the primary of cluster {} from {leader} to {to}?",
-        world.name()
+        workspace.name()
     ));
-    let script = switchover_script(world, observed, leader, &switchover_between(member(leader), to));
+    let script = switchover_script(workspace, observed, leader, &switchover_between(member(leader), to));
     Ok(PatroniRequest {
         command_name: "switchover",
         script,
@@ -222,10 +222,15 @@ fn switchover_request(
 ///
 /// The REST API is preferred, because patronictl takes a second to start while pooled clients are
 /// already paused. patronictl is the fallback, because it does not need the cluster's secrets.
-fn switchover_script(world: &World, observed: &ObservedState, leader: &str, wanted: &Handover) -> String {
-    let members = handover::group_resources(world, leader, None);
+fn switchover_script(
+    workspace: &Workspace,
+    observed: &ObservedState,
+    leader: &str,
+    wanted: &Handover,
+) -> String {
+    let members = handover::group_resources(workspace, leader, None);
     let (from, to) = (quote(&wanted.from), quote(&wanted.to));
-    handover::handover_script(world, &members, observed, GroupId::PATRONI, wanted).map_or_else(
+    handover::handover_script(workspace, &members, observed, GroupId::PATRONI, wanted).map_or_else(
         |_| patronictl(&format!("switchover --leader {from} --candidate {to} --force")),
         |script| script.expose().to_owned(),
     )
@@ -241,11 +246,12 @@ mod tests {
 
     #[test]
     fn switchover_uses_patronictl_only_without_secrets() {
-        let mut world = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
+        let mut workspace =
+            load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
         let wanted = switchover_between("node1".to_owned(), "node2".to_owned());
         let mut script_with = |secrets: Option<Secrets>| {
-            world.secrets = secrets.map(Arc::new);
-            switchover_script(&world, &ObservedState::default(), "node1", &wanted)
+            workspace.secrets = secrets.map(Arc::new);
+            switchover_script(&workspace, &ObservedState::default(), "node1", &wanted)
         };
         assert_eq!(script_with(None), patronictl("switchover --leader node1 --candidate node2 --force"));
         let direct = script_with(Some(Secrets::generate("cold", 1_790_000_000).unwrap()));

@@ -7,20 +7,20 @@ use crate::error::{Exit, Failure, Reason};
 use crate::exec::Retirement;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
-use crate::workspace::world::World;
 
 pub(crate) fn run(ui: &Ui, globals: &Globals, name: &str) -> Result<Exit, Failure> {
-    let world = tolerant_load::world(ui, globals, SecretsAccess::Required)?;
-    world.check_hosts([&name.to_owned()])?;
-    block_on(drain(ui, &world, name))??;
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Required)?;
+    workspace.check_hosts([&name.to_owned()])?;
+    block_on(drain(ui, &workspace, name))??;
     Ok(Exit::Clean)
 }
 
-async fn drain(ui: &Ui, world: &World, name: &str) -> Result<(), Failure> {
+async fn drain(ui: &Ui, workspace: &Workspace, name: &str) -> Result<(), Failure> {
     let reporter = Reporter::for_read_only(ui);
-    let leaving = remove::inspect_leaving_node(world, name, &reporter).await;
+    let leaving = remove::inspect_leaving_node(workspace, name, &reporter).await;
     reporter.finish();
     let mut leaving = leaving?;
     leaving.check_can_stop()?;
@@ -29,7 +29,7 @@ async fn drain(ui: &Ui, world: &World, name: &str) -> Result<(), Failure> {
     let retirement = Retirement::begin(&leaving.reached.ok, name, "node drain").await;
     let retirement = retirement?.ok_or_else(unreachable)?;
     ui.print(&leaving.describe_handovers())?;
-    leaving.hand_over(ui, world, &retirement).await?;
+    leaving.hand_over(ui, workspace, &retirement).await?;
     Ok(ui.print_success(&format!(
         "{name} has no leader role, and the cluster can run without it. You can restart it or shut it down.\n"
     ))?)

@@ -17,7 +17,7 @@ use crate::plan::ObservedState;
 use crate::report::ui::Ui;
 use crate::resource::{Kind, Script};
 use crate::transport::Connection;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// A node that is leaving service, with the observed state of the cluster.
 pub(crate) struct LeavingNode<'a> {
@@ -41,9 +41,9 @@ const MAX_POLLS: u32 = 120;
 ///
 /// If the node is no longer in the inventory, the resources of another node are copied, with `name`
 /// and `address` substituted.
-pub(crate) fn group_resources(world: &World, name: &str, address: Option<&str>) -> Vec<Resource> {
-    let known = world.hosts.iter().find(|host| host.name == name);
-    let Some(template) = known.or_else(|| world.hosts.iter().find(|host| !host.is_nas)) else {
+pub(crate) fn group_resources(workspace: &Workspace, name: &str, address: Option<&str>) -> Vec<Resource> {
+    let known = workspace.hosts.iter().find(|host| host.name == name);
+    let Some(template) = known.or_else(|| workspace.hosts.iter().find(|host| !host.is_nas)) else {
         return Vec::new();
     };
     let is_group_resource =
@@ -59,11 +59,11 @@ pub(crate) fn group_resources(world: &World, name: &str, address: Option<&str>) 
         }
         Some(copy)
     };
-    let resource = |node: &NodeIndex| match world.graph.dag[*node] {
-        GraphNode::Resource(index) => Some(&world.resources[index]),
+    let resource = |node: &NodeIndex| match workspace.graph.dag[*node] {
+        GraphNode::Resource(index) => Some(&workspace.resources[index]),
         _ => None,
     };
-    let of_host = world.graph.order.iter().rev().filter_map(resource).filter(is_group_resource);
+    let of_host = workspace.graph.order.iter().rev().filter_map(resource).filter(is_group_resource);
     of_host.filter(|r| !matches!(&r.kind, Kind::Unit(unit) if unit.masked)).filter_map(for_node).collect()
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn member_needs(members: &[Resource]) -> Needs {
 /// Returns the script that transfers the leadership of `group`, taken from the first of the
 /// leader's `members` that provides one.
 pub(crate) fn handover_script(
-    world: &World,
+    workspace: &Workspace,
     members: &[Resource],
     observed: &ObservedState,
     group: GroupId,
@@ -91,7 +91,7 @@ pub(crate) fn handover_script(
     let no_facts = Facts::default();
     let script_of = |resource: &Resource| {
         let facts = observed.facts.get(resource.host()?).unwrap_or(&no_facts);
-        let kind = resource.resolve(&world.renderer, world.secrets.as_deref(), facts, now()).ok()?;
+        let kind = resource.resolve(&workspace.renderer, workspace.secrets.as_deref(), facts, now()).ok()?;
         let is_leader = !matches!(&kind, Kind::EtcdMember(member) if member.name != handover.from);
         kind.manage().leader_transfer_script(&handover.from, &handover.to_id).filter(|_| is_leader)
     };
@@ -122,13 +122,13 @@ impl LeavingNode<'_> {
     pub(crate) async fn hand_over(
         &mut self,
         ui: &Ui,
-        world: &World,
+        workspace: &Workspace,
         retirement: &Retirement,
     ) -> Result<(), Failure> {
         for group in self.formed_groups() {
             let refused = |why: Refusal| self.refusal(&why.message);
             let Some(handover) = self.plan_handover(group).map_err(refused)? else { continue };
-            let script = handover_script(world, &self.members, &self.observed, group, &handover)?;
+            let script = handover_script(workspace, &self.members, &self.observed, group, &handover)?;
             for remark in retirement.announce_handover(group).await {
                 ui.print(&format!("{remark}\n"))?;
             }

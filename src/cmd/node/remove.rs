@@ -19,15 +19,20 @@ use crate::report::Reporter;
 use crate::report::sanitize::sanitize_line;
 use crate::report::ui::Ui;
 use crate::resource::Kind;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 pub(crate) fn run(ui: &Ui, globals: &Globals, args: &RemoveArgs) -> Result<Exit, Failure> {
-    let mut world = World::load(globals, SecretsAccess::Required)?;
-    let text = inventory_without_node(&world, &args.name)?;
-    block_on(retire_node(ui, &mut world, args))??;
+    let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    let text = inventory_without_node(&workspace, &args.name)?;
+    block_on(retire_node(ui, &mut workspace, args))??;
     if let Some(text) = text {
-        super::write_inventory(&world.inventory, &globals.file, &text, &format!("without {}", args.name))?;
+        super::write_inventory(
+            &workspace.inventory,
+            &globals.file,
+            &text,
+            &format!("without {}", args.name),
+        )?;
         ui.print(&format!("Removed {} from {}.\n\n", args.name, globals.file.display()))?;
     }
     apply::run(ui, globals, &ApplyArgs { auto_approve: args.auto_approve, ..ApplyArgs::default() })
@@ -36,33 +41,33 @@ pub(crate) fn run(ui: &Ui, globals: &Globals, args: &RemoveArgs) -> Result<Exit,
 /// Asks for confirmation, hands over the node's leader roles and stops its services.
 ///
 /// All of this is one future because a connection cannot outlive the runtime that opened it.
-async fn retire_node(ui: &Ui, world: &mut World, args: &RemoveArgs) -> Result<(), Failure> {
+async fn retire_node(ui: &Ui, workspace: &mut Workspace, args: &RemoveArgs) -> Result<(), Failure> {
     let reporter = Reporter::for_read_only(ui);
-    let leaving = inspect_leaving_node(world, &args.name, &reporter).await;
+    let leaving = inspect_leaving_node(workspace, &args.name, &reporter).await;
     reporter.finish();
     let mut leaving = leaving?;
     leaving.check_can_stop()?;
     ui.print(&leaving.describe_removal())?;
-    let pending = unrelated_pending_changes(ui, world, &leaving).await?;
+    let pending = unrelated_pending_changes(ui, workspace, &leaving).await?;
     ui.print(&describe_pending_changes(&pending))?;
     if !args.auto_approve {
         consent::confirm_yes(ui, &format!("\nTake {} out of service?", args.name))?;
     }
     let retirement = Retirement::begin(&leaving.reached.ok, leaving.name, "node remove").await?;
     let Some(retirement) = retirement else { return Ok(()) };
-    leaving.hand_over(ui, world, &retirement).await?;
+    leaving.hand_over(ui, workspace, &retirement).await?;
     retirement.stop(&leaving.units).await.map_err(Failure::from)
 }
 
 /// Returns the ids of unrelated pending changes on other hosts, which the final `apply` also makes.
 async fn unrelated_pending_changes(
     ui: &Ui,
-    world: &mut World,
+    workspace: &mut Workspace,
     leaving: &LeavingNode<'_>,
 ) -> Result<Vec<String>, Failure> {
     let reached = connect::probers_for(&leaving.reached);
     let reading =
-        snapshot::take_snapshot(world, ui, &reached, &snapshot::SnapshotOptions::default(), &()).await?;
+        snapshot::take_snapshot(workspace, ui, &reached, &snapshot::SnapshotOptions::default(), &()).await?;
     let others = reading.selected_changes().filter(|a| a.host != leaving.name);
     Ok(others.filter(|a| !a.kind.manage().evicts_members()).map(|a| a.id.to_string()).collect())
 }
@@ -83,9 +88,9 @@ fn describe_pending_changes(pending: &[String]) -> String {
 
 /// Returns the inventory text without the node, or `None` if the node has already been deleted from
 /// it.
-fn inventory_without_node(world: &World, name: &str) -> Result<Option<String>, Failure> {
-    let file_name = world.file.display();
-    let Some(host) = world.hosts.iter().find(|host| host.name == name) else { return Ok(None) };
+fn inventory_without_node(workspace: &Workspace, name: &str) -> Result<Option<String>, Failure> {
+    let file_name = workspace.file.display();
+    let Some(host) = workspace.hosts.iter().find(|host| host.name == name) else { return Ok(None) };
     let by_hand = |message: String| {
         Err(Failure::new(Reason::Usage, message)
             .hint("remove the node from the inventory manually, then run this command again"))
@@ -95,13 +100,13 @@ fn inventory_without_node(world: &World, name: &str) -> Result<Option<String>, F
             "cannot remove {name}: {file_name} defines it in [truenas], not in a [[node]] table"
         ));
     }
-    let Some(text) = world.inventory.without_node(name) else {
+    let Some(text) = workspace.inventory.without_node(name) else {
         return by_hand(format!("cannot remove {name}: {file_name} does not use [[node]] tables"));
     };
-    super::validate_edit(&world.inventory, &text, &format!("without {name}")).map_err(|failure| {
-        let source = world.inventory.source();
-        let index = world.inventory.node.iter().position(|node| *node.name == *name);
-        let table = index.and_then(|index| world.inventory.written(&format!("node[{index}]")));
+    super::validate_edit(&workspace.inventory, &text, &format!("without {name}")).map_err(|failure| {
+        let source = workspace.inventory.source();
+        let index = workspace.inventory.node.iter().position(|node| *node.name == *name);
+        let table = index.and_then(|index| workspace.inventory.written(&format!("node[{index}]")));
         let at = table.map_or(0, |table| table.span.start);
         let edit = super::InventoryEdit { offset: at, added: 0, removed: source.text.len().saturating_sub(text.len()) };
         edit.map_spans_to_original(source, failure).hint(format!("remove the node and fix these problems in one edit, then run `hacluster node remove {name}` again, or `hacluster apply` if the node is dead"))
@@ -112,27 +117,27 @@ fn inventory_without_node(world: &World, name: &str) -> Result<Option<String>, F
 /// Probes the cluster to find the services and leader roles of the node `name`. A node that is no
 /// longer in the inventory is contacted at the address that the other members report for it.
 pub(crate) async fn inspect_leaving_node<'a>(
-    world: &World,
+    workspace: &Workspace,
     name: &'a str,
     reporter: &Reporter,
 ) -> Result<LeavingNode<'a>, Failure> {
-    let names = snapshot::managed_host_names(world);
-    let mut reached = connect::connect_hosts(world, &names, reporter).await?;
-    let mut needs = status::group_needs(world);
-    let mut observed = connect::observe(world, &connect::probers_for(&reached), &needs, reporter).await?;
-    let mut members = group_resources(world, name, None);
+    let names = snapshot::managed_host_names(workspace);
+    let mut reached = connect::connect_hosts(workspace, &names, reporter).await?;
+    let mut needs = status::group_needs(workspace);
+    let mut observed = connect::observe(workspace, &connect::probers_for(&reached), &needs, reporter).await?;
+    let mut members = group_resources(workspace, name, None);
     if !names.contains(&name) {
         let address = observed.view.services.address_of(name).ok_or_else(|| {
             Failure::new(
                 Reason::Usage,
                 format!(
                     "unknown node {name}: it is not in {} and is not a member of any service",
-                    world.file.display()
+                    workspace.file.display()
                 ),
             )
         })?;
-        let found = connect::connect_unlisted_node(world, name, &address, reporter).await?;
-        members = handover::group_resources(world, name, Some(&address));
+        let found = connect::connect_unlisted_node(workspace, name, &address, reporter).await?;
+        members = handover::group_resources(workspace, name, Some(&address));
         let own = BTreeMap::from([(name.to_owned(), member_needs(&members))]);
         let probed = probe_all(&connect::probers_for(&found).ok, &own, reporter).await;
         observed.update(probed.ok, now());

@@ -26,10 +26,10 @@ fn other_pending_changes_are_listed() {
 #[tokio::test]
 async fn pending_changes_exclude_the_removed_node() {
     let project = TestProject::new().with_secrets();
-    let mut world = project.workspace();
+    let mut workspace = project.workspace();
     let no_packages = [("packages", "")];
     let host = |name: &str| {
-        let fake = fake_host_with(&converged_sections(&world, name), &no_packages);
+        let fake = fake_host_with(&converged_sections(&workspace, name), &no_packages);
         (name.to_owned(), Arc::new(Connection::Fake(fake)))
     };
     let reached = HostResults { ok: ["n1", "n2"].map(host).into(), failed: BTreeMap::new() };
@@ -42,7 +42,7 @@ async fn pending_changes_exclude_the_removed_node() {
         observed: ObservedState::new(BTreeMap::new(), BTreeMap::new(), 1),
     };
     assert_eq!(
-        unrelated_pending_changes(&quiet_ui(), &mut world, &leaving).await.unwrap(),
+        unrelated_pending_changes(&quiet_ui(), &mut workspace, &leaving).await.unwrap(),
         ["n2/package:curl", "n2/command:guarded"]
     );
 }

@@ -43,12 +43,12 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
         "Switch {title} of {} back to {}.\n\n\
          Commits since that restore are removed. The current data is kept, so you can switch back.\n\
          {title} stops briefly for the switch.\n{}\n",
-        session.world.name(),
+        session.workspace.name(),
         path(session, &newest),
         absent_warnings(session),
         title = session.instance.title(),
     ))?;
-    consent::confirm_cluster_name(session.ui, session.world.name(), args.confirm.as_deref())?;
+    consent::confirm_cluster_name(session.ui, session.workspace.name(), args.confirm.as_deref())?;
     let mut stops = session.begin("--undo").await?;
     let reopened =
         session.run_interruptible::<Value>(&mut stops, member, "reopen", json!({ "slot": slot })).await;
@@ -71,7 +71,7 @@ pub(super) async fn discard(session: &mut Session<'_>, args: &RestoreArgs) -> Re
     session.ui.print(&format!(
         "Delete these directories. The restores that kept them can then no longer be undone:\n{lines}{warnings}\n"
     ))?;
-    consent::confirm_cluster_name(session.ui, session.world.name(), args.confirm.as_deref())?;
+    consent::confirm_cluster_name(session.ui, session.workspace.name(), args.confirm.as_deref())?;
     let mut stops = session.begin("--discard").await?;
     for ((slot, member), path) in all.iter().zip(paths) {
         if session

@@ -25,16 +25,17 @@ use crate::component::pgbackrest::operations::resolve::Request;
 use crate::component::pgbackrest::operations::session::Session;
 use crate::error::{Exit, Failure, Reason};
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Skip)?;
-    require_backup_hosts(&world, globals)?;
-    let instance = instance(&world, args)?;
-    let request = args.to.as_ref().map(|target| Request::new(&world, target, args.timeline)).transpose()?;
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    require_backup_hosts(&workspace, globals)?;
+    let instance = instance(&workspace, args)?;
+    let request =
+        args.to.as_ref().map(|target| Request::new(&workspace, target, args.timeline)).transpose()?;
     block_on(async {
-        let mut session = Session::open(ui, &world, instance).await?;
+        let mut session = Session::open(ui, &workspace, instance).await?;
         let outcome = match &request {
             Some(request) if args.as_clone => temporary_instance::restore(&mut session, request, args).await,
             Some(request) => replace::restore(&mut session, request, args).await,
@@ -45,14 +46,15 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &RestoreArgs) -> Result<Exit
     })?
 }
 
-fn instance(world: &World, args: &RestoreArgs) -> Result<Instance, Failure> {
+fn instance(workspace: &Workspace, args: &RestoreArgs) -> Result<Instance, Failure> {
     let of = args.component.as_deref();
-    let instance = Instance::all(&world.inventory).into_iter().find(|instance| instance.component() == of);
+    let instance =
+        Instance::all(&workspace.inventory).into_iter().find(|instance| instance.component() == of);
     let instance = instance.ok_or_else(|| {
         let message = format!("{} does not have a PostgreSQL instance with backups", of.unwrap_or_default());
         Failure::new(Reason::Usage, message).hint("omit --component to restore the cluster")
     })?;
-    let hosts = world.hosts.iter().filter(|host| instance.runs_on(host));
+    let hosts = workspace.hosts.iter().filter(|host| instance.runs_on(host));
     let names: Vec<&str> = hosts.map(|host| host.name.as_str()).collect();
     match args.on.as_deref().filter(|on| !names.contains(on)) {
         Some(on) => Err(Failure::new(Reason::Usage, format!("{on} does not run {}", instance.title()))

@@ -53,7 +53,7 @@ pub(super) async fn restore(
         .await
         .map_err(|failure| failure.hint("nothing was changed"))?;
     show_plan(session, &resolved, &placement)?;
-    consent::confirm_cluster_name(session.ui, session.world.name(), args.confirm.as_deref())?;
+    consent::confirm_cluster_name(session.ui, session.workspace.name(), args.confirm.as_deref())?;
 
     let mut stops = session.begin(&resolved.argument).await?;
     let mut fields = resolved.plan.request();
@@ -103,7 +103,7 @@ fn show_plan(session: &Session<'_>, resolved: &Resolved, placement: &Placement) 
     Ok(session.ui.print(&format!(
         "Restore {title} of {}:\n  target    {description}\n  timeline  {}\n  backup    {}\n  node      {host}\n\n\
          Commits after the target are removed, including those made during recovery.\n{method}\n{warnings}\n",
-        session.world.name(),
+        session.workspace.name(),
         plan.target_timeline,
         plan.backup.label,
     ))?)

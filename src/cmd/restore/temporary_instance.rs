@@ -54,8 +54,9 @@ pub(super) async fn restore(
 
 /// Returns the address at which clients reach the live instance.
 fn client_address(session: &Session<'_>) -> String {
-    let vip = session.world.inventory.vip.database.filter(|_| session.instance.component().is_none());
+    let vip = session.workspace.inventory.vip.database.filter(|_| session.instance.component().is_none());
     let primary = session.members.states.iter().find(|state| state.is_primary);
-    let host = primary.and_then(|primary| session.world.hosts.iter().find(|host| host.name == primary.host));
+    let host =
+        primary.and_then(|primary| session.workspace.hosts.iter().find(|host| host.name == primary.host));
     vip.or(host.map(|host| host.address)).map_or_else(|| "PRIMARY".to_owned(), |address| address.to_string())
 }

@@ -9,40 +9,42 @@ use crate::pipeline::snapshot;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::secrets::SecretsFileForm;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 use crate::workspace::{operator_key, recovery_key};
 
 pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Required)?;
-    match (&world.secrets, world.store.form()?) {
+    let workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    match (&workspace.secrets, workspace.store.form()?) {
         (Some(_), Some(SecretsFileForm::Encrypted)) => {
-            let message = format!("{} already exists; nothing was changed", world.secrets_path().display());
+            let message =
+                format!("{} already exists; nothing was changed", workspace.secrets_path().display());
             Err(Failure::new(Reason::Secrets, message)
                 .hint("to encrypt it to the current recipients, run `hacluster secrets rekey`"))
         }
-        (Some(_), Some(SecretsFileForm::Plain)) => encrypt(ui, &world),
-        _ => create_secrets(ui, world),
+        (Some(_), Some(SecretsFileForm::Plain)) => encrypt(ui, &workspace),
+        _ => create_secrets(ui, workspace),
     }
 }
 
-fn encrypt(ui: &Ui, world: &World) -> Result<Exit, Failure> {
-    let (from, to) = (world.store.file(SecretsFileForm::Plain), world.store.file(SecretsFileForm::Encrypted));
-    if world.inventory.secrets.recipients.is_empty() {
+fn encrypt(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
+    let (from, to) =
+        (workspace.store.file(SecretsFileForm::Plain), workspace.store.file(SecretsFileForm::Encrypted));
+    if workspace.inventory.secrets.recipients.is_empty() {
         let message =
             format!("{} already exists and cannot be encrypted: [secrets] has no recipients", from.display());
         return Err(Failure::new(Reason::Secrets, message).hint(recipients_hint()));
     }
-    let _lock = world.store.lock()?;
-    if let Some(current) = world.store.load()? {
-        world.store.encrypt(&current)?;
+    let _lock = workspace.store.lock()?;
+    if let Some(current) = workspace.store.load()? {
+        workspace.store.encrypt(&current)?;
     }
     ui.print_success(&format!(
         "Encrypted the secrets to {} and deleted {}. Earlier copies (backups, git) are not encrypted.\n",
         to.display(),
         from.display()
     ))?;
-    recovery_key::warn_if_single_recipient(ui, &world.inventory);
+    recovery_key::warn_if_single_recipient(ui, &workspace.inventory);
     Ok(Exit::Clean)
 }
 
@@ -54,16 +56,17 @@ fn recipients_hint() -> String {
 
 /// Creates the secrets as the first `plan` does: only if no host has been set up with other
 /// secrets.
-fn create_secrets(ui: &Ui, mut world: World) -> Result<Exit, Failure> {
+fn create_secrets(ui: &Ui, mut workspace: Workspace) -> Result<Exit, Failure> {
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
         let reached =
-            connect::connect_probers(&world, &snapshot::managed_host_names(&world), &reporter).await?;
-        connect::observe(&world, &reached, &needs(&world.resources), &reporter).await
+            connect::connect_probers(&workspace, &snapshot::managed_host_names(&workspace), &reporter)
+                .await?;
+        connect::observe(&workspace, &reached, &needs(&workspace.resources), &reporter).await
     });
     reporter.finish();
     let observed = observed??;
     observed.check_ledger_formats()?;
-    world.init_secrets(&observed, ui)?;
+    workspace.init_secrets(&observed, ui)?;
     Ok(Exit::Clean)
 }

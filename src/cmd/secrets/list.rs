@@ -58,7 +58,9 @@ fn ca_rotation_note(loaded: &LoadedSecrets) -> &'static str {
 }
 
 fn describe_reference(loaded: &LoadedSecrets, reference: &SecretReference) -> String {
-    let place =
-        loaded.inventory.place_of(&reference.path).map(|place| format!(" ({})", format_location(&place)));
-    format!("{}{}", reference.path, place.unwrap_or_default())
+    let location = loaded
+        .inventory
+        .location_of(&reference.path)
+        .map(|location| format!(" ({})", format_location(&location)));
+    format!("{}{}", reference.path, location.unwrap_or_default())
 }

@@ -24,27 +24,27 @@ use crate::report::section::{HealthFindings, StatusContext};
 use crate::report::status::{ClusterStatus, HostStatus, ServiceStatus};
 use crate::report::ui::Ui;
 use crate::resource::{ActualState, Kind, Unit, parse_pending_action, parse_pending_reason};
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
-use crate::workspace::world::World;
 use disks::nearly_full_warnings;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, dsn: bool) -> Result<Exit, Failure> {
-    let world = tolerant_load::world(ui, globals, SecretsAccess::Skip)?;
+    let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
     if dsn {
-        dsn::print_urls(ui, &world)?;
+        dsn::print_urls(ui, &workspace)?;
         return Ok(Exit::Clean);
     }
-    let needs = group_needs(&world);
+    let needs = group_needs(&workspace);
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
         let names: Vec<&str> = needs.keys().map(String::as_str).collect();
-        let reached = connect::connect_probers(&world, &names, &reporter).await?;
-        connect::observe(&world, &reached, &needs, &reporter).await
+        let reached = connect::connect_probers(&workspace, &names, &reporter).await?;
+        connect::observe(&workspace, &reached, &needs, &reporter).await
     });
     reporter.finish();
     let observed = observed??;
-    let status = build_status(&world, &observed);
+    let status = build_status(&workspace, &observed);
     ui.json(&status.json())?;
     let (exit, text) = exit_and_text(ui, &status, reachability_exit(&observed));
     ui.print(&text)?;
@@ -63,25 +63,25 @@ pub(super) fn exit_and_text(ui: &Ui, status: &ClusterStatus, reached: Exit) -> (
 
 /// Returns the facts to probe on each host for group health and pending restarts. Every probe also
 /// includes the host's identity and ledger.
-pub(super) fn group_needs(world: &World) -> BTreeMap<String, Needs> {
+pub(super) fn group_needs(workspace: &Workspace) -> BTreeMap<String, Needs> {
     let group = |(host, all): (String, Needs)| {
         let mut needs = all.only_group_health();
-        packaged_services(world, &host).for_each(|server| server.kind.manage().add_needs(&mut needs));
-        services::add_status_needs(world, &host, &mut needs, &|_| true);
+        packaged_services(workspace, &host).for_each(|server| server.kind.manage().add_needs(&mut needs));
+        services::add_status_needs(workspace, &host, &mut needs, &|_| true);
         (host, needs)
     };
-    needs(&world.resources).into_iter().map(group).collect()
+    needs(&workspace.resources).into_iter().map(group).collect()
 }
 
 /// Returns the resources on `host` that need a restart after their package is updated.
-fn packaged_services<'a>(world: &'a World, host: &'a str) -> impl Iterator<Item = &'a Resource> {
-    let here = world.resources.iter().filter(move |resource| resource.host() == Some(host));
+fn packaged_services<'a>(workspace: &'a Workspace, host: &'a str) -> impl Iterator<Item = &'a Resource> {
+    let here = workspace.resources.iter().filter(move |resource| resource.host() == Some(host));
     here.filter(|resource| !resource.kind.manage().packages().is_empty())
 }
 
 /// Returns the restarts that are pending after a package update, each as the host, the service and
 /// a description.
-fn restarts_after_updates(world: &World, observed: &ObservedState) -> Vec<(String, String, String)> {
+fn restarts_after_updates(workspace: &Workspace, observed: &ObservedState) -> Vec<(String, String, String)> {
     let of_host = |(host, facts): (&String, &Facts)| {
         let pending_restart = |server: &Resource| {
             let ActualState::Fields(have) = server.kind.manage().actual_state(facts, &observed.view) else {
@@ -98,12 +98,12 @@ fn restarts_after_updates(world: &World, observed: &ObservedState) -> Vec<(Strin
                 format!("{}: {}", parse_pending_action(configuration)?, parse_pending_reason(configuration)?),
             ))
         };
-        packaged_services(world, host).filter_map(pending_restart).collect::<Vec<_>>()
+        packaged_services(workspace, host).filter_map(pending_restart).collect::<Vec<_>>()
     };
     observed.facts.iter().flat_map(of_host).collect()
 }
 
-pub(super) fn build_status(world: &World, observed: &ObservedState) -> ClusterStatus {
+pub(super) fn build_status(workspace: &Workspace, observed: &ObservedState) -> ClusterStatus {
     let (view, unreachable_hosts) = (&observed.view, &observed.unreachable);
     let pending_restarts = observed.facts.iter().flat_map(|(host, facts)| {
         facts.pending_restarts.iter().map(|(unit, action)| (host.clone(), unit.clone(), action.clone()))
@@ -117,17 +117,17 @@ pub(super) fn build_status(world: &World, observed: &ObservedState) -> ClusterSt
         ..HostStatus::default()
     };
     let mut status = ClusterStatus {
-        cluster: world.name().to_owned(),
-        members: world.hosts.iter().filter(was_probed).map(member).collect(),
-        services: services::services(world, observed),
-        debts: pending_restarts.chain(restarts_after_updates(world, observed)).collect(),
+        cluster: workspace.name().to_owned(),
+        members: workspace.hosts.iter().filter(was_probed).map(member).collect(),
+        services: services::services(workspace, observed),
+        debts: pending_restarts.chain(restarts_after_updates(workspace, observed)).collect(),
         troubles: view.services.split_brain_messages(),
         unreachable: unreachable_hosts.iter().map(|(host, away)| (host.clone(), away.why.clone())).collect(),
         absence: unreachable_hosts.iter().map(|(host, away)| (host.clone(), away.kind)).collect(),
         ..ClusterStatus::default()
     };
-    let routers = world.virtual_routers();
-    let (inventory, hosts, facts) = (&world.inventory, &world.hosts, &observed.facts);
+    let routers = workspace.virtual_routers();
+    let (inventory, hosts, facts) = (&workspace.inventory, &workspace.hosts, &observed.facts);
     let cluster = StatusContext { inventory, hosts, routers: &routers, view, facts };
     for section in SECTIONS {
         status.add(section(&cluster));

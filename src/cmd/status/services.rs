@@ -10,15 +10,16 @@ use crate::registry::sections;
 use crate::report::faults::ServicePlacement;
 use crate::report::status::ServiceStatus;
 use crate::resource::{Kind, ResourceKind as _, Unit, UnitState};
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Returns each unit that must be running, with its component and node.
-fn units(world: &World) -> impl Iterator<Item = (&str, &str, &Unit)> {
-    unit_resources(world).map(|(resource, host, unit)| (resource.playbook.as_str(), host, unit))
+fn units(workspace: &Workspace) -> impl Iterator<Item = (&str, &str, &Unit)> {
+    unit_resources(workspace).map(|(resource, host, unit)| (resource.playbook.as_str(), host, unit))
 }
 
-fn unit_resources(world: &World) -> impl Iterator<Item = (&Resource, &str, &Unit)> {
-    let declared = world.resources.iter().filter(|resource| world.inventory.declares(&resource.playbook));
+fn unit_resources(workspace: &Workspace) -> impl Iterator<Item = (&Resource, &str, &Unit)> {
+    let declared =
+        workspace.resources.iter().filter(|resource| workspace.inventory.declares(&resource.playbook));
     declared.filter_map(|resource| match &resource.kind {
         Kind::Unit(unit) if unit.state == Some(UnitState::Started) => {
             Some((resource, resource.host()?, &**unit))
@@ -28,8 +29,8 @@ fn unit_resources(world: &World) -> impl Iterator<Item = (&Resource, &str, &Unit
 }
 
 /// Returns each Kubernetes manifest, with its component and the nodes that can query it.
-fn manifests(world: &World) -> impl Iterator<Item = (&str, &[String], &Manifest)> {
-    world.resources.iter().filter_map(|resource| match &resource.kind {
+fn manifests(workspace: &Workspace) -> impl Iterator<Item = (&str, &[String], &Manifest)> {
+    workspace.resources.iter().filter_map(|resource| match &resource.kind {
         Kind::Manifest(manifest) => {
             Some((resource.playbook.as_str(), resource.hosts.as_slice(), &**manifest))
         }
@@ -41,17 +42,17 @@ fn manifests(world: &World) -> impl Iterator<Item = (&str, &[String], &Manifest)
 const KUBERNETES: &str = "Kubernetes";
 
 /// Returns each component with its nodes and the effect of losing one of them.
-pub(crate) fn placements(world: &World) -> Vec<ServicePlacement> {
-    let pods = manifests(world).map(|(component, ..)| (component, KUBERNETES));
-    let mut places = BTreeMap::<_, Vec<_>>::new();
-    for (component, host) in units(world).map(|(component, host, _)| (component, host)).chain(pods) {
-        let hosts = places.entry(component).or_default();
+pub(crate) fn placements(workspace: &Workspace) -> Vec<ServicePlacement> {
+    let pods = manifests(workspace).map(|(component, ..)| (component, KUBERNETES));
+    let mut placements = BTreeMap::<_, Vec<_>>::new();
+    for (component, host) in units(workspace).map(|(component, host, _)| (component, host)).chain(pods) {
+        let hosts = placements.entry(component).or_default();
         if !hosts.contains(&host) {
             hosts.push(host);
         }
     }
-    let outcomes = sections::single_loss_outcomes(&world.inventory);
-    let place = |(component, hosts): (&str, Vec<&str>)| {
+    let outcomes = sections::single_loss_outcomes(&workspace.inventory);
+    let describe_placement = |(component, hosts): (&str, Vec<&str>)| {
         let then = match &*hosts {
             [KUBERNETES] => "starts on another node",
             [_] => "unavailable until the node returns",
@@ -63,30 +64,30 @@ pub(crate) fn placements(world: &World) -> Vec<ServicePlacement> {
         let own = if is_in_pods { Vec::new() } else { hosts.iter().map(|host| (*host).to_owned()).collect() };
         ServicePlacement { component: component.to_owned(), hosts: own, is_in_pods, outcome: then }
     };
-    places.into_iter().map(place).collect()
+    placements.into_iter().map(describe_placement).collect()
 }
 
 /// Adds the probes for the services on `host`: unit states, manifests, and the health checks of
 /// `trusted` resources.
 pub(crate) fn add_status_needs(
-    world: &World,
+    workspace: &Workspace,
     host: &str,
     needs: &mut Needs,
     trusted: &dyn Fn(&Resource) -> bool,
 ) {
-    for (resource, _, unit) in unit_resources(world).filter(|(_, on, _)| *on == host) {
+    for (resource, _, unit) in unit_resources(workspace).filter(|(_, on, _)| *on == host) {
         needs.units.insert(unit.full_name());
         needs.checks.extend(unit.healthy.clone().filter(|_| trusted(resource)));
     }
-    for (.., manifest) in manifests(world).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host)) {
+    for (.., manifest) in manifests(workspace).filter(|(_, hosts, _)| hosts.iter().any(|one| one == host)) {
         manifest.add_needs(needs);
     }
-    if let Some(host) = world.hosts.iter().find(|known| known.name == host) {
-        sections::add_status_needs(&world.inventory, host, needs);
+    if let Some(host) = workspace.hosts.iter().find(|known| known.name == host) {
+        sections::add_status_needs(&workspace.inventory, host, needs);
     }
 }
 
-pub(crate) fn services(world: &World, observed: &ObservedState) -> Vec<ServiceStatus> {
+pub(crate) fn services(workspace: &Workspace, observed: &ObservedState) -> Vec<ServiceStatus> {
     let service = |(component, host, unit): (&str, &str, &Unit)| {
         let (health, state) = observed.facts.get(host).map_or_else(unknown, |facts| state(unit, facts));
         let (component, host) = (component.to_owned(), host.to_owned());
@@ -99,7 +100,7 @@ pub(crate) fn services(world: &World, observed: &ObservedState) -> Vec<ServiceSt
         let (component, unit) = (component.to_owned(), manifest.name.clone());
         ServiceStatus { component, host: KUBERNETES.to_owned(), unit, health, state }
     };
-    units(world).map(service).chain(manifests(world).map(objects)).collect()
+    units(workspace).map(service).chain(manifests(workspace).map(objects)).collect()
 }
 
 fn unknown() -> (Health, String) {

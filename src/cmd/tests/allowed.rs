@@ -8,11 +8,11 @@ use crate::cmd::drift::guards::observe;
 use crate::ledger::Ledger;
 use crate::pipeline::{ownership, saved};
 use crate::plan::PlanPermissions;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Returns a ledger that has an orphaned data directory and does not own the existing `/etc/route`.
-fn ledger_with_orphan(world: &World) -> String {
-    let sections = converged_sections(world, "n1");
+fn ledger_with_orphan(workspace: &Workspace) -> String {
+    let sections = converged_sections(workspace, "n1");
     let (_, text) = sections.iter().find(|(name, _)| *name == "ledger").unwrap();
     let mut ledger = Ledger::parse(Some(text)).unwrap();
     ledger.resources.remove("n1/file:/etc/route");
@@ -82,16 +82,16 @@ async fn directory_with_unmanaged_data_is_a_conflict() {
     let old = converged_sections(&project.workspace(), "n1");
     project.edit_playbook(step, &format!("{data}{step}"));
     let conflicts = async |owner: &str, names: &str, adopted: &[String]| {
-        let mut world = project.workspace();
-        ownership::mark_adopted(&mut world, adopted).unwrap();
+        let mut workspace = project.workspace();
+        ownership::mark_adopted(&mut workspace, adopted).unwrap();
         let paths = format!("regular file|0640|root|root|/etc/route\ndirectory|0755|{owner}|root|/srv/data");
         let sections = [("paths", &*paths), ("entries", &format!("NONCE item 0\n{names}\nNONCE done 0"))];
         let hosts = fake_probers(&[
             ("n1", fake_host_with(&old, &sections)),
-            ("n2", fake_host_with(&converged_sections(&world, "n2"), &sections)),
+            ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &sections)),
         ]);
-        let observed = observe(&world, &hosts, false, &()).await.unwrap();
-        let plan = world.planner().plan(&observed).unwrap();
+        let observed = observe(&workspace, &hosts, false, &()).await.unwrap();
+        let plan = workspace.planner().plan(&observed).unwrap();
         let ids = plan.foreign_conflicts().map(|a| a.id.clone()).collect::<Vec<_>>();
         ids.join(" ")
     };

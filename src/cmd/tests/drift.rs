@@ -13,10 +13,10 @@ use crate::report::drift::DriftReport;
 use crate::transport::Prober;
 
 async fn check(project: &TestProject, reached: &HostResults<Prober>, trusted: bool) -> DriftReport {
-    let world = project.workspace();
-    let observed = observe(&world, reached, trusted, &()).await.unwrap();
-    let plan = world.planner().plan(&observed).unwrap();
-    assess_drift(&world, &plan, &observed, &BTreeMap::new(), &Selection::default())
+    let workspace = project.workspace();
+    let observed = observe(&workspace, reached, trusted, &()).await.unwrap();
+    let plan = workspace.planner().plan(&observed).unwrap();
+    assess_drift(&workspace, &plan, &observed, &BTreeMap::new(), &Selection::default())
 }
 
 fn lines(report: &DriftReport) -> Vec<String> {
@@ -36,11 +36,11 @@ fn lines(report: &DriftReport) -> Vec<String> {
 #[tokio::test]
 async fn drift_and_pending_changes_are_distinguished() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
-    let same = converged_sections(&world, "n2");
+    let workspace = project.workspace();
+    let same = converged_sections(&workspace, "n2");
     let mode = [("paths", "regular file|0600|root|root|/etc/route"), ("debts", "router.service=restart")];
     let hosts = [
-        ("n1", fake_host_with(&converged_sections(&world, "n1"), &mode)),
+        ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &mode)),
         ("n2", fake_host_with(&same, &[])),
     ];
     let report = check(&project, &fake_probers(&hosts), false).await;
@@ -50,8 +50,10 @@ async fn drift_and_pending_changes_are_distinguished() {
     pending n1/unit:router.service pending restart (its configuration changed after it started)
     ");
 
-    let hosts =
-        [("n1", fake_host_with(&converged_sections(&world, "n1"), &[])), ("n2", fake_host_with(&same, &[]))];
+    let hosts = [
+        ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &[])),
+        ("n2", fake_host_with(&same, &[])),
+    ];
     assert_eq!(exit_status(&check(&project, &fake_probers(&hosts), false).await), Exit::Clean);
     project.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
     let report = check(&project, &fake_probers(&hosts), false).await;
@@ -65,11 +67,11 @@ async fn drift_and_pending_changes_are_distinguished() {
 #[tokio::test]
 async fn known_drift_is_accepted_until_it_expires() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
+    let workspace = project.workspace();
     let mode = [("paths", "regular file|0600|root|root|/etc/route")];
     let hosts = [
-        ("n1", fake_host_with(&converged_sections(&world, "n1"), &mode)),
-        ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+        ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &mode)),
+        ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &[])),
     ];
     let entry = |what: &str, until: &str| {
         format!("[[drift.known]]\nresource = \"{what}\"\nreason = \"a trial\"\nuntil = {until}\n\n[etcd]")
@@ -101,13 +103,13 @@ async fn known_drift_is_accepted_until_it_expires() {
 #[tokio::test]
 async fn check_neither_needs_nor_generates_secrets() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
+    let workspace = project.workspace();
     let path = project.store().path().to_owned();
     std::fs::remove_file(&path).unwrap();
     let edited = [("hashes", &*format!("{}  /etc/route", "0".repeat(64)))];
     let hosts = [
-        ("n1", fake_host_with(&converged_sections(&world, "n1"), &edited)),
-        ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+        ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &edited)),
+        ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &[])),
     ];
     let report = check(&project, &fake_probers(&hosts), false).await;
     insta::assert_snapshot!(lines(&report).join("\n"), @"drift n1/file:/etc/route content was modified ()");
@@ -119,9 +121,9 @@ async fn check_neither_needs_nor_generates_secrets() {
 #[tokio::test]
 async fn guards_run_only_where_a_probe_cannot_write() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
-    let open = || fake_host_with(&converged_sections(&world, "n1"), &[]).unprotected();
-    let two = fake_host_with(&converged_sections(&world, "n2"), &[]);
+    let workspace = project.workspace();
+    let open = || fake_host_with(&converged_sections(&workspace, "n1"), &[]).unprotected();
+    let two = fake_host_with(&converged_sections(&workspace, "n2"), &[]);
     let one = open();
     let report = check(&project, &fake_probers(&[("n1", one.clone()), ("n2", two.clone())]), false).await;
     assert_eq!(exit_status(&report), Exit::Unreachable);
@@ -140,13 +142,16 @@ async fn failure_of_a_confined_guard_is_inconclusive() {
     let findings_for = async |confined: &str, declared: &str| {
         let text = "unless = \"test -e /x\"";
         project.edit_playbook(text, &format!("{text}{declared}"));
-        let world = project.workspace();
+        let workspace = project.workspace();
         let hosts = [
             (
                 "n1",
-                fake_host_with(&converged_sections(&world, "n1"), &[("confined", confined), ("checks", "")]),
+                fake_host_with(
+                    &converged_sections(&workspace, "n1"),
+                    &[("confined", confined), ("checks", "")],
+                ),
             ),
-            ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+            ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &[])),
         ];
         let report = check(&project, &fake_probers(&hosts), false).await;
         project.edit_playbook(&format!("{text}{declared}"), text);
@@ -170,7 +175,7 @@ async fn unit_running_with_other_settings_is_drift() {
     let project = TestProject::new().with_secrets();
     let asks = "live = [{ command = \"router show\", expect = { port = \"1\" } }]";
     project.edit_playbook("on_change = ", &format!("config_files = [\"/etc/router\"], {asks}, on_change = "));
-    let world = project.workspace();
+    let workspace = project.workspace();
     let unit = "Id=router.service\nNames=router.service\nLoadState=loaded\nActiveState=active\nSubState=running\n\
                 UnitFileState=enabled\nNeedDaemonReload=no\nStateChangeTimestamp=Mon 2026-09-21 15:00:00 UTC\n\
                 DropInPaths=/etc/systemd/system/router.service.d/x.conf\n";
@@ -182,8 +187,8 @@ async fn unit_running_with_other_settings_is_drift() {
     ];
     let unknown = [("asks", "NONCE item 0\n\nNONCE done 1")];
     let hosts = [
-        ("n1", fake_host_with(&converged_sections(&world, "n1"), &drifted)),
-        ("n2", fake_host_with(&converged_sections(&world, "n2"), &unknown)),
+        ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &drifted)),
+        ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &unknown)),
     ];
     let report = check(&project, &fake_probers(&hosts), true).await;
     insta::assert_snapshot!(lines(&report).join("\n"), @"
@@ -192,7 +197,7 @@ async fn unit_running_with_other_settings_is_drift() {
     unreadable n2/unit:router  (what it uses is not known: the question failed with status 1)
     ");
     // Queries from a user's playbook do not run without --trust-guards.
-    let quiet = fake_host_with(&converged_sections(&world, "n1"), &[]);
+    let quiet = fake_host_with(&converged_sections(&workspace, "n1"), &[]);
     let report = check(&project, &fake_probers(&[("n1", quiet.clone()), hosts[1].clone()]), false).await;
     assert!(!quiet.calls().iter().any(|script| script.contains("router show")));
     assert!(
@@ -205,12 +210,12 @@ async fn unit_running_with_other_settings_is_drift() {
 #[tokio::test]
 async fn run_in_progress_is_reported() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
+    let workspace = project.workspace();
     let busy = [("identity", "os=debian\nholder=me on laptop, run r1, process 7")];
     let hosts = [
-        ("n1", fake_host_with(&converged_sections(&world, "n1"), &[])),
-        ("n2", fake_host_with(&converged_sections(&world, "n2"), &busy)),
+        ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &[])),
+        ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &busy)),
     ];
-    let observed = observe(&world, &fake_probers(&hosts), false, &()).await.unwrap();
+    let observed = observe(&workspace, &fake_probers(&hosts), false, &()).await.unwrap();
     assert_eq!(run_in_progress(&observed), Some("n2 (me on laptop, run r1, process 7, for 0 s)".to_owned()));
 }

@@ -71,12 +71,12 @@ fn assert_harmless(text: &str, section: &str) {
 #[tokio::test]
 async fn malicious_probe_output_is_shown_as_plain_text() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
-    let other = converged_sections(&world, "n2");
+    let workspace = project.workspace();
+    let other = converged_sections(&workspace, "n2");
     for (section, body) in SECTIONS {
         let body = expand_placeholders(body);
         let hosts = [
-            ("n1", fake_host_with(&converged_sections(&world, "n1"), &[(section, &body)])),
+            ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &[(section, &body)])),
             ("n2", fake_host_with(&other, &[])),
         ];
         let reached = fake_probers(&hosts);
@@ -84,7 +84,8 @@ async fn malicious_probe_output_is_shown_as_plain_text() {
         let snapshot = take_snapshot(&mut project.workspace(), &quiet_ui(), &reached, &options, &()).await;
         let output = match &snapshot {
             Ok(snapshot) => {
-                let report = PlanReportBuilder::new(&world, snapshot, true).report(Duration::from_millis(1));
+                let report =
+                    PlanReportBuilder::new(&workspace, snapshot, true).report(Duration::from_millis(1));
                 let page = report.html("now", true).unwrap();
                 assert!(!page.contains("<img"), "{section}: {page}");
                 assert_harmless(&page, section);
@@ -93,9 +94,9 @@ async fn malicious_probe_output_is_shown_as_plain_text() {
             Err(failure) => failure.text(OutputStyle::default()),
         };
         assert_harmless(&output, section);
-        let observed = observe(&world, &reached, true, &()).await.unwrap();
-        if let Ok(plan) = world.planner().plan(&observed) {
-            let report = assess_drift(&world, &plan, &observed, &BTreeMap::new(), &Selection::default());
+        let observed = observe(&workspace, &reached, true, &()).await.unwrap();
+        if let Ok(plan) = workspace.planner().plan(&observed) {
+            let report = assess_drift(&workspace, &plan, &observed, &BTreeMap::new(), &Selection::default());
             assert_harmless(&report.text(OutputStyle::default()), section);
         }
         for (name, facts) in &observed.facts {
@@ -111,7 +112,7 @@ async fn malicious_probe_output_is_shown_as_plain_text() {
 #[test]
 fn malicious_service_responses_are_shown_as_plain_text() {
     let project = TestProject::new();
-    let world = project.workspace();
+    let workspace = project.workspace();
     let json = serde_json::to_string(HOSTILE).unwrap();
     let none = || String::new();
     let patroni = PatroniEndpoint { url: none(), ca: none(), data: none() };
@@ -147,7 +148,7 @@ fn malicious_service_responses_are_shown_as_plain_text() {
             assert!(ids.into_iter().all(|id| id.parse::<u64>().is_ok()), "{etcd:?}");
         }
         let observed = ObservedState::new([("n1".to_owned(), facts)].into(), BTreeMap::new(), 1);
-        let status = build_status(&world, &observed);
+        let status = build_status(&workspace, &observed);
         assert_harmless(&status.text(OutputStyle::default()), answer);
     }
 }

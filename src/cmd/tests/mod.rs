@@ -36,8 +36,8 @@ use crate::report::ui::{Ui, UiOptions};
 use crate::secrets::{DecryptionPaths, Secrets, SecretsStore};
 use crate::transport::fake::FakeConnection;
 use crate::transport::{Connection, Output, Prober};
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 const INVENTORY: &str = r#"[cluster]
 name = "tiny"
@@ -131,7 +131,7 @@ impl TestProject {
         SecretsStore::for_inventory(&self.file(), Vec::new(), DecryptionPaths::default())
     }
 
-    pub(crate) fn workspace(&self) -> World {
+    pub(crate) fn workspace(&self) -> Workspace {
         load_workspace(self.file())
     }
 
@@ -147,7 +147,7 @@ fn edit(file: &Path, from: &str, to: &str) {
     fs::write(file, text.replace(from, to)).unwrap();
 }
 
-pub(crate) fn load_workspace(file: PathBuf) -> World {
+pub(crate) fn load_workspace(file: PathBuf) -> Workspace {
     let globals = Globals {
         file,
         templates: None,
@@ -159,7 +159,7 @@ pub(crate) fn load_workspace(file: PathBuf) -> World {
         quiet: true,
         debug: false,
     };
-    World::load(&globals, SecretsAccess::Required).unwrap()
+    Workspace::load(&globals, SecretsAccess::Required).unwrap()
 }
 
 pub(super) fn quiet_ui() -> Ui {
@@ -208,14 +208,14 @@ pub(super) fn fake_probers(hosts: &[(&str, FakeConnection)]) -> HostResults<Prob
 }
 
 /// Returns the probe sections, including the ledger, of a host that matches the configuration.
-pub(super) fn converged_sections(world: &World, name: &str) -> Vec<(&'static str, String)> {
-    let secret = world.secrets.as_ref().unwrap().get("patroni.rest").unwrap().expose().to_owned();
+pub(super) fn converged_sections(workspace: &Workspace, name: &str) -> Vec<(&'static str, String)> {
+    let secret = workspace.secrets.as_ref().unwrap().get("patroni.rest").unwrap().expose().to_owned();
     let text = format!("via 10.0.0.1\npassword {secret}\n");
     let hash = data_encoding::HEXLOWER.encode(&<sha2::Sha256 as sha2::Digest>::digest(text.as_bytes()));
     let fields =
         |pairs: &[(&str, &str)]| pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect();
     let mut ledger = Ledger::new("tiny", "salt".into());
-    ledger.inventory = world.flat_inventory();
+    ledger.inventory = workspace.flat_inventory();
     let file =
         [("content", &*hash), ("group", "root"), ("mode", "0640"), ("owner", "root"), ("type", "file")];
     let unit = [("configuration", "current"), ("enabled", "yes"), ("masked", "no"), ("state", "active")];

@@ -23,9 +23,9 @@ fn with_diff() -> SnapshotOptions {
 }
 
 pub(super) async fn plan(project: &TestProject, reached: &HostResults<Prober>) -> (PlanSnapshot, PlanReport) {
-    let mut world = project.workspace();
-    let snapshot = take_snapshot(&mut world, &quiet_ui(), reached, &with_diff(), &()).await.unwrap();
-    let report = PlanReportBuilder::new(&world, &snapshot, false).report(Duration::from_millis(400));
+    let mut workspace = project.workspace();
+    let snapshot = take_snapshot(&mut workspace, &quiet_ui(), reached, &with_diff(), &()).await.unwrap();
+    let report = PlanReportBuilder::new(&workspace, &snapshot, false).report(Duration::from_millis(400));
     (snapshot, report)
 }
 
@@ -36,8 +36,8 @@ fn text(project: &TestProject, report: &PlanReport) -> String {
 #[tokio::test]
 async fn a_converged_cluster_has_no_changes() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
-    let hosts = ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&world, name), &[])));
+    let workspace = project.workspace();
+    let hosts = ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&workspace, name), &[])));
     let (snapshot, report) = plan(&project, &fake_probers(&hosts)).await;
     assert!(snapshot.plan.is_empty(), "{report:#?}");
     insta::assert_snapshot!(text(&project, &report), @"
@@ -51,8 +51,8 @@ async fn a_converged_cluster_has_no_changes() {
 #[tokio::test]
 async fn each_change_has_a_reason_and_shows_no_secret() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
-    let old = converged_sections(&world, "n1");
+    let workspace = project.workspace();
+    let old = converged_sections(&workspace, "n1");
     let edited = [
         ("paths", "regular file|0600|root|root|/etc/route"),
         ("packages", ""),
@@ -61,13 +61,13 @@ async fn each_change_has_a_reason_and_shows_no_secret() {
     ];
     let hosts = [
         ("n1", fake_host_with(&old, &edited)),
-        ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+        ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &[])),
     ];
     project.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
     let (_, report) = plan(&project, &fake_probers(&hosts)).await;
     let text = text(&project, &report);
     let output: String = report.json().iter().map(ToString::to_string).chain([text.clone()]).collect();
-    assert_eq!((world.masked(&output) == output, output.contains("older")), (true, false), "{output}");
+    assert_eq!((workspace.masked(&output) == output, output.contains("older")), (true, false), "{output}");
     insta::assert_snapshot!(text, @r"
     base: what every host has
       ~ file:/etc/route, on n2 (because network.gateway changed (cluster.toml:6))
@@ -118,17 +118,18 @@ async fn unreachable_host_defers_only_its_own_steps() {
 #[tokio::test]
 async fn a_selection_is_counted_and_the_rest_is_deferred() {
     let project = TestProject::new().with_secrets();
-    let mut world = project.workspace();
+    let mut workspace = project.workspace();
     let bare =
         |name: &str| fake_host_with(&converged_sections(&project.workspace(), name), &[("packages", "")]);
     let hosts = fake_probers(&[("n1", bare("n1")), ("n2", bare("n2"))]);
     let mut plan_selection = async |target: &str, on: &str, verbose: bool| {
         let words = |word: &str| vec![word.to_owned()];
         let args = SelectArgs { target: words(target), exclude: Vec::new(), on: words(on) };
-        let selection = world.select(&args).unwrap();
+        let selection = workspace.select(&args).unwrap();
         let options = SnapshotOptions { selection, ..with_diff() };
-        let snapshot = take_snapshot(&mut world, &quiet_ui(), &hosts, &options, &()).await.unwrap();
-        let report = PlanReportBuilder::new(&world, &snapshot, verbose).report(Duration::from_millis(400));
+        let snapshot = take_snapshot(&mut workspace, &quiet_ui(), &hosts, &options, &()).await.unwrap();
+        let report =
+            PlanReportBuilder::new(&workspace, &snapshot, verbose).report(Duration::from_millis(400));
         let text = project.strip_dir(&report.text(OutputStyle::default(), verbose));
         (text, report.json().pop().unwrap())
     };
@@ -183,9 +184,10 @@ async fn quiet_plan_prints_the_summary_and_ends_with_refusals() {
 #[tokio::test]
 async fn plan_fails_if_all_hosts_are_unreachable() {
     let project = TestProject::new().with_secrets();
-    let mut world = project.workspace();
+    let mut workspace = project.workspace();
     let unreachable = fake_probers(&[("n1", disconnecting_host()), ("n2", disconnecting_host())]);
-    let failure = take_snapshot(&mut world, &quiet_ui(), &unreachable, &with_diff(), &()).await.unwrap_err();
+    let failure =
+        take_snapshot(&mut workspace, &quiet_ui(), &unreachable, &with_diff(), &()).await.unwrap_err();
     assert_eq!((failure.exit(), failure.hints.len()), (Exit::Unreachable, 1));
     let lines = ["cluster.toml:10: address", "cluster.toml:14: address"];
     assert!(lines.iter().all(|line| failure.hints[0].contains(line)), "{failure:?}");
@@ -214,9 +216,9 @@ async fn untrusted_host_is_distinguished_from_an_unreachable_one() {
 
     No changes. Nothing to do on the hosts that answered. (0.4 s, 1 host)
     ");
-    let mut world = project.workspace();
+    let mut workspace = project.workspace();
     let none = with_untrusted(fake_probers(&[]), &["n1", "n2"]);
-    let failure = take_snapshot(&mut world, &quiet_ui(), &none, &with_diff(), &()).await.unwrap_err();
+    let failure = take_snapshot(&mut workspace, &quiet_ui(), &none, &with_diff(), &()).await.unwrap_err();
     assert_eq!((failure.exit(), failure.reason), (Exit::Unreachable, Reason::HostKey));
     assert_eq!(failure.message, "no usable host: 2 of 2 present an untrusted host key");
 }

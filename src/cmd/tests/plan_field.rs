@@ -8,12 +8,12 @@ use crate::resource::FieldChange;
 /// secrets are all hidden.
 #[test]
 fn a_changed_field_shows_no_secret() {
-    let world = TestProject::new().with_secrets().workspace();
-    let secret = world.secrets.as_ref().unwrap().get("patroni.rest").unwrap().expose();
+    let workspace = TestProject::new().with_secrets().workspace();
+    let secret = workspace.secrets.as_ref().unwrap().get("patroni.rest").unwrap().expose();
     let texts = (format!("a\nuser x:{secret}\n"), format!("a\nb\nuser x:{secret}\n"));
     let diff_of = |(name, from, to): (&str, &str, &str)| {
         let [name, from, to] = [name, from, to].map(str::to_owned);
-        field_diff(&world, &FieldChange { name, from, to })
+        field_diff(&workspace, &FieldChange { name, from, to })
     };
     let all = [
         ("spec.replicas", "2", "3"),

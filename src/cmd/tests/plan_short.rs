@@ -7,10 +7,10 @@ use crate::report::ui::OutputStyle;
 #[tokio::test]
 async fn short_plan_groups_hosts_with_the_same_changes() {
     let project = TestProject::new().with_secrets();
-    let world = project.workspace();
+    let workspace = project.workspace();
     let bare = [("packages", ""), ("paths", "regular file|0600|root|root|/etc/route")];
     project.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
-    let hosts = ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&world, name), &[])));
+    let hosts = ["n1", "n2"].map(|name| (name, fake_host_with(&converged_sections(&workspace, name), &[])));
     let (_, alike) = plan(&project, &fake_probers(&hosts)).await;
     insta::assert_snapshot!(alike.short_text(OutputStyle::default()), @"
     COMPONENT  HOSTS   SERVICES         CHANGES
@@ -19,8 +19,8 @@ async fn short_plan_groups_hosts_with_the_same_changes() {
     Plan: 0 to add, 4 to change, 0 to remove. (0.4 s, 2 hosts)
     ");
     let hosts = [
-        ("n1", fake_host_with(&converged_sections(&world, "n1"), &bare)),
-        ("n2", fake_host_with(&converged_sections(&world, "n2"), &[])),
+        ("n1", fake_host_with(&converged_sections(&workspace, "n1"), &bare)),
+        ("n2", fake_host_with(&converged_sections(&workspace, "n2"), &[])),
     ];
     let (_, other) = plan(&project, &fake_probers(&hosts)).await;
     insta::assert_snapshot!(other.short_text(OutputStyle::default()), @"

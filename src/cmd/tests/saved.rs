@@ -13,7 +13,7 @@ use crate::pipeline::{ownership, saved};
 use crate::plan::{PlanPermissions, Selection};
 use crate::secrets::Secrets;
 use crate::transport::fake::FakeConnection;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Two host names, each with the probe sections that differ from a converged host.
 pub(super) type HostOverrides<'a> = [(&'a str, &'a [(&'a str, &'a str)]); 2];
@@ -31,7 +31,7 @@ const FILE_EDITED_AGAIN: &[(&str, &str)] = &[
 pub(super) struct SavedPlanFixture {
     project: TestProject,
     /// The workspace before any edit, from which the hosts' converged state is derived.
-    pub(super) original: World,
+    pub(super) original: Workspace,
 }
 
 impl SavedPlanFixture {
@@ -47,18 +47,18 @@ impl SavedPlanFixture {
 
     async fn read(
         &self,
-        world: &mut World,
+        workspace: &mut Workspace,
         hosts: &HostOverrides<'_>,
         options: &SnapshotOptions,
     ) -> Result<PlanSnapshot, Failure> {
-        ownership::mark_adopted(world, &options.allowed.adopt).unwrap();
+        ownership::mark_adopted(workspace, &options.allowed.adopt).unwrap();
         let fakes: Vec<(&str, FakeConnection)> = hosts
             .iter()
             .map(|(name, overrides)| {
                 (*name, fake_host_with(&converged_sections(&self.original, name), overrides))
             })
             .collect();
-        take_snapshot(world, &quiet_ui(), &fake_probers(&fakes), options, &()).await
+        take_snapshot(workspace, &quiet_ui(), &fake_probers(&fakes), options, &()).await
     }
 
     /// Saves a plan, like `plan --out`.
@@ -72,12 +72,12 @@ impl SavedPlanFixture {
         allowed: PlanPermissions,
         hosts: &HostOverrides<'_>,
     ) -> Result<(), Failure> {
-        let mut world = self.project.workspace();
+        let mut workspace = self.project.workspace();
         let args = SelectArgs { target: vec![target.to_owned()], ..SelectArgs::default() };
-        let selection = world.select(&args).unwrap();
+        let selection = workspace.select(&args).unwrap();
         let options = SnapshotOptions { selection, allowed, diff: false };
-        let snapshot = self.read(&mut world, hosts, &options).await?;
-        saved::write_plan(&world, &snapshot, options.allowed, &self.path()).unwrap();
+        let snapshot = self.read(&mut workspace, hosts, &options).await?;
+        saved::write_plan(&workspace, &snapshot, options.allowed, &self.path()).unwrap();
         Ok(())
     }
 
@@ -87,13 +87,13 @@ impl SavedPlanFixture {
             assert_eq!((failure.reason, failure.hints.len()), (Reason::StalePlan, 1));
             self.project.strip_dir(&failure.message)
         };
-        let mut world = self.project.workspace();
+        let mut workspace = self.project.workspace();
         let saved = saved::read_plan(&self.path()).unwrap();
-        saved::check_inputs_unchanged(&world, &saved).map_err(stale_message)?;
+        saved::check_inputs_unchanged(&workspace, &saved).map_err(stale_message)?;
         let selection = Selection::saved(saved.ids());
         let options = SnapshotOptions { selection, allowed: saved.allowed.clone(), diff: false };
-        let snapshot = self.read(&mut world, hosts, &options).await.unwrap();
-        saved::check_hosts_unchanged(&world, &saved, &snapshot).map_err(stale_message)?;
+        let snapshot = self.read(&mut workspace, hosts, &options).await.unwrap();
+        saved::check_hosts_unchanged(&workspace, &saved, &snapshot).map_err(stale_message)?;
         ownership::check_no_conflicts(snapshot.selected_changes()).map_err(|failure| failure.message)?;
         Ok(snapshot.selected_changes().map(|a| a.id.to_string()).collect())
     }
@@ -172,10 +172,10 @@ async fn different_secrets_make_the_plan_stale() {
 async fn modified_plan_file_is_rejected() {
     let case = SavedPlanFixture::new();
     case.save("", &[("n1", FILE_EDITED), ("n2", PACKAGE_GONE)]).await;
-    let (right, world) = (fs::read(case.path()).unwrap(), case.project.workspace());
+    let (right, workspace) = (fs::read(case.path()).unwrap(), case.project.workspace());
     let check = |text: &[u8]| {
         fs::write(case.path(), text).unwrap();
-        saved::read_plan(&case.path()).and_then(|saved| saved::check_inputs_unchanged(&world, &saved))
+        saved::read_plan(&case.path()).and_then(|saved| saved::check_inputs_unchanged(&workspace, &saved))
     };
     // Testing every byte would take a minute.
     for at in (0..right.len()).step_by(17) {
@@ -211,10 +211,10 @@ async fn other_files_are_neither_overwritten_nor_read_as_plans() {
     let hosts = [("n1", FILE_EDITED), ("n2", PACKAGE_GONE)];
     case.save("", &hosts).await;
     case.save("", &hosts).await;
-    let mut world = case.project.workspace();
-    let snapshot = case.read(&mut world, &hosts, &SnapshotOptions::default()).await.unwrap();
-    let failure =
-        saved::write_plan(&world, &snapshot, PlanPermissions::default(), &case.project.file()).unwrap_err();
+    let mut workspace = case.project.workspace();
+    let snapshot = case.read(&mut workspace, &hosts, &SnapshotOptions::default()).await.unwrap();
+    let failure = saved::write_plan(&workspace, &snapshot, PlanPermissions::default(), &case.project.file())
+        .unwrap_err();
     assert!(failure.message.starts_with("refusing to overwrite "));
     assert!(failure.message.ends_with(": it is not a saved plan"));
     let refused = |text: &str| {

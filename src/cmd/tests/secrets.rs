@@ -26,13 +26,13 @@ fn observed(ledgers: &[(&str, Option<&str>)], unreachable: &[&str]) -> ObservedS
 #[test]
 fn secrets_are_generated_once_for_a_new_cluster() {
     let project = TestProject::new();
-    let mut world = project.workspace();
-    world.ensure_secrets(&observed(&[("n1", None), ("n2", None)], &[]), &quiet_ui()).unwrap();
+    let mut workspace = project.workspace();
+    workspace.ensure_secrets(&observed(&[("n1", None), ("n2", None)], &[]), &quiet_ui()).unwrap();
     let path = project.store().path().to_owned();
     assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-    assert_eq!(project.store().load().unwrap().as_ref(), world.secrets.as_deref());
+    assert_eq!(project.store().load().unwrap().as_ref(), workspace.secrets.as_deref());
     // Loading the workspace again finds the same secrets.
-    assert_eq!(project.workspace().secrets, world.secrets);
+    assert_eq!(project.workspace().secrets, workspace.secrets);
 }
 
 /// `secrets set` needs an existing secrets file in which to store the missing value.
@@ -88,14 +88,14 @@ fn newly_declared_password_is_added_and_others_are_kept() {
     let project = TestProject::new().with_secrets();
     let before = project.workspace().secrets.unwrap();
     with_user(&project);
-    let mut world = project.workspace();
-    world.ensure_secrets(&observed(&[("n1", Some("{}")), ("n2", None)], &[]), &quiet_ui()).unwrap();
+    let mut workspace = project.workspace();
+    workspace.ensure_secrets(&observed(&[("n1", Some("{}")), ("n2", None)], &[]), &quiet_ui()).unwrap();
     let after = project.store().load().unwrap().unwrap();
     assert_eq!(after.get("postgres-app").map(|secret| secret.expose().len()), Some(32));
     assert!(before.iter().all(|(name, value)| after.get(name) == Some(value)));
-    assert_eq!(Some(&after), world.secrets.as_deref());
+    assert_eq!(Some(&after), workspace.secrets.as_deref());
     let again = observed(&[("n1", None)], &[]);
-    world.ensure_secrets(&again, &quiet_ui()).unwrap();
+    workspace.ensure_secrets(&again, &quiet_ui()).unwrap();
     assert_eq!(Some(after), project.store().load().unwrap());
 }
 

@@ -15,7 +15,7 @@ use crate::pipeline::snapshot::reachability_exit;
 use crate::plan::{self, ObservedState};
 use crate::registry::services::ServiceFacts;
 use crate::report::ui::OutputStyle;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 pub(super) type FactsByHost = BTreeMap<String, Facts>;
 /// The unreachable hosts, each with its cause.
@@ -47,7 +47,7 @@ database = "10.0.0.200"
 version = 17
 "#;
 
-pub(super) fn three_node_workspace() -> World {
+pub(super) fn three_node_workspace() -> Workspace {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cluster.toml");
     fs::write(&file, INVENTORY).unwrap();
@@ -135,7 +135,7 @@ fn healthy_cluster_is_reported_as_healthy() {
 /// A NAS can run two etcd members. They are only listed by name if their states differ.
 #[test]
 fn members_of_one_host_in_the_same_state_are_counted() {
-    let world = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
+    let workspace = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
     let row = |name: &str| EtcdRow { id: name.into(), name: name.into(), ..EtcdRow::default() };
     let cell = |second: bool| {
         let members = ["nas-a", "nas-b"].map(row).to_vec();
@@ -149,7 +149,7 @@ fn members_of_one_host_in_the_same_state_are_counted() {
             .map(|(name, is_healthy)| (name.into(), Fact::Present(member(is_healthy))));
         let services = ServiceFacts { etcd: etcd.into(), ..ServiceFacts::default() };
         let nas = [("nas".to_owned(), Facts { services, ..Facts::default() })];
-        build_status(&world, &ObservedState::new(nas.into(), [].into(), 1)).json()["members"][0]["etcd"]
+        build_status(&workspace, &ObservedState::new(nas.into(), [].into(), 1)).json()["members"][0]["etcd"]
             .clone()
     };
     assert_eq!([cell(true), cell(false)], ["2 healthy", "nas-a healthy; nas-b DOWN"]);
@@ -173,9 +173,9 @@ fn quiet_status_prints_only_problems() {
 
 #[test]
 fn each_problem_is_reported() {
-    let world = three_node_workspace();
+    let workspace = three_node_workspace();
     let problems = |change: fn(&mut FactsByHost, &mut UnreachableHosts)| {
-        build_status(&world, &observed(change)).troubles.join("; ")
+        build_status(&workspace, &observed(change)).troubles.join("; ")
     };
     let both = |all: &mut FactsByHost, _: &mut UnreachableHosts| {
         all.insert("n2".into(), healthy_facts("n2", true));
@@ -211,11 +211,11 @@ fn service_is_healthy_if_it_runs_and_passes_its_check() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("cluster.toml");
     fs::write(&file, format!("{INVENTORY}[redis]\nhosts = [\"n1\", \"n2\"]\n")).unwrap();
-    let world = load_workspace(file);
+    let workspace = load_workspace(file);
     let redis_status = |active: &str, check: i32| {
         let found = observed(|all, unreachable| {
             let mut needs = crate::facts::Needs::default();
-            crate::cmd::status::services::add_status_needs(&world, "n1", &mut needs, &|_| true);
+            crate::cmd::status::services::add_status_needs(&workspace, "n1", &mut needs, &|_| true);
             let unit = UnitFact { active: active.to_owned(), ..UnitFact::default() };
             let facts = all.get_mut("n1").unwrap();
             facts.units.extend(needs.units.into_iter().map(|name| (name, Fact::Present(unit.clone()))));
@@ -223,7 +223,7 @@ fn service_is_healthy_if_it_runs_and_passes_its_check() {
             all.remove("n2");
             unreachable.insert("n2".to_owned(), plan::Unreachable::from("no answer".to_owned()));
         });
-        let status = build_status(&world, &found);
+        let status = build_status(&workspace, &found);
         let line = status
             .text(OutputStyle::default())
             .lines()

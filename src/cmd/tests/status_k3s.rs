@@ -10,7 +10,7 @@ use crate::report::ui::OutputStyle;
 
 /// Returns the status text for the lab's three servers, after `change` has modified each.
 fn status_text(change: impl Fn(&str, &mut EtcdFact)) -> String {
-    let world = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab-k3s.toml").into());
+    let workspace = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab-k3s.toml").into());
     let row = |name: &str| EtcdRow { id: name.into(), name: name.into(), ..EtcdRow::default() };
     let host = |name: &str| {
         let mut server = EtcdFact {
@@ -31,7 +31,7 @@ fn status_text(change: impl Fn(&str, &mut EtcdFact)) -> String {
         (name.to_owned(), facts)
     };
     let observed = ObservedState::new(["node1", "node2", "node3"].map(host).into(), [].into(), 1);
-    build_status(&world, &observed).text(OutputStyle::default())
+    build_status(&workspace, &observed).text(OutputStyle::default())
 }
 
 #[test]

@@ -127,7 +127,7 @@ fn leader_that_peers_cannot_reach_is_unhealthy() {
 /// The two reachable hosts probe the third host, the VIP and the leader lock.
 #[test]
 fn reachable_hosts_probe_the_unreachable_one() {
-    let world = three_node_workspace();
+    let workspace = three_node_workspace();
     let needs = |host: &Host| {
         let url = format!("https://{}:2379", host.address);
         let mut needs = Needs::default();
@@ -139,13 +139,17 @@ fn reachable_hosts_probe_the_unreachable_one() {
         needs.services.patroni = Some(PatroniEndpoint { url, ..PatroniEndpoint::default() });
         (host.name.clone(), needs)
     };
-    let needs = world.hosts.iter().map(needs).collect();
+    let needs = workspace.hosts.iter().map(needs).collect();
     assert_eq!(
-        peer_probe::peer_probes(&world.hosts, world.vip(), &needs, &observed(|_, _| ())),
+        peer_probe::peer_probes(&workspace.hosts, workspace.vip(), &needs, &observed(|_, _| ())),
         BTreeMap::new()
     );
-    let probes =
-        peer_probe::peer_probes(&world.hosts, world.vip(), &needs, &with_unreachable_leader(None, None, &[]));
+    let probes = peer_probe::peer_probes(
+        &workspace.hosts,
+        workspace.vip(),
+        &needs,
+        &with_unreachable_leader(None, None, &[]),
+    );
     assert_eq!(probes.keys().collect::<Vec<_>>(), ["n2", "n3"]);
     let about = &probes["n2"].services.peers;
     let url = |name: &str| about.peers[name].patroni.as_ref().unwrap().url.clone();

@@ -18,8 +18,8 @@ use crate::group::GroupId;
 use crate::report::ui::Ui;
 use crate::resource::{Kind, Package};
 use crate::shell::words;
+use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 /// The timeout for one script. It allows for slow package downloads and terabytes of data.
 const SCRIPT_TIMEOUT: Duration = Duration::from_hours(48);
@@ -30,26 +30,26 @@ const ANALYZE_SCRIPT: &str = "systemctl reset-failed hacluster-analyze 2>/dev/nu
     systemd-run -q --collect --unit=hacluster-analyze --uid=postgres --working-directory=/ vacuumdb --all --analyze-in-stages\n";
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &UpgradeArgs) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Required)?;
-    crate::workspace::overrides::check(&world)?;
-    if !block_on(upgrade_data(ui, &world, args))?? {
+    let workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    crate::workspace::overrides::check(&workspace)?;
+    if !block_on(upgrade_data(ui, &workspace, args))?? {
         return Ok(Exit::Clean);
     }
     let all = ApplyArgs { auto_approve: true, no_diff: true, ..ApplyArgs::default() };
     let exit = apply::run(ui, globals, &all)?;
     if exit == Exit::Clean {
-        block_on(start_analyze(ui, &world))??;
+        block_on(start_analyze(ui, &workspace))??;
     }
     Ok(exit)
 }
 
 /// Returns true if the data was upgraded, in which case `apply` must start the new version.
-async fn upgrade_data(ui: &Ui, world: &World, args: &UpgradeArgs) -> Result<bool, Failure> {
+async fn upgrade_data(ui: &Ui, workspace: &Workspace, args: &UpgradeArgs) -> Result<bool, Failure> {
     let (reached, observed) =
-        connect::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
-    let wanted = *world.inventory.postgres.version;
+        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
+    let wanted = *workspace.inventory.postgres.version;
     let members: Vec<&str> =
-        world.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str()).collect();
+        workspace.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str()).collect();
     if let Some(unreachable) = members.iter().find(|name| !reached.ok.contains_key(**name)) {
         let message = format!("cannot upgrade: {unreachable} is unreachable, and all members are required");
         return Err(Failure::new(Reason::Unreachable, message));
@@ -71,22 +71,22 @@ async fn upgrade_data(ui: &Ui, world: &World, args: &UpgradeArgs) -> Result<bool
             Failure::new(Reason::Unsafe, message).hint(format!("set version = {current} in [postgres]"))
         );
     }
-    if let Some(failure) = unpinned_standalone_error(world, current) {
+    if let Some(failure) = unpinned_standalone_error(workspace, current) {
         return Err(failure);
     }
     let hosts = LockedHosts::lock(&reached.ok, "upgrade").await?;
     let replicas = members.iter().filter(|name| **name != primary).map(|name| (*name).to_owned()).collect();
-    let rest_port = world.inventory.postgres.rest_port;
+    let rest_port = workspace.inventory.postgres.rest_port;
     let members = PostgresMembers { ui, hosts, primary, replicas, rest_port };
     let from_to = format!("PostgreSQL {current} -> {wanted}");
-    Upgrade { world, members, from_to, context: world.inventory.context() }.run(args).await
+    Upgrade { workspace, members, from_to, context: workspace.inventory.context() }.run(args).await
 }
 
 /// Returns an error if the standalone instance does not pin its version. Its data is not upgraded, so it
 /// must not follow `postgres.version`.
-fn unpinned_standalone_error(world: &World, current: u32) -> Option<Failure> {
-    let host = world.hosts.iter().find(|host| host.has(STANDALONE_COMPONENT))?;
-    if world.inventory.written(&format!("{STANDALONE_COMPONENT}.version")).is_some() {
+fn unpinned_standalone_error(workspace: &Workspace, current: u32) -> Option<Failure> {
+    let host = workspace.hosts.iter().find(|host| host.has(STANDALONE_COMPONENT))?;
+    if workspace.inventory.written(&format!("{STANDALONE_COMPONENT}.version")).is_some() {
         return None;
     }
     let message = format!(
@@ -100,7 +100,7 @@ fn unpinned_standalone_error(world: &World, current: u32) -> Option<Failure> {
 }
 
 struct Upgrade<'a> {
-    world: &'a World,
+    workspace: &'a Workspace,
     members: PostgresMembers<'a>,
     from_to: String,
     /// The template context.
@@ -122,7 +122,7 @@ impl Upgrade<'_> {
             "\nThe database is unavailable while {primary} upgrades its data and the replicas copy it.\n\
              The old data is kept on every node. All other changes in `hacluster plan` are also applied.\n"
         ))?;
-        consent::confirm_cluster_name(ui, self.world.name(), args.confirm.as_deref())?;
+        consent::confirm_cluster_name(ui, self.workspace.name(), args.confirm.as_deref())?;
         let started = Instant::now();
         self.members.stop().await?;
         if let Err(failure) = self.run_upgrade_script(UpgradeMode::Upgrade).await {
@@ -137,11 +137,11 @@ impl Upgrade<'_> {
     /// Upgrades the pgBackRest stanza, so that it accepts WAL from the new version and keeps the old
     /// backups. A failure is only printed, because PostgreSQL must start regardless.
     async fn upgrade_stanza(&self) {
-        let words = words([self.world.name(), &self.members.primary, self.data_dir()]);
+        let words = words([self.workspace.name(), &self.members.primary, self.data_dir()]);
         let script = format!(
             "[ ! -x /etc/pgbackrest/backup ] || runuser -u postgres -- /etc/pgbackrest/backup upgraded {words}"
         );
-        for host in &self.world.hosts {
+        for host in &self.workspace.hosts {
             if let Err(failure) = self.run_on(host.name.clone(), script.clone()).await {
                 let message = failure.message;
                 self.members.ui.print_error(&format!(
@@ -158,10 +158,10 @@ impl Upgrade<'_> {
     /// Installs the packages of the new version alongside the old ones.
     async fn install(&self) -> Result<(), Failure> {
         let members = self.members.replicas.iter().chain([&self.members.primary]);
-        let proxy = self.world.inventory.network.proxy.as_deref();
+        let proxy = self.workspace.inventory.network.proxy.as_deref();
         let install = |host: &String| {
             let of =
-                self.world.resources.iter().filter(|resource| {
+                self.workspace.resources.iter().filter(|resource| {
                     resource.playbook == "postgres" && resource.host() == Some(host.as_str())
                 });
             let packages: Vec<&Package> = of
@@ -177,7 +177,7 @@ impl Upgrade<'_> {
     }
 
     async fn run_upgrade_script(&self, mode: UpgradeMode) -> Result<(), Failure> {
-        let script = upgrade_script(mode, self.data_dir(), *self.world.inventory.postgres.version);
+        let script = upgrade_script(mode, self.data_dir(), *self.workspace.inventory.postgres.version);
         self.run_on(self.members.primary.clone(), script).await
     }
 
@@ -189,9 +189,9 @@ impl Upgrade<'_> {
 }
 
 /// Starts rebuilding the planner statistics on the primary.
-async fn start_analyze(ui: &Ui, world: &World) -> Result<(), Failure> {
+async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
     let (reached, observed) =
-        connect::connect_and_observe_all(ui, world, &status::group_needs(world)).await?;
+        connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     let Some(leader) = GroupId::PATRONI.leader_host(&observed.view) else { return Ok(()) };
     let hosts = LockedHosts::lock(&reached.ok, "upgrade").await?;
     let failed = |why: String| {

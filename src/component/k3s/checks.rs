@@ -2,7 +2,7 @@
 
 use crate::inventory::Host;
 use crate::inventory::Inventory;
-use crate::inventory::component::wants;
+use crate::inventory::component::is_enabled;
 use crate::inventory::role::IN_KUBERNETES;
 use crate::problem::Problem;
 
@@ -54,7 +54,9 @@ pub(crate) fn overlapping_k3s_networks(inventory: &Inventory) -> Vec<Problem> {
 pub(crate) fn missing_kubernetes_roles(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     let missing_role = |host: &Host| {
-        IN_KUBERNETES.into_iter().find(|role| wants(inventory, role) && host.has("k3s") && !host.has(role))
+        IN_KUBERNETES
+            .into_iter()
+            .find(|role| is_enabled(inventory, role) && host.has("k3s") && !host.has(role))
     };
     let problem = |host: &Host| {
         let role = missing_role(host)?;

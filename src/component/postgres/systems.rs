@@ -58,7 +58,7 @@ impl<'a> SystemCompatibility<'a> {
     }
 
     fn problem(&self, path: &str, message: String) -> Problem {
-        let span = self.inventory.place_of(path).map_or(0..0, |location| location.span);
+        let span = self.inventory.location_of(path).map_or(0..0, |location| location.span);
         Problem::error(self.inventory.source(), "HAC-E056", span, message)
     }
 

@@ -21,31 +21,31 @@ name = "more"
 package = ["gamma"]
 "#;
 
-fn create_assessments(world: &TestModel) -> BTreeMap<usize, Assessment> {
+fn create_assessments(cluster: &TestModel) -> BTreeMap<usize, Assessment> {
     let row = FieldChange { name: "installed".to_owned(), from: String::new(), to: "yes".to_owned() };
     let assessment = |(index, resource): (usize, &crate::expand::Resource)| {
         let (id, kind) = (resource.id.clone(), resource.kind.clone());
         let change = Change::Create(vec![row.clone()]);
         (index, Assessment::new(index, id, &resource.hosts[0], kind, change))
     };
-    world.resources.iter().enumerate().map(assessment).collect()
+    cluster.resources.iter().enumerate().map(assessment).collect()
 }
 
 #[test]
 fn packages_share_a_transaction_unless_a_dependency_intervenes() {
-    let world = TestModel::tiny(STEPS, None);
+    let cluster = TestModel::tiny(STEPS, None);
     let [alpha, beta, gamma] =
-        ["alpha", "beta", "gamma"].map(|name| world.find(&format!("n1/package:{name}")));
-    let source = world.find("n1/file:/etc/source");
-    let assessments = create_assessments(&world);
+        ["alpha", "beta", "gamma"].map(|name| cluster.find(&format!("n1/package:{name}")));
+    let source = cluster.find("n1/file:/etc/source");
+    let assessments = create_assessments(&cluster);
     let free = [(alpha, vec![]), (source, vec![]), (beta, vec![]), (gamma, vec![])];
-    let (steps, at) = compose_batch(&world.resources, &assessments, &free, None);
+    let (steps, at) = compose_batch(&cluster.resources, &assessments, &free, None);
     assert_eq!(steps.len(), 2);
     assert_eq!((at[&alpha], at[&beta], at[&gamma]), (0, 0, 0));
     assert_eq!(steps[0].ids, ["n1/package:alpha", "n1/package:beta", "n1/package:gamma"]);
     assert!(steps[0].script.expose().ends_with("hac_install alpha beta gamma"));
     let bound = [(alpha, vec![]), (source, vec![]), (beta, vec![]), (gamma, vec![source])];
-    let (steps, at) = compose_batch(&world.resources, &assessments, &bound, None);
+    let (steps, at) = compose_batch(&cluster.resources, &assessments, &bound, None);
     assert_eq!((steps.len(), at[&beta], at[&gamma]), (3, 0, 2));
     assert_eq!(steps[2].requires, [1]);
     assert!(steps[2].script.expose().ends_with("hac_install gamma"));
@@ -53,11 +53,11 @@ fn packages_share_a_transaction_unless_a_dependency_intervenes() {
 
 #[test]
 fn transaction_has_the_dependencies_of_all_its_packages() {
-    let world = TestModel::tiny(STEPS, None);
-    let [alpha, beta] = ["alpha", "beta"].map(|name| world.find(&format!("n1/package:{name}")));
-    let source = world.find("n1/file:/etc/source");
+    let cluster = TestModel::tiny(STEPS, None);
+    let [alpha, beta] = ["alpha", "beta"].map(|name| cluster.find(&format!("n1/package:{name}")));
+    let source = cluster.find("n1/file:/etc/source");
     let order = [(source, vec![]), (alpha, vec![]), (beta, vec![source])];
-    let (steps, at) = compose_batch(&world.resources, &create_assessments(&world), &order, None);
+    let (steps, at) = compose_batch(&cluster.resources, &create_assessments(&cluster), &order, None);
     assert_eq!((steps.len(), at[&alpha], at[&beta]), (2, 1, 1));
     assert_eq!(steps[1].requires, [0]);
 }
@@ -78,14 +78,14 @@ unit = { name = "beta", state = "started" }
 
 #[test]
 fn install_script_pins_versions_and_holds_units() {
-    let world = TestModel::tiny(PINNED, None);
-    let [alpha, beta] = ["alpha", "beta"].map(|name| world.find(&format!("n1/package:{name}")));
-    let mut assessments = create_assessments(&world);
+    let cluster = TestModel::tiny(PINNED, None);
+    let [alpha, beta] = ["alpha", "beta"].map(|name| cluster.find(&format!("n1/package:{name}")));
+    let mut assessments = create_assessments(&cluster);
     if let Some(Kind::Package(package)) = assessments.get_mut(&beta).map(|a| &mut a.kind) {
         package.version = Some("1:2.0-1~x".to_owned());
     }
     for order in [vec![(alpha, vec![]), (beta, vec![])], vec![(beta, vec![])]] {
-        let (steps, _) = compose_batch(&world.resources, &assessments, &order, None);
+        let (steps, _) = compose_batch(&cluster.resources, &assessments, &order, None);
         let text = steps[0].script.expose();
         assert_eq!(steps.len(), 1);
         assert!(text.contains("\nhac_hold alpha.service\nhac_apt_ready\n"), "{text}");
@@ -97,18 +97,18 @@ fn install_script_pins_versions_and_holds_units() {
 /// The same unit may have no packages on another host, and is not held there.
 #[test]
 fn unit_is_held_per_host_and_passed_to_the_revert_timer() {
-    let mut world = TestModel::tiny(
+    let mut cluster = TestModel::tiny(
         &PINNED.replace("state = \"started\" }", "state = \"started\" }\nconfirm = true"),
         None,
     );
-    let there = world.find("n2/unit:alpha");
-    if let Kind::Unit(unit) = &mut world.resources[there].kind {
+    let there = cluster.find("n2/unit:alpha");
+    if let Kind::Unit(unit) = &mut cluster.resources[there].kind {
         unit.packages.clear();
     }
-    let assessments = create_assessments(&world);
+    let assessments = create_assessments(&cluster);
     let text = |id: &str| {
         let (steps, _) =
-            compose_batch(&world.resources, &assessments, &[(world.find(id), vec![])], Some("id1"));
+            compose_batch(&cluster.resources, &assessments, &[(cluster.find(id), vec![])], Some("id1"));
         steps[0].script.expose().to_owned()
     };
     let held = ["n1", "n2"].map(|host| text(&format!("{host}/package:alpha")).contains("hac_hold alpha"));
@@ -118,11 +118,11 @@ fn unit_is_held_per_host_and_passed_to_the_revert_timer() {
 
 #[test]
 fn package_that_depends_on_another_gets_its_own_transaction() {
-    let world = TestModel::tiny(STEPS, None);
-    let [alpha, beta] = ["alpha", "beta"].map(|name| world.find(&format!("n1/package:{name}")));
+    let cluster = TestModel::tiny(STEPS, None);
+    let [alpha, beta] = ["alpha", "beta"].map(|name| cluster.find(&format!("n1/package:{name}")));
     let (steps, at) = compose_batch(
-        &world.resources,
-        &create_assessments(&world),
+        &cluster.resources,
+        &create_assessments(&cluster),
         &[(alpha, vec![]), (beta, vec![alpha])],
         None,
     );
@@ -132,11 +132,12 @@ fn package_that_depends_on_another_gets_its_own_transaction() {
 /// A removal is a separate step even if the batch also installs packages.
 #[test]
 fn package_removal_is_not_part_of_the_install_transaction() {
-    let world = TestModel::tiny(STEPS, None);
-    let [alpha, beta] = ["alpha", "beta"].map(|name| world.find(&format!("n1/package:{name}")));
-    let mut assessments = create_assessments(&world);
+    let cluster = TestModel::tiny(STEPS, None);
+    let [alpha, beta] = ["alpha", "beta"].map(|name| cluster.find(&format!("n1/package:{name}")));
+    let mut assessments = create_assessments(&cluster);
     assessments.get_mut(&beta).unwrap().change = Change::Remove;
-    let (steps, _) = compose_batch(&world.resources, &assessments, &[(alpha, vec![]), (beta, vec![])], None);
+    let (steps, _) =
+        compose_batch(&cluster.resources, &assessments, &[(alpha, vec![]), (beta, vec![])], None);
     assert_eq!(steps.len(), 2);
     assert!(steps[1].script.expose().contains(" remove beta"));
 }

@@ -56,14 +56,14 @@ unit  = { name = "a", state = "started", on_change = "reload" }
 #[test]
 fn change_and_its_notified_unit_share_a_batch() {
     let notifying = TestModel::tiny(NOTIFYING_STEPS, None);
-    for world in [&notifying, TestModel::lab()] {
-        let pairs = change_unit_pairs(world);
+    for cluster in [&notifying, TestModel::lab()] {
+        let pairs = change_unit_pairs(cluster);
         assert!(!pairs.is_empty());
         for seed in 1..16 {
-            let sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed).run();
+            let sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed).run();
             for (change, unit) in &pairs {
                 let steps = sim.log.iter().map(steps_of).find(|steps| steps.contains(change)).unwrap();
-                assert!(steps.contains(unit), "{} goes without {}", world.id(*change), world.id(*unit));
+                assert!(steps.contains(unit), "{} goes without {}", cluster.id(*change), cluster.id(*unit));
             }
         }
     }
@@ -71,8 +71,8 @@ fn change_and_its_notified_unit_share_a_batch() {
 
 /// Returns the steps of the first work that starts if only `changes` have a change.
 fn first_work(steps: &str, changes: &[&str]) -> String {
-    let world = TestModel::tiny(steps, None);
-    start_next_work(&world, &mut schedule_with_changes(&world, changes), &View::default()).1
+    let cluster = TestModel::tiny(steps, None);
+    start_next_work(&cluster, &mut schedule_with_changes(&cluster, changes), &View::default()).1
 }
 
 #[test]
@@ -93,8 +93,8 @@ fn change_waits_only_for_dependencies_of_its_own_unit() {
 }
 
 /// Returns each change that needs confirmation, paired with each unit that it notifies on its host.
-fn change_unit_pairs(world: &TestModel) -> Vec<(usize, usize)> {
-    let all = || world.resources.iter().enumerate();
+fn change_unit_pairs(cluster: &TestModel) -> Vec<(usize, usize)> {
+    let all = || cluster.resources.iter().enumerate();
     let notifies = |change: &Resource, other: &Resource| match &other.kind {
         Kind::Unit(unit) => {
             other.hosts == change.hosts && change.notifies.iter().any(|(name, _)| *name == unit.full_name())

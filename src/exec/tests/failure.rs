@@ -14,14 +14,14 @@ use crate::group::GroupId;
 use crate::playbook;
 
 /// Returns the resources of `host`, deferred because the host is unreachable.
-fn deferred_on_host(world: &TestModel, host: &str) -> BTreeMap<usize, String> {
-    let there = world.resources.iter().enumerate().filter(|(_, resource)| *resource.hosts == [host]);
+fn deferred_on_host(cluster: &TestModel, host: &str) -> BTreeMap<usize, String> {
+    let there = cluster.resources.iter().enumerate().filter(|(_, resource)| *resource.hosts == [host]);
     there.map(|(index, _)| (index, format!("{host} does not answer"))).collect()
 }
 
 /// Returns whether a hard dependency of the resource did not succeed.
 fn has_failed_dependency(
-    world: &TestModel,
+    cluster: &TestModel,
     sim: &Simulation<'_>,
     deferred: &BTreeMap<usize, String>,
     index: usize,
@@ -30,14 +30,14 @@ fn has_failed_dependency(
         let ended = sim.outcomes.get(before);
         deferred.contains_key(before) || !matches!(ended, Some(Outcome::Changed | Outcome::Unchanged))
     };
-    world.hard_dependencies(index).iter().any(bad)
+    cluster.hard_dependencies(index).iter().any(bad)
 }
 
-fn check_outcomes(world: &TestModel, sim: &Simulation<'_>, deferred: &BTreeMap<usize, String>) {
-    for index in (0..world.resources.len()).filter(|index| !deferred.contains_key(index)) {
-        let (id, outcome) = (world.id(index), &sim.outcomes[&index]);
+fn check_outcomes(cluster: &TestModel, sim: &Simulation<'_>, deferred: &BTreeMap<usize, String>) {
+    for index in (0..cluster.resources.len()).filter(|index| !deferred.contains_key(index)) {
+        let (id, outcome) = (cluster.id(index), &sim.outcomes[&index]);
         match outcome {
-            Outcome::Changed => assert!(!has_failed_dependency(world, sim, deferred, index), "{id}"),
+            Outcome::Changed => assert!(!has_failed_dependency(cluster, sim, deferred, index), "{id}"),
             Outcome::Failed { .. } => assert!(sim.failing_steps.contains(&index), "{id}"),
             Outcome::Skipped { because } | Outcome::Deferred { because } => {
                 assert!(!because.is_empty(), "{id} does not say why");
@@ -64,32 +64,32 @@ proptest! {
         shut in prop::option::of(prop::sample::select(vec![GroupId::ETCD, GroupId::PATRONI])),
         made in any::<bool>(),
     ) {
-        let world = TestModel::lab();
-        let deferred = host.map(|host| deferred_on_host(world, host)).unwrap_or_default();
-        let mut tasks = all_changing_tasks(world);
+        let cluster = TestModel::lab();
+        let deferred = host.map(|host| deferred_on_host(cluster, host)).unwrap_or_default();
+        let mut tasks = all_changing_tasks(cluster);
         for (index, task) in &mut tasks {
-            let resource = &world.resources[*index];
+            let resource = &cluster.resources[*index];
             task.host = resource.hosts.iter().find(|h| Some(h.as_str()) != host).unwrap_or(&task.host).clone();
         }
-        let mut sim = Simulation::new(world, tasks, &deferred, seed);
+        let mut sim = Simulation::new(cluster, tasks, &deferred, seed);
         if made {
-            set_group_formed(&mut sim.view, world, GroupId::ETCD, "node2");
-            set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node2");
+            set_group_formed(&mut sim.view, cluster, GroupId::ETCD, "node2");
+            set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, "node2");
         }
-        sim.failing_steps = some.into_iter().map(|number| number % world.resources.len()).collect();
+        sim.failing_steps = some.into_iter().map(|number| number % cluster.resources.len()).collect();
         sim.failing_gate = shut;
-        check_outcomes(world, &sim.run(), &deferred);
+        check_outcomes(cluster, &sim.run(), &deferred);
     }
 }
 
 #[test]
 fn unreachable_host_does_not_block_other_hosts() {
-    let world = TestModel::lab();
-    let deferred = deferred_on_host(world, "node3");
-    let sim = Simulation::new(world, all_changing_tasks(world), &deferred, 5).run();
-    let others = (0..world.resources.len()).filter(|index| !deferred.contains_key(index));
+    let cluster = TestModel::lab();
+    let deferred = deferred_on_host(cluster, "node3");
+    let sim = Simulation::new(cluster, all_changing_tasks(cluster), &deferred, 5).run();
+    let others = (0..cluster.resources.len()).filter(|index| !deferred.contains_key(index));
     for index in others {
-        assert_eq!(sim.outcomes[&index], Outcome::Changed, "{}", world.id(index));
+        assert_eq!(sim.outcomes[&index], Outcome::Changed, "{}", cluster.id(index));
     }
 }
 
@@ -105,35 +105,35 @@ fn rotating_model() -> TestModel {
 
 #[test]
 fn password_rotation_waits_for_all_clients_of_the_password() {
-    let world = &rotating_model();
-    let config = world.find("nas/file:/etc/patroni/config.yml");
+    let cluster = &rotating_model();
+    let config = cluster.find("nas/file:/etc/patroni/config.yml");
     let passwords = ["etcd_password:patroni", "postgres_password:replicator"];
-    let passwords = passwords.map(|label| world.find(&format!("cluster/{label}")));
-    for (fails, deferred) in [(true, BTreeMap::new()), (false, deferred_on_host(world, "nas"))] {
-        let mut sim = Simulation::new(world, all_changing_tasks(world), &deferred, 5);
-        set_group_formed(&mut sim.view, world, GroupId::ETCD, "node2");
-        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node2");
+    let passwords = passwords.map(|label| cluster.find(&format!("cluster/{label}")));
+    for (fails, deferred) in [(true, BTreeMap::new()), (false, deferred_on_host(cluster, "nas"))] {
+        let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &deferred, 5);
+        set_group_formed(&mut sim.view, cluster, GroupId::ETCD, "node2");
+        set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, "node2");
         sim.failing_steps = fails.then_some(config).into_iter().collect();
         let sim = sim.run();
         for index in passwords {
             let is_held_back =
                 matches!(sim.outcomes[&index], Outcome::Skipped { .. } | Outcome::Deferred { .. });
-            assert!(is_held_back, "{}: {:?}", world.id(index), sim.outcomes[&index]);
+            assert!(is_held_back, "{}: {:?}", cluster.id(index), sim.outcomes[&index]);
         }
-        let root = world.find("cluster/etcd_password:root");
-        let settings = world.find("cluster/patroni_config:dynamic-config");
+        let root = cluster.find("cluster/etcd_password:root");
+        let settings = cluster.find("cluster/patroni_config:dynamic-config");
         for index in [root, settings] {
-            assert_eq!(sim.outcomes[&index], Outcome::Changed, "{}", world.id(index));
+            assert_eq!(sim.outcomes[&index], Outcome::Changed, "{}", cluster.id(index));
         }
     }
 }
 
 #[test]
 fn gate_is_deferred_if_all_members_are_deferred() {
-    let world = TestModel::lab();
-    let all_of = |index: usize| (index, format!("{} does not answer", world.resources[index].hosts[0]));
-    let deferred: BTreeMap<usize, String> = (0..world.resources.len()).map(all_of).collect();
-    let sim = Simulation::new(world, all_changing_tasks(world), &deferred, 5).run();
+    let cluster = TestModel::lab();
+    let all_of = |index: usize| (index, format!("{} does not answer", cluster.resources[index].hosts[0]));
+    let deferred: BTreeMap<usize, String> = (0..cluster.resources.len()).map(all_of).collect();
+    let sim = Simulation::new(cluster, all_changing_tasks(cluster), &deferred, 5).run();
     assert!(!sim.log.iter().any(|work| matches!(work, Work::Gate { .. })));
     let outcomes: BTreeSet<bool> =
         sim.outcomes.values().map(|outcome| matches!(outcome, Outcome::Deferred { .. })).collect();
@@ -144,19 +144,19 @@ fn gate_is_deferred_if_all_members_are_deferred() {
 /// for the deferral.
 #[test]
 fn gate_blames_a_failed_member_before_unreachable_ones() {
-    let world = TestModel::lab();
-    let accounts = world.find("cluster/etcd_auth:accounts");
-    let members: Vec<usize> = (0..world.resources.len())
+    let cluster = TestModel::lab();
+    let accounts = cluster.find("cluster/etcd_auth:accounts");
+    let members: Vec<usize> = (0..cluster.resources.len())
         .filter(|index| {
-            world.resources[*index].group == Some(GroupId::ETCD) && world.resources[*index].rolling
+            cluster.resources[*index].group == Some(GroupId::ETCD) && cluster.resources[*index].rolling
         })
         .collect();
     let (tried, others): (Vec<usize>, Vec<usize>) =
-        members.iter().partition(|index| world.resources[**index].item.as_deref() == Some("nas-b"));
+        members.iter().partition(|index| cluster.resources[**index].item.as_deref() == Some("nas-b"));
     let why = "its host does not answer".to_owned();
     let outcome_behind_gate = |unreachable: &[usize]| {
         let deferred = unreachable.iter().map(|index| (*index, why.clone())).collect();
-        let mut sim = Simulation::new(world, all_changing_tasks(world), &deferred, 5);
+        let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &deferred, 5);
         sim.failing_steps.extend(&tried);
         sim.run().outcomes[&accounts].clone()
     };
@@ -169,17 +169,17 @@ fn gate_blames_a_failed_member_before_unreachable_ones() {
 /// run poll the gate until its timeout.
 #[test]
 fn gate_is_not_polled_if_the_group_could_not_be_formed() {
-    let world = TestModel::lab();
+    let cluster = TestModel::lab();
     for formed in [false, true] {
         let mut view = View::default();
-        set_group_formed(&mut view, world, GroupId::ETCD, "node2");
+        set_group_formed(&mut view, cluster, GroupId::ETCD, "node2");
         if formed {
-            set_group_formed(&mut view, world, GroupId::PATRONI, "node2");
+            set_group_formed(&mut view, cluster, GroupId::PATRONI, "node2");
         }
-        let unselected = deferred_on_host(world, "nas");
-        let mut sim = Simulation::new(world, all_changing_tasks(world), &unselected, 5);
+        let unselected = deferred_on_host(cluster, "nas");
+        let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &unselected, 5);
         let members = ["node1", "node2", "node3"].map(|host| format!("{host}/unit:patroni.service"));
-        sim.failing_steps.extend(members.map(|id| world.find(&id)));
+        sim.failing_steps.extend(members.map(|id| cluster.find(&id)));
         sim.schedule = sim.schedule.with_unselected(unselected.into_keys().collect(), &view);
         sim.view = view;
         let sim = sim.run();

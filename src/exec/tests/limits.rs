@@ -9,16 +9,20 @@ use crate::exec::schedule::task::{Parallelism, Work};
 /// The simulation asserts the limits whenever work starts.
 #[test]
 fn parallelism_limits_are_never_exceeded() {
-    let world = TestModel::lab();
+    let cluster = TestModel::lab();
     let max_concurrent = |parallelism: &Parallelism| {
         let mut peak = 0;
         for seed in 1..8 {
-            let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed);
+            let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed);
             sim.schedule = sim.schedule.with_parallelism(parallelism.clone());
             let sim = sim.run();
-            assert_eq!(sim.outcomes.len(), world.resources.len(), "a limit must hold nothing back for good");
+            assert_eq!(
+                sim.outcomes.len(),
+                cluster.resources.len(),
+                "a limit must hold nothing back for good"
+            );
             let packages = |work: &&Work| {
-                let limited = |step: &usize| world.resources[*step].limit.is_some();
+                let limited = |step: &usize| cluster.resources[*step].limit.is_some();
                 super::simulation::steps_of(work).iter().any(limited)
             };
             peak = peak.max(
@@ -35,13 +39,13 @@ fn parallelism_limits_are_never_exceeded() {
 
 #[test]
 fn a_limited_step_ends_its_script() {
-    let world = TestModel::tiny(
+    let cluster = TestModel::tiny(
         "[[step]]\nname = \"fetch\"\nlimit = \"line\"\nfile = { path = \"/a\", content = \"\" }\n\
          [[step]]\nname = \"use\"\nafter = [\"fetch\"]\nfile = { path = \"/b\", content = \"\" }\n",
         None,
     );
     let scripts = |named: BTreeMap<String, usize>| {
-        let mut sim = Simulation::new(&world, all_changing_tasks(&world), &BTreeMap::new(), 3);
+        let mut sim = Simulation::new(&cluster, all_changing_tasks(&cluster), &BTreeMap::new(), 3);
         sim.schedule = sim.schedule.with_parallelism(Parallelism { hosts: 64, named });
         sim.run().log.len()
     };

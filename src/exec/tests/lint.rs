@@ -8,8 +8,8 @@ use super::TestModel;
 use crate::plan::ObservedState;
 
 /// Plans against empty hosts and returns the errors, or the number of changes if there are none.
-fn plan_result(world: &TestModel) -> String {
-    let needs = crate::expand::needs(&world.resources);
+fn plan_result(cluster: &TestModel) -> String {
+    let needs = crate::expand::needs(&cluster.resources);
     let empty = |(host, needs): (&String, &crate::facts::Needs)| {
         (
             host.clone(),
@@ -17,7 +17,7 @@ fn plan_result(world: &TestModel) -> String {
         )
     };
     let observed = ObservedState::new(needs.iter().map(empty).collect(), BTreeMap::new(), 1);
-    match world.planner().plan(&observed) {
+    match cluster.planner().plan(&observed) {
         Ok(plan) => format!("{} changes", plan.changes().count()),
         Err(problems) => {
             let help = |p: &crate::problem::Problem| format!("{p}\n  {}", p.help.clone().unwrap_or_default());
@@ -82,8 +82,8 @@ fn lint_error_contains_no_secret() {
     fs::write(dir.path().join("p.j2"), "watchdog:\n  mode: \"{{ secret('patroni.rest') }}\"\n").unwrap();
     let steps =
         "[[step]]\nname = \"p\"\nfile = { path = \"/etc/p.yml\", template = \"p.j2\", lint = \"patroni\" }";
-    let world = TestModel::tiny(steps, Some(dir.path()));
-    let message = plan_result(&world);
+    let cluster = TestModel::tiny(steps, Some(dir.path()));
+    let message = plan_result(&cluster);
     assert!(message.contains("watchdog.mode is"), "{message}");
-    assert!(!message.contains(world.secrets.get("patroni.rest").unwrap().expose()), "{message}");
+    assert!(!message.contains(cluster.secrets.get("patroni.rest").unwrap().expose()), "{message}");
 }

@@ -13,8 +13,8 @@ use crate::playbook;
 use crate::resource::Kind;
 
 fn simulate_new_cluster(seed: u64) -> Simulation<'static> {
-    let world = TestModel::lab();
-    Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed).run()
+    let cluster = TestModel::lab();
+    Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed).run()
 }
 
 /// Returns the position in the log of the work that contains the resource.
@@ -89,8 +89,8 @@ fn patroni_starts_after_etcd_accounts_and_before_keepalived() {
 #[test]
 fn group_without_members_has_no_gate() {
     let text = include_str!("../../../inventories/lab-k3s.toml");
-    let world = TestModel::new(text, &playbook::built_in().unwrap(), None);
-    let sim = Simulation::new(&world, all_changing_tasks(&world), &BTreeMap::new(), 3).run();
+    let cluster = TestModel::new(text, &playbook::built_in().unwrap(), None);
+    let sim = Simulation::new(&cluster, all_changing_tasks(&cluster), &BTreeMap::new(), 3).run();
     let gates = sim.log.iter().filter_map(|work| match work {
         Work::Gate { group, .. } => Some(*group),
         _ => None,
@@ -101,12 +101,12 @@ fn group_without_members_has_no_gate() {
 /// On any other host the step could only wait, which would also block the gate.
 #[test]
 fn leader_step_is_deferred_if_the_leader_is_unreachable() {
-    let world = TestModel::lab();
+    let cluster = TestModel::lab();
     let mut observed = ObservedState::default();
     observed.facts.insert("node2".to_owned(), Facts::default());
-    set_group_formed(&mut observed.view, world, GroupId::PATRONI, "node1");
-    let step = &world.resources[world.find("cluster/wait:database-vip")];
-    assert_eq!(world.planner().host_of(step, &observed).as_deref(), Some("node2"));
+    set_group_formed(&mut observed.view, cluster, GroupId::PATRONI, "node1");
+    let step = &cluster.resources[cluster.find("cluster/wait:database-vip")];
+    assert_eq!(cluster.planner().host_of(step, &observed).as_deref(), Some("node2"));
     observed.unreachable.insert("node1".to_owned(), "its key is not trusted".to_owned().into());
-    assert_eq!(world.planner().host_of(step, &observed), None);
+    assert_eq!(cluster.planner().host_of(step, &observed), None);
 }

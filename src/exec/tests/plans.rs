@@ -80,14 +80,14 @@ fn empty_host_facts(needs: &Needs) -> Facts {
     }
 }
 
-pub(super) fn observe_empty_hosts(world: &TestModel) -> ObservedState {
-    let needs = crate::expand::needs(&world.resources);
+pub(super) fn observe_empty_hosts(cluster: &TestModel) -> ObservedState {
+    let needs = crate::expand::needs(&cluster.resources);
     let facts = needs.iter().map(|(host, needs)| (host.clone(), empty_host_facts(needs))).collect();
     ObservedState::new(facts, BTreeMap::new(), 1_790_000_000)
 }
 
-pub(super) fn plan(world: &TestModel, observed: &ObservedState) -> Plan {
-    world.planner().plan(observed).unwrap()
+pub(super) fn plan(cluster: &TestModel, observed: &ObservedState) -> Plan {
+    cluster.planner().plan(observed).unwrap()
 }
 
 /// Updates the facts as if `plan` had been applied. Supports only the kinds in `STEPS`.
@@ -133,19 +133,19 @@ fn find_assessment<'a>(plan: &'a Plan, id: &str) -> &'a Assessment {
 }
 
 /// Returns the plan for converged hosts after the file `id` was edited on `n1`.
-fn plan_after_edit(world: &TestModel, id: &str) -> Plan {
-    let mut observed = observe_empty_hosts(world);
-    let first = plan(world, &observed);
+fn plan_after_edit(cluster: &TestModel, id: &str) -> Plan {
+    let mut observed = observe_empty_hosts(cluster);
+    let first = plan(cluster, &observed);
     converge(&first, &mut observed);
     let Kind::File(file) = &find_assessment(&first, id).kind else { panic!("{id} is no file") };
     add_file(observed.facts.get_mut("n1").unwrap(), file, Some("0000"));
-    plan(world, &observed)
+    plan(cluster, &observed)
 }
 
 #[test]
 fn plan_for_new_hosts_adds_resources_and_assesses_commands_late() {
-    let world = TestModel::tiny(STEPS, None);
-    let first = plan(&world, &observe_empty_hosts(&world));
+    let cluster = TestModel::tiny(STEPS, None);
+    let first = plan(&cluster, &observe_empty_hosts(&cluster));
     assert_eq!(first.counts(), [6, 4, 0, 2], "a unit that nobody installed yet has a state to change");
     let Change::Late(why) = &find_assessment(&first, "n2/command:guarded").change else { panic!() };
     assert_eq!(why, "known after n2/file:/etc/a");
@@ -153,12 +153,12 @@ fn plan_for_new_hosts_adds_resources_and_assesses_commands_late() {
 
 #[test]
 fn the_labs_cluster_is_formed_from_fresh_hosts() {
-    let world = TestModel::lab();
-    let first = plan(world, &observe_empty_hosts(world));
+    let cluster = TestModel::lab();
+    let first = plan(cluster, &observe_empty_hosts(cluster));
     let counts = first.counts();
     // Five resources have no change: a new etcd has no departed member to remove, and a server that
     // never started needs no restart.
-    assert_eq!(counts.iter().sum::<usize>(), world.resources.len() - 5, "{counts:?}");
+    assert_eq!(counts.iter().sum::<usize>(), cluster.resources.len() - 5, "{counts:?}");
     assert_eq!((counts[2], counts[3]), (0, 12), "{counts:?}");
     assert_eq!(
         first.effects,
@@ -171,20 +171,20 @@ fn the_labs_cluster_is_formed_from_fresh_hosts() {
 
 #[test]
 fn a_converged_plan_is_empty() {
-    let world = TestModel::tiny(STEPS, None);
-    let mut observed = observe_empty_hosts(&world);
-    let first = plan(&world, &observed);
+    let cluster = TestModel::tiny(STEPS, None);
+    let mut observed = observe_empty_hosts(&cluster);
+    let first = plan(&cluster, &observed);
     converge(&first, &mut observed);
-    let second = plan(&world, &observed);
+    let second = plan(&cluster, &observed);
     assert!(second.is_empty(), "{:?}", second.changes().collect::<Vec<_>>());
-    assert_eq!(second.assessments.len(), world.resources.len(), "the ledger records them all");
+    assert_eq!(second.assessments.len(), cluster.resources.len(), "the ledger records them all");
 }
 
 #[test]
 fn changed_file_causes_the_configured_restart_or_reload() {
-    let world = TestModel::tiny(STEPS, None);
+    let cluster = TestModel::tiny(STEPS, None);
     for (file, unit, action) in [("a", "a", "restart"), ("b", "b", "reload")] {
-        let next = plan_after_edit(&world, &format!("n1/file:/etc/{file}"));
+        let next = plan_after_edit(&cluster, &format!("n1/file:/etc/{file}"));
         let assessment = find_assessment(&next, &format!("n1/unit:{unit}"));
         let row = &assessment.change.fields()[0];
         assert_eq!(
@@ -196,47 +196,47 @@ fn changed_file_causes_the_configured_restart_or_reload() {
         assert_eq!(next.changes().filter(|a| a.host == "n2").count(), 0);
     }
     assert_eq!(
-        plan_after_edit(&world, "n1/file:/etc/b").effects,
+        plan_after_edit(&cluster, "n1/file:/etc/b").effects,
         ["units that reload their configuration without a restart: 1"]
     );
 }
 
 #[test]
 fn command_is_late_only_if_its_own_dependency_changes() {
-    let world = TestModel::tiny(STEPS, None);
+    let cluster = TestModel::tiny(STEPS, None);
     let late = |plan: &Plan| matches!(find_assessment(plan, "n1/command:guarded").change, Change::Late(_));
-    assert!(late(&plan_after_edit(&world, "n1/file:/etc/a")));
-    assert!(!late(&plan_after_edit(&world, "n1/file:/etc/b")));
+    assert!(late(&plan_after_edit(&cluster, "n1/file:/etc/a")));
+    assert!(!late(&plan_after_edit(&cluster, "n1/file:/etc/b")));
 }
 
 #[test]
 fn command_that_created_its_path_ignores_unrelated_packages() {
     let steps = "[[step]]\nname = \"tools\"\npackage = [\"curl\"]\n\n\
                  [[step]]\nname = \"init\"\ncommand = { run = \"true\", creates = \"/made\" }\n";
-    let world = TestModel::tiny(steps, None);
-    let mut observed = observe_empty_hosts(&world);
+    let cluster = TestModel::tiny(steps, None);
+    let mut observed = observe_empty_hosts(&cluster);
     add_file(observed.facts.get_mut("n1").unwrap(), &File::literal("/made", ""), Some("0000"));
-    let plan = plan(&world, &observed);
+    let plan = plan(&cluster, &observed);
     assert_eq!(find_assessment(&plan, "n1/command:init").change, Change::None);
     assert!(matches!(find_assessment(&plan, "n2/command:init").change, Change::Late(_)));
 }
 
 #[test]
 fn plans_differ_if_one_of_their_changes_differs() {
-    let world = TestModel::tiny(STEPS, None);
+    let cluster = TestModel::tiny(STEPS, None);
     let [one, same, other] =
-        ["a", "a", "b"].map(|file| plan_after_edit(&world, &format!("n1/file:/etc/{file}")));
+        ["a", "a", "b"].map(|file| plan_after_edit(&cluster, &format!("n1/file:/etc/{file}")));
     assert_eq!(one.first_differing_change(&same), None);
     assert!(one.first_differing_change(&other).is_some());
-    let mut observed = observe_empty_hosts(&world);
-    converge(&plan(&world, &observe_empty_hosts(&world)), &mut observed);
-    assert_eq!(other.first_differing_change(&plan(&world, &observed)).as_deref(), Some("n1/file:/etc/b"));
+    let mut observed = observe_empty_hosts(&cluster);
+    converge(&plan(&cluster, &observe_empty_hosts(&cluster)), &mut observed);
+    assert_eq!(other.first_differing_change(&plan(&cluster, &observed)).as_deref(), Some("n1/file:/etc/b"));
 }
 
 #[test]
 fn unreachable_host_keeps_its_data_and_loses_its_vote() {
-    let world = TestModel::lab();
-    let mut observed = observe_empty_hosts(world);
+    let cluster = TestModel::lab();
+    let mut observed = observe_empty_hosts(cluster);
     for facts in observed.facts.values_mut() {
         for fact in facts.services.etcd.values_mut() {
             *fact = Fact::Present(EtcdFact { has_data: true, is_healthy: true, ..EtcdFact::default() });
@@ -251,11 +251,11 @@ fn unreachable_host_keeps_its_data_and_loses_its_vote() {
 
 #[test]
 fn effects_count_the_votes_of_a_rolling_restart() {
-    let world = TestModel::lab();
-    let mut observed = observe_empty_hosts(world);
-    super::simulation::set_group_formed(&mut observed.view, world, GroupId::ETCD, "node1");
-    super::simulation::set_group_formed(&mut observed.view, world, GroupId::PATRONI, "node1");
-    let effects = plan(world, &observed).effects;
+    let cluster = TestModel::lab();
+    let mut observed = observe_empty_hosts(cluster);
+    super::simulation::set_group_formed(&mut observed.view, cluster, GroupId::ETCD, "node1");
+    super::simulation::set_group_formed(&mut observed.view, cluster, GroupId::PATRONI, "node1");
+    let effects = plan(cluster, &observed).effects;
     assert_eq!(
         effects,
         [

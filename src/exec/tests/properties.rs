@@ -77,8 +77,8 @@ struct PlanFixture {
 
 impl PlanFixture {
     fn plan(&self, inventory: &str) -> Vec<String> {
-        let world = TestModel::with_secrets(Arc::clone(&self.secrets), inventory, &self.playbooks, None);
-        describe_plan(&plan(&world, &observe_empty_hosts(&world)))
+        let cluster = TestModel::with_secrets(Arc::clone(&self.secrets), inventory, &self.playbooks, None);
+        describe_plan(&plan(&cluster, &observe_empty_hosts(&cluster)))
     }
 }
 
@@ -107,8 +107,8 @@ fn a_comment_changes_nothing_on_converged_hosts() {
     for seed in 1..=32 {
         let rng = &mut SeededRng(seed);
         for inventory in [reordered(TINY, rng), decorated(TINY, rng)] {
-            let world = TestModel::new(&inventory, &playbooks, None);
-            assert!(plan(&world, &observed).is_empty(), "seed {seed}:\n{inventory}");
+            let cluster = TestModel::new(&inventory, &playbooks, None);
+            assert!(plan(&cluster, &observed).is_empty(), "seed {seed}:\n{inventory}");
         }
     }
 }

@@ -11,10 +11,10 @@ use crate::group::GroupId;
 use crate::playbook;
 
 fn simulate_formed(seed: u64, leader: &str, tasks: BTreeMap<usize, Task>) -> Simulation<'static> {
-    let world = TestModel::lab();
-    let mut sim = Simulation::new(world, tasks, &BTreeMap::new(), seed);
-    set_group_formed(&mut sim.view, world, GroupId::ETCD, leader);
-    set_group_formed(&mut sim.view, world, GroupId::PATRONI, leader);
+    let cluster = TestModel::lab();
+    let mut sim = Simulation::new(cluster, tasks, &BTreeMap::new(), seed);
+    set_group_formed(&mut sim.view, cluster, GroupId::ETCD, leader);
+    set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, leader);
     sim.run()
 }
 
@@ -52,10 +52,10 @@ fn the_leaders_host_is_last_whatever_is_ready_first() {
 #[test]
 fn unhealthy_member_is_changed_first() {
     for seed in 1..32 {
-        let world = TestModel::lab();
-        let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed);
-        set_group_formed(&mut sim.view, world, GroupId::ETCD, if seed < 16 { "node1" } else { "node3" });
-        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
+        let cluster = TestModel::lab();
+        let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed);
+        set_group_formed(&mut sim.view, cluster, GroupId::ETCD, if seed < 16 { "node1" } else { "node3" });
+        set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, "node1");
         sim.view.services.etcd.healthy.retain(|member| member != "node3");
         assert_eq!(member_step_hosts(&sim.run(), GroupId::ETCD)[0], "node3", "seed {seed}");
     }
@@ -65,10 +65,10 @@ fn unhealthy_member_is_changed_first() {
 fn rolling_steps_never_overlap() {
     // The simulation completes work in random order and asserts that no two steps overlap.
     for seed in 1..16 {
-        let world = TestModel::lab();
-        let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), seed);
-        set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
-        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
+        let cluster = TestModel::lab();
+        let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), seed);
+        set_group_formed(&mut sim.view, cluster, GroupId::ETCD, "nas");
+        set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, "node1");
         sim.run();
     }
 }
@@ -76,10 +76,10 @@ fn rolling_steps_never_overlap() {
 /// A step that may take down a whole host disrupts every group on that host.
 #[test]
 fn disruptive_steps_never_overlap() {
-    let world = TestModel::lab();
-    let mut tasks = all_changing_tasks(world);
+    let cluster = TestModel::lab();
+    let mut tasks = all_changing_tasks(cluster);
     let risky = |index: usize| {
-        let id = world.id(index);
+        let id = cluster.id(index);
         id.contains("/sysctl:") || id.contains("/package:") || id.contains("/command:")
     };
     for (index, task) in &mut tasks {
@@ -94,15 +94,17 @@ fn disruptive_steps_never_overlap() {
 
 #[test]
 fn failed_member_stops_the_rolling_update() {
-    let world = TestModel::lab();
-    let mut tasks = all_changing_tasks(world);
+    let cluster = TestModel::lab();
+    let mut tasks = all_changing_tasks(cluster);
     for (index, task) in &mut tasks {
-        task.has_change = world.resources[*index].rolling && world.resources[*index].playbook == "patroni";
+        task.has_change =
+            cluster.resources[*index].rolling && cluster.resources[*index].playbook == "patroni";
     }
-    let mut sim = Simulation::new(world, tasks, &BTreeMap::new(), 3);
-    set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
-    set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
-    let units = ["node1", "node2", "node3", "nas"].map(|h| world.find(&format!("{h}/unit:patroni.service")));
+    let mut sim = Simulation::new(cluster, tasks, &BTreeMap::new(), 3);
+    set_group_formed(&mut sim.view, cluster, GroupId::ETCD, "nas");
+    set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, "node1");
+    let units =
+        ["node1", "node2", "node3", "nas"].map(|h| cluster.find(&format!("{h}/unit:patroni.service")));
     sim.failing_steps = units.into();
     let sim = sim.run();
     assert_eq!(member_step_hosts(&sim, GroupId::PATRONI).len(), 1);
@@ -110,23 +112,23 @@ fn failed_member_stops_the_rolling_update() {
 
 #[test]
 fn member_steps_are_skipped_if_cluster_settings_fail() {
-    let world = TestModel::lab();
-    let mut sim = Simulation::new(world, all_changing_tasks(world), &BTreeMap::new(), 3);
-    set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
-    set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
-    sim.failing_steps = [world.find("cluster/patroni_config:dynamic-config")].into();
+    let cluster = TestModel::lab();
+    let mut sim = Simulation::new(cluster, all_changing_tasks(cluster), &BTreeMap::new(), 3);
+    set_group_formed(&mut sim.view, cluster, GroupId::ETCD, "nas");
+    set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, "node1");
+    sim.failing_steps = [cluster.find("cluster/patroni_config:dynamic-config")].into();
     let sim = sim.run();
     for id in ["node2/postgres_runtime_config:runtime-config", "node2/patroni_restart:pending-restart"] {
-        assert!(matches!(sim.outcomes[&world.find(id)], Outcome::Skipped { .. }), "{id}");
+        assert!(matches!(sim.outcomes[&cluster.find(id)], Outcome::Skipped { .. }), "{id}");
     }
 }
 
 #[test]
 fn a_converged_leader_does_not_hold_the_others_back() {
-    let world = TestModel::lab();
-    let mut tasks = all_changing_tasks(world);
+    let cluster = TestModel::lab();
+    let mut tasks = all_changing_tasks(cluster);
     for (index, task) in &mut tasks {
-        task.has_change = world.resources[*index].rolling && task.host == "node2";
+        task.has_change = cluster.resources[*index].rolling && task.host == "node2";
     }
     let sim = simulate_formed(3, "node1", tasks);
     assert_eq!(member_step_hosts(&sim, GroupId::ETCD), ["node2", "node2"]);
@@ -135,16 +137,16 @@ fn a_converged_leader_does_not_hold_the_others_back() {
 
 #[test]
 fn replicas_that_depend_on_the_leader_restart_after_it() {
-    let world = TestModel::lab();
-    let mut tasks = all_changing_tasks(world);
+    let cluster = TestModel::lab();
+    let mut tasks = all_changing_tasks(cluster);
     for (index, task) in &mut tasks {
         task.has_change =
-            !world.resources[*index].makes_member() && world.resources[*index].playbook == "patroni";
+            !cluster.resources[*index].makes_member() && cluster.resources[*index].playbook == "patroni";
     }
     for seed in 1..16 {
-        let mut sim = Simulation::new(world, tasks.clone(), &BTreeMap::new(), seed);
-        set_group_formed(&mut sim.view, world, GroupId::ETCD, "nas");
-        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node2");
+        let mut sim = Simulation::new(cluster, tasks.clone(), &BTreeMap::new(), seed);
+        set_group_formed(&mut sim.view, cluster, GroupId::ETCD, "nas");
+        set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, "node2");
         for host in ["node1", "node2", "node3", "nas"] {
             let reason = serde_json::json!({ "max_connections": { "old_value": "200", "new_value": "100" } });
             let own = serde_json::json!({ "pending_restart": true, "pending_restart_reason": reason });
@@ -163,10 +165,10 @@ fn gates(sim: &Simulation<'_>) -> Vec<GroupId> {
 
 #[test]
 fn a_gate_with_nothing_on_either_side_is_not_waited_for() {
-    let world = TestModel::lab();
+    let cluster = TestModel::lab();
     let only = |id: &str| {
-        let mut tasks = all_changing_tasks(world);
-        let index = world.find(id);
+        let mut tasks = all_changing_tasks(cluster);
+        let index = cluster.find(id);
         for (other, task) in &mut tasks {
             task.has_change = *other == index;
         }
@@ -194,15 +196,16 @@ fn leader_step_runs_on_the_current_leader() {
 fn postgres_objects_are_applied_on_the_current_leader() {
     let more = "[[postgres.database]]\nname = \"shop\"\nowner = \"app\"\nextensions = [\"pg_trgm\"]\n[[postgres.user]]\nname = \"app\"\n";
     let text = format!("{}\n{more}", include_str!("../../../inventories/lab.toml"));
-    let world = TestModel::new(&text, &playbook::built_in().unwrap(), None);
-    let mut sim = Simulation::new(&world, all_changing_tasks(&world), &BTreeMap::new(), 3);
-    set_group_formed(&mut sim.view, &world, GroupId::ETCD, "node3");
-    set_group_formed(&mut sim.view, &world, GroupId::PATRONI, "node3");
+    let cluster = TestModel::new(&text, &playbook::built_in().unwrap(), None);
+    let mut sim = Simulation::new(&cluster, all_changing_tasks(&cluster), &BTreeMap::new(), 3);
+    set_group_formed(&mut sim.view, &cluster, GroupId::ETCD, "node3");
+    set_group_formed(&mut sim.view, &cluster, GroupId::PATRONI, "node3");
     let sim = sim.run();
     let mut done = Vec::new();
     for work in &sim.log {
         let Work::Late { host, steps } = work else { continue };
-        let steps = steps.iter().map(|step| world.id(*step)).filter(|id| id.starts_with("cluster/postgres_"));
+        let steps =
+            steps.iter().map(|step| cluster.id(*step)).filter(|id| id.starts_with("cluster/postgres_"));
         done.extend(steps.map(|id| (host.as_str(), id)));
     }
     let order = ["user:app", "database:shop", "powers:role-audit", "extension:shop/pg_trgm"];
@@ -212,11 +215,11 @@ fn postgres_objects_are_applied_on_the_current_leader() {
 
 #[test]
 fn unreadable_resource_is_probed_again_before_it_is_applied() {
-    let world = TestModel::lab();
-    let mut tasks = all_changing_tasks(world);
-    let index = world.find("node2/block:/etc/hosts");
+    let cluster = TestModel::lab();
+    let mut tasks = all_changing_tasks(cluster);
+    let index = cluster.find("node2/block:/etc/hosts");
     tasks.get_mut(&index).unwrap().is_unknown = true;
-    let sim = Simulation::new(world, tasks, &BTreeMap::new(), 3).run();
+    let sim = Simulation::new(cluster, tasks, &BTreeMap::new(), 3).run();
     let late = |work: &Work| matches!(work, Work::Late { steps, .. } if steps.contains(&index));
     assert_eq!(sim.log.iter().filter(|work| late(work)).count(), 1);
 }
@@ -224,10 +227,10 @@ fn unreadable_resource_is_probed_again_before_it_is_applied() {
 /// The VIP follows the leader, so keepalived restarts last on the leader's host.
 #[test]
 fn guest_follows_the_group_order_only_for_a_restart() {
-    let world = TestModel::lab();
-    let guest = |index: usize| world.id(index).ends_with("/unit:keepalived.service");
+    let cluster = TestModel::lab();
+    let guest = |index: usize| cluster.id(index).ends_with("/unit:keepalived.service");
     for (disturbs, leader) in [(true, "node2"), (true, "node1"), (false, "node2")] {
-        let mut tasks = all_changing_tasks(world);
+        let mut tasks = all_changing_tasks(cluster);
         for (index, task) in &mut tasks {
             task.has_change = guest(*index);
             task.interrupts_service = disturbs;

@@ -15,25 +15,25 @@ use crate::resource::Change;
 
 /// Returns a plan in which the resources in `changed` have a change, or all resources if it is
 /// empty.
-fn plan(world: &TestModel, changed: &[&str]) -> Plan {
+fn plan(cluster: &TestModel, changed: &[&str]) -> Plan {
     let assess = |(index, resource): (usize, &crate::expand::Resource)| {
         let has_change = changed.is_empty() || changed.contains(&resource.id.as_str());
         let change = if has_change { Change::Update(Vec::new()) } else { Change::None };
         Assessment::new(index, resource.id.clone(), &resource.hosts[0], resource.kind.clone(), change)
     };
-    Plan { assessments: world.resources.iter().enumerate().map(assess).collect(), ..Plan::default() }
+    Plan { assessments: cluster.resources.iter().enumerate().map(assess).collect(), ..Plan::default() }
 }
 
 /// Returns the ids of the selected changes, and the deferred changes with their reasons.
 fn split(
-    world: &TestModel,
+    cluster: &TestModel,
     selection: &Selection,
     plan: &Plan,
     view: &View,
 ) -> (Vec<String>, BTreeMap<String, String>) {
-    let unselected = world.planner().excluded_changes(selection, plan, view);
-    let chosen = world.planner().filter_plan(plan, &unselected, view);
-    let waiting = unselected.into_iter().map(|(index, why)| (world.id(index).to_owned(), why));
+    let unselected = cluster.planner().excluded_changes(selection, plan, view);
+    let chosen = cluster.planner().filter_plan(plan, &unselected, view);
+    let waiting = unselected.into_iter().map(|(index, why)| (cluster.id(index).to_owned(), why));
     (chosen.changes().map(|a| a.id.to_string()).collect(), waiting.collect())
 }
 
@@ -60,17 +60,18 @@ unit = { name = "a", state = "started", enabled = true }
 /// per step.
 #[test]
 fn flags_select_steps_with_their_dependencies() {
-    let world = TestModel::tiny(CHAIN, None);
+    let cluster = TestModel::tiny(CHAIN, None);
     let steps = [("folder", 'f'), ("settings", 's'), ("other", 'o'), ("service", 'u')];
     let done = |flags: [&str; 3], changed: &[&str]| {
-        let (chosen, waiting) = split(&world, &world.select(flags), &plan(&world, changed), &View::default());
+        let (chosen, waiting) =
+            split(&cluster, &cluster.select(flags), &plan(&cluster, changed), &View::default());
         let letters = |host: &str| -> String {
             let of_host =
-                world.resources.iter().filter(|r| r.hosts[0] == host && chosen.contains(&r.id.to_string()));
+                cluster.resources.iter().filter(|r| r.hosts[0] == host && chosen.contains(&r.id.to_string()));
             let letter = |step: &str| steps.iter().find(|(name, _)| *name == step).unwrap().1;
             of_host.map(|resource| letter(&resource.step)).collect()
         };
-        let all = if changed.is_empty() { world.resources.len() } else { changed.len() };
+        let all = if changed.is_empty() { cluster.resources.len() } else { changed.len() };
         assert_eq!(chosen.len() + waiting.len(), all);
         (letters("n1"), letters("n2"))
     };
@@ -102,41 +103,41 @@ fn flags_select_steps_with_their_dependencies() {
 
 #[test]
 fn each_deferred_change_has_a_reason() {
-    let world = TestModel::tiny(CHAIN, None);
-    let why = |flags| split(&world, &world.select(flags), &plan(&world, &[]), &View::default()).1;
+    let cluster = TestModel::tiny(CHAIN, None);
+    let why = |flags| split(&cluster, &cluster.select(flags), &plan(&cluster, &[]), &View::default()).1;
     let left = why(["n1/*", "n1/file:/etc/a/conf", ""]);
     assert_eq!(left["n1/file:/etc/a/conf"], "excluded by --exclude n1/file:/etc/a/conf");
     assert_eq!(left["n1/unit:a"], "depends on n1/file:/etc/a/conf, which is excluded");
     assert_eq!(left["n2/unit:a"], "not selected with --target");
     assert_eq!(why(["", "", "n1"])["n2/unit:a"], "n2 was not selected with --on");
     let saved = Selection::saved(["n1/unit:a".to_owned(), "n1/file:/etc/b".to_owned()]);
-    let (chosen, left) = split(&world, &saved, &plan(&world, &[]), &View::default());
+    let (chosen, left) = split(&cluster, &saved, &plan(&cluster, &[]), &View::default());
     assert_eq!(chosen, ["n1/file:/etc/b"], "a saved plan takes nothing along");
     assert_eq!(left["n1/unit:a"], "depends on n1/file:/etc/a/conf, which is excluded");
     // The reason names the excluded change, not the converged resource in between.
-    let without_directory = world.select(["", "n1/directory:/etc/a", ""]);
-    let two = plan(&world, &["n1/directory:/etc/a", "n1/unit:a"]);
-    let (_, left) = split(&world, &without_directory, &two, &View::default());
+    let without_directory = cluster.select(["", "n1/directory:/etc/a", ""]);
+    let two = plan(&cluster, &["n1/directory:/etc/a", "n1/unit:a"]);
+    let (_, left) = split(&cluster, &without_directory, &two, &View::default());
     assert_eq!(left["n1/unit:a"], "depends on n1/directory:/etc/a, which is excluded");
 }
 
 #[test]
 fn unreachable_hosts_stay_deferred_under_any_selection() {
-    let world = TestModel::tiny(CHAIN, None);
+    let cluster = TestModel::tiny(CHAIN, None);
     let deferred = BTreeMap::from([("n2/unit:a".to_owned(), "n2 does not answer".to_owned())]);
-    let whole = Plan { deferred, ..plan(&world, &[]) };
-    let chosen = world.planner().filter_plan(&whole, &BTreeMap::new(), &View::default());
+    let whole = Plan { deferred, ..plan(&cluster, &[]) };
+    let chosen = cluster.planner().filter_plan(&whole, &BTreeMap::new(), &View::default());
     assert_eq!(chosen.deferred, whole.deferred);
 }
 
 #[test]
 fn unknown_selector_is_reported_with_a_suggestion() {
-    let world = TestModel::tiny(CHAIN, None);
+    let cluster = TestModel::tiny(CHAIN, None);
     let error_for = |target: &str, on: &str| {
         let as_list = |value: &str| (!value.is_empty()).then(|| value.to_owned()).into_iter().collect();
         let selector = Selector { target: as_list(target), exclude: Vec::new(), on: as_list(on) };
-        let selection = Selection::new(selector, &world.hosts);
-        let unknown = selection.and_then(|found| found.check(&world.resources)).unwrap_err();
+        let selection = Selection::new(selector, &cluster.hosts);
+        let unknown = selection.and_then(|found| found.check(&cluster.resources)).unwrap_err();
         format!("{} | {}", unknown.message, unknown.hint)
     };
     insta::assert_snapshot!([
@@ -162,16 +163,16 @@ fn unknown_selector_is_reported_with_a_suggestion() {
 /// formed.
 #[test]
 fn gate_depends_on_its_members_until_the_group_is_formed() {
-    let world = TestModel::lab();
-    let accounts = world.select(["etcd/accounts", "", ""]);
+    let cluster = TestModel::lab();
+    let accounts = cluster.select(["etcd/accounts", "", ""]);
     let members = |view: &View| {
-        let (chosen, _) = split(world, &accounts, &plan(world, &[]), view);
+        let (chosen, _) = split(cluster, &accounts, &plan(cluster, &[]), view);
         assert!(chosen.contains(&"cluster/etcd_auth:accounts".to_owned()));
         chosen.iter().filter(|id| id.contains("/unit:etcd-patroni@")).count()
     };
     assert_eq!(members(&View::default()), 5);
     let mut view = View::default();
-    set_group_formed(&mut view, world, GroupId::ETCD, "node1");
+    set_group_formed(&mut view, cluster, GroupId::ETCD, "node1");
     assert_eq!(members(&view), 0);
 }
 
@@ -179,7 +180,7 @@ fn gate_depends_on_its_members_until_the_group_is_formed() {
 /// behind it.
 #[test]
 fn gate_is_polled_even_if_its_members_are_unselected() {
-    let world = TestModel::lab();
+    let cluster = TestModel::lab();
     let chosen = "patroni_config:dynamic*";
     let settings = "cluster/patroni_config:dynamic-config";
     let members =
@@ -188,21 +189,21 @@ fn gate_is_polled_even_if_its_members_are_unselected() {
     let done = |flags, formed: bool| {
         let mut view = View::default();
         for group in [GroupId::ETCD, GroupId::PATRONI].into_iter().filter(|_| formed) {
-            set_group_formed(&mut view, world, group, "node2");
+            set_group_formed(&mut view, cluster, group, "node2");
         }
         let unselected =
-            world.planner().excluded_changes(&world.select(flags), &plan(world, &changed), &view);
-        let mut tasks = all_changing_tasks(world);
+            cluster.planner().excluded_changes(&cluster.select(flags), &plan(cluster, &changed), &view);
+        let mut tasks = all_changing_tasks(cluster);
         for (index, task) in &mut tasks {
-            task.has_change = changed.contains(&world.id(*index));
+            task.has_change = changed.contains(&cluster.id(*index));
         }
-        let mut sim = Simulation::new(world, tasks, &unselected, 5);
+        let mut sim = Simulation::new(cluster, tasks, &unselected, 5);
         sim.schedule = sim.schedule.with_unselected(unselected.into_keys().collect(), &view);
         sim.view = view;
         let sim = sim.run();
         let was_polled =
             sim.log.iter().any(|work| matches!(work, Work::Gate { group, .. } if *group == GroupId::PATRONI));
-        let ended = |id: &str| sim.outcomes.get(&world.find(id)) == Some(&Outcome::Changed);
+        let ended = |id: &str| sim.outcomes.get(&cluster.find(id)) == Some(&Outcome::Changed);
         (was_polled, changed.iter().filter(|id| ended(id)).count(), ended(settings))
     };
     assert_eq!(done([chosen, "", ""], true), (true, 1, true));

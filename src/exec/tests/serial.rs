@@ -55,28 +55,29 @@ fn model_of(texts: &[&str]) -> TestModel {
 
 /// Returns a schedule in which only the steps in `changes` have a change. They are given as short
 /// ids, such as `n1/x`.
-pub(super) fn schedule_with_changes<'a>(world: &'a TestModel, changes: &[&str]) -> Schedule<'a> {
-    let mut tasks = all_changing_tasks(world);
+pub(super) fn schedule_with_changes<'a>(cluster: &'a TestModel, changes: &[&str]) -> Schedule<'a> {
+    let mut tasks = all_changing_tasks(cluster);
     for (index, task) in &mut tasks {
-        task.has_change = changes.contains(&short_id(world, *index).as_str());
-        task.is_serial = world.resources[*index].serial;
+        task.has_change = changes.contains(&short_id(cluster, *index).as_str());
+        task.is_serial = cluster.resources[*index].serial;
     }
-    Schedule::new(&world.graph, &world.resources, tasks, &BTreeMap::new())
+    Schedule::new(&cluster.graph, &cluster.resources, tasks, &BTreeMap::new())
 }
 
-fn short_id(world: &TestModel, index: usize) -> String {
-    world.id(index).replace("file:/", "")
+fn short_id(cluster: &TestModel, index: usize) -> String {
+    cluster.id(index).replace("file:/", "")
 }
 
 /// Starts the next work and returns it with the sorted short ids of its steps.
 pub(super) fn start_next_work(
-    world: &TestModel,
+    cluster: &TestModel,
     schedule: &mut Schedule<'_>,
     view: &View,
 ) -> (Option<Work>, String) {
     schedule.resolve_without_work();
     let work = schedule.start_next(view);
-    let mut steps: Vec<String> = work.iter().flat_map(steps_of).map(|index| short_id(world, index)).collect();
+    let mut steps: Vec<String> =
+        work.iter().flat_map(steps_of).map(|index| short_id(cluster, index)).collect();
     steps.sort();
     (work, steps.join(" "))
 }
@@ -88,14 +89,14 @@ fn outcomes_of(work: &Work, outcome: &Outcome) -> Vec<(usize, Outcome)> {
 /// The rule applies whether or not a group is formed.
 #[test]
 fn serial_step_blocks_only_serial_steps_of_its_playbook() {
-    let world = model_of(&[BASE, OTHER]);
+    let cluster = model_of(&[BASE, OTHER]);
     let mut formed = View::default();
     set_group_formed(&mut formed, TestModel::lab(), GroupId::ETCD, "node1");
     for view in [View::default(), formed] {
         for (other_step, expected) in [("n2/x", ""), ("n2/y", "n2/y"), ("n2/w", "n2/w")] {
-            let mut schedule = schedule_with_changes(&world, &["n1/x", other_step]);
-            assert_eq!(start_next_work(&world, &mut schedule, &view).1, "n1/x");
-            assert_eq!(start_next_work(&world, &mut schedule, &view).1, expected, "{other_step}");
+            let mut schedule = schedule_with_changes(&cluster, &["n1/x", other_step]);
+            assert_eq!(start_next_work(&cluster, &mut schedule, &view).1, "n1/x");
+            assert_eq!(start_next_work(&cluster, &mut schedule, &view).1, expected, "{other_step}");
         }
     }
 }
@@ -123,15 +124,15 @@ fn dependents_of_a_serial_step_run_in_a_later_batch() {
 
 #[test]
 fn failed_serial_step_is_skipped_on_other_hosts() {
-    let (world, view) = (model_of(&[BASE, OTHER]), View::default());
-    let mut schedule = schedule_with_changes(&world, &["n1/x", "n2/x", "n2/y", "n2/w"]);
-    let work = start_next_work(&world, &mut schedule, &view).0.unwrap();
+    let (cluster, view) = (model_of(&[BASE, OTHER]), View::default());
+    let mut schedule = schedule_with_changes(&cluster, &["n1/x", "n2/x", "n2/y", "n2/w"]);
+    let work = start_next_work(&cluster, &mut schedule, &view).0.unwrap();
     schedule.complete(&work, &outcomes_of(&work, &Outcome::Failed { why: "no".to_owned() }));
     let because = "n1/file:/x".to_owned();
     assert!(
-        schedule.resolve_without_work().contains(&(world.find("n2/file:/x"), Outcome::Skipped { because }))
+        schedule.resolve_without_work().contains(&(cluster.find("n2/file:/x"), Outcome::Skipped { because }))
     );
-    assert_eq!(start_next_work(&world, &mut schedule, &view).1, "n2/w n2/y");
+    assert_eq!(start_next_work(&cluster, &mut schedule, &view).1, "n2/w n2/y");
 }
 
 /// The changes are a member's file and a step that depends on the member's group.
@@ -139,18 +140,19 @@ fn failed_serial_step_is_skipped_on_other_hosts() {
 fn batch_does_not_cross_a_gate() {
     let members =
         BASE.replace("on = \"base\"", "on = \"base\"\ngroup = \"etcd\"").replace("serial", "rolling");
-    let world = model_of(&[&members, &OTHER.replace("on = \"base\"", "on = \"base\"\nneeds = [\"base\"]")]);
-    let mut schedule = schedule_with_changes(&world, &["n1/x", "n1/w"]);
-    assert_eq!(start_next_work(&world, &mut schedule, &View::default()).1, "n1/x");
+    let cluster = model_of(&[&members, &OTHER.replace("on = \"base\"", "on = \"base\"\nneeds = [\"base\"]")]);
+    let mut schedule = schedule_with_changes(&cluster, &["n1/x", "n1/w"]);
+    assert_eq!(start_next_work(&cluster, &mut schedule, &View::default()).1, "n1/x");
 }
 
 #[test]
 fn failed_member_cancels_waiting_changes_of_its_group() {
-    let world = TestModel::lab();
-    let units = ["node1", "node2", "node3", "nas"].map(|h| world.find(&format!("{h}/unit:patroni.service")));
-    let mut tasks = all_changing_tasks(world);
+    let cluster = TestModel::lab();
+    let units =
+        ["node1", "node2", "node3", "nas"].map(|h| cluster.find(&format!("{h}/unit:patroni.service")));
+    let mut tasks = all_changing_tasks(cluster);
     tasks.get_mut(&units[3]).unwrap().has_change = false;
-    let mut schedule = Schedule::new(&world.graph, &world.resources, tasks, &BTreeMap::new());
+    let mut schedule = Schedule::new(&cluster.graph, &cluster.resources, tasks, &BTreeMap::new());
     let node = |schedule: &Schedule<'_>, unit| {
         schedule.resource_nodes().find(|(_, other)| *other == unit).unwrap().0
     };
@@ -160,7 +162,7 @@ fn failed_member_cancels_waiting_changes_of_its_group() {
     let stopped = |unit| schedule.cancelled.contains_key(&node(&schedule, unit));
     assert_eq!(units.map(stopped), [true, false, true, false]);
     let other = |(_, index): &(_, usize)| {
-        let resource = &world.resources[*index];
+        let resource = &cluster.resources[*index];
         !resource.rolling || resource.group != Some(GroupId::PATRONI)
     };
     assert!(!schedule.resource_nodes().filter(other).any(|(node, _)| schedule.cancelled.contains_key(&node)));
@@ -168,8 +170,8 @@ fn failed_member_cancels_waiting_changes_of_its_group() {
 
 #[test]
 fn failed_gate_is_named_after_its_group() {
-    let world = model_of(&[BASE]);
-    let mut schedule = schedule_with_changes(&world, &[]).fail_fast(true);
+    let cluster = model_of(&[BASE]);
+    let mut schedule = schedule_with_changes(&cluster, &[]).fail_fast(true);
     let gate = Work::Gate { group: GroupId::ETCD, node: 0 };
     schedule.halt_on_failure(&gate, &failed_gate_outcomes());
     assert_eq!(schedule.halted_by.as_deref(), Some("cluster/gate:etcd"));
@@ -182,17 +184,17 @@ fn failed_gate_outcomes() -> Vec<(usize, Outcome)> {
 /// An example is a replica that can lower a setting only after its leader has.
 #[test]
 fn rolling_step_without_an_outcome_is_requeued() {
-    let world = TestModel::lab();
-    let mut tasks = all_changing_tasks(world);
+    let cluster = TestModel::lab();
+    let mut tasks = all_changing_tasks(cluster);
     for (index, task) in &mut tasks {
-        task.has_change = world.id(*index).ends_with("/unit:patroni.service");
+        task.has_change = cluster.id(*index).ends_with("/unit:patroni.service");
     }
     let mut view = View::default();
-    set_group_formed(&mut view, world, GroupId::ETCD, "node1");
-    set_group_formed(&mut view, world, GroupId::PATRONI, "node1");
-    let mut schedule = Schedule::new(&world.graph, &world.resources, tasks, &BTreeMap::new());
+    set_group_formed(&mut view, cluster, GroupId::ETCD, "node1");
+    set_group_formed(&mut view, cluster, GroupId::PATRONI, "node1");
+    let mut schedule = Schedule::new(&cluster.graph, &cluster.resources, tasks, &BTreeMap::new());
     let first = loop {
-        let work = start_next_work(world, &mut schedule, &view).0.unwrap();
+        let work = start_next_work(cluster, &mut schedule, &view).0.unwrap();
         if !matches!(work, Work::Gate { .. }) {
             break work;
         }

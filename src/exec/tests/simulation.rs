@@ -31,7 +31,7 @@ impl SeededRng {
 
 /// A schedule together with the simulated cluster that it runs against.
 pub(super) struct Simulation<'a> {
-    pub(super) world: &'a TestModel,
+    pub(super) cluster: &'a TestModel,
     pub(super) schedule: Schedule<'a>,
     pub(super) view: View,
     pub(super) rng: SeededRng,
@@ -49,7 +49,7 @@ pub(super) struct Simulation<'a> {
 }
 
 /// Returns tasks in which every resource has a change.
-pub(super) fn all_changing_tasks(world: &TestModel) -> BTreeMap<usize, Task> {
+pub(super) fn all_changing_tasks(cluster: &TestModel) -> BTreeMap<usize, Task> {
     let task = |(index, resource): (usize, &crate::expand::Resource)| {
         (
             index,
@@ -64,19 +64,19 @@ pub(super) fn all_changing_tasks(world: &TestModel) -> BTreeMap<usize, Task> {
             },
         )
     };
-    world.resources.iter().enumerate().map(task).collect()
+    cluster.resources.iter().enumerate().map(task).collect()
 }
 
 impl<'a> Simulation<'a> {
     pub(super) fn new(
-        world: &'a TestModel,
+        cluster: &'a TestModel,
         tasks: BTreeMap<usize, Task>,
         deferred: &BTreeMap<usize, String>,
         seed: u64,
     ) -> Self {
         Self {
-            world,
-            schedule: Schedule::new(&world.graph, &world.resources, tasks, deferred),
+            cluster,
+            schedule: Schedule::new(&cluster.graph, &cluster.resources, tasks, deferred),
             view: View::default(),
             rng: SeededRng(seed | 1),
             log: Vec::new(),
@@ -114,14 +114,14 @@ impl<'a> Simulation<'a> {
         }
         let is_unfinished = |(node, _): &(NodeIndex, usize)| !self.schedule.state(*node).has_ended();
         let unfinished =
-            self.schedule.resource_nodes().filter(is_unfinished).map(|(_, index)| self.world.id(index));
+            self.schedule.resource_nodes().filter(is_unfinished).map(|(_, index)| self.cluster.id(index));
         assert_eq!(unfinished.collect::<Vec<_>>(), [""; 0], "never ended");
         self
     }
 
     fn record_outcome(&mut self, index: usize, outcome: Outcome) {
         let previous = self.outcomes.insert(index, outcome);
-        assert_eq!(previous, None, "{} ended twice", self.world.id(index));
+        assert_eq!(previous, None, "{} ended twice", self.cluster.id(index));
     }
 
     fn perform(&mut self, work: &Work) -> Vec<(usize, Outcome)> {
@@ -140,7 +140,7 @@ impl<'a> Simulation<'a> {
                 outcomes.iter().any(|(other, outcome)| other == *required && *outcome != Outcome::Changed)
             };
             let outcome = match requires.iter().find(broken) {
-                Some(broken) => Outcome::Skipped { because: self.world.id(*broken).to_owned() },
+                Some(broken) => Outcome::Skipped { because: self.cluster.id(*broken).to_owned() },
                 None if self.failing_steps.contains(&index) => failed(),
                 None => Outcome::Changed,
             };
@@ -149,7 +149,7 @@ impl<'a> Simulation<'a> {
         if let Work::Form { group, .. } = work
             && outcomes.iter().any(|(_, outcome)| *outcome == Outcome::Changed)
         {
-            set_group_formed(&mut self.view, self.world, *group, "node1");
+            set_group_formed(&mut self.view, self.cluster, *group, "node1");
         }
         outcomes
     }
@@ -179,13 +179,13 @@ impl<'a> Simulation<'a> {
         self.check_limits(work);
         let mut done = Vec::new();
         for step in steps_of(work) {
-            for before in self.world.hard_dependencies(step) {
+            for before in self.cluster.hard_dependencies(step) {
                 let succeeded =
                     matches!(self.outcomes.get(&before), Some(Outcome::Changed | Outcome::Unchanged));
                 // Within a batch, a dependency that needs no work counts as satisfied.
                 let idle = self.schedule.tasks.get(&before).is_some_and(|task| !task.has_change);
                 let inside = matches!(work, Work::Batch { .. }) && (idle || done.contains(&before));
-                let (step, before) = (self.world.id(step), self.world.id(before));
+                let (step, before) = (self.cluster.id(step), self.cluster.id(before));
                 assert!(succeeded || inside, "{step} starts before {before} succeeded");
             }
             done.push(step);
@@ -196,13 +196,13 @@ impl<'a> Simulation<'a> {
     fn check_limits(&self, work: &Work) {
         let hosts = |of: &dyn Fn(usize) -> bool| -> BTreeSet<String> {
             let steps = self.running.iter().chain([work]).flat_map(steps_of).filter(|step| of(*step));
-            steps.map(|step| self.world.resources[step].hosts[0].clone()).collect()
+            steps.map(|step| self.cluster.resources[step].hosts[0].clone()).collect()
         };
         let parallelism = &self.schedule.parallelism;
         let forms = self.running.iter().chain([work]).any(|work| matches!(work, Work::Form { .. }));
         assert!(forms || hosts(&|_| true).len() <= parallelism.hosts, "too many hosts at once: {work:?}");
         for (name, max_hosts) in &parallelism.named {
-            let named = |step: usize| self.world.resources[step].limit.as_deref() == Some(name);
+            let named = |step: usize| self.cluster.resources[step].limit.as_deref() == Some(name);
             assert!(hosts(&named).len() <= *max_hosts, "more than {max_hosts} at {name}: {work:?}");
         }
     }
@@ -211,7 +211,7 @@ impl<'a> Simulation<'a> {
         if let Work::Batch { host, .. } | Work::Late { host, .. } = work {
             return [host.clone()].into();
         }
-        steps_of(work).iter().map(|step| self.world.resources[*step].hosts[0].clone()).collect()
+        steps_of(work).iter().map(|step| self.cluster.resources[*step].hosts[0].clone()).collect()
     }
 }
 
@@ -226,7 +226,7 @@ pub(super) fn steps_of(work: &Work) -> Vec<usize> {
 }
 
 /// Updates `view` to show `group` as formed and healthy, with its leader on the host `leader`.
-pub(super) fn set_group_formed(view: &mut View, world: &TestModel, group: GroupId, leader: &str) {
+pub(super) fn set_group_formed(view: &mut View, cluster: &TestModel, group: GroupId, leader: &str) {
     let voters = |etcd: &mut EtcdView, members: BTreeMap<String, String>| {
         let row = |name: &String| EtcdRow { id: name.clone(), name: name.clone(), ..EtcdRow::default() };
         etcd.is_formed = true;
@@ -236,9 +236,9 @@ pub(super) fn set_group_formed(view: &mut View, world: &TestModel, group: GroupI
         etcd.hosts = members;
     };
     if group == GroupId::ETCD {
-        voters(&mut view.services.etcd, world.etcd_members());
+        voters(&mut view.services.etcd, cluster.etcd_members());
     } else if group == GroupId::K3S {
-        voters(&mut view.services.k3s, world.k3s_servers());
+        voters(&mut view.services.k3s, cluster.k3s_servers());
     } else {
         view.services.patroni.is_formed = true;
         view.services.patroni.members = vec![PatroniRow {

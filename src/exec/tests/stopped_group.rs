@@ -16,18 +16,18 @@ use crate::resource::Kind;
 /// healthy alone.
 #[test]
 fn members_of_a_stopped_group_start_together() {
-    let world = TestModel::lab();
+    let cluster = TestModel::lab();
     for (seed, group) in (1..16).flat_map(|seed| [(seed, GroupId::ETCD), (seed, GroupId::PATRONI)]) {
-        let mut tasks = all_changing_tasks(world);
+        let mut tasks = all_changing_tasks(cluster);
         for (index, task) in &mut tasks {
-            let resource = &world.resources[*index];
+            let resource = &cluster.resources[*index];
             let member = resource.group == Some(group) && resource.rolling && resource.makes_member();
             task.starts_unit = member && matches!(resource.kind, Kind::Unit(_));
             task.has_change = task.starts_unit || !member;
         }
-        let mut sim = Simulation::new(world, tasks, &BTreeMap::new(), seed);
-        set_group_formed(&mut sim.view, world, GroupId::ETCD, "node1");
-        set_group_formed(&mut sim.view, world, GroupId::PATRONI, "node1");
+        let mut sim = Simulation::new(cluster, tasks, &BTreeMap::new(), seed);
+        set_group_formed(&mut sim.view, cluster, GroupId::ETCD, "node1");
+        set_group_formed(&mut sim.view, cluster, GroupId::PATRONI, "node1");
         sim.view.services.etcd.healthy.clear();
         sim.view.services.patroni.statuses.clear();
         let sim = sim.run();
@@ -38,7 +38,7 @@ fn members_of_a_stopped_group_start_together() {
         let members = if group == GroupId::ETCD { 5 } else { 4 };
         assert_eq!(sim.log.iter().filter_map(started).collect::<Vec<_>>(), [members], "{group:?}");
         let rolls = |work: &Work| match work {
-            Work::Roll { group: other, step } => *other == group && world.resources[*step].makes_member(),
+            Work::Roll { group: other, step } => *other == group && cluster.resources[*step].makes_member(),
             _ => false,
         };
         assert!(!sim.log.iter().any(rolls), "{group:?}");
@@ -48,20 +48,20 @@ fn members_of_a_stopped_group_start_together() {
 /// Returns whether etcd counts as stopped if all of its members are off and `change` then adjusts
 /// the tasks.
 fn is_etcd_stopped(formed: bool, change: impl Fn(&mut BTreeMap<usize, Task>)) -> bool {
-    let world = TestModel::lab();
-    let mut tasks = all_changing_tasks(world);
+    let cluster = TestModel::lab();
+    let mut tasks = all_changing_tasks(cluster);
     for (index, task) in &mut tasks {
         task.starts_unit =
-            is_etcd_member_step(*index) && matches!(world.resources[*index].kind, Kind::Unit(_));
+            is_etcd_member_step(*index) && matches!(cluster.resources[*index].kind, Kind::Unit(_));
         task.has_change = task.starts_unit || !is_etcd_member_step(*index);
     }
     change(&mut tasks);
     let mut view = View::default();
     if formed {
-        set_group_formed(&mut view, world, GroupId::ETCD, "node1");
+        set_group_formed(&mut view, cluster, GroupId::ETCD, "node1");
         view.services.etcd.healthy.clear();
     }
-    Schedule::new(&world.graph, &world.resources, tasks, &BTreeMap::new())
+    Schedule::new(&cluster.graph, &cluster.resources, tasks, &BTreeMap::new())
         .is_group_stopped(GroupId::ETCD, &view)
 }
 
@@ -84,15 +84,15 @@ fn group_is_not_stopped_if_a_member_runs_or_has_other_changes() {
 /// The other members are healthy.
 #[test]
 fn single_stopped_member_is_a_rolling_step() {
-    let world = TestModel::lab();
-    let mut observed = observe_empty_hosts(world);
-    set_group_formed(&mut observed.view, world, GroupId::ETCD, "node1");
-    let all = plan(world, &observed);
+    let cluster = TestModel::lab();
+    let mut observed = observe_empty_hosts(cluster);
+    set_group_formed(&mut observed.view, cluster, GroupId::ETCD, "node1");
+    let all = plan(cluster, &observed);
     let member = |a: &&Assessment| a.host == "node3" && a.id.starts_with("node3/unit:etcd-patroni");
     let member = all.changes().find(member).unwrap().index;
     let others = all.changes().filter(|a| a.index != member).map(|a| (a.index, String::new())).collect();
     assert_eq!(
-        world.planner().filter_plan(&all, &others, &observed.view).effects,
+        cluster.planner().filter_plan(&all, &others, &observed.view).effects,
         [
             "etcd: 1 step, one at a time with a health check after each; member failures tolerated: 2 before, 1 during"
         ]

@@ -81,9 +81,9 @@ impl TestCluster {
         fs::create_dir(&templates).unwrap();
         fs::write(templates.join("word.j2"), "word {{ secret('patroni.rest') }}\n").unwrap();
         fs::write(templates.join("settings.json"), settings).unwrap();
-        let world = TestModel::tiny(&fill_placeholders(steps), Some(&templates));
+        let model = TestModel::tiny(&fill_placeholders(steps), Some(&templates));
         let fakes = ["n1", "n2"].map(|name| (name.to_owned(), fake_host(name, dir.path().join(name))));
-        Self { model: world, fakes: fakes.into(), recorder: Arc::default(), dir }
+        Self { model, fakes: fakes.into(), recorder: Arc::default(), dir }
     }
 
     /// Replaces the playbook with `steps`, and plans the removal of all other resources in the
@@ -195,10 +195,10 @@ impl TestCluster {
 }
 
 /// Returns an `Apply` that has no connections.
-pub(super) fn offline_apply(world: &TestModel, observed: ObservedState, state_dir: PathBuf) -> Apply<'_> {
+pub(super) fn offline_apply(model: &TestModel, observed: ObservedState, state_dir: PathBuf) -> Apply<'_> {
     Apply {
-        planner: world.planner(),
-        plan: world.planner().plan(&observed).unwrap(),
+        planner: model.planner(),
+        plan: model.planner().plan(&observed).unwrap(),
         observed,
         observed_at: Instant::now(),
         connections: BTreeMap::new(),

@@ -25,9 +25,9 @@ fn model_with_pins(pins: &str) -> TestModel {
 }
 
 /// Returns the observations of a formed cluster whose Patroni leader is `node1`.
-fn observe_formed_cluster(world: &TestModel) -> ObservedState {
-    let mut observed = observe_empty_hosts(world);
-    super::simulation::set_group_formed(&mut observed.view, world, GroupId::ETCD, "node3");
+fn observe_formed_cluster(cluster: &TestModel) -> ObservedState {
+    let mut observed = observe_empty_hosts(cluster);
+    super::simulation::set_group_formed(&mut observed.view, cluster, GroupId::ETCD, "node3");
     observed.view.services.patroni.is_formed = true;
     for host in HOSTS {
         let leads = host == "node1";
@@ -48,15 +48,15 @@ fn observe_formed_cluster(world: &TestModel) -> ObservedState {
         observed.view.services.patroni.statuses.insert(host.into(), own.clone());
         mark_running(observed.facts.get_mut(host).unwrap(), own);
     }
-    add_live_settings(world, &mut observed);
+    add_live_settings(cluster, &mut observed);
     observed
 }
 
 /// Adds the facts that show each service running with its desired settings.
-fn add_live_settings(world: &TestModel, observed: &mut ObservedState) {
-    for resource in &world.resources {
+fn add_live_settings(cluster: &TestModel, observed: &mut ObservedState) {
+    for resource in &cluster.resources {
         let Some(facts) = resource.host().and_then(|host| observed.facts.get_mut(host)) else { continue };
-        let kind = resource.resolve(&world.renderer, Some(&world.secrets), facts, NOW).unwrap();
+        let kind = resource.resolve(&cluster.renderer, Some(&cluster.secrets), facts, NOW).unwrap();
         let Kind::Unit(unit) = kind else { continue };
         for live in &unit.live {
             let lines: Vec<String> = live.desired_lines().into_iter().collect();
@@ -113,8 +113,8 @@ fn effect_starting_with<'a>(plan: &'a Plan, start: &str) -> &'a str {
 
 #[test]
 fn a_pinned_patroni_restarts_with_postgresql_the_leader_after_a_switchover() {
-    let world = model_with_pins("patroni = \"2.0\"\npostgresql-17 = \"17.6\"\n");
-    let plan = plan(&world, &observe_formed_cluster(&world));
+    let cluster = model_with_pins("patroni = \"2.0\"\npostgresql-17 = \"17.6\"\n");
+    let plan = plan(&cluster, &observe_formed_cluster(&cluster));
     assert_eq!(
         restarts(&plan),
         [("unit:patroni.service".to_owned(), 4), timescaledb_restart()].into(),
@@ -134,8 +134,8 @@ fn a_pinned_patroni_restarts_with_postgresql_the_leader_after_a_switchover() {
 
 #[test]
 fn a_pinned_postgresql_restarts_through_patroni() {
-    let world = model_with_pins("postgresql-17 = \"17.6\"\n");
-    let plan = plan(&world, &observe_formed_cluster(&world));
+    let cluster = model_with_pins("postgresql-17 = \"17.6\"\n");
+    let plan = plan(&cluster, &observe_formed_cluster(&cluster));
     assert_eq!(
         restarts(&plan),
         [("patroni_restart:pending-restart".to_owned(), 4), timescaledb_restart()].into()
@@ -147,8 +147,8 @@ fn a_pinned_postgresql_restarts_through_patroni() {
 #[test]
 fn extension_is_assessed_after_its_package() {
     let change_with_pins = |pins: &str| {
-        let (world, name) = (model_with_pins(pins), ("metrics".to_owned(), "timescaledb".to_owned()));
-        let mut observed = observe_formed_cluster(&world);
+        let (cluster, name) = (model_with_pins(pins), ("metrics".to_owned(), "timescaledb".to_owned()));
+        let mut observed = observe_formed_cluster(&cluster);
         let has = ExtensionFact { version: "1".into(), package: Some("1".into()) };
         let server = PostgresFacts {
             server_role: Fact::Present(ServerRole::Primary),
@@ -161,7 +161,7 @@ fn extension_is_assessed_after_its_package() {
             elevated_privileges: None,
         };
         observed.facts.get_mut("node1").unwrap().services.postgres.insert("5433".into(), server);
-        let plan = plan(&world, &observed);
+        let plan = plan(&cluster, &observed);
         let of = |a: &&crate::plan::Assessment| a.id == "node1/postgres_extension:metrics/timescaledb";
         plan.assessments.iter().find(of).map(|a| a.change.clone())
     };
@@ -173,8 +173,8 @@ fn extension_is_assessed_after_its_package() {
 
 #[test]
 fn etcd_members_and_guests_restart_in_order() {
-    let world = model_with_pins("etcd-server = \"4\"\nkeepalived = \"3\"\n");
-    let plan = plan(&world, &observe_formed_cluster(&world));
+    let cluster = model_with_pins("etcd-server = \"4\"\nkeepalived = \"3\"\n");
+    let plan = plan(&cluster, &observe_formed_cluster(&cluster));
     let found = restarts(&plan);
     assert_eq!((found.len(), found["unit:keepalived.service"]), (6, 4), "{found:?}");
     insta::assert_snapshot!(effect_starting_with(&plan, "etcd:"), @"etcd: 10 steps for an update of etcd-server, one at a time behind its health, node3 last, after a move-leader to node2; votes that may be lost: 2 before, 1 during");
@@ -183,14 +183,14 @@ fn etcd_members_and_guests_restart_in_order() {
 
 #[test]
 fn manual_update_causes_a_pending_restart_of_older_services() {
-    let world = model_with_pins("");
-    let mut observed = observe_formed_cluster(&world);
+    let cluster = model_with_pins("");
+    let mut observed = observe_formed_cluster(&cluster);
     for (host, package) in [("node2", "postgresql-17"), ("nas", "etcd-server"), ("node1", "curl")] {
         let facts = observed.facts.get_mut(host).unwrap();
         let newer = PackageFact { version: "9".into(), status: "ii".into(), unpacked_at: Some(NOW - 10) };
         facts.packages.insert(package.into(), Fact::Present(newer));
     }
-    let plan = plan(&world, &observed);
+    let plan = plan(&cluster, &observed);
     let pending_restart =
         |id: &str| plan.changes().find(|a| a.id == id).and_then(|a| Some(a.pending_action()?.from.clone()));
     let restart_reason = |id: &str| pending_restart(id).unwrap_or_default();

@@ -67,15 +67,15 @@ impl VoteTracker {
     /// Takes down the members that `work` interrupts, unless that is refused. Returns the steps
     /// that fail.
     fn take_down(&mut self, sim: (&TestModel, &mut View), work: &Work, risky: &[usize]) -> Vec<usize> {
-        let (world, view) = sim;
+        let (cluster, view) = sim;
         let (groups, steps, member) = match work {
             Work::Roll { group, step } if VOTING.contains(group) => {
-                (vec![*group], vec![*step], world.resources[*step].item.clone())
+                (vec![*group], vec![*step], cluster.resources[*step].item.clone())
             }
             _ if risky.is_empty() => return Vec::new(),
             _ => (VOTING.to_vec(), risky.to_vec(), None),
         };
-        let host = world.resources[steps[0]].hosts[0].clone();
+        let host = cluster.resources[steps[0]].hosts[0].clone();
         let whole_host = !matches!(work, Work::Roll { .. });
         if groups.iter().any(|group| self.refuses(*group, &host, member.as_deref(), whole_host, view)) {
             self.refused += 1;
@@ -107,9 +107,9 @@ impl VoteTracker {
     }
 
     /// Brings the interrupted members back up, unless one of the steps is a breaking step.
-    fn bring_up(&mut self, world: &TestModel, view: &mut View, outcomes: &[(usize, Outcome)]) {
+    fn bring_up(&mut self, cluster: &TestModel, view: &mut View, outcomes: &[(usize, Outcome)]) {
         for (step, outcome) in outcomes {
-            let group = match world.resources[*step].kind {
+            let group = match cluster.resources[*step].kind {
                 Kind::EtcdMembers(_) => GroupId::ETCD,
                 Kind::K3sMembers(_) => GroupId::K3S,
                 _ => continue,
@@ -120,7 +120,7 @@ impl VoteTracker {
         }
         let Some((first, _)) = outcomes.first() else { return };
         let broke = outcomes.iter().any(|(step, _)| self.breaking_steps.contains(step));
-        for (group, name) in self.down.remove(&world.resources[*first].hosts[0]).unwrap_or_default() {
+        for (group, name) in self.down.remove(&cluster.resources[*first].hosts[0]).unwrap_or_default() {
             let etcd = etcd(view, group);
             let Some(row) = etcd.members.iter_mut().find(|row| row.name == name).filter(|_| !broke) else {
                 continue;
@@ -155,14 +155,14 @@ impl Simulation<'_> {
         let disrupts = |step: &usize| self.schedule.tasks.get(step).is_some_and(|task| task.disrupts_host);
         let risky: Vec<usize> = steps_of(work).into_iter().filter(disrupts).collect();
         if let Some(votes) = &mut self.votes {
-            self.failing_steps.extend(votes.take_down((self.world, &mut self.view), work, &risky));
+            self.failing_steps.extend(votes.take_down((self.cluster, &mut self.view), work, &risky));
             votes.check(&mut self.view, work);
         }
     }
 
     pub(super) fn bring_members_up(&mut self, outcomes: &[(usize, Outcome)]) {
         if let Some(votes) = &mut self.votes {
-            votes.bring_up(self.world, &mut self.view, outcomes);
+            votes.bring_up(self.cluster, &mut self.view, outcomes);
         }
     }
 }
@@ -215,7 +215,7 @@ fn perturb_group(sim: &mut Simulation<'_>, group: GroupId) {
         }),
     }
     for (index, task) in &mut sim.schedule.tasks {
-        task.has_change |= match &sim.world.resources[*index].kind {
+        task.has_change |= match &sim.cluster.resources[*index].kind {
             Kind::EtcdMember(member) => kind == 2 && group == GroupId::ETCD && member.name == *name,
             Kind::K3sMember(member) => kind == 2 && group == GroupId::K3S && member.name == *name,
             Kind::EtcdMembers(_) => kind == 3 && group == GroupId::ETCD,
@@ -229,18 +229,18 @@ fn perturb_group(sim: &mut Simulation<'_>, group: GroupId) {
 fn run_never_loses_quorum_or_disrupts_two_hosts() {
     let (mut rolled, mut refused) = (0, 0);
     for more in EXTRA_NODES {
-        let world = model_with_extra_nodes(more);
+        let cluster = model_with_extra_nodes(more);
         for seed in 1..52 {
             let rng = &mut SeededRng(seed);
-            let mut tasks = all_changing_tasks(&world);
+            let mut tasks = all_changing_tasks(&cluster);
             for (index, task) in &mut tasks {
                 task.has_change = rng.below(2) == 0;
-                task.disrupts_host = rng.below(16) == 0 && !world.resources[*index].rolling;
+                task.disrupts_host = rng.below(16) == 0 && !cluster.resources[*index].rolling;
             }
             let breaks = tasks.keys().copied().filter(|_| rng.below(32) == 0).collect();
-            let mut sim = Simulation::new(&world, tasks, &[].into(), seed);
+            let mut sim = Simulation::new(&cluster, tasks, &[].into(), seed);
             for group in GroupId::ALL {
-                set_group_formed(&mut sim.view, &world, group, ["n1", "n2", "n3"][rng.below(3)]);
+                set_group_formed(&mut sim.view, &cluster, group, ["n1", "n2", "n3"][rng.below(3)]);
             }
             for group in VOTING {
                 perturb_group(&mut sim, group);

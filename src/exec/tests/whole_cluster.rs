@@ -17,18 +17,18 @@ fn three_group_model() -> TestModel {
 
 #[test]
 fn no_plan_disrupts_two_hosts_at_once() {
-    let world = three_group_model();
+    let cluster = three_group_model();
     let mut rolled = [0; GROUPS.len()];
     for seed in 1..64 {
         let rng = &mut SeededRng(seed);
-        let mut tasks = all_changing_tasks(&world);
+        let mut tasks = all_changing_tasks(&cluster);
         for (index, task) in &mut tasks {
             task.has_change = rng.below(2) == 0;
-            task.disrupts_host = rng.below(16) == 0 && !world.resources[*index].rolling;
+            task.disrupts_host = rng.below(16) == 0 && !cluster.resources[*index].rolling;
         }
-        let mut sim = Simulation::new(&world, tasks, &[].into(), seed);
+        let mut sim = Simulation::new(&cluster, tasks, &[].into(), seed);
         for group in GROUPS {
-            set_group_formed(&mut sim.view, &world, group, ["node1", "node2", "node3"][rng.below(3)]);
+            set_group_formed(&mut sim.view, &cluster, group, ["node1", "node2", "node3"][rng.below(3)]);
         }
         // The simulation itself asserts that two disruptions never overlap.
         for work in &sim.run().log {
@@ -43,11 +43,11 @@ fn no_plan_disrupts_two_hosts_at_once() {
 /// This must hold even while other work keeps the leader's host busy.
 #[test]
 fn leader_restarts_first_for_a_lowered_setting() {
-    let world = three_group_model();
+    let cluster = three_group_model();
     for seed in 1..32 {
-        let mut sim = Simulation::new(&world, all_changing_tasks(&world), &[].into(), seed);
+        let mut sim = Simulation::new(&cluster, all_changing_tasks(&cluster), &[].into(), seed);
         for group in GROUPS {
-            set_group_formed(&mut sim.view, &world, group, "node2");
+            set_group_formed(&mut sim.view, &cluster, group, "node2");
         }
         for host in ["node1", "node2", "node3", "nas"] {
             let own = serde_json::json!({
@@ -58,7 +58,7 @@ fn leader_restarts_first_for_a_lowered_setting() {
             sim.view.services.patroni.statuses.insert(host.to_owned(), own);
         }
         let sim = sim.run();
-        let restarts = |work: &&Work| matches!(work, Work::Roll { step, .. } if world.id(*step).contains("patroni_restart"));
+        let restarts = |work: &&Work| matches!(work, Work::Roll { step, .. } if cluster.id(*step).contains("patroni_restart"));
         let first = sim.log.iter().find(restarts).unwrap();
         assert_eq!(sim.hosts(first), ["node2".to_owned()].into(), "seed {seed}");
     }

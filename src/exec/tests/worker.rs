@@ -34,10 +34,10 @@ fn etcd_view(down: &[&str]) -> View {
 }
 
 /// Returns a worker without connections or assessments.
-fn offline_worker(world: &TestModel, initial_view: View) -> Worker<'_> {
+fn offline_worker(cluster: &TestModel, initial_view: View) -> Worker<'_> {
     let dir = tempfile::tempdir().unwrap();
     let journal = Journal::open(dir.path(), "tiny", "run").unwrap();
-    let mut apply = offline_apply(world, observe_empty_hosts(world), dir.path().to_owned());
+    let mut apply = offline_apply(cluster, observe_empty_hosts(cluster), dir.path().to_owned());
     apply.plan = Plan::default();
     apply.observed.view = initial_view;
     apply.into_worker("run".to_owned(), ClusterLock::default(), journal, &BTreeMap::new())
@@ -73,7 +73,7 @@ fn unhealthy_member_is_reported_unless_this_run_starts_it() {
 
 #[test]
 fn member_that_is_being_removed_may_be_unhealthy() {
-    let mut world = TestModel::tiny(plans::STEPS, None);
+    let mut cluster = TestModel::tiny(plans::STEPS, None);
     let gone = |host: &str, group: GroupId| {
         let kind = serde_json::from_value(json!({ "unit": { "name": "own" } })).unwrap();
         let fate = OrphanAction::Remove { also_removed: BTreeSet::new() };
@@ -82,9 +82,9 @@ fn member_that_is_being_removed_may_be_unhealthy() {
         resource.group = Some(group);
         resource
     };
-    world.resources.extend([gone("nas", GroupId::ETCD), gone("node3", GroupId::PATRONI)]);
-    world.graph = Graph::build(&world.resources, &world.playbooks).unwrap();
-    let worker = offline_worker(&world, etcd_view(&[]));
+    cluster.resources.extend([gone("nas", GroupId::ETCD), gone("node3", GroupId::PATRONI)]);
+    cluster.graph = Graph::build(&cluster.resources, &cluster.playbooks).unwrap();
+    let worker = offline_worker(&cluster, etcd_view(&[]));
     let refusal = |host| {
         worker
             .check_newly_unhealthy(GroupId::ETCD, host, &etcd_view(&["node3", "nas-a"]))
@@ -125,11 +125,11 @@ async fn other_members_are_skipped_if_the_first_fails_to_start() {
 
 #[tokio::test]
 async fn unassessed_steps_fail_and_their_dependents_are_skipped() {
-    let world = TestModel::tiny(plans::STEPS, None);
-    let worker = offline_worker(&world, View::default());
-    let all = plan(&world, &observe_empty_hosts(&world));
+    let cluster = TestModel::tiny(plans::STEPS, None);
+    let worker = offline_worker(&cluster, View::default());
+    let all = plan(&cluster, &observe_empty_hosts(&cluster));
     let [file, unit, other, good] =
-        ["n1/file:/etc/a", "n1/unit:a", "n1/file:/etc/b", "n1/unit:b"].map(|id| world.find(id));
+        ["n1/file:/etc/a", "n1/unit:a", "n1/file:/etc/b", "n1/unit:b"].map(|id| cluster.find(id));
     load_assessments(&worker, &all, &[file, unit, good]);
     lock(&worker.assessments).get_mut(&file).unwrap().change = Change::Refused("no".to_owned());
     let steps = [(file, vec![]), (unit, vec![file]), (other, vec![]), (good, vec![])];

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use crate::inventory::Inventory;
-use crate::inventory::component::wants;
+use crate::inventory::component::is_enabled;
+use crate::inventory::condition::Tables;
 use crate::inventory::declaration::{Declaration, Validation};
-use crate::inventory::question::Tables;
 use crate::inventory::suggest::nearest;
 use crate::problem::Problem;
 
@@ -59,21 +59,21 @@ pub(crate) fn missing_dependencies(inventory: &Inventory) -> Vec<Problem> {
     let tables: Vec<&str> = inventory.catalog.schema().tables().map(|(table, _)| table).collect();
     let missing = |component: &'static Declaration| {
         let needs = component.needs.iter().filter(|need| tables.contains(need));
-        needs.filter(|need| !wants(inventory, need)).map(move |need| (component, *need))
+        needs.filter(|need| !is_enabled(inventory, need)).map(move |need| (component, *need))
     };
     let problem = |(component, need): (&Declaration, &str)| {
         let message = format!("[{0}] requires [{need}], which is not enabled", component.name);
         let help = format!("add the table [{need}], or remove [{}]", component.name);
         inventory.problem("HAC-E046", component.name, message).help(help)
     };
-    inventory.wanted().flat_map(missing).map(problem).collect()
+    inventory.enabled_components().flat_map(missing).map(problem).collect()
 }
 
 /// Evaluates the validation rules that enabled components declare.
 pub(crate) fn declared_validations(inventory: &Inventory) -> Vec<Problem> {
     let refusals =
         |component: &'static Declaration| component.validations.iter().map(move |item| (component, item));
-    let mut all = inventory.wanted().flat_map(refusals).peekable();
+    let mut all = inventory.enabled_components().flat_map(refusals).peekable();
     if all.peek().is_none() {
         return Vec::new();
     }
@@ -103,6 +103,6 @@ fn violation(inventory: &Inventory, path: &str, refusal: &Validation) -> Problem
 }
 
 fn evaluation_error(component: &Declaration, refusal: &Validation, error: String) -> Problem {
-    let problem = Problem::error(&component.source, "HAC-E081", refusal.place.clone(), error);
+    let problem = Problem::error(&component.source, "HAC-E081", refusal.location.clone(), error);
     problem.help("a condition can use any inventory table, `hosts` and `computed`")
 }

@@ -43,7 +43,7 @@ pub(crate) fn repeated_hops(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("the jump chain of {} contains {} twice", host.name, chain[index]);
         let problem = inventory.problem("HAC-E048", &format!("{path}[{index}]"), message);
         // Many nodes share the chain in `[ssh]`, so report it only once.
-        if !problems.iter().any(|known| known.place().span == problem.place().span) {
+        if !problems.iter().any(|known| known.location().span == problem.location().span) {
             problems.push(problem.help("list each jump host once, nearest first"));
         }
     }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use crate::inventory::Inventory;
-use crate::inventory::Row;
-use crate::inventory::component::wants;
+use crate::inventory::PortRule;
+use crate::inventory::component::is_enabled;
 use crate::inventory::ports::{Port, ports};
 use crate::problem::Problem;
 
@@ -48,8 +48,8 @@ fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> O
     let fixed = if kept.settable { "" } else { " (fixed port)" };
     let key = path.rsplit('.').next().unwrap_or(path);
     let problem = inventory.problem("HAC-E049", path, message).help(format!("write {key} = {free}"));
-    Some(match inventory.place_of(&kept.path) {
-        Some(place) => problem.also(place.span, format!("{}{fixed}", kept.service)),
+    Some(match inventory.location_of(&kept.path) {
+        Some(location) => problem.also(location.span, format!("{}{fixed}", kept.service)),
         None => problem,
     })
 }
@@ -113,7 +113,7 @@ const UNPRIVILEGED: [&str; 3] = ["etcd", "postgres", "patroni"];
 /// Only root can bind ports below this number.
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
-fn is_unprivileged(row: &Row) -> bool {
+fn is_unprivileged(row: &PortRule) -> bool {
     UNPRIVILEGED.contains(&row.on)
 }
 
@@ -123,8 +123,8 @@ fn default_port(inventory: &Inventory, path: &str) -> Option<u16> {
 }
 
 pub(crate) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
-    let rows = inventory.catalog.ports().filter(|row| is_unprivileged(row) && wants(inventory, row.on));
-    let problem = |row: &Row| {
+    let rows = inventory.catalog.ports().filter(|row| is_unprivileged(row) && is_enabled(inventory, row.on));
+    let problem = |row: &PortRule| {
         let (number, path) =
             (inventory.number(row).filter(|number| *number < FIRST_UNPRIVILEGED_PORT)?, row.key()?);
         let default = default_port(inventory, path)?;

@@ -2,7 +2,7 @@
 
 use super::components;
 use crate::inventory::Inventory;
-use crate::inventory::component::{component_of, wants};
+use crate::inventory::component::{component_of, is_enabled};
 use crate::inventory::suggest::nearest;
 use crate::problem::Problem;
 
@@ -13,7 +13,7 @@ pub(crate) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
         return Vec::new();
     }
     let mut named: Vec<(String, &str)> = Vec::new();
-    for component in inventory.wanted() {
+    for component in inventory.enabled_components() {
         let hosts = components::hosts(inventory, component).filter(|(_, entry)| !entry.starts_with('@'));
         named.extend(hosts.chain(components::single_host_settings(inventory, component)));
     }
@@ -55,7 +55,7 @@ pub(crate) fn unknown_roles(inventory: &Inventory) -> Vec<Problem> {
                 };
                 let message = format!("\"{role}\" is not a role");
                 problems.push(inventory.problem("HAC-E043", &path, message).help(help));
-            } else if !change.starts_with('-') && !wants(inventory, role) {
+            } else if !change.starts_with('-') && !is_enabled(inventory, role) {
                 let message = format!("the role \"{role}\" is assigned, but its component is not enabled");
                 let help = format!("add the table [{}], or remove the role", component_of(role));
                 problems.push(inventory.problem("HAC-E043", &path, message).help(help));
@@ -101,9 +101,9 @@ const COMPONENT_DEPENDENCIES: &[(&str, &str, &str)] = &[
 ];
 
 pub(crate) fn missing_components(inventory: &Inventory) -> Vec<Problem> {
-    let missing = COMPONENT_DEPENDENCIES
-        .iter()
-        .filter(|(dependent, required, _)| wants(inventory, dependent) && !wants(inventory, required));
+    let missing = COMPONENT_DEPENDENCIES.iter().filter(|(dependent, required, _)| {
+        is_enabled(inventory, dependent) && !is_enabled(inventory, required)
+    });
     let problem = |(dependent, required, reason): &(&str, &str, &str)| {
         let message = format!("[{dependent}] requires [{required}]: {reason}");
         let switch = format!("{required}.enabled");
@@ -117,7 +117,9 @@ pub(crate) fn missing_components(inventory: &Inventory) -> Vec<Problem> {
             .help(format!("add the table [{required}], or remove [{dependent}]"))
     };
     let mut problems: Vec<Problem> = missing.map(problem).collect();
-    if wants(inventory, "ingress") && inventory.vip.ingress.is_none() && !inventory.is_written("vip.ingress")
+    if is_enabled(inventory, "ingress")
+        && inventory.vip.ingress.is_none()
+        && !inventory.is_written("vip.ingress")
     {
         let message = "[ingress] requires `vip.ingress`, the address on which it serves HTTPS";
         problems

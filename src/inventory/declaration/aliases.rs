@@ -8,7 +8,7 @@ use super::Declaration;
 use super::read::{before_steps, leak};
 use crate::alias::{Alias, Aliases, Scope, declared_aliases};
 use crate::inventory::port_map::Number;
-use crate::inventory::syntax::misfit::misfit;
+use crate::inventory::syntax::deserialize::deserialization_problem;
 use crate::problem::Problem;
 use crate::span::Source;
 
@@ -26,7 +26,8 @@ pub(in crate::inventory) fn read_aliases(
     } else {
         &source.text
     });
-    let aliases = declared_aliases(document.get_ref()).map_err(|error| misfit(source, &error))?;
+    let aliases =
+        declared_aliases(document.get_ref()).map_err(|error| deserialization_problem(source, &error))?;
     for (alias, span) in &aliases {
         if let Some(message) = alias_error(alias, table) {
             let problem = Problem::error(source, "HAC-E097", span.clone(), message);

@@ -10,7 +10,7 @@ use crate::inventory::reader::{Node, Reader};
 use crate::inventory::time_count::{Days, Milliseconds, Seconds};
 use crate::inventory::value::address::{AddressRange, Cidr};
 use crate::inventory::value::choice::{Period, Scalar};
-use crate::inventory::value::invalid::Wrong;
+use crate::inventory::value::invalid::InvalidValue;
 use crate::inventory::value::service_names::{data_key, record_name, variable};
 use crate::inventory::value::text::{
     Bucket, Calendar, DnsName, Email, Endpoint, HostPath, Image, Name, Quantity, Release, SecretName, Size,
@@ -89,7 +89,7 @@ pub(super) const TYPES: &[Type] = &[
 ];
 
 /// Checks one key of a setting that is a table.
-pub(super) type KeyCheck = fn(&str) -> Result<(), Wrong>;
+pub(super) type KeyCheck = fn(&str) -> Result<(), InvalidValue>;
 
 /// The types that the keys of a table can have.
 pub(super) const KEY_TYPES: &[(&str, KeyCheck)] =

@@ -25,10 +25,10 @@ use toml::de::DeValue;
 pub use self::setting::Setting;
 
 use self::setting::{ENABLED, HOSTS};
+use super::condition::{Condition, Tables};
 use super::fields::Fields;
 use super::key::Key;
-use super::port_map::Row;
-use super::question::{Question, Tables};
+use super::port_map::PortRule;
 use super::reader::{Node, Reader};
 use super::value::Value as _;
 use crate::span::Source;
@@ -61,10 +61,10 @@ pub struct Declaration {
     /// Whether the table may be repeated as `[[name]]`. If so, templates see a list of tables.
     pub(super) repeatable: bool,
     /// A condition that disables the component if it is false. It is not applied to a repeatable table.
-    pub(super) when: Option<Question>,
+    pub(super) when: Option<Condition>,
     pub settings: Vec<Setting>,
     pub(super) keys: &'static [Key],
-    pub(super) ports: &'static [Row],
+    pub(super) ports: &'static [PortRule],
     pub(super) validations: Vec<Validation>,
     pub(super) source: Arc<Source>,
 }
@@ -80,7 +80,7 @@ impl Declaration {
         reader: &mut Reader,
     ) -> Json {
         if let Some(value) = value {
-            reader.place(self.name, value.span());
+            reader.record_span(self.name, value.span());
         }
         if !self.repeatable {
             let mut config = self.read_table(value, self.name, known, reader);
@@ -120,7 +120,7 @@ impl Declaration {
             self.settings.iter().map(|setting| (setting.key.name.to_owned(), setting.default_value(known)));
         let mut config: Map<String, Json> = defaults.collect();
         if let Some(value) = value {
-            reader.place(path, value.span());
+            reader.record_span(path, value.span());
             config.insert(ENABLED.to_owned(), true.into());
             config.extend(self.read_values(value, path, reader));
         }
@@ -150,7 +150,7 @@ impl Declaration {
 
     /// Evaluates the playbook's `when`. An evaluation error counts as true here, and is reported when
     /// the steps are expanded.
-    fn is_met(&self, when: &Question, known: &Json, config: &Map<String, Json>) -> bool {
+    fn is_met(&self, when: &Condition, known: &Json, config: &Map<String, Json>) -> bool {
         let mut context = known.clone();
         context[self.name] = config.clone().into();
         crate::alias::Aliases::built_in().add_deprecated_variables(&mut context);
@@ -175,7 +175,7 @@ impl Declaration {
     }
 
     /// Returns whether the inventory enables the component.
-    pub(super) fn is_wanted(&self, config: &Json) -> bool {
+    pub(super) fn is_enabled_by(&self, config: &Json) -> bool {
         self.tables(config).iter().any(|(_, table)| table[ENABLED] == true)
     }
 

@@ -5,14 +5,18 @@ use toml::{Spanned, Value};
 use super::raw::RawPort;
 use super::read::{DeclarationParser, leak};
 use super::setting::Setting;
-use crate::inventory::port_map::{Number, Row, Who};
+use crate::inventory::port_map::{AllowedClients, Number, PortRule};
 
 /// The sources that `from` accepts in addition to `@role`.
-const SOURCES: [(&str, Who); 4] =
-    [("lan", Who::Lan), ("operators", Who::Operators), ("clients", Who::Clients), ("pods", Who::Pods)];
+const SOURCES: [(&str, AllowedClients); 4] = [
+    ("lan", AllowedClients::Lan),
+    ("operators", AllowedClients::Operators),
+    ("clients", AllowedClients::Clients),
+    ("pods", AllowedClients::Pods),
+];
 
 impl DeclarationParser<'_> {
-    pub(super) fn port(&mut self, raw: Spanned<RawPort>, settings: &[Setting]) -> Option<Row> {
+    pub(super) fn port(&mut self, raw: Spanned<RawPort>, settings: &[Setting]) -> Option<PortRule> {
         let raw = raw.into_inner();
         let number = self.port_number(&raw.number, settings)?;
         if !["tcp", "udp"].contains(&raw.protocol.get_ref().as_str()) {
@@ -20,7 +24,7 @@ impl DeclarationParser<'_> {
         }
         let from = raw.from.iter().filter_map(|who| self.traffic_source(who)).collect::<Vec<_>>();
         let name = raw.name.map(|name| format!("{}-{name}", self.name));
-        Some(Row {
+        Some(PortRule {
             name: name.map_or(self.name, |name| leak(&name)),
             service: leak(raw.service.as_deref().unwrap_or(self.name)),
             on: self.name,
@@ -53,9 +57,9 @@ impl DeclarationParser<'_> {
         }
     }
 
-    fn traffic_source(&mut self, source: &Spanned<String>) -> Option<Who> {
+    fn traffic_source(&mut self, source: &Spanned<String>) -> Option<AllowedClients> {
         if let Some(role) = source.get_ref().strip_prefix('@').filter(|role| !role.is_empty()) {
-            return Some(Who::Role(leak(role)));
+            return Some(AllowedClients::Role(leak(role)));
         }
         let known = SOURCES.iter().find(|(known, _)| known == source.get_ref());
         if known.is_none() {

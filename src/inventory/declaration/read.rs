@@ -13,10 +13,10 @@ use super::setting::{HOSTS, Setting};
 use super::validation::Validation;
 use super::{Declaration, Placement};
 use crate::alias::{Aliases, upgrade_playbook};
+use crate::inventory::condition::Condition;
 use crate::inventory::key::Key;
-use crate::inventory::question::Question;
 use crate::inventory::suggest::nearest;
-use crate::inventory::syntax::misfit::misfit;
+use crate::inventory::syntax::deserialize::deserialization_problem;
 use crate::problem::Problem;
 use crate::span::Source;
 
@@ -71,7 +71,7 @@ pub(in crate::inventory) fn declaration(
     };
     let body = match Body::deserialize(document.into_deserializer()) {
         Ok(body) => body,
-        Err(error) => return (None, vec![misfit(source, &error)]),
+        Err(error) => return (None, vec![deserialization_problem(source, &error)]),
     };
     let name = leak(header.name.get_ref());
     let mut parser = DeclarationParser { source, names, name, problems: Vec::new() };
@@ -165,7 +165,7 @@ impl DeclarationParser<'_> {
             needs: header.needs.iter().map(|name| leak(name)).collect(),
             placement,
             repeatable: header.repeatable,
-            when: header.when.and_then(|when| Question::new(&when).ok()),
+            when: header.when.and_then(|when| Condition::new(&when).ok()),
             keys: settings.iter().map(|setting| setting.key).collect::<Vec<_>>().leak(),
             settings,
             ports: ports.leak(),
@@ -229,7 +229,7 @@ impl DeclarationParser<'_> {
         if let Some(at) = raw.at.as_ref().filter(|at| !names().any(|name| name == at.get_ref())) {
             self.report_unknown(at, "setting", names());
         }
-        let when = match Question::new(raw.when.get_ref()) {
+        let when = match Condition::new(raw.when.get_ref()) {
             Ok(when) => when,
             Err(why) => {
                 self.report(
@@ -244,7 +244,7 @@ impl DeclarationParser<'_> {
         let at = raw.at.map_or_else(|| HOSTS.to_owned(), Spanned::into_inner);
         Some(Validation {
             when,
-            place: raw.when.span(),
+            location: raw.when.span(),
             message: raw.message,
             help: raw.help,
             at,

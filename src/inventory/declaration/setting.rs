@@ -6,7 +6,7 @@ use toml::de::DeValue;
 use super::form::{Form, GIVEN_SECRET, KeyCheck, PARAMETER, SECRET, form};
 use crate::inventory::key::Key;
 use crate::inventory::reader::{Node, Reader};
-use crate::inventory::value::choice::none_of;
+use crate::inventory::value::choice::unknown_choice;
 use crate::inventory::value::text::HostOrTag;
 
 #[derive(Debug, Clone)]
@@ -46,15 +46,15 @@ impl Setting {
         if let (Some(check), DeValue::Table(table)) = (self.key_check, value.get_ref()) {
             // Keys that are missing from `read` have an error already.
             for key in table.keys().filter(|key| read.get(key.get_ref().as_ref()).is_some()) {
-                if let Err(mut wrong) = check(key.get_ref()) {
-                    wrong.message.insert_str(0, "has a key that ");
-                    reader.wrong(wrong, key.span(), path);
+                if let Err(mut invalid) = check(key.get_ref()) {
+                    invalid.message.insert_str(0, "has a key that ");
+                    reader.reject_value(invalid, key.span(), path);
                 }
             }
         }
         match read.as_str().filter(|word| !self.choices.is_empty() && !self.choices.contains(word)) {
             Some(word) => {
-                reader.wrong(none_of(word, self.choices), value.span(), path);
+                reader.reject_value(unknown_choice(word, self.choices), value.span(), path);
                 None
             }
             None => Some(read),

@@ -4,13 +4,13 @@ use std::ops::Range;
 
 use serde_json::Value as Json;
 
-use crate::inventory::question::{Question, Tables};
+use crate::inventory::condition::{Condition, Tables};
 
 #[derive(Debug)]
 pub(in crate::inventory) struct Validation {
-    pub(super) when: Question,
+    pub(super) when: Condition,
     /// The span of `when` in the playbook.
-    pub(in crate::inventory) place: Range<usize>,
+    pub(in crate::inventory) location: Range<usize>,
     pub(in crate::inventory) message: String,
     pub(in crate::inventory) help: String,
     /// The setting at which the problem is reported.

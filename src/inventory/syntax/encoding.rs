@@ -9,7 +9,7 @@ use crate::inventory::literal_secrets::redact;
 
 /// Describes the expected kind of file in error messages.
 #[derive(Debug, Clone, Copy)]
-pub struct Wanted {
+pub struct ExpectedFile {
     /// The kind of file, such as `an inventory`.
     pub what: &'static str,
     /// A description of the first lines of such a file, for the hint.
@@ -81,7 +81,7 @@ fn detect_utf16(bytes: &[u8]) -> Option<&'static str> {
 }
 
 /// Returns an error if the first significant lines show that the file is JSON, XML, YAML or Markdown.
-pub fn language(source: &Arc<Source>, wanted: Wanted) -> Option<Problem> {
+pub fn language(source: &Arc<Source>, wanted: ExpectedFile) -> Option<Problem> {
     let mut at = 0;
     let mut lines = source.text.split_inclusive('\n').map(|line| {
         let span = at..at + line.trim_end().len();

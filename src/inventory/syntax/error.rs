@@ -19,7 +19,7 @@ fn schema() -> &'static Schema {
 }
 
 /// A TOML parser error and the line on which it occurred.
-pub(crate) struct Complaint<'s> {
+pub(crate) struct ParseError<'s> {
     pub(crate) source: &'s Arc<Source>,
     pub(crate) text: &'s str,
     pub(crate) start: usize,
@@ -28,7 +28,7 @@ pub(crate) struct Complaint<'s> {
     pub(crate) message: &'s str,
 }
 
-impl Complaint<'_> {
+impl ParseError<'_> {
     pub(crate) fn error(&self, span: Range<usize>, message: String) -> Problem {
         Problem::error(self.source, CODE, span, message)
     }
@@ -43,7 +43,7 @@ impl Complaint<'_> {
     pub(crate) fn is_bare(&self) -> bool {
         let value = self.line.value;
         let is_unquoted = !value.is_empty() && !value.starts_with(['"', '\'', '[', '{']);
-        is_unquoted && self.line.place.contains(&self.span.start)
+        is_unquoted && self.line.value_span.contains(&self.span.start)
     }
 
     /// Returns the table name and schema entry of the key before the `=`.

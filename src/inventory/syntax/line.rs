@@ -7,19 +7,19 @@ pub(crate) struct Line<'t> {
     pub(crate) key: &'t str,
     pub(crate) value: &'t str,
     /// The span of the value in the file, or of the whole line if it has no `=`.
-    pub(crate) place: Range<usize>,
+    pub(crate) value_span: Range<usize>,
 }
 
 impl<'t> Line<'t> {
     pub(crate) fn new(text: &'t str, start: usize) -> Self {
         let body = without_comment(text);
         let Some(equals) = body.find('=') else {
-            return Self { key: body.trim(), value: "", place: start..start + body.trim_end().len() };
+            return Self { key: body.trim(), value: "", value_span: start..start + body.trim_end().len() };
         };
         let after = &text[equals + 1..];
         let value = without_comment(after).trim();
         let at = start + equals + 1 + (after.len() - after.trim_start().len());
-        Self { key: text[..equals].trim(), value, place: at..at + value.len() }
+        Self { key: text[..equals].trim(), value, value_span: at..at + value.len() }
     }
 }
 

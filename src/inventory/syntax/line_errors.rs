@@ -8,7 +8,7 @@ use crate::problem::Problem;
 use crate::span::Source;
 
 use super::encoding::{code_fence, is_code_fence};
-use super::error::Complaint;
+use super::error::ParseError;
 use super::letters::{describe_char, plain, script, to_ascii};
 use super::line::{Line, as_value, bare_chars, is_key, without_comment};
 use crate::inventory::suggest::nearest;
@@ -22,7 +22,7 @@ pub(crate) fn looks_like_header(line: &str) -> bool {
 const TYPOGRAPHIC_QUOTES: [char; 8] = ['“', '”', '„', '‟', '‘', '’', '«', '»'];
 
 /// A heuristic for one kind of mistake. Returns `None` if it does not apply.
-type Heuristic = fn(&Complaint<'_>) -> Option<Problem>;
+type Heuristic = fn(&ParseError<'_>) -> Option<Problem>;
 
 /// The heuristics, from the most specific to the least. The first match wins.
 const HEURISTICS: &[Heuristic] = &[
@@ -45,21 +45,21 @@ const HEURISTICS: &[Heuristic] = &[
 
 pub(crate) fn explain(source: &Arc<Source>, at: &Range<usize>, span: Range<usize>, message: &str) -> Problem {
     let text = &source.text[at.clone()];
-    let complaint =
-        Complaint { source, text, start: at.start, line: Line::new(text, at.start), span, message };
-    HEURISTICS.iter().find_map(|heuristic| heuristic(&complaint)).unwrap_or_else(|| {
-        let problem = complaint.error(complaint.span.clone(), format!("TOML syntax error: {message}"));
+    let parse_error =
+        ParseError { source, text, start: at.start, line: Line::new(text, at.start), span, message };
+    HEURISTICS.iter().find_map(|heuristic| heuristic(&parse_error)).unwrap_or_else(|| {
+        let problem = parse_error.error(parse_error.span.clone(), format!("TOML syntax error: {message}"));
         problem.help("each line must be key = value, [table] or # comment")
     })
 }
 
-fn markdown_fence(complaint: &Complaint<'_>) -> Option<Problem> {
-    is_code_fence(complaint.text).then(|| code_fence(complaint.source, complaint.whole()))
+fn markdown_fence(parse_error: &ParseError<'_>) -> Option<Problem> {
+    is_code_fence(parse_error.text).then(|| code_fence(parse_error.source, parse_error.whole()))
 }
 
 /// `1,5` has a decimal comma, `1,000,000` has thousands separators, and `1,200` could be either.
-fn comma_in_number(complaint: &Complaint<'_>) -> Option<Problem> {
-    let Line { key, value, place } = &complaint.line;
+fn comma_in_number(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let Line { key, value, value_span } = &parse_error.line;
     let groups: Vec<&str> = value.trim_start_matches(['-', '+']).split(',').collect();
     let is_digits = |group: &&str| !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_digit());
     if groups.len() < 2 || !groups.iter().all(is_digits) {
@@ -69,95 +69,95 @@ fn comma_in_number(complaint: &Complaint<'_>) -> Option<Problem> {
     let whole = has_thousands.then(|| value.replace(',', ""));
     let decimal = (groups.len() == 2).then(|| value.replace(',', "."));
     let mut candidates: Vec<String> = whole.into_iter().chain(decimal).collect();
-    candidates.retain(|number| complaint.known().is_none_or(|(_, known)| (known.accepts)(number)));
+    candidates.retain(|number| parse_error.known().is_none_or(|(_, known)| (known.accepts)(number)));
     let help = match &candidates[..] {
         [whole, decimal] => format!("write {key} = {whole}, or {decimal} if the comma is a decimal point"),
-        candidates => complaint.write(key, candidates),
+        candidates => parse_error.write(key, candidates),
     };
     Some(
-        complaint
-            .error(place.clone(), format!("`{key}` is {value}; a TOML number cannot contain a comma"))
+        parse_error
+            .error(value_span.clone(), format!("`{key}` is {value}; a TOML number cannot contain a comma"))
             .help(help),
     )
 }
 
-fn typographic_quote(complaint: &Complaint<'_>) -> Option<Problem> {
-    let (offset, quote) = bare_chars(complaint.text).find(|(_, c)| TYPOGRAPHIC_QUOTES.contains(c))?;
-    let start = complaint.start + offset;
+fn typographic_quote(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let (offset, quote) = bare_chars(parse_error.text).find(|(_, c)| TYPOGRAPHIC_QUOTES.contains(c))?;
+    let start = parse_error.start + offset;
     let message = format!("{quote} is a typographic quote, U+{:04X}", u32::from(quote));
-    Some(complaint.error(start..start + quote.len_utf8(), message).help("type a plain \" instead"))
+    Some(parse_error.error(start..start + quote.len_utf8(), message).help("type a plain \" instead"))
 }
 
 /// Detects a non-ASCII character that resembles a letter, space or punctuation mark.
-fn look_alike(complaint: &Complaint<'_>) -> Option<Problem> {
-    let (offset, found) = bare_chars(complaint.text).find(|(_, c)| !c.is_ascii())?;
-    let value = complaint.text.find('=').is_some_and(|equals| equals < offset);
+fn look_alike(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let (offset, found) = bare_chars(parse_error.text).find(|(_, c)| !c.is_ascii())?;
+    let value = parse_error.text.find('=').is_some_and(|equals| equals < offset);
     // In an unquoted value, the missing quotes are the real mistake.
     if value && plain(found).is_none() && script(found) != "invisible" {
         return None;
     }
-    let start = complaint.start + offset;
-    let problem = complaint.error(start..start + found.len_utf8(), describe_char(found));
-    let whole = without_comment(complaint.text).trim();
+    let start = parse_error.start + offset;
+    let problem = parse_error.error(start..start + found.len_utf8(), describe_char(found));
+    let whole = without_comment(parse_error.text).trim();
     Some(match to_ascii(whole) {
         Some(plain) => problem.help(format!("write {plain}")),
         None => problem.help("an unquoted key may contain only a-z, A-Z, 0-9, - and _"),
     })
 }
 
-fn missing_key(complaint: &Complaint<'_>) -> Option<Problem> {
-    let Line { key, value, .. } = &complaint.line;
-    let applies = key.is_empty() && complaint.text.trim_start().starts_with('=');
-    let problem = || complaint.error(complaint.whole(), "missing key before the =".to_owned());
+fn missing_key(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let Line { key, value, .. } = &parse_error.line;
+    let applies = key.is_empty() && parse_error.text.trim_start().starts_with('=');
+    let problem = || parse_error.error(parse_error.whole(), "missing key before the =".to_owned());
     applies.then(|| {
         problem()
             .help(format!("write the key before it: name = {}", if value.is_empty() { "..." } else { value }))
     })
 }
 
-fn incomplete_header(complaint: &Complaint<'_>) -> Option<Problem> {
-    let header = complaint.text.trim();
+fn incomplete_header(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let header = parse_error.text.trim();
     let name = header.trim_matches(['[', ']', ' ']);
     let list = header.starts_with("[[") || header.ends_with("]]");
     let whole = if list { format!("[[{name}]]") } else { format!("[{name}]") };
     if !looks_like_header(header) || header == whole {
         return None;
     }
-    let problem = complaint.error(complaint.whole(), format!("{header} is not a complete table header"));
+    let problem = parse_error.error(parse_error.whole(), format!("{header} is not a complete table header"));
     Some(problem.help(format!("write {whole}, on its own line")))
 }
 
 /// Detects an unterminated multi-line string.
-fn unterminated_multi_line_string(complaint: &Complaint<'_>) -> Option<Problem> {
-    let message = format!("the multi-line string of `{}` is not closed", complaint.line.key);
-    let problem = || complaint.error(complaint.span.clone(), message);
+fn unterminated_multi_line_string(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let message = format!("the multi-line string of `{}` is not closed", parse_error.line.key);
+    let problem = || parse_error.error(parse_error.span.clone(), message);
     let help = "close it with the same three quotes, or use a single-line string";
-    complaint.message.contains("multi-line").then(|| problem().help(help))
+    parse_error.message.contains("multi-line").then(|| problem().help(help))
 }
 
 /// Detects a value that is commented out: `name # = "cold"`.
-fn commented_out_value(complaint: &Complaint<'_>) -> Option<Problem> {
-    let body = without_comment(complaint.text);
-    let comment = complaint.text[body.len()..].trim_start_matches(['#', ' ', '\t']);
+fn commented_out_value(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let body = without_comment(parse_error.text);
+    let comment = parse_error.text[body.len()..].trim_start_matches(['#', ' ', '\t']);
     let value = as_value(without_comment(comment.strip_prefix('=')?).trim())?;
-    let key = complaint.line.key;
+    let key = parse_error.line.key;
     if body.contains('=') || !is_key(key) {
         return None;
     }
-    let at = complaint.start + body.len();
+    let at = parse_error.start + body.len();
     let message = format!("`{key}` has no value: # starts a comment");
-    Some(complaint.error(at..at + 1, message).help(complaint.write(key, &[value])))
+    Some(parse_error.error(at..at + 1, message).help(parse_error.write(key, &[value])))
 }
 
-fn missing_value(complaint: &Complaint<'_>) -> Option<Problem> {
-    let Complaint { text, line, message, .. } = complaint;
+fn missing_value(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let ParseError { text, line, message, .. } = parse_error;
     let assigned = without_comment(text).contains('=');
     if let Some((key, value)) = line.key.split_once(':').filter(|_| !assigned) {
         let (key, value) = (key.trim(), value.trim());
         let problem =
-            complaint.error(complaint.whole(), format!("`{key}` is followed by a colon; TOML uses ="));
+            parse_error.error(parse_error.whole(), format!("`{key}` is followed by a colon; TOML uses ="));
         return Some(match as_value(value) {
-            Some(value) if is_key(key) => problem.help(complaint.write(key, &[value])),
+            Some(value) if is_key(key) => problem.help(parse_error.write(key, &[value])),
             _ => problem.help("each line must be key = value, [table] or # comment"),
         });
     }
@@ -167,79 +167,80 @@ fn missing_value(complaint: &Complaint<'_>) -> Option<Problem> {
     let is_empty_value = assigned && line.value.is_empty();
     let parser_found_no_value =
         message.starts_with("key with no value") || message.starts_with("unquoted keys cannot");
-    let problem = || complaint.error(complaint.whole(), format!("`{}` has no value", line.key));
-    let needed = complaint.known().is_some_and(|(_, key)| key.required);
-    let help = complaint.write(line.key, &[]);
+    let problem = || parse_error.error(parse_error.whole(), format!("`{}` has no value", line.key));
+    let needed = parse_error.known().is_some_and(|(_, key)| key.required);
+    let help = parse_error.write(line.key, &[]);
     (is_empty_value || parser_found_no_value)
         .then(|| problem().help(if needed { help } else { format!("{help}, or remove the line") }))
 }
 
-fn malformed_string(complaint: &Complaint<'_>) -> Option<Problem> {
-    let Line { key, value, place } = &complaint.line;
+fn malformed_string(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let Line { key, value, value_span } = &parse_error.line;
     let quote = value.chars().next().filter(|c| ['"', '\''].contains(c))?;
-    if complaint.message.contains("escape") || complaint.message.contains("unicode") {
+    if parse_error.message.contains("escape") || parse_error.message.contains("unicode") {
         let message = "this backslash starts an unknown escape sequence".to_owned();
         let help = "write \\\\ for one backslash, or use single quotes";
-        return Some(complaint.error(complaint.span.clone(), message).help(help));
+        return Some(parse_error.error(parse_error.span.clone(), message).help(help));
     }
     let message = format!("the string value of `{key}` has no closing quote");
-    let problem = || complaint.error(place.clone(), message);
-    let open = complaint.message.starts_with("invalid basic string")
-        || complaint.message.starts_with("invalid literal string");
-    open.then(|| problem().help(complaint.write(key, &[format!("{value}{quote}"), value[1..].to_owned()])))
+    let problem = || parse_error.error(value_span.clone(), message);
+    let open = parse_error.message.starts_with("invalid basic string")
+        || parse_error.message.starts_with("invalid literal string");
+    open.then(|| problem().help(parse_error.write(key, &[format!("{value}{quote}"), value[1..].to_owned()])))
 }
 
-fn trailing_content(complaint: &Complaint<'_>) -> Option<Problem> {
-    let place = if complaint.line.value.contains(" = ") { &complaint.line.place } else { &complaint.span };
-    let problem = || complaint.error(place.clone(), "unexpected extra text on this line".to_owned());
+fn trailing_content(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let value_span =
+        if parse_error.line.value.contains(" = ") { &parse_error.line.value_span } else { &parse_error.span };
+    let problem = || parse_error.error(value_span.clone(), "unexpected extra text on this line".to_owned());
     let help = "put each key on its own line; a comment starts with #";
-    complaint.has_second().then(|| problem().help(help))
+    parse_error.has_second().then(|| problem().help(help))
 }
 
-fn leading_zero(complaint: &Complaint<'_>) -> Option<Problem> {
-    let Line { key, value, place } = &complaint.line;
+fn leading_zero(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let Line { key, value, value_span } = &parse_error.line;
     let applies =
-        complaint.is_bare() && value.starts_with('0') && value.bytes().all(|byte| byte.is_ascii_digit());
+        parse_error.is_bare() && value.starts_with('0') && value.bytes().all(|byte| byte.is_ascii_digit());
     let message = format!("`{key}` is {value}; a number cannot have a leading zero");
-    let problem = || complaint.error(place.clone(), message);
+    let problem = || parse_error.error(value_span.clone(), message);
     let number = value.trim_start_matches('0');
     let number = if number.is_empty() { "0" } else { number };
-    applies.then(|| problem().help(complaint.write(key, &[number.to_owned(), format!("\"{value}\"")])))
+    applies.then(|| problem().help(parse_error.write(key, &[number.to_owned(), format!("\"{value}\"")])))
 }
 
-fn misspelled_boolean(complaint: &Complaint<'_>) -> Option<Problem> {
-    let Line { key, value, place } = &complaint.line;
-    let meant = match value.to_lowercase().as_str() {
+fn misspelled_boolean(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let Line { key, value, value_span } = &parse_error.line;
+    let intended = match value.to_lowercase().as_str() {
         "true" | "yes" | "on" => "true",
         "false" | "no" | "off" => "false",
         _ => return None,
     };
-    if complaint.known().is_some_and(|(_, known)| !(known.accepts)(meant)) {
+    if parse_error.known().is_some_and(|(_, known)| !(known.accepts)(intended)) {
         return None;
     }
     let problem =
-        complaint.error(place.clone(), format!("`{key}` is {value}; a TOML boolean is true or false"));
-    Some(problem.help(format!("write {key} = {meant}")))
+        parse_error.error(value_span.clone(), format!("`{key}` is {value}; a TOML boolean is true or false"));
+    Some(problem.help(format!("write {key} = {intended}")))
 }
 
-fn unquoted_string(complaint: &Complaint<'_>) -> Option<Problem> {
-    let Line { key, value, place } = &complaint.line;
+fn unquoted_string(parse_error: &ParseError<'_>) -> Option<Problem> {
+    let Line { key, value, value_span } = &parse_error.line;
     let what = if value.parse::<std::net::IpAddr>().is_ok() { "an IP address" } else { "a string" };
     let quoted = format!("\"{value}\"");
-    let message = match complaint.known() {
+    let message = match parse_error.known() {
         Some((_, known)) if !(known.accepts)(&quoted) => {
             format!("`{key}` is {value}; expected {}", known.expects)
         }
         _ => format!("`{key}` is {value} without quotes; {what} must be quoted"),
     };
-    let choices = complaint.known().map_or("", |(_, known)| known.expects).split('"').skip(1).step_by(2);
+    let choices = parse_error.known().map_or("", |(_, known)| known.expects).split('"').skip(1).step_by(2);
     let near = format!("{:?}", nearest(value, choices).unwrap_or_default());
-    let problem = || complaint.error(place.clone(), message);
-    complaint.is_bare().then(|| problem().help(complaint.write(key, &[quoted, near])))
+    let problem = || parse_error.error(value_span.clone(), message);
+    parse_error.is_bare().then(|| problem().help(parse_error.write(key, &[quoted, near])))
 }
 
-fn malformed_list(complaint: &Complaint<'_>) -> Option<Problem> {
+fn malformed_list(parse_error: &ParseError<'_>) -> Option<Problem> {
     let message = "a list is not closed, or two of its items have no comma between them".to_owned();
-    let problem = || complaint.error(complaint.span.clone(), message);
-    complaint.message.contains("array").then(|| problem().help("write it like [\"a\", \"b\"]"))
+    let problem = || parse_error.error(parse_error.span.clone(), message);
+    parse_error.message.contains("array").then(|| problem().help("write it like [\"a\", \"b\"]"))
 }

@@ -9,7 +9,7 @@ pub(crate) mod letters;
 pub(crate) mod line;
 pub(crate) mod line_end;
 pub(crate) mod line_errors;
-pub(crate) mod misfit;
+pub(crate) mod deserialize;
 pub(crate) mod single;
 
 use std::ops::Range;
@@ -191,13 +191,16 @@ fn duplicate_error(source: &Arc<Source>, document: &DeTable<'_>, span: Range<usi
     let key = source.text.get(span.clone()).unwrap_or_default();
     let line = source.text[line_of(&source.text, span.start)].trim();
     let table = line.starts_with('[');
-    let mut places = Vec::new();
-    find_key_spans(document, key.trim_matches(['"', '\'']), &mut places);
+    let mut candidates = Vec::new();
+    find_key_spans(document, key.trim_matches(['"', '\'']), &mut candidates);
     if table {
         // A later header replaces the span of the first one: look for it in the text.
-        places = find_headers(&source.text[..span.start], line);
+        candidates = find_headers(&source.text[..span.start], line);
     }
-    let first = places.into_iter().filter(|place| place.end <= span.start).max_by_key(|place| place.start);
+    let first = candidates
+        .into_iter()
+        .filter(|candidate| candidate.end <= span.start)
+        .max_by_key(|candidate| candidate.start);
     let what = if table { line.to_owned() } else { format!("`{key}`") };
     let Some(first) = first else {
         return Problem::error(source, "HAC-E002", span, format!("{what} is defined twice"))

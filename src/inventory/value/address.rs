@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 
 use serde::{Serialize, Serializer};
 
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 
 const CODE: &str = "HAC-E029";
 
@@ -43,24 +43,27 @@ impl Cidr {
         AddressRange { first: self.network, last: self.broadcast() }
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Self, Wrong> {
+    pub(crate) fn parse(text: &str) -> Result<Self, InvalidValue> {
         let Some((address, prefix)) = text.split_once('/') else {
             let address = parse_ipv4(text)?;
             let guess = Self::new(address, 24);
-            return Err(Wrong::new(CODE, format!("is {text:?}, but a network needs a prefix length"))
+            return Err(InvalidValue::new(CODE, format!("is {text:?}, but a network needs a prefix length"))
                 .help(format!("write for example \"{guess}\"")));
         };
         let address = parse_ipv4(address)?;
         let Some(prefix) = prefix.parse::<u8>().ok().filter(|bits| *bits <= 32 && !prefix.starts_with('+'))
         else {
-            return Err(Wrong::new(CODE, format!("is {text:?}; the prefix length must be from 0 to 32"))
-                .help(format!("write for example \"{}\"", Self::new(address, 24))));
+            return Err(InvalidValue::new(
+                CODE,
+                format!("is {text:?}; the prefix length must be from 0 to 32"),
+            )
+            .help(format!("write for example \"{}\"", Self::new(address, 24))));
         };
         let cidr = Self::new(address, prefix);
         if cidr.network == address {
             return Ok(cidr);
         }
-        Err(Wrong::new(
+        Err(InvalidValue::new(
             CODE,
             format!("is {text:?}, which is not a network address because it has host bits set"),
         )
@@ -115,7 +118,7 @@ impl AddressRange {
         (u32::from(self.first)..=u32::from(self.last)).map(Ipv4Addr::from)
     }
 
-    pub(crate) fn parse(text: &str) -> Result<Self, Wrong> {
+    pub(crate) fn parse(text: &str) -> Result<Self, InvalidValue> {
         if text.contains('/') {
             return Cidr::parse(text).map(Cidr::range);
         }
@@ -126,7 +129,7 @@ impl AddressRange {
         if range.first <= range.last {
             return Ok(range);
         }
-        Err(Wrong::new(CODE, format!("is {text:?}, a range that ends before it starts"))
+        Err(InvalidValue::new(CODE, format!("is {text:?}, a range that ends before it starts"))
             .help(format!("write \"{}-{}\"", range.last, range.first)))
     }
 }
@@ -146,46 +149,48 @@ impl Serialize for AddressRange {
     }
 }
 
-pub(crate) fn parse_ipv4(text: &str) -> Result<Ipv4Addr, Wrong> {
+pub(crate) fn parse_ipv4(text: &str) -> Result<Ipv4Addr, InvalidValue> {
     text.parse().map_err(|_| address_error(text))
 }
 
-fn address_error(text: &str) -> Wrong {
-    let wrong = |why: &str| Wrong::new(CODE, format!("is {text:?}, {why}"));
+fn address_error(text: &str) -> InvalidValue {
+    let invalid = |why: &str| InvalidValue::new(CODE, format!("is {text:?}, {why}"));
     if text.trim() != text && text.trim().parse::<Ipv4Addr>().is_ok() {
-        return wrong("which has leading or trailing whitespace").help(format!("write \"{}\"", text.trim()));
+        return invalid("which has leading or trailing whitespace")
+            .help(format!("write \"{}\"", text.trim()));
     }
     if text.parse::<Ipv6Addr>().is_ok() {
-        return wrong("an IPv6 address; nodes and VIPs must use IPv4").help("write the node's IPv4 address");
+        return invalid("an IPv6 address; nodes and VIPs must use IPv4")
+            .help("write the node's IPv4 address");
     }
     if let Some((address, rest)) = text.split_once(['/', ':'])
         && address.parse::<Ipv4Addr>().is_ok()
     {
         let suffix_kind = if text.contains('/') { "prefix length" } else { "port" };
-        return wrong(&format!("but the address must not include the {suffix_kind} {rest}"))
+        return invalid(&format!("but the address must not include the {suffix_kind} {rest}"))
             .help(format!("write \"{address}\""));
     }
     if text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.') {
         return octet_error(text);
     }
-    wrong("which is not an IP address; host names are not accepted because DNS can fail")
+    invalid("which is not an IP address; host names are not accepted because DNS can fail")
         .help("write the IPv4 address, such as \"192.168.15.101\"")
 }
 
-fn octet_error(text: &str) -> Wrong {
+fn octet_error(text: &str) -> InvalidValue {
     let octets: Vec<&str> = text.split('.').collect();
-    let wrong = |why: String| Wrong::new(CODE, format!("is {text:?}: {why}"));
+    let invalid = |why: String| InvalidValue::new(CODE, format!("is {text:?}: {why}"));
     if octets.len() != 4 || octets.iter().any(|octet| octet.is_empty()) {
-        return wrong("an IPv4 address must have four octets".into())
+        return invalid("an IPv4 address must have four octets".into())
             .help("write it like \"192.168.15.101\"");
     }
     if let Some(octet) = octets.iter().find(|octet| octet.parse::<u8>().is_err()) {
-        return wrong(format!("{octet} is greater than 255")).help("each octet must be from 0 to 255");
+        return invalid(format!("{octet} is greater than 255")).help("each octet must be from 0 to 255");
     }
     let zero = octets.iter().find(|octet| octet.len() > 1 && octet.starts_with('0')).unwrap_or(&"");
     let unpadded: Vec<String> =
         octets.iter().map(|octet| octet.parse::<u8>().unwrap_or_default().to_string()).collect();
-    wrong(format!("{zero} has a leading zero, which some programs read as octal"))
+    invalid(format!("{zero} has a leading zero, which some programs read as octal"))
         .help(format!("write \"{}\"", unpadded.join(".")))
 }
 

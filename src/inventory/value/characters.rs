@@ -1,6 +1,6 @@
 //! Character and length checks for string values, and quoting of strings in error messages.
 
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 use crate::inventory::syntax::letters::plain;
 
 /// Maximum number of characters of a value that a message quotes.
@@ -16,18 +16,18 @@ pub(crate) fn quoted(text: &str) -> String {
 
 /// Rejects control characters, invisible characters and template delimiters. Applies to every inventory
 /// string, because values are written to files and templates on the nodes.
-pub(crate) fn harmless(text: &str) -> Result<(), Wrong> {
+pub(crate) fn check_characters(text: &str) -> Result<(), InvalidValue> {
     if let Some(bad) = text.chars().find(|c| c.is_control() || is_invisible(*c)) {
         let kind = if bad.is_control() { "control" } else { "invisible" };
         let message =
             format!("is {}: it contains the {kind} character U+{:04X}", quoted(text), u32::from(bad));
-        return Err(Wrong::new("HAC-E036", message)
+        return Err(InvalidValue::new("HAC-E036", message)
             .help("remove the character; a string must be one line of printable text"));
     }
     if let Some(brace) = ["{{", "{%", "{#"].into_iter().find(|brace| text.contains(brace)) {
         let message =
             format!("is {}: {brace} starts a template, which an inventory does not support", quoted(text));
-        return Err(Wrong::new("HAC-E030", message).help("write the literal value"));
+        return Err(InvalidValue::new("HAC-E030", message).help("write the literal value"));
     }
     Ok(())
 }
@@ -38,15 +38,15 @@ fn is_invisible(c: char) -> bool {
     matches!(c, '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}' | '\u{feff}')
 }
 
-pub(crate) fn not_empty(text: &str) -> Result<(), Wrong> {
+pub(crate) fn not_empty(text: &str) -> Result<(), InvalidValue> {
     if text.trim().is_empty() {
-        return Err(Wrong::new("HAC-E015", "is empty").help("write a value, or remove the line"));
+        return Err(InvalidValue::new("HAC-E015", "is empty").help("write a value, or remove the line"));
     }
     Ok(())
 }
 
 /// Checks that `text` is not empty and has only `allowed` characters. `rule` describes those in the hint.
-pub(crate) fn only(text: &str, allowed: fn(char) -> bool, rule: &str) -> Result<(), Wrong> {
+pub(crate) fn only(text: &str, allowed: fn(char) -> bool, rule: &str) -> Result<(), InvalidValue> {
     not_empty(text)?;
     let Some((at, bad)) = text.char_indices().find(|(_, c)| !allowed(*c)) else { return Ok(()) };
     let position = text[..at].chars().count() + 1;
@@ -56,21 +56,20 @@ pub(crate) fn only(text: &str, allowed: fn(char) -> bool, rule: &str) -> Result<
             quoted(text),
             u32::from(bad)
         );
-        return Err(
-            Wrong::new("HAC-E031", message).help(format!("retype the value; allowed characters: {rule}"))
-        );
+        return Err(InvalidValue::new("HAC-E031", message)
+            .help(format!("retype the value; allowed characters: {rule}")));
     }
     let shown = if bad == ' ' { "a space".to_owned() } else { format!("`{bad}`") };
     let message = format!("is {}: character {position}, {shown}, is not allowed", quoted(text));
-    Err(Wrong::new("HAC-E030", message).help(format!("allowed characters: {rule}")))
+    Err(InvalidValue::new("HAC-E030", message).help(format!("allowed characters: {rule}")))
 }
 
-pub(crate) fn at_most(text: &str, limit: usize, what: &str) -> Result<(), Wrong> {
+pub(crate) fn at_most(text: &str, limit: usize, what: &str) -> Result<(), InvalidValue> {
     let length = text.chars().count();
     if length > limit {
         let start: String = text.chars().take(16).collect();
         let message = format!("is \"{start}…\" with {length} characters; the limit for {what} is {limit}");
-        return Err(Wrong::new("HAC-E030", message).help(format!("shorten it to {limit} characters")));
+        return Err(InvalidValue::new("HAC-E030", message).help(format!("shorten it to {limit} characters")));
     }
     Ok(())
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 use toml::de::DeValue;
 
-use super::characters::harmless;
-use super::invalid::Wrong;
+use super::characters::check_characters;
+use super::invalid::InvalidValue;
 use super::{Value, read_text};
 use crate::duration;
 use crate::inventory::reader::Node;
@@ -50,7 +50,7 @@ macro_rules! choice {
             ) -> Option<Self> {
                 $crate::inventory::value::read_text(value, path, reader, |text| match text {
                     $($text => Ok(Self::$variant),)+
-                    other => Err($crate::inventory::value::choice::none_of(other, Self::ALL)),
+                    other => Err($crate::inventory::value::choice::unknown_choice(other, Self::ALL)),
                 })
             }
             fn placeholder() -> Self {
@@ -61,11 +61,11 @@ macro_rules! choice {
 }
 pub(crate) use choice;
 
-pub(crate) fn none_of(text: &str, all: &[&str]) -> Wrong {
-    let wrong = Wrong::new("HAC-E017", format!("is {text:?}; allowed values: {}", all.join(", ")));
+pub(crate) fn unknown_choice(text: &str, all: &[&str]) -> InvalidValue {
+    let invalid = InvalidValue::new("HAC-E017", format!("is {text:?}; allowed values: {}", all.join(", ")));
     match crate::inventory::suggest::nearest(text, all.iter().copied()) {
-        Some(near) => wrong.help(format!("did you mean \"{near}\"?")),
-        None => wrong.help(format!("write \"{}\"", all.join("\" or \""))),
+        Some(near) => invalid.help(format!("did you mean \"{near}\"?")),
+        None => invalid.help(format!("write \"{}\"", all.join("\" or \""))),
     }
 }
 
@@ -90,9 +90,9 @@ impl Period {
         Self { text, length: Duration::from_secs(seconds) }
     }
 
-    fn parse(text: &str) -> Result<Self, Wrong> {
+    fn parse(text: &str) -> Result<Self, InvalidValue> {
         let length = duration::parse(text).ok_or_else(|| {
-            Wrong::new("HAC-E012", format!("is {text:?}, which is not a duration"))
+            InvalidValue::new("HAC-E012", format!("is {text:?}, which is not a duration"))
                 .help(format!("write {}, such as \"10s\"", duration::SYNTAX))
         })?;
         Ok(Self { text: text.to_owned(), length })
@@ -161,8 +161,8 @@ impl Value for Scalar {
                 number.as_str().parse().ok().filter(|number: &f64| number.is_finite()).map(Self::Decimal)
             }
             DeValue::String(text) => {
-                if let Err(wrong) = harmless(text) {
-                    reader.wrong(wrong, value.span(), path);
+                if let Err(invalid) = check_characters(text) {
+                    reader.reject_value(invalid, value.span(), path);
                     return None;
                 }
                 Some(Self::Text(text.to_string()))

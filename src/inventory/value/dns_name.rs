@@ -1,38 +1,42 @@
 //! Validation of DNS names and labels (RFC 1123). Node names follow the same rules.
 
 use super::characters::{at_most, only, quoted};
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 
 /// Maximum length of a DNS label, and therefore of a node name.
 const MAX_LABEL_LEN: usize = 63;
 
-pub(crate) fn label(text: &str) -> Result<(), Wrong> {
+pub(crate) fn label(text: &str) -> Result<(), InvalidValue> {
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     if text.chars().any(|c| c.is_ascii_uppercase())
         && text.chars().all(|c| is_allowed(c.to_ascii_lowercase()))
     {
         let message = format!("is {}; names must be lower case", quoted(text));
-        return Err(Wrong::new("HAC-E030", message).help(format!("write \"{}\"", text.to_ascii_lowercase())));
+        return Err(
+            InvalidValue::new("HAC-E030", message).help(format!("write \"{}\"", text.to_ascii_lowercase()))
+        );
     }
     only(text, is_allowed, "a-z, 0-9 and -")?;
     at_most(text, MAX_LABEL_LEN, "a name")?;
     if text.starts_with('-') || text.ends_with('-') {
         let message = format!("is {}; a name must start and end with a letter or digit", quoted(text));
         let fixed = text.trim_matches('-');
-        return Err(Wrong::new("HAC-E030", message).help(format!("write \"{fixed}\"")));
+        return Err(InvalidValue::new("HAC-E030", message).help(format!("write \"{fixed}\"")));
     }
     if text.chars().all(|c| c.is_ascii_digit()) {
         let message =
             format!("is {}; an all-digit name would be read as a number or an address", quoted(text));
-        return Err(Wrong::new("HAC-E030", message).help(format!("write for example \"node{text}\"")));
+        return Err(InvalidValue::new("HAC-E030", message).help(format!("write for example \"node{text}\"")));
     }
     Ok(())
 }
 
-pub(crate) fn dns_name(text: &str) -> Result<(), Wrong> {
+pub(crate) fn dns_name(text: &str) -> Result<(), InvalidValue> {
     if let Some((_, rest)) = text.split_once("://") {
         let message = format!("is {}, which is a URL, not a host name", quoted(text));
-        return Err(Wrong::new("HAC-E030", message).help(format!("write \"{}\"", rest.trim_end_matches('/'))));
+        return Err(
+            InvalidValue::new("HAC-E030", message).help(format!("write \"{}\"", rest.trim_end_matches('/')))
+        );
     }
     only(text, |c| c.is_ascii_alphanumeric() || c == '-' || c == '.', "letters, digits, - and .")?;
     at_most(text, 253, "a host name")?;
@@ -40,10 +44,11 @@ pub(crate) fn dns_name(text: &str) -> Result<(), Wrong> {
         part.is_empty() || part.len() > MAX_LABEL_LEN || part.starts_with('-') || part.ends_with('-')
     });
     match bad {
-        Some(part) => {
-            Err(Wrong::new("HAC-E030", format!("is {}: {part:?} is not a valid DNS label", quoted(text)))
-                .help("each label must have 1 to 63 characters, and start and end with a letter or digit"))
-        }
+        Some(part) => Err(InvalidValue::new(
+            "HAC-E030",
+            format!("is {}: {part:?} is not a valid DNS label", quoted(text)),
+        )
+        .help("each label must have 1 to 63 characters, and start and end with a letter or digit")),
         None => Ok(()),
     }
 }

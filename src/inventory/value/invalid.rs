@@ -5,13 +5,13 @@
 /// The reader adds the span and puts the key's path before the message, so the message starts with a
 /// verb.
 #[derive(Debug)]
-pub(crate) struct Wrong {
+pub(crate) struct InvalidValue {
     pub(crate) code: &'static str,
     pub(crate) message: String,
     pub(crate) help: Option<String>,
 }
 
-impl Wrong {
+impl InvalidValue {
     pub(crate) fn new(code: &'static str, message: impl Into<String>) -> Self {
         Self { code, message: message.into(), help: None }
     }

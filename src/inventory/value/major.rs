@@ -7,7 +7,7 @@ use serde::Serialize;
 use toml::de::DeValue;
 
 use super::Value;
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 use crate::inventory::reader::Node;
 use crate::inventory::reader::Reader;
 
@@ -51,8 +51,13 @@ impl Value for Major {
             return None;
         };
         if !SUPPORTED.contains(&number) {
-            let wrong = Wrong::new("HAC-E055", format!("is {number}; the supported versions are 14 to 18"));
-            reader.wrong(wrong.help(format!("write version = {DEFAULT_VERSION}")), value.span(), path);
+            let invalid =
+                InvalidValue::new("HAC-E055", format!("is {number}; the supported versions are 14 to 18"));
+            reader.reject_value(
+                invalid.help(format!("write version = {DEFAULT_VERSION}")),
+                value.span(),
+                path,
+            );
         }
         Some(Self(number))
     }

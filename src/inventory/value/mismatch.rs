@@ -2,8 +2,8 @@
 
 use toml::de::DeValue;
 
-use super::invalid::Wrong;
-use crate::inventory::example::named_in;
+use super::invalid::InvalidValue;
+use crate::inventory::example::first_quoted_value;
 use crate::inventory::schema::Schema;
 
 /// The maximum number of characters of a value that a message quotes.
@@ -19,13 +19,14 @@ pub(crate) fn explain(
     path: &str,
     expects: &str,
     accepts: Accepts,
-) -> Wrong {
+) -> InvalidValue {
     let key = path.rsplit('.').next().unwrap_or(path);
     let code = match value {
         DeValue::Float(number) if number.as_str().contains(['n', 'i']) => "HAC-E013",
         _ => "HAC-E012",
     };
-    let wrong = Wrong::new(code, format!("is {}{}; expected {expects}", abbreviate(raw), type_suffix(value)));
+    let invalid =
+        InvalidValue::new(code, format!("is {}{}; expected {expects}", abbreviate(raw), type_suffix(value)));
     let assignment =
         |value: &str| if key.ends_with(']') { value.to_owned() } else { format!("{key} = {value}") };
     let suggestion =
@@ -33,33 +34,42 @@ pub(crate) fn explain(
     let unquoted =
         matches!(value, DeValue::String(_)) && !suggestion.iter().any(|fixed| fixed.starts_with('"'));
     match suggestion {
-        Some(fixed) if unquoted => wrong.help(format!("write {}, without quotes", assignment(&fixed))),
-        Some(fixed) => wrong.help(format!("write {}", assignment(&fixed))),
-        None if expects == "a table" => wrong.help(format!("write it as a table, [{path}]")),
+        Some(fixed) if unquoted => invalid.help(format!("write {}, without quotes", assignment(&fixed))),
+        Some(fixed) => invalid.help(format!("write {}", assignment(&fixed))),
+        None if expects == "a table" => invalid.help(format!("write it as a table, [{path}]")),
         None => {
-            match named_in(expects).or_else(|| schema.default_of(path)).filter(|example| accepts(example)) {
-                Some(example) => wrong.help(format!("write for example {}", assignment(&example))),
-                None => wrong.help(format!("write {expects}, or remove the line")),
+            match first_quoted_value(expects)
+                .or_else(|| schema.default_of(path))
+                .filter(|example| accepts(example))
+            {
+                Some(example) => invalid.help(format!("write for example {}", assignment(&example))),
+                None => invalid.help(format!("write {expects}, or remove the line")),
             }
         }
     }
 }
 
 /// Builds the error for a single value or table where a list is expected.
-pub(crate) fn no_list(value: &DeValue<'_>, raw: &str, path: &str, item: &str, accepts: Accepts) -> Wrong {
+pub(crate) fn no_list(
+    value: &DeValue<'_>,
+    raw: &str,
+    path: &str,
+    item: &str,
+    accepts: Accepts,
+) -> InvalidValue {
     if matches!(value, DeValue::Table(_)) {
-        return Wrong::new("HAC-E012", "is a single table; expected an array of tables")
+        return InvalidValue::new("HAC-E012", "is a single table; expected an array of tables")
             .help(format!("write [[{path}]] with double brackets"));
     }
     let key = path.rsplit('.').next().unwrap_or(path);
-    let wrong = Wrong::new(
+    let invalid = InvalidValue::new(
         "HAC-E012",
         format!("is {}; expected a list in which each item is {item}", abbreviate(raw)),
     );
     let lists = [raw.to_owned(), format!("\"{raw}\"")].map(|item| format!("[{item}]"));
     match lists.into_iter().find(|list| accepts(list)) {
-        Some(list) => wrong.help(format!("write {key} = {list}")),
-        None => wrong.help(format!("write {key} = [...], with {item} in it")),
+        Some(list) => invalid.help(format!("write {key} = {list}")),
+        None => invalid.help(format!("write {key} = [...], with {item} in it")),
     }
 }
 

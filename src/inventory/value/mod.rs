@@ -26,8 +26,8 @@ use toml::de::{DeTable, DeValue};
 use super::reader::{Node, Reader};
 use crate::span::Source;
 use address::{AddressRange, Cidr, parse_ipv4};
-use characters::harmless;
-use invalid::Wrong;
+use characters::check_characters;
+use invalid::InvalidValue;
 
 /// A type that a key of the inventory can have.
 pub(crate) trait Value: Sized {
@@ -75,13 +75,13 @@ pub(crate) fn read_text<T: Value>(
     value: Node<'_, '_>,
     path: &str,
     reader: &mut Reader,
-    parse: impl Fn(&str) -> Result<T, Wrong>,
+    parse: impl Fn(&str) -> Result<T, InvalidValue>,
 ) -> Option<T> {
     let DeValue::String(text) = value.get_ref() else {
         T::mismatch(value, path, reader);
         return None;
     };
-    parse(text).map_err(|wrong| reader.wrong(wrong, value.span(), path)).ok()
+    parse(text).map_err(|invalid| reader.reject_value(invalid, value.span(), path)).ok()
 }
 
 macro_rules! parsed {
@@ -195,13 +195,13 @@ impl<T: Value> Value for Vec<T> {
             // checked.
             let table = T::EXPECTS == "a table" && matches!(value.get_ref(), DeValue::Table(_));
             let item = Some(format!("{path}[0]")).filter(|_| table && !reader.is_full())?;
-            reader.place(&item, value.span());
+            reader.record_span(&item, value.span());
             return T::read(value, &item, reader).map(|item| vec![item]);
         };
         let mut list = Self::new();
         for (index, item) in items.iter().enumerate() {
             let path = format!("{path}[{index}]");
-            reader.place(&path, item.span());
+            reader.record_span(&path, item.span());
             list.push(T::read(item, &path, reader).unwrap_or_else(T::placeholder));
         }
         Some(list)
@@ -221,12 +221,12 @@ impl<T: Value> Value for BTreeMap<String, T> {
         };
         let mut map = Self::new();
         for (key, value) in entries {
-            if let Err(wrong) = harmless(key.get_ref()) {
-                reader.wrong(wrong, key.span(), &format!("{path}.{}", key.get_ref().escape_debug()));
+            if let Err(invalid) = check_characters(key.get_ref()) {
+                reader.reject_value(invalid, key.span(), &format!("{path}.{}", key.get_ref().escape_debug()));
                 continue;
             }
             let path = format!("{path}.{}", key.get_ref());
-            reader.place(&path, value.span());
+            reader.record_span(&path, value.span());
             if let Some(value) = T::read(value, &path, reader) {
                 map.insert(key.get_ref().to_string(), value);
             }

@@ -1,7 +1,7 @@
 //! Validation of paths on nodes and on the control machine. The file system is not accessed.
 
 use super::characters::{only, quoted};
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 
 /// Removes `//`, `/./` and a trailing slash, and makes the path absolute.
 pub(crate) fn normal(path: &str) -> String {
@@ -9,7 +9,7 @@ pub(crate) fn normal(path: &str) -> String {
     format!("/{}", parts.join("/"))
 }
 
-pub(crate) fn local_path(text: &str) -> Result<(), Wrong> {
+pub(crate) fn local_path(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| !"`$;|&<>*?\"'\\".contains(c), "all characters except ` $ ; | & < > * ? quotes and \\")
 }
 
@@ -120,21 +120,21 @@ fn rejection_reason(path: &str) -> Option<String> {
 }
 
 /// Checks the path of a directory on a node that one service uses exclusively.
-pub(crate) fn host_path(text: &str) -> Result<(), Wrong> {
+pub(crate) fn host_path(text: &str) -> Result<(), InvalidValue> {
     only(
         text,
         |c| c.is_ascii_alphanumeric() || "-_.+/~@:".contains(c),
         "letters, digits and - _ . + / ~ @ :",
     )?;
-    let wrong = |code, message: String| Wrong::new(code, format!("is {}{message}", quoted(text)));
+    let invalid = |code, message: String| InvalidValue::new(code, format!("is {}{message}", quoted(text)));
     if text.split('/').any(|part| part == "..") {
         return Err(
-            wrong("HAC-E034", "; a path must not contain ..".into()).help("write the full path without ..")
+            invalid("HAC-E034", "; a path must not contain ..".into()).help("write the full path without ..")
         );
     }
     if !text.starts_with('/') {
         let fixed = normal(text.trim_start_matches("~/"));
-        let problem = wrong("HAC-E034", "; a path on a node must start with /".into());
+        let problem = invalid("HAC-E034", "; a path on a node must start with /".into());
         let example = "write for example \"/var/lib/…\"".to_owned();
         return Err(problem.help(if host_path(&fixed).is_ok() {
             format!("write \"{fixed}\"")
@@ -144,13 +144,12 @@ pub(crate) fn host_path(text: &str) -> Result<(), Wrong> {
     }
     let path = normal(text);
     if let Some(reason) = rejection_reason(&path) {
-        return Err(wrong("HAC-E035", reason).help("use a dedicated directory, such as \"/var/lib/…\""));
+        return Err(invalid("HAC-E035", reason).help("use a dedicated directory, such as \"/var/lib/…\""));
     }
     // A trailing slash is accepted, and is removed when the value is read.
     if text.strip_suffix('/').unwrap_or(text) != path {
-        return Err(
-            wrong("HAC-E034", "; a path must not contain // or /./".into()).help(format!("write \"{path}\""))
-        );
+        return Err(invalid("HAC-E034", "; a path must not contain // or /./".into())
+            .help(format!("write \"{path}\"")));
     }
     Ok(())
 }

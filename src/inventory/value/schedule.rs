@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use super::characters::quoted;
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 use super::time_zone::time_zones;
 
 const DAYS: [&str; 7] = ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
@@ -19,13 +19,14 @@ const THIS_YEAR: u32 = 2026;
 type Reason = String;
 
 /// Checks a systemd calendar event, such as `Sun 02:00` or `Mon..Fri *-*-* 02:00:00`.
-pub(crate) fn calendar(text: &str) -> Result<(), Wrong> {
+pub(crate) fn calendar(text: &str) -> Result<(), InvalidValue> {
     check_calendar(text).map_err(|reason| {
-        let wrong = Wrong::new(
+        let invalid = InvalidValue::new(
             "HAC-E018",
             format!("is {}, which is not a systemd calendar event: {reason}", quoted(text)),
         );
-        wrong.help("write for example \"Sun 02:00\"; `systemd-analyze calendar` shows when an event triggers")
+        invalid
+            .help("write for example \"Sun 02:00\"; `systemd-analyze calendar` shows when an event triggers")
     })
 }
 
@@ -143,11 +144,13 @@ fn check_number(text: Option<&str>, what: &str, range: &RangeInclusive<u32>) -> 
 }
 
 /// Checks a cron expression such as `0 * * * *`. K3s also accepts `@daily` and `@every 6h`.
-pub(crate) fn cron(text: &str) -> Result<(), Wrong> {
+pub(crate) fn cron(text: &str) -> Result<(), InvalidValue> {
     check_cron(text).map_err(|reason| {
-        let wrong =
-            Wrong::new("HAC-E018", format!("is {}, which is not a cron schedule: {reason}", quoted(text)));
-        wrong.help("write minute, hour, day, month and weekday, such as \"0 * * * *\" for every hour")
+        let invalid = InvalidValue::new(
+            "HAC-E018",
+            format!("is {}, which is not a cron schedule: {reason}", quoted(text)),
+        );
+        invalid.help("write minute, hour, day, month and weekday, such as \"0 * * * *\" for every hour")
     })
 }
 

@@ -4,15 +4,15 @@
 //! documentation recommends.
 
 use super::characters::{at_most, only, quoted};
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 
-fn invalid(text: &str, what: &str, example: &str) -> Wrong {
-    Wrong::new("HAC-E030", format!("is {}, which is not {what}", quoted(text)))
+fn invalid(text: &str, what: &str, example: &str) -> InvalidValue {
+    InvalidValue::new("HAC-E030", format!("is {}, which is not {what}", quoted(text)))
         .help(format!("write for example \"{example}\""))
 }
 
 /// Checks a bucket or region. Ceph writes a tenant's bucket as `tenant:bucket`.
-pub(crate) fn s3_name(text: &str) -> Result<(), Wrong> {
+pub(crate) fn s3_name(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_.:".contains(c), "letters, digits and - _ . :")?;
     at_most(text, 255, "a name in S3")
 }
@@ -24,7 +24,7 @@ pub(crate) fn endpoint_authority(text: &str) -> &str {
 }
 
 /// Checks `host` or `host:port`, which may be written as an HTTPS URL without a path.
-pub(crate) fn endpoint(text: &str) -> Result<(), Wrong> {
+pub(crate) fn endpoint(text: &str) -> Result<(), InvalidValue> {
     let authority = endpoint_authority(text);
     let host = match authority.rsplit_once(':') {
         Some((host, port)) if port.parse::<u16>().is_ok() && !port.starts_with('+') => host,
@@ -42,17 +42,17 @@ pub(crate) fn endpoint(text: &str) -> Result<(), Wrong> {
 }
 
 /// Refuses the characters that a URL cannot contain without percent-encoding.
-pub(crate) fn url(text: &str) -> Result<(), Wrong> {
+pub(crate) fn url(text: &str) -> Result<(), InvalidValue> {
     let is_allowed = |c: char| c.is_alphanumeric() || "-._~:/?#[]@!$&'()*+,;=%".contains(c);
     only(text, is_allowed, "the characters of a URL; write others as %XX")
 }
 
-pub(crate) fn image(text: &str) -> Result<(), Wrong> {
+pub(crate) fn image(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_./:@[]".contains(c), "letters, digits and - _ . / : @ [ ]")
 }
 
 /// Checks a Kubernetes quantity, such as `50m`, `1.5Gi` or `1e9`.
-pub(crate) fn quantity(text: &str) -> Result<(), Wrong> {
+pub(crate) fn quantity(text: &str) -> Result<(), InvalidValue> {
     const SUFFIXES: [&str; 16] =
         ["", "n", "u", "m", "k", "M", "G", "T", "P", "E", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
     let unsigned = text.trim_matches(' ').trim_start_matches('+');
@@ -66,18 +66,18 @@ pub(crate) fn quantity(text: &str) -> Result<(), Wrong> {
 }
 
 /// Checks the name of a DNS record, which unlike a host name may contain `_` and `*`.
-pub(crate) fn record_name(text: &str) -> Result<(), Wrong> {
+pub(crate) fn record_name(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_.*".contains(c), "letters, digits and - _ . *")?;
     at_most(text, 254, "a DNS name")
 }
 
 /// Checks the name of an environment variable in a pod.
-pub(crate) fn variable(text: &str) -> Result<(), Wrong> {
+pub(crate) fn variable(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii() && c != '=', "printable ASCII characters except =")
 }
 
 /// Checks a key of a Kubernetes Secret or `ConfigMap`.
-pub(crate) fn data_key(text: &str) -> Result<(), Wrong> {
+pub(crate) fn data_key(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_.".contains(c), "letters, digits and - _ .")?;
     at_most(text, 253, "a key in Kubernetes")
 }

@@ -2,54 +2,58 @@
 //! URLs.
 
 use super::characters::{at_most, only, quoted};
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 
 /// Checks a package version according to Debian Policy 5.6.12.
-pub(crate) fn package_version(text: &str) -> Result<(), Wrong> {
+pub(crate) fn package_version(text: &str) -> Result<(), InvalidValue> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || ".+-~:".contains(c);
     only(text, allowed, "a-z, A-Z, 0-9 and . + - ~ :")?;
     if !text.starts_with(|c: char| c.is_ascii_digit()) {
         let message = format!("is {}; a package version must start with a digit", quoted(text));
-        return Err(Wrong::new("HAC-E030", message)
+        return Err(InvalidValue::new("HAC-E030", message)
             .help("copy it from `apt-cache policy PACKAGE` on a node, such as \"17.6-0+deb13u1\""));
     }
     Ok(())
 }
 
-pub(crate) fn user(text: &str) -> Result<(), Wrong> {
+pub(crate) fn user(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_.".contains(c), "letters, digits, -, _ and .")?;
     at_most(text, 32, "a user name")?;
     if text.starts_with(['-', '.']) || text.starts_with(|c: char| c.is_ascii_digit()) {
         let message = format!("is {}; a user name must start with a letter or _", quoted(text));
-        return Err(Wrong::new("HAC-E030", message).help("write an existing account, such as \"root\""));
+        return Err(
+            InvalidValue::new("HAC-E030", message).help("write an existing account, such as \"root\"")
+        );
     }
     Ok(())
 }
 
 /// Checks a name. PostgreSQL accepts any character, but these need no quoting in `pg_hba.conf`.
-pub(crate) fn postgres_name(text: &str) -> Result<(), Wrong> {
+pub(crate) fn postgres_name(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_.$".contains(c), "letters, digits and - _ . $")?;
     // NAMEDATALEN is 64, including the final NUL. Longer names are truncated.
     at_most(text, 63, "a name in PostgreSQL")
 }
 
 /// Checks a proxy URL. Credentials are rejected, because they would be visible in the process list.
-pub(crate) fn proxy(text: &str) -> Result<(), Wrong> {
+pub(crate) fn proxy(text: &str) -> Result<(), InvalidValue> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "-.:/[]".contains(c);
     only(text, allowed, "letters, digits and - . : / [ ]")?;
     let authority = text.strip_prefix("http://").map(|rest| rest.strip_suffix('/').unwrap_or(rest));
     if authority.is_none_or(|authority| authority.is_empty() || authority.contains('/')) {
         let message = format!("is {}; a proxy must have the form http://ADDRESS:PORT", quoted(text));
-        return Err(Wrong::new("HAC-E030", message).help("write for example \"http://192.168.15.1:3128\""));
+        return Err(
+            InvalidValue::new("HAC-E030", message).help("write for example \"http://192.168.15.1:3128\"")
+        );
     }
     Ok(())
 }
 
-pub(crate) fn interface(text: &str) -> Result<(), Wrong> {
+pub(crate) fn interface(text: &str) -> Result<(), InvalidValue> {
     // `ip` displays a stacked interface as `name@parent`.
     if let Some((name, _)) = text.split_once('@').filter(|(name, _)| interface(name).is_ok()) {
         let message = format!("is {}; the part after @ is the parent interface of {name}", quoted(text));
-        return Err(Wrong::new("HAC-E030", message).help(format!("write \"{name}\"")));
+        return Err(InvalidValue::new("HAC-E030", message).help(format!("write \"{name}\"")));
     }
     only(text, |c| c.is_ascii_alphanumeric() || "-_.:".contains(c), "letters, digits, -, _, . and :")?;
     // IFNAMSIZ is 16 with the final NUL.

@@ -7,9 +7,9 @@ use serde::Serialize;
 
 use crate::age::check_recipient;
 
-use super::characters::{harmless, not_empty, only, quoted};
+use super::characters::{check_characters, not_empty, only, quoted};
 use super::dns_name::{dns_name, label};
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 use super::path::{host_path, local_path, normal};
 use super::schedule::{calendar, cron};
 use super::service_names::{endpoint, image, quantity, s3_name, url};
@@ -50,7 +50,7 @@ macro_rules! text {
             const EXPECTS: &'static str = $expects;
             fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
                 read_text(value, path, reader, |text| {
-                    harmless(text)?;
+                    check_characters(text)?;
                     $check(text)?;
                     $(let text = &$normal(text);)?
                     Ok(Self(text.to_owned()))
@@ -126,7 +126,9 @@ impl SecretName {
     /// Builds a reference from a bare secret name, or returns why the name is not allowed.
     pub fn of(name: &str) -> Result<Self, String> {
         let reference = format!("secret://{name}");
-        harmless(&reference).and_then(|()| secret_name(&reference)).map_err(|wrong| wrong.message)?;
+        check_characters(&reference)
+            .and_then(|()| secret_name(&reference))
+            .map_err(|invalid| invalid.message)?;
         Ok(Self(reference))
     }
 
@@ -136,33 +138,33 @@ impl SecretName {
     }
 }
 
-fn word(text: &str) -> Result<(), Wrong> {
+fn word(text: &str) -> Result<(), InvalidValue> {
     // The value becomes a command argument, where it could be mistaken for an option or a path.
     if let Some(first) = text.chars().next().filter(|c| ['-', '/', '.', ':'].contains(c)) {
         let message = format!("is {}; an identifier cannot start with {first}", quoted(text));
-        return Err(Wrong::new("HAC-E030", message).help("start it with a letter or digit"));
+        return Err(InvalidValue::new("HAC-E030", message).help("start it with a letter or digit"));
     }
     only(text, |c| c.is_ascii_alphanumeric() || "-_.+:/@".contains(c), "letters, digits and - _ . + : / @")
 }
 
-fn role_change(text: &str) -> Result<(), Wrong> {
+fn role_change(text: &str) -> Result<(), InvalidValue> {
     role(text.strip_prefix('-').unwrap_or(text))
 }
 
-fn host_or_tag(text: &str) -> Result<(), Wrong> {
+fn host_or_tag(text: &str) -> Result<(), InvalidValue> {
     text.strip_prefix('@').map_or_else(|| label(text), role)
 }
 
 /// Checks a tag or a component name such as `node_exporter`.
-fn role(text: &str) -> Result<(), Wrong> {
+fn role(text: &str) -> Result<(), InvalidValue> {
     let plain = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_".contains(c);
     if text.contains('_') { only(text, plain, "a-z, 0-9, - and _") } else { label(text) }
 }
 
-fn secret_name(text: &str) -> Result<(), Wrong> {
+fn secret_name(text: &str) -> Result<(), InvalidValue> {
     let Some(name) = text.strip_prefix("secret://") else {
         // Do not quote the value in the message, because it may be the secret itself.
-        return Err(Wrong::new(
+        return Err(InvalidValue::new(
             "HAC-E060",
             "contains a literal value; secrets do not belong in the inventory",
         )
@@ -171,8 +173,8 @@ fn secret_name(text: &str) -> Result<(), Wrong> {
     only(name, |c| c.is_ascii_lowercase() || c.is_ascii_digit() || "-_./".contains(c), "a-z, 0-9 and - _ . /")
 }
 
-fn recipient(text: &str) -> Result<(), Wrong> {
+fn recipient(text: &str) -> Result<(), InvalidValue> {
     check_recipient(text).map_err(|error| {
-        Wrong::new("HAC-E062", format!("is {}, {}", quoted(text), error.why)).help(error.fix)
+        InvalidValue::new("HAC-E062", format!("is {}, {}", quoted(text), error.why)).help(error.fix)
     })
 }

@@ -1,25 +1,25 @@
 //! Validation of time zones against the list that all supported operating systems provide.
 
 use super::characters::{only, quoted};
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 use crate::inventory::suggest::nearest;
 
 pub(crate) fn time_zones() -> impl Iterator<Item = &'static str> + Clone {
     include_str!("time_zones.txt").lines().filter(|line| !line.starts_with('#'))
 }
 
-pub(crate) fn time_zone(text: &str) -> Result<(), Wrong> {
+pub(crate) fn time_zone(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_+/".contains(c), "letters, digits and - _ + /")?;
     if time_zones().any(|zone| zone == text) {
         return Ok(());
     }
-    let wrong = |why: &str| Wrong::new("HAC-E017", format!("is {}, {why}", quoted(text)));
-    Err(match (renamed(text), meant(text)) {
+    let invalid = |why: &str| InvalidValue::new("HAC-E017", format!("is {}, {why}", quoted(text)));
+    Err(match (renamed(text), suggest_zone(text)) {
         (Some(zone), _) => {
-            wrong("an obsolete time zone name").help(format!("write \"{zone}\", the current name"))
+            invalid("an obsolete time zone name").help(format!("write \"{zone}\", the current name"))
         }
-        (None, Some(zone)) => wrong("an unknown time zone").help(format!("did you mean \"{zone}\"?")),
-        (None, None) => wrong("an unknown time zone")
+        (None, Some(zone)) => invalid("an unknown time zone").help(format!("did you mean \"{zone}\"?")),
+        (None, None) => invalid("an unknown time zone")
             .help("write a zone such as \"Europe/Berlin\"; `timedatectl list-timezones` lists all zones"),
     })
 }
@@ -31,7 +31,7 @@ pub(crate) fn renamed(text: &str) -> Option<&'static str> {
 }
 
 /// Suggests the zone for a city name or a misspelled zone.
-pub(crate) fn meant(text: &str) -> Option<&'static str> {
+pub(crate) fn suggest_zone(text: &str) -> Option<&'static str> {
     let city = |zone: &&str| zone.rsplit('/').next().is_some_and(|city| city.eq_ignore_ascii_case(text));
     time_zones().find(city).or_else(|| nearest(text, time_zones()))
 }

@@ -3,7 +3,7 @@
 
 use super::characters::quoted;
 use super::dns_name::dns_name;
-use super::invalid::Wrong;
+use super::invalid::InvalidValue;
 
 /// Returns the number of parts in a dotted version such as `1.33.4`, or `None` for any other text.
 fn count_version_parts(text: &str) -> Option<usize> {
@@ -14,7 +14,7 @@ fn count_version_parts(text: &str) -> Option<usize> {
 }
 
 /// Checks a K3s release such as `v1.33.4+k3s1`. Channels are rejected, because their target changes.
-pub(crate) fn k3s(text: &str) -> Result<(), Wrong> {
+pub(crate) fn k3s(text: &str) -> Result<(), InvalidValue> {
     let bare = text.trim_start_matches('v');
     let (version, build) = bare.split_once('+').map_or((bare, None), |(v, build)| (v, Some(build)));
     let (core, candidate) = version.split_once('-').map_or((version, None), |(core, rc)| (core, Some(rc)));
@@ -36,12 +36,12 @@ pub(crate) fn k3s(text: &str) -> Result<(), Wrong> {
         _ => "v1.36.3+k3s1".to_owned(),
     };
     let message = format!("is {}, which is not a K3s release such as v1.36.3+k3s1", quoted(text));
-    Err(Wrong::new("HAC-E019", message)
+    Err(InvalidValue::new("HAC-E019", message)
         .help(format!("write for example \"{fix}\"; the version must be exact")))
 }
 
 /// Checks a release such as `v0.16.1` or `2026.8.2`.
-pub(crate) fn release(text: &str) -> Result<(), Wrong> {
+pub(crate) fn release(text: &str) -> Result<(), InvalidValue> {
     let bare = text.strip_prefix('v').unwrap_or(text);
     let core = bare.split_once('-').map_or(bare, |(core, _)| core);
     let is_tag =
@@ -50,23 +50,24 @@ pub(crate) fn release(text: &str) -> Result<(), Wrong> {
         return Ok(());
     }
     let message = format!("is {}, which is not a release in the form X.Y.Z", quoted(text));
-    Err(Wrong::new("HAC-E019", message)
+    Err(InvalidValue::new("HAC-E019", message)
         .help("write an exact release, such as \"v0.16.1\"; \"latest\" changes over time"))
 }
 
 /// Checks a size in Redis syntax, such as `256mb`.
-pub(crate) fn size(text: &str) -> Result<(), Wrong> {
+pub(crate) fn size(text: &str) -> Result<(), InvalidValue> {
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let unit = text[digits..].to_ascii_lowercase();
     if (1..=15).contains(&digits) && ["", "b", "k", "kb", "m", "mb", "g", "gb"].contains(&unit.as_str()) {
         return Ok(());
     }
     let message = format!("is {}, which is not a size", quoted(text));
-    Err(Wrong::new("HAC-E012", message).help("write an integer followed by kb, mb or gb, such as \"256mb\""))
+    Err(InvalidValue::new("HAC-E012", message)
+        .help("write an integer followed by kb, mb or gb, such as \"256mb\""))
 }
 
 /// Checks an email address such as `me@example.org`.
-pub(crate) fn email(text: &str) -> Result<(), Wrong> {
+pub(crate) fn email(text: &str) -> Result<(), InvalidValue> {
     let plain = |c: char| c.is_ascii_alphanumeric() || "._+-".contains(c);
     let is_valid = text.split_once('@').is_some_and(|(local_part, domain)| {
         !local_part.is_empty()
@@ -78,7 +79,7 @@ pub(crate) fn email(text: &str) -> Result<(), Wrong> {
         return Ok(());
     }
     let message = format!("is {}, which is not an email address", quoted(text));
-    Err(Wrong::new("HAC-E030", message).help("use the form \"me@example.org\""))
+    Err(InvalidValue::new("HAC-E030", message).help("use the form \"me@example.org\""))
 }
 
 #[cfg(test)]

@@ -30,38 +30,45 @@ use crate::plan::ObservedState;
 use crate::report::Reporter;
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, Salvage, Secrets, SecretsError, generation_number};
+use crate::workspace::Workspace;
 use crate::workspace::operator_key;
 use crate::workspace::secrets_access::SecretsAccess;
-use crate::workspace::world::World;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exit, Failure> {
-    let world = World::load(globals, SecretsAccess::Skip)?;
-    let _lock = world.store.lock()?;
-    let existing = load_existing(ui, &world)?;
-    world.store.check_recipients().map_err(|error| recipients_failure(&world, error))?;
-    let survey = Survey::new(&world);
+    let workspace = Workspace::load(globals, SecretsAccess::Skip)?;
+    let _lock = workspace.store.lock()?;
+    let existing = load_existing(ui, &workspace)?;
+    workspace.store.check_recipients().map_err(|error| recipients_failure(&workspace, error))?;
+    let survey = Survey::new(&workspace);
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {
         let reached =
-            connect::connect_probers(&world, &snapshot::managed_host_names(&world), &reporter).await?;
-        connect::observe(&world, &reached, &survey.needs(&world), &reporter).await
+            connect::connect_probers(&workspace, &snapshot::managed_host_names(&workspace), &reporter)
+                .await?;
+        connect::observe(&workspace, &reached, &survey.needs(&workspace), &reporter).await
     });
     reporter.finish();
     let observed = observed??;
     observed.check_ledger_formats()?;
-    let recovery = recover(&world, &survey, &observed, existing.as_ref(), allow_missing)?;
+    let recovery = recover(&workspace, &survey, &observed, existing.as_ref(), allow_missing)?;
     let is_changed = existing.as_ref() != Some(&recovery.secrets);
-    let copy = if is_changed { world.store.replace_keeping_copy(&recovery.secrets, now())? } else { None };
-    let report =
-        Report { world: &world, observed: &observed, recovery: &recovery, existing: existing.as_ref(), copy };
+    let copy =
+        if is_changed { workspace.store.replace_keeping_copy(&recovery.secrets, now())? } else { None };
+    let report = Report {
+        workspace: &workspace,
+        observed: &observed,
+        recovery: &recovery,
+        existing: existing.as_ref(),
+        copy,
+    };
     report.print(ui)?;
     Ok(report.exit())
 }
 
 /// Returns the existing secrets if they can be read. Errors that the user can fix in place, such
 /// as a wrong file mode, end the command.
-fn load_existing(ui: &Ui, world: &World) -> Result<Option<Secrets>, Failure> {
-    match world.store.load() {
+fn load_existing(ui: &Ui, workspace: &Workspace) -> Result<Option<Secrets>, Failure> {
+    match workspace.store.load() {
         Err(error) if error.is_lost() => {
             ui.note(&format!("The existing file cannot be used: {error}"));
             Ok(None)
@@ -70,7 +77,7 @@ fn load_existing(ui: &Ui, world: &World) -> Result<Option<Secrets>, Failure> {
     }
 }
 
-fn recipients_failure(world: &World, error: SecretsError) -> Failure {
+fn recipients_failure(workspace: &Workspace, error: SecretsError) -> Failure {
     let SecretsError::Age { source: AgeError::NoMatchingKey { .. } | AgeError::NoIdentity { .. }, .. } =
         error
     else {
@@ -78,7 +85,7 @@ fn recipients_failure(world: &World, error: SecretsError) -> Failure {
     };
     let message = format!(
         "cannot recover secrets: no key on this machine belongs to `recipients` in [secrets] of {}",
-        world.file.display()
+        workspace.file.display()
     );
     Failure::new(Reason::Secrets, message).hint(match operator_key::default_public_key() {
         Some(key) => format!("replace the lost key in that list with your new one: \"{key}\""),
@@ -88,13 +95,13 @@ fn recipients_failure(world: &World, error: SecretsError) -> Failure {
 }
 
 fn recover(
-    world: &World,
+    workspace: &Workspace,
     survey: &Survey<'_>,
     observed: &ObservedState,
     existing: Option<&Secrets>,
     allow_missing: bool,
 ) -> Result<Recovery, Failure> {
-    check_cluster(world, observed)?;
+    check_cluster(workspace, observed)?;
     let generation = observed
         .ledger_heads()
         .map(|(_, head)| generation_number(head.secrets.as_deref()))
@@ -104,10 +111,10 @@ fn recover(
         Salvage { trusted: survey.common_authorities(observed)?, generation, ..Salvage::default() };
     let current =
         existing.filter(|file| observed.find_outdated_secrets(file).is_none() && salvage.is_related_to(file));
-    let given: Vec<String> = world.inventory.secrets_given().into_iter().map(|one| one.name).collect();
+    let given: Vec<String> = workspace.inventory.secrets_given().into_iter().map(|one| one.name).collect();
     let used = survey.used_names();
     let mut outcomes = BTreeMap::new();
-    for name in required_names(world, &used, &given) {
+    for name in required_names(workspace, &used, &given) {
         let is_in = |file: Option<&Secrets>| file.is_some_and(|file| file.get(&name).is_some());
         let sightings = if is_in(current) { Vec::new() } else { survey.sightings(&name, observed) };
         let unread = survey.unread_files(&name, observed);
@@ -127,13 +134,13 @@ fn recover(
     let reissue: Vec<&str> = reissued.map(|(name, _)| name.as_str()).collect();
     let secrets = match current {
         Some(current) => salvage.complete(current, &reissue),
-        None => salvage.rebuild(world.name(), now(), existing, &reissue)?,
+        None => salvage.rebuild(workspace.name(), now(), existing, &reissue)?,
     };
     Ok(Recovery { secrets, outcomes })
 }
 
-fn required_names(world: &World, used: &BTreeSet<String>, given: &[String]) -> BTreeSet<String> {
-    let of_components = world.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
+fn required_names(workspace: &Workspace, used: &BTreeSet<String>, given: &[String]) -> BTreeSet<String> {
+    let of_components = workspace.inventory.secrets_of_components().into_iter().map(|(_, name)| name);
     used.iter().chain(given).cloned().chain(BUILTIN_SECRETS.map(str::to_owned)).chain(of_components).collect()
 }
 
@@ -151,15 +158,15 @@ fn unread_failure(name: &str, files: &[String]) -> Failure {
 }
 
 /// Refuses hosts that were never set up, or that belong to a different cluster.
-fn check_cluster(world: &World, observed: &ObservedState) -> Result<(), Failure> {
-    if let Some((host, head)) = observed.ledger_heads().find(|(_, head)| head.cluster != world.name()) {
+fn check_cluster(workspace: &Workspace, observed: &ObservedState) -> Result<(), Failure> {
+    if let Some((host, head)) = observed.ledger_heads().find(|(_, head)| head.cluster != workspace.name()) {
         let message = format!(
             "cannot recover secrets: {host} belongs to cluster {}, not {}",
             head.cluster,
-            world.name()
+            workspace.name()
         );
         return Err(Failure::new(Reason::Foreign, message)
-            .hint(format!("check the cluster name and the addresses in {}", world.file.display())));
+            .hint(format!("check the cluster name and the addresses in {}", workspace.file.display())));
     }
     if observed.ledger_heads().next().is_none() {
         let message = "cannot recover secrets: hacluster has not set up any reachable host";

@@ -10,14 +10,14 @@ use crate::plan::ObservedState;
 use crate::report::table::format_table;
 use crate::report::ui::Ui;
 use crate::secrets::{BUILTIN_SECRETS, CA_SECRET_NAME, CaRotationStage, Secrets};
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 const NEW_CA: &str = "\nThe CA key is never stored on a host, so a new CA replaces the old one in three runs of `hacluster apply`.\n\
     The cluster stays available. After the first run, give /etc/hacluster/pki/ca.crt from any host to every\n\
     client that verifies server certificates. Those clients cannot connect after the second run without it.\n";
 
 pub(super) struct Report<'a> {
-    pub(super) world: &'a World,
+    pub(super) workspace: &'a Workspace,
     pub(super) observed: &'a ObservedState,
     pub(super) recovery: &'a Recovery,
     pub(super) existing: Option<&'a Secrets>,
@@ -72,7 +72,7 @@ impl Report<'_> {
         let secrets = rows.iter().map(|row| json!({ "name": row[0], "result": row[1], "detail": row[2] }));
         ui.json(&json!({
             "type": "secrets_recovered",
-            "file": self.world.secrets_path(),
+            "file": self.workspace.secrets_path(),
             "written": self.is_changed(),
             "secrets": secrets.collect::<Vec<_>>(),
             "previous_file": self.copy,
@@ -86,7 +86,7 @@ impl Report<'_> {
     }
 
     pub(super) fn text(&self) -> String {
-        let path = self.world.secrets_path();
+        let path = self.workspace.secrets_path();
         if !self.is_changed() {
             let unchanged = format!("{} is readable and up to date. Nothing was changed.\n", path.display());
             return unchanged + &self.missing_advice();

@@ -13,7 +13,7 @@ use crate::render::Renderer;
 use crate::resource::{Kind, sha256};
 use crate::secret::Secret;
 use crate::secrets::CA_SECRET_NAME;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// A file on a host, with the template output that it corresponds to.
 struct Location<'w> {
@@ -66,17 +66,17 @@ fn lock(lookups: &Mutex<Lookups>) -> MutexGuard<'_, Lookups> {
 }
 
 impl<'w> Survey<'w> {
-    pub(super) fn new(world: &'w World) -> Self {
+    pub(super) fn new(workspace: &'w Workspace) -> Self {
         let lookups = Arc::new(Mutex::new(Lookups::default()));
         let shared = Arc::clone(&lookups);
-        let renderer = world.renderer_with(None).with_secret_lookup(move |name| {
+        let renderer = workspace.renderer_with(None).with_secret_lookup(move |name| {
             let mut lookups = lock(&shared);
             lookups.requested.insert(name.to_owned());
             let candidate = lookups.candidate.as_ref().filter(|(tried, _)| tried == name);
             candidate.map_or_else(|| placeholder(name), |(_, value)| value.expose().to_owned())
         });
         let mut survey = Self { renderer, lookups, locations: Vec::new(), hashed: BTreeSet::new() };
-        for resource in &world.resources {
+        for resource in &workspace.resources {
             survey.hashed.extend(resource.kind.manage().generated_secret_name().map(str::to_owned));
             for template in resource.kind.manage().templates() {
                 survey.add(resource, template);
@@ -113,9 +113,9 @@ impl<'w> Survey<'w> {
         self.hashed.contains(name)
     }
 
-    pub(super) fn needs(&self, world: &World) -> BTreeMap<String, Needs> {
+    pub(super) fn needs(&self, workspace: &Workspace) -> BTreeMap<String, Needs> {
         let mut needs: BTreeMap<String, Needs> =
-            world.hosts.iter().map(|host| (host.name.clone(), Needs::default())).collect();
+            workspace.hosts.iter().map(|host| (host.name.clone(), Needs::default())).collect();
         for location in &self.locations {
             needs.entry(location.host.to_owned()).or_default().contents.insert(location.path.to_owned());
         }

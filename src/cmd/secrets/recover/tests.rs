@@ -13,7 +13,7 @@ use crate::secret::Secret;
 const AWKWARD: &str = r#"a "b" 'c' \d <e> ""f"" $g"#;
 
 struct Cluster {
-    world: World,
+    workspace: Workspace,
     lost: Secrets,
     facts: BTreeMap<String, Facts>,
     _dir: TempDir,
@@ -29,15 +29,15 @@ impl Cluster {
             .replace("[backup]\nenabled = false", "[backup]\nhost = \"nas\"");
         std::fs::write(&file, edit(text + "\n[[postgres.user]]\nname = \"app\"\n")).unwrap();
         let cli = Cli::parse_from(["hacluster", "--file", file.to_str().unwrap(), "validate"]);
-        let world = World::load(&cli.globals, SecretsAccess::Skip).unwrap();
-        let names = required_names(&world, &Survey::new(&world).used_names(), &[]);
+        let workspace = Workspace::load(&cli.globals, SecretsAccess::Skip).unwrap();
+        let names = required_names(&workspace, &Survey::new(&workspace).used_names(), &[]);
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
         let lost = change(Secrets::generate("cold", now()).unwrap().with_generated(&names));
-        let renderer = world.renderer_with(Some(lost.clone().into()));
+        let renderer = workspace.renderer_with(Some(lost.clone().into()));
         let ledger =
             Ledger { secrets: lost.generation().map(str::to_owned), ..Ledger::new("cold", "s".into()) };
         let mut facts: BTreeMap<String, Facts> = BTreeMap::new();
-        for resource in &world.resources {
+        for resource in &workspace.resources {
             let Kind::File(file) = &resource.kind else { continue };
             let (Some(template), Some(host)) = (&file.template, resource.host()) else { continue };
             // Templates that need a host's network facts hold no secrets.
@@ -46,7 +46,7 @@ impl Cluster {
             host.contents.insert(file.path.clone(), Fact::Present(text));
             host.ledger = Some(serde_json::to_string(&ledger).unwrap());
         }
-        Self { world, lost, facts, _dir: dir }
+        Self { workspace, lost, facts, _dir: dir }
     }
 
     fn plain() -> Self {
@@ -58,7 +58,7 @@ impl Cluster {
     }
 
     fn recover(&self, existing: Option<&Secrets>, allow_missing: bool) -> Result<Recovery, Failure> {
-        recover(&self.world, &Survey::new(&self.world), &self.observed(), existing, allow_missing)
+        recover(&self.workspace, &Survey::new(&self.workspace), &self.observed(), existing, allow_missing)
     }
 
     fn edit(&mut self, host: &str, path: &str, edit: impl Fn(&str) -> String) {
@@ -75,10 +75,10 @@ fn reports_the_source_of_every_secret() {
         let is_same = recovery.secrets.get(name) == cluster.lost.get(name);
         assert_eq!(is_same, matches!(outcome, Outcome::ReadBack { .. }), "{name}");
     }
-    let (world, observed) = (&cluster.world, &cluster.observed());
+    let (workspace, observed) = (&cluster.workspace, &cluster.observed());
     assert_eq!(observed.find_outdated_secrets(&recovery.secrets), None);
-    let report = Report { world, observed, recovery: &recovery, existing: None, copy: None };
-    let text = report.text().replace(world.secrets_path().to_str().unwrap(), "secrets.toml");
+    let report = Report { workspace, observed, recovery: &recovery, existing: None, copy: None };
+    let text = report.text().replace(workspace.secrets_path().to_str().unwrap(), "secrets.toml");
     insta::assert_snapshot!(text, @"
     NAME                  RESULT     DETAIL
     authority             reissued   the CA key is not stored on hosts

@@ -1,6 +1,6 @@
 //! The probe that discovers a Patroni installation that hacluster did not set up.
 
-use crate::component::postgres::config::existing::Found;
+use crate::component::postgres::config::existing::ExistingSettings;
 
 /// Python helpers that find the Patroni running on a host.
 pub(crate) const RUNNING: &str = include_str!("running.py");
@@ -12,7 +12,7 @@ pub(crate) fn probe_script() -> String {
 }
 
 /// Parses the script's output. Returns `None` if it found no Patroni.
-pub(crate) fn parse_output(output: &str) -> Result<Option<Found>, String> {
+pub(crate) fn parse_output(output: &str) -> Result<Option<ExistingSettings>, String> {
     output
         .lines()
         .last()

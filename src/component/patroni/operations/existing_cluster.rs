@@ -9,7 +9,7 @@ use super::adopt;
 use super::adopt::{AdoptionState, PatroniOwner};
 use crate::connection::unlocked_hosts::UnlockedHosts;
 use crate::error::{Failure, Reason};
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
 
@@ -21,9 +21,10 @@ pub(crate) struct ExistingCluster {
 
 impl ExistingCluster {
     /// Queries every member, and fails if the cluster cannot be adopted safely.
-    pub(crate) async fn inspect(hosts: &UnlockedHosts, world: &World) -> Result<Self, Failure> {
-        let port = world.inventory.postgres.port;
-        let members = world.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str());
+    pub(crate) async fn inspect(hosts: &UnlockedHosts, workspace: &Workspace) -> Result<Self, Failure> {
+        let port = workspace.inventory.postgres.port;
+        let members =
+            workspace.hosts.iter().filter(|host| host.has("patroni")).map(|host| host.name.as_str());
         let query_member = async |name: &str| {
             let output = hosts.run(name, &adopt::probe_script(port), COMMAND_TIMEOUT).await?;
             let state = serde_json::from_str(&output);
@@ -32,7 +33,7 @@ impl ExistingCluster {
         };
         let states = try_join_all(members.map(query_member)).await?;
         let (leader, replicas) = primary_and_replicas(&states)?;
-        check_data_directories(&states, world.inventory.postgres.data.as_deref().unwrap_or_default())?;
+        check_data_directories(&states, workspace.inventory.postgres.data.as_deref().unwrap_or_default())?;
         Ok(Self { leader, replicas })
     }
 

@@ -108,31 +108,31 @@ mod tests {
         free_gigabytes.into_iter().enumerate().map(node).collect()
     }
 
-    fn place(states: &[MemberState], on: Option<&str>) -> (usize, bool) {
+    fn chosen_member(states: &[MemberState], on: Option<&str>) -> (usize, bool) {
         let placement = for_replacement(states, on, SIZE).unwrap();
         (placement.member, placement.in_place.is_some())
     }
 
     #[test]
     fn the_primary_is_overwritten_only_as_a_last_resort() {
-        assert_eq!(place(&nodes([9, 9, 9]), None), (1, false));
-        assert_eq!(place(&nodes([1, 1, 9]), None), (2, false));
-        assert_eq!(place(&nodes([1, 1, 1]), None), (0, true));
-        assert_eq!(place(&nodes([9, 1, 9]), Some("n1")), (1, true));
+        assert_eq!(chosen_member(&nodes([9, 9, 9]), None), (1, false));
+        assert_eq!(chosen_member(&nodes([1, 1, 9]), None), (2, false));
+        assert_eq!(chosen_member(&nodes([1, 1, 1]), None), (0, true));
+        assert_eq!(chosen_member(&nodes([9, 1, 9]), Some("n1")), (1, true));
     }
 
     #[test]
     fn a_mount_point_is_restored_in_place() {
         let mut states = nodes([9, 9, 9]);
         states[1].unmovable = Some("/data".to_owned());
-        assert_eq!(place(&states, Some("n1")), (1, true));
+        assert_eq!(chosen_member(&states, Some("n1")), (1, true));
     }
 
     #[test]
     fn a_node_that_cannot_be_promoted_is_not_chosen() {
         let mut states = nodes([1, 1, 9]);
         states[2].can_lead = false;
-        assert_eq!(place(&states, None), (0, true));
+        assert_eq!(chosen_member(&states, None), (0, true));
         assert_eq!(for_replacement(&states, Some("n2"), SIZE).unwrap_err().reason, Reason::Unsafe);
     }
 

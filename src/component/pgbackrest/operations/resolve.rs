@@ -15,7 +15,7 @@ use crate::error::{Failure, Reason};
 use crate::exec::{Event, EventSink as _};
 use crate::report::Reporter;
 use crate::shell::quote;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// The number of segments that one search request downloads.
 const BATCH: usize = 8;
@@ -46,9 +46,13 @@ pub(crate) struct Resolved {
 }
 
 impl<'a> Request<'a> {
-    pub(crate) fn new(world: &World, target: &'a Target, timeline: Option<u32>) -> Result<Self, Failure> {
+    pub(crate) fn new(
+        workspace: &Workspace,
+        target: &'a Target,
+        timeline: Option<u32>,
+    ) -> Result<Self, Failure> {
         let (usage, now) = (|message| Failure::new(Reason::Usage, message), Timestamp::now());
-        let zone = cluster_zone(world.inventory.cluster.timezone.as_deref());
+        let zone = cluster_zone(workspace.inventory.cluster.timezone.as_deref());
         let Target::Time(written) = target else {
             return Ok(Self { target, time: None, timeline, zone: zone.unwrap_or(TimeZone::UTC) });
         };

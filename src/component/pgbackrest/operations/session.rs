@@ -17,12 +17,12 @@ use crate::exec::{
 };
 use crate::report::Reporter;
 use crate::report::ui::Ui;
+use crate::workspace::Workspace;
 use crate::workspace::state_dir::inventory_state_dir;
-use crate::workspace::world::World;
 
 pub(crate) struct Session<'a> {
     pub ui: &'a Ui,
-    pub world: &'a World,
+    pub workspace: &'a Workspace,
     pub instance: Instance,
     pub members: Members,
     reached: connect::HostConnections,
@@ -32,23 +32,36 @@ pub(crate) struct Session<'a> {
     started: Instant,
 }
 
+/// Connects to the hosts with the `backup` role. Fails if none is reachable.
+async fn connect_to_backup_hosts(
+    ui: &Ui,
+    workspace: &Workspace,
+) -> Result<connect::HostConnections, Failure> {
+    let is_involved = |host: &&crate::inventory::Host| host.has("backup");
+    let names: Vec<&str> =
+        workspace.hosts.iter().filter(is_involved).map(|host| host.name.as_str()).collect();
+    let reporter = Reporter::for_read_only(ui);
+    let reached = connect::connect_hosts(workspace, &names, &reporter).await;
+    reporter.finish();
+    let reached = reached?;
+    if reached.ok.is_empty() {
+        return Err(no_host_error::no_usable_host_error(workspace, &reached.failed));
+    }
+    Ok(reached.ok)
+}
+
 impl<'a> Session<'a> {
     /// Starts an agent on each reachable host of the instance. Nothing is locked or changed yet.
-    pub(crate) async fn open(ui: &'a Ui, world: &'a World, instance: Instance) -> Result<Self, Failure> {
-        let is_involved = |host: &&crate::inventory::Host| host.has("backup");
-        let names: Vec<&str> =
-            world.hosts.iter().filter(is_involved).map(|host| host.name.as_str()).collect();
-        let reporter = Reporter::for_read_only(ui);
-        let reached = connect::connect_hosts(world, &names, &reporter).await;
-        reporter.finish();
-        let reached = reached?;
-        if reached.ok.is_empty() {
-            return Err(no_host_error::no_usable_host_error(world, &reached.failed));
-        }
-        let hosts: Vec<_> = world.hosts.iter().filter(|host| instance.runs_on(host)).collect();
+    pub(crate) async fn open(
+        ui: &'a Ui,
+        workspace: &'a Workspace,
+        instance: Instance,
+    ) -> Result<Self, Failure> {
+        let reached = connect_to_backup_hosts(ui, workspace).await?;
+        let hosts: Vec<_> = workspace.hosts.iter().filter(|host| instance.runs_on(host)).collect();
         let inspections = hosts.iter().map(|host| async {
             let unreachable = || Failure::new(Reason::Unreachable, format!("{} is unreachable", host.name));
-            let link = reached.ok.get(&host.name).ok_or_else(unreachable)?;
+            let link = reached.get(&host.name).ok_or_else(unreachable)?;
             let mut agent = RecoveryAgent::start(&host.name, link, &instance).await?;
             let state: MemberState = agent.call("inspect", json!({})).await?;
             let can_lead = host.failover_priority > 0 || instance.component().is_some();
@@ -70,7 +83,7 @@ impl<'a> Session<'a> {
             return Err(failure.hint("set up a new node with `hacluster apply` first"));
         }
         let started = Instant::now();
-        Ok(Self { ui, world, instance, members, reached: reached.ok, locked: None, operation: None, started })
+        Ok(Self { ui, workspace, instance, members, reached, locked: None, operation: None, started })
     }
 
     /// Takes the lock and records the run. From here on, Ctrl-C is delivered through the returned
@@ -83,7 +96,7 @@ impl<'a> Session<'a> {
             begun?;
         }
         let command = format!("restore {arguments}{}", self.instance.flag());
-        match Operation::start(&inventory_state_dir(&self.world.file), self.world.name(), command) {
+        match Operation::start(&inventory_state_dir(&self.workspace.file), self.workspace.name(), command) {
             Ok(operation) => self.operation = Some(operation),
             Err(error) => {
                 self.ui.print_error(&format!("warning: cannot record this run in the history: {error}"));
@@ -122,7 +135,7 @@ impl<'a> Session<'a> {
     }
 
     pub(crate) fn setting(&self, name: &str) -> Duration {
-        Duration::from_secs(self.world.inventory.context()["computed"][name].as_u64().unwrap_or_default())
+        Duration::from_secs(self.workspace.inventory.context()["computed"][name].as_u64().unwrap_or_default())
     }
 
     /// Waits until the agents have cleaned up, then records the outcome and releases the lock.

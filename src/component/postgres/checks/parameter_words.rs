@@ -136,13 +136,13 @@ pub(crate) fn unknown_keywords(inventory: &Inventory) -> Vec<Problem> {
         };
         let value = value.to_string();
         let words = words(name, &value);
-        let Some(wrong) = words.iter().find(|word| !known.contains(&word.as_str())) else { continue };
-        let message = format!("`{path}` is {value:?}, but PostgreSQL does not accept {wrong:?} in it");
-        let fixed = nearest(wrong, known.iter().copied()).unwrap_or(match name {
+        let Some(invalid) = words.iter().find(|word| !known.contains(&word.as_str())) else { continue };
+        let message = format!("`{path}` is {value:?}, but PostgreSQL does not accept {invalid:?} in it");
+        let fixed = nearest(invalid, known.iter().copied()).unwrap_or(match name {
             "client_encoding" => "utf8",
             _ => known[0],
         });
-        let fixed = words.iter().map(|word| if word == wrong { fixed } else { word }).collect::<Vec<_>>();
+        let fixed = words.iter().map(|word| if word == invalid { fixed } else { word }).collect::<Vec<_>>();
         let help = format!("write {name} = \"{}\"", fixed.join(", "));
         problems.push(inventory.problem("HAC-E051", &path, message).help(help));
     }

@@ -1,7 +1,7 @@
 //! Rules for the names and values in `[postgres.parameters]`.
 
 use crate::inventory::suggest::nearest;
-use crate::inventory::value::time_zone::{meant as meant_zone, renamed, time_zones};
+use crate::inventory::value::time_zone::{renamed, suggest_zone, time_zones};
 use crate::inventory::{Inventory, Scalar};
 use crate::postgres_settings::{PostgresSetting, find, majors, names};
 use crate::problem::Problem;
@@ -84,8 +84,8 @@ pub(crate) fn problem_at_key(
     message: String,
 ) -> Problem {
     let mut problem = inventory.problem(code, path, message);
-    if let (Some(place), Some(label)) = (inventory.name_of(path, name), problem.labels.first_mut()) {
-        label.0 = place.span;
+    if let (Some(location), Some(label)) = (inventory.name_of(path, name), problem.labels.first_mut()) {
+        label.0 = location.span;
     }
     problem
 }
@@ -111,7 +111,7 @@ pub(crate) fn unknown_names(inventory: &Inventory) -> Vec<Problem> {
     if names(major).next().is_none() {
         return Vec::new();
     }
-    let wrong = |name: &str| match find(name, major) {
+    let invalid = |name: &str| match find(name, major) {
         _ if !is_valid_name(name) => {
             let message = format!("{name:?} is not a parameter name: only a-z, 0-9, . and _ are allowed");
             let plain = name.to_lowercase().replace('-', "_");
@@ -139,7 +139,7 @@ pub(crate) fn unknown_names(inventory: &Inventory) -> Vec<Problem> {
         }
     };
     let problem = |(name, ..): (&str, &Scalar, String)| {
-        let (code, message, mut help) = wrong(name)?;
+        let (code, message, mut help) = invalid(name)?;
         let mut set = inventory.postgres.parameters.keys();
         if let Some(other) = set.find(|other| help == format!("did you mean {other}?")) {
             help = format!("remove the line: {other} is already set");
@@ -182,8 +182,8 @@ pub(crate) fn unknown_parameter_hint(name: &str, major: u32) -> String {
 pub(crate) fn bad_values(inventory: &Inventory) -> Vec<Problem> {
     let problem = |(name, value, path): (&str, &Scalar, String)| {
         let setting = setting(inventory, name)?;
-        let misfit = setting.validation_error(&value.to_string())?;
-        let message = format!("`{path}` is {}; it needs {}", display_value(value), misfit.expected);
+        let invalid = setting.validation_error(&value.to_string())?;
+        let message = format!("`{path}` is {}; it needs {}", display_value(value), invalid.expected);
         let words = || nearest(&value.to_string(), setting.keywords().into_iter()).map(str::to_owned);
         let suggestion = setting.suggest_correction(&value.to_string()).or_else(words);
         let help = match suggestion.filter(|suggestion| setting.validation_error(suggestion).is_none()) {
@@ -224,9 +224,9 @@ pub(crate) fn unknown_time_zones(inventory: &Inventory) -> Vec<Problem> {
     };
     let problem = |(name, value, path): (&str, &Scalar, String)| {
         let text = value.to_string();
-        let wrong = ["timezone", "log_timezone"].contains(&name) && unknown(&text);
-        wrong.then(|| {
-            let zone = renamed(&text).or_else(|| meant_zone(&text)).unwrap_or("Etc/UTC");
+        let invalid = ["timezone", "log_timezone"].contains(&name) && unknown(&text);
+        invalid.then(|| {
+            let zone = renamed(&text).or_else(|| suggest_zone(&text)).unwrap_or("Etc/UTC");
             let help = format!("write {name} = \"{zone}\"");
             let message = format!("`{path}` is {}, which is not a known time zone", display_value(value));
             inventory.problem("HAC-E051", &path, message).help(help)
@@ -245,8 +245,8 @@ pub(crate) fn below_patroni_minimum(inventory: &Inventory) -> Vec<Problem> {
         let text = value.to_string();
         let message = match setting.validation_error(&text) {
             // `bad_values` reports this for the keys of `[postgres.parameters]`.
-            Some(misfit) if path == "postgres.max_connections" => {
-                format!("`{path}` is {text}; it needs {}", misfit.expected)
+            Some(invalid) if path == "postgres.max_connections" => {
+                format!("`{path}` is {text}; it needs {}", invalid.expected)
             }
             None if setting.parse_amount(&text) < setting.parse_amount(minimum) => {
                 format!("`{path}` is {}; Patroni ignores values below {minimum}", display_value(value))

@@ -26,7 +26,7 @@ const UNLISTED_CHOICES: [&str; 4] = ["archive", "hot_standby", "debug", "info"];
 
 pub(crate) fn names_and_values(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
-    for component in inventory.wanted() {
+    for component in inventory.enabled_components() {
         for (path, table) in component.tables(inventory.of(component)) {
             let version = table["version"].as_u64().and_then(|version| u32::try_from(version).ok());
             let major = version.unwrap_or(*inventory.postgres.version);
@@ -61,11 +61,11 @@ fn check(inventory: &Inventory, path: &str, (name, value): (&str, &Json), major:
         Json::Bool(flag) => if *flag { "on" } else { "off" }.to_owned(),
         number => number.to_string(),
     };
-    let misfit = setting.validation_error(&text).filter(|_| !is_other_spelling(setting, &text))?;
+    let invalid = setting.validation_error(&text).filter(|_| !is_other_spelling(setting, &text))?;
     let example = setting.suggest_correction(&text).filter(|fixed| setting.validation_error(fixed).is_none());
     let example = literal(&example.unwrap_or_else(|| setting.example()));
     let problem =
-        inventory.problem("HAC-E051", path, format!("`{path}` is {value}; it needs {}", misfit.expected));
+        inventory.problem("HAC-E051", path, format!("`{path}` is {value}; it needs {}", invalid.expected));
     Some(problem.help(format!("write for example {} = {example}", key(name))))
 }
 

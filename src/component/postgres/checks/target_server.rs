@@ -2,7 +2,7 @@
 
 use crate::component::postgres::config::objects::PostgresInstance;
 use crate::inventory::Inventory;
-use crate::inventory::component::wants;
+use crate::inventory::component::is_enabled;
 use crate::problem::Problem;
 
 pub(crate) fn disabled_servers(inventory: &Inventory) -> Vec<Problem> {
@@ -17,7 +17,7 @@ pub(crate) fn disabled_servers(inventory: &Inventory) -> Vec<Problem> {
         servers.iter().enumerate().map(move |(index, instance)| (list, index, instance))
     });
     let orphaned = all.filter(|(.., instance)| {
-        **instance != PostgresInstance::Cluster && !wants(inventory, instance.as_str())
+        **instance != PostgresInstance::Cluster && !is_enabled(inventory, instance.as_str())
     });
     let problem = |(list, index, instance): (&&str, usize, &PostgresInstance)| {
         let message =

@@ -29,7 +29,7 @@ const MANAGED_PREFIXES: [&str; 4] = ["archive_", "lc_", "recovery_", "ssl"];
 
 /// The configuration of an existing cluster, as reported by its primary.
 #[derive(Debug, Clone, Deserialize)]
-pub struct Found {
+pub struct ExistingSettings {
     /// The Patroni scope (cluster name).
     pub scope: String,
     pub leads: bool,
@@ -84,7 +84,7 @@ struct Rule {
     method: String,
 }
 
-impl Found {
+impl ExistingSettings {
     /// Returns the TOML for the keys of `[postgres]` and its subtables.
     pub(crate) fn text(&self) -> String {
         let mut text = format!("data = {}\nmax_connections = {}\n", quoted(&self.data), self.max_connections);
@@ -206,7 +206,7 @@ mod tests {
     #[test]
     fn synchronous_settings_are_kept() {
         let settings = r#""synchronous": true, "quorum": true, "strict": true, "standbys": 2"#;
-        let found: Found =
+        let found: ExistingSettings =
             serde_json::from_str(&DISCOVERY_OUTPUT.replace(r#""synchronous": false"#, settings)).unwrap();
         let expected = "synchronous = true\nsynchronous_mode = \"quorum\"\n\
                         synchronous_mode_strict = true\nsynchronous_node_count = 2\n";
@@ -215,7 +215,7 @@ mod tests {
 
     #[test]
     fn existing_cluster_converts_to_tables() {
-        let found: Found = serde_json::from_str(DISCOVERY_OUTPUT).unwrap();
+        let found: ExistingSettings = serde_json::from_str(DISCOVERY_OUTPUT).unwrap();
         insta::assert_snapshot!(found.text(), @r#"
         data = "/var/lib/postgresql/17/main"
         max_connections = 150

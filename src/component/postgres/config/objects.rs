@@ -153,7 +153,7 @@ impl PostgresHba {
 }
 
 /// Returns the default secret name for a user's password.
-pub(crate) fn password_of(user: &PostgresUser) -> SecretName {
+pub(crate) fn default_password_name(user: &PostgresUser) -> SecretName {
     let name = user.name.to_lowercase().replace('$', "-");
     let instance =
         if user.instance == PostgresInstance::Cluster { "postgres" } else { user.instance.as_str() };

@@ -6,18 +6,18 @@ use serde_json::{Value, json};
 use crate::component::postgres::config::objects::{PostgresDatabase, PostgresInstance};
 use crate::error::{Failure, Reason};
 use crate::report::ui::Ui;
-use crate::workspace::world::World;
+use crate::workspace::Workspace;
 
 /// Prints the URL of each database and the command that shows its owner's password.
-pub(crate) fn print_urls(ui: &Ui, world: &World) -> Result<(), Failure> {
-    let inventory = &world.inventory;
+pub(crate) fn print_urls(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
+    let inventory = &workspace.inventory;
     if inventory.postgres.database.is_empty() {
         let failure = Failure::new(Reason::Usage, "the inventory declares no database");
         return Err(failure.hint("add [[postgres.database]] with a name and an owner"));
     }
     let context = inventory.context();
     for database in &inventory.postgres.database {
-        let url = database_url(world, database);
+        let url = database_url(workspace, database);
         let user = context["postgres"]["user"].as_array().into_iter().flatten();
         let is_owner =
             |user: &&Value| user["name"] == *database.owner && user["instance"] == database.instance.as_str();
@@ -33,17 +33,17 @@ pub(crate) fn print_urls(ui: &Ui, world: &World) -> Result<(), Failure> {
 }
 
 /// Returns the URL for connecting to the primary as the superuser, without a password.
-pub(crate) fn superuser_url(world: &World) -> String {
-    primary_url(world, "postgres", "postgres")
+pub(crate) fn superuser_url(workspace: &Workspace) -> String {
+    primary_url(workspace, "postgres", "postgres")
 }
 
-fn database_url(world: &World, database: &PostgresDatabase) -> String {
+fn database_url(workspace: &Workspace, database: &PostgresDatabase) -> String {
     if database.instance == PostgresInstance::Cluster {
-        return primary_url(world, &database.owner, &database.name);
+        return primary_url(workspace, &database.owner, &database.name);
     }
     let instance = database.instance.as_str();
-    let port = &world.inventory.context()[instance]["port"];
-    let host = world
+    let port = &workspace.inventory.context()[instance]["port"];
+    let host = workspace
         .hosts
         .iter()
         .find(|host| host.has(instance))
@@ -53,11 +53,11 @@ fn database_url(world: &World, database: &PostgresDatabase) -> String {
 
 /// Returns a URL that reaches the primary: through the VIP if there is one, and otherwise by
 /// listing all members for the client to try.
-fn primary_url(world: &World, user: &str, database: &str) -> String {
-    let port = world.inventory.postgres.port;
-    let members = world.hosts.iter().filter(|host| host.has("postgres"));
+fn primary_url(workspace: &Workspace, user: &str, database: &str) -> String {
+    let port = workspace.inventory.postgres.port;
+    let members = workspace.hosts.iter().filter(|host| host.has("postgres"));
     let members: Vec<String> = members.map(|host| format!("{}:{port}", host.address)).collect();
-    let (hosts, extra_options) = match world.inventory.vip.database {
+    let (hosts, extra_options) = match workspace.inventory.vip.database {
         Some(vip) => (format!("{vip}:{port}"), ""),
         None => (members.join(","), "&target_session_attrs=read-write"),
     };
@@ -87,10 +87,10 @@ mod tests {
             instance = "timescaledb"
         "#;
         std::fs::write(&file, include_str!("../../../../inventories/lab.toml").to_owned() + more).unwrap();
-        let world = load_workspace(file);
-        let url = super::database_url(&world, &world.inventory.postgres.database[0]);
+        let workspace = load_workspace(file);
+        let url = super::database_url(&workspace, &workspace.inventory.postgres.database[0]);
         assert_eq!(url, "postgresql://shop@192.168.15.200:5432/shop?sslmode=require");
-        let url = super::database_url(&world, &world.inventory.postgres.database[1]);
+        let url = super::database_url(&workspace, &workspace.inventory.postgres.database[1]);
         assert_eq!(url, "postgresql://shop@192.168.15.101:5433/heat?sslmode=require");
     }
 }

@@ -108,7 +108,7 @@ impl ConfigRepair<'_> {
 /// Extracts the file and line number from a value such as `off (/data/postgresql.base.conf:851)`.
 fn parse_location(from: &str) -> Option<(&str, u64)> {
     let inside = from.rsplit_once('(')?.1.strip_suffix(')')?;
-    let location = inside.split_once(", ").map_or(inside, |(place, _)| place);
+    let location = inside.split_once(", ").map_or(inside, |(location, _)| location);
     let (file, line) = location.rsplit_once(':')?;
     Some((file, line.parse().ok()?))
 }

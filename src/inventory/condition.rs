@@ -8,9 +8,9 @@ use serde_json::Value as Json;
 const FUEL: u64 = 100_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Question(String);
+pub(super) struct Condition(String);
 
-impl Question {
+impl Condition {
     /// Returns an error if `text` is not a valid expression.
     pub(super) fn new(text: &str) -> Result<Self, String> {
         environment().compile_expression(text).map_err(|error| error_message(&error))?;
@@ -60,7 +60,7 @@ mod tests {
     #[test]
     fn evaluates_expressions_and_rejects_undefined_values() {
         let tables = Tables::new(&json!({ "redis": { "hosts": ["a", "b"] } }));
-        let holds = |text: &str| Question::new(text)?.holds(&tables, &json!({ "port": 1 }));
+        let holds = |text: &str| Condition::new(text)?.holds(&tables, &json!({ "port": 1 }));
         assert_eq!(holds("redis.hosts|length > 1"), Ok(true));
         assert_eq!(holds("'c' in redis.hosts"), Ok(false));
         assert_eq!(holds("it.port == 1"), Ok(true));

@@ -53,7 +53,7 @@ fn unisolated_tests(text: &str) -> Vec<String> {
 fn tests_that_use_process_state_are_isolated() {
     for (name, text) in rust_files("src").into_iter().chain(rust_files("tests")) {
         let found = unisolated_tests(&text);
-        assert!(found.is_empty() || name == "house/process.rs", "{name}: {found:?} need `alone`");
+        assert!(found.is_empty() || name == "architecture/process.rs", "{name}: {found:?} need `alone`");
     }
     let isolated_source =
         "fn peak() {\n VmHWM\n}\n#[test]\nfn a() {\n if !alone(module_path!(), \"a\") {}\n peak()\n}\n";

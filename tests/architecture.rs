@@ -62,7 +62,8 @@ fn layer_of_path(name: &str) -> &str {
     }
 }
 
-/// The layers of product and registry files, by file or directory name. Unlisted files belong to the `resource` layer.
+/// The layers of product and registry files, by file or directory name. Unlisted files belong to the
+/// `resource` layer.
 const COMPONENT_LAYERS: [(&str, &[&str]); 6] = [
     ("inventory", &["checks", "config", "defaults", "tables"]),
     ("facts", &["facts", "services", "services_view", "peers", "rest"]),
@@ -116,7 +117,9 @@ fn modules_use_only_earlier_layers() {
         for other in used_modules(non_test_code(&text)) {
             match index_of(&other) {
                 Some(above) if above <= at => {}
-                Some(_) => violations.push(format!("{name} uses {other}, which stands below {layer}")),
+                Some(_) => {
+                    violations.push(format!("{name} uses {other}, which comes after {layer} in lib.rs"))
+                }
                 None => {}
             }
         }

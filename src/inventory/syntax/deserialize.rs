@@ -27,7 +27,7 @@ const UNTAGGED_ENUMS: &[(&str, &str, &str)] = &[
 ];
 
 /// Converts a deserialization error in a playbook into a problem with a hint.
-pub fn misfit(source: &Arc<Source>, error: &toml::de::Error) -> Problem {
+pub fn deserialization_problem(source: &Arc<Source>, error: &toml::de::Error) -> Problem {
     let span = error.span().unwrap_or(0..0);
     let (message, help) = translate(error.message());
     Problem::error(source, "HAC-E082", span, message).help(help)
