@@ -11,6 +11,7 @@ use toml::de::{DeTable, DeValue};
 
 use crate::plain_file::MAX_FILE_BYTES;
 use crate::problem::{MAX_PROBLEMS, Problem};
+use crate::registry::checks;
 use crate::span::Source;
 
 use super::catalog::Catalog;
@@ -20,9 +21,9 @@ use super::legacy::Legacy;
 use super::reader::Reader;
 use super::syntax::{encoding, line_end};
 use super::tables::Tables;
-use super::{check, redact, syntax};
+use super::{literal_secrets, syntax};
 
-const INVENTORY: encoding::Wanted = encoding::Wanted {
+const INVENTORY: encoding::ExpectedFile = encoding::ExpectedFile {
     what: "an inventory",
     start: "start with a [cluster] line, followed by name = \"home\"",
 };
@@ -46,7 +47,7 @@ pub(super) fn read(
         Err(problem) => return (None, vec![problem]),
     };
     let mended = line_end::replace_bare_cr(text);
-    let (text, found) = redact::redact(mended.as_ref().map_or(text, |(text, _)| text));
+    let (text, found) = literal_secrets::redact(mended.as_ref().map_or(text, |(text, _)| text));
     let source = Source::new(name, text);
     let mut early: Vec<Problem> = mended.map(|(_, at)| line_end::problem(&source, at)).into_iter().collect();
     for secret in found.into_iter().take(MAX_PROBLEMS) {
@@ -97,15 +98,16 @@ fn fatal_problem(source: &Arc<Source>, document: &Spanned<DeTable<'_>>, valid: b
                 .help("see the README for a minimal inventory, and inventories/lab.toml for every table"),
         );
     }
-    let too_many = |place: Range<usize>, message: String| Problem::error(source, "HAC-E005", place, message);
+    let too_many =
+        |location: Range<usize>, message: String| Problem::error(source, "HAC-E005", location, message);
     if let Some(DeValue::Array(nodes)) = document.get_ref().get("node").map(Spanned::get_ref)
         && let Some(node) = nodes.get(MAX_NODES)
     {
         let problem = too_many(node.span(), format!("the file exceeds the limit of {MAX_NODES} nodes"));
         return Some(problem.help("split it into several clusters"));
     }
-    let (name, place) = find_oversized(document.get_ref(), "the file", 0)?;
-    let problem = too_many(place, format!("{name} exceeds the limit of {MAX_ENTRIES} entries"));
+    let (name, location) = find_oversized(document.get_ref(), "the file", 0)?;
+    let problem = too_many(location, format!("{name} exceeds the limit of {MAX_ENTRIES} entries"));
     Some(problem.help("check that this is the right file, and remove the excess entries"))
 }
 
@@ -160,7 +162,7 @@ fn model(
     let mut reader = Reader::new(source, catalog.schema());
     let tables = Tables::read(document, catalog, &mut reader);
     let read =
-        Inventory { tables, places: reader.places, source: Arc::clone(source), warnings: Vec::new(), legacy };
+        Inventory { tables, spans: reader.spans, source: Arc::clone(source), warnings: Vec::new(), legacy };
 
     let secrets: Vec<usize> = problems
         .iter()
@@ -171,14 +173,14 @@ fn model(
         .problems
         .iter()
         .chain(&problems)
-        .map(|problem| problem.place().span)
+        .map(|problem| problem.location().span)
         .chain(reader.incomplete)
         .collect();
     let visible =
         |problem: &Problem| !syntax.hides(start(problem)) && !secrets.contains(&line(source, start(problem)));
     let syntax_ok = syntax.problems.is_empty();
     let typed = reader.problems.into_iter().filter(|p| visible(p) && (syntax_ok || p.code != "HAC-E014"));
-    let checked = if syntax.structure || reader.misnamed { Vec::new() } else { check::all(&read) };
+    let checked = if syntax.structure || reader.misnamed { Vec::new() } else { checks::all(&read) };
     // Drop validation errors about values that already have an error.
     let checked = checked.into_iter().filter(|problem| {
         visible(problem)

@@ -50,7 +50,7 @@ pub struct Host {
     pub interface: Option<String>,
     /// The subnet of the node's site.
     pub subnet: Cidr,
-    /// The path of the node's table, for `Inventory::place_of`: `node[0]` or `truenas`.
+    /// The path of the node's table, for `Inventory::location_of`: `node[0]` or `truenas`.
     pub path: String,
 }
 

@@ -2,9 +2,9 @@
 
 use std::net::Ipv4Addr;
 
-use super::model::BuiltIn;
 use super::value::text::Name;
 use super::virtual_router::VirtualRouter;
+use crate::registry::tables::BuiltIn;
 
 /// The role that is added automatically if an enabled component needs it.
 pub(super) const PKI: &str = "pki";
@@ -46,7 +46,7 @@ pub(super) const RULES: &[Rule] = &[
 
 /// Roles that only Kubernetes nodes have. They apply to all of them, because the scheduler places the
 /// pods.
-pub(super) const IN_KUBERNETES: [&str; 4] = ["k3s_node", "metallb", "ingress", "cloudflare"];
+pub(crate) const IN_KUBERNETES: [&str; 4] = ["k3s_node", "metallb", "ingress", "cloudflare"];
 
 /// Returns the names of the built-in roles.
 pub(super) fn names() -> impl Iterator<Item = &'static str> + Clone {

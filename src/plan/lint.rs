@@ -2,7 +2,7 @@
 //! never sent to a host.
 
 use crate::expand::Resource;
-use crate::lint::{Finding, Lint, SshTarget};
+use crate::lint::{Finding, SshTarget};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::resource::Kind;
@@ -16,12 +16,7 @@ pub(super) fn lint_content(
     renderer: &Renderer,
     secrets: Option<&Secrets>,
 ) -> Result<(), Problems> {
-    let (lint, text, template) = match kind {
-        Kind::File(file) => (file.lint, &file.text, &file.template),
-        Kind::Manifest(manifest) => (Some(Lint::Kubernetes), &manifest.text, &manifest.template),
-        _ => return Ok(()),
-    };
-    let (Some(lint), Some(text)) = (lint, text) else { return Ok(()) };
+    let Some((lint, text, template)) = kind.manage().linted_content() else { return Ok(()) };
     let text = text.expose();
     let host = |key: &str| resource.setting("host", key);
     let ssh_target = SshTarget {
@@ -33,7 +28,7 @@ pub(super) fn lint_content(
     if let Kind::File(file) = kind {
         found.extend(lint.compare(text, &file.expect));
     }
-    let source = (text, template.as_deref());
+    let source = (text, template);
     let problem = |finding: &Finding| finding_to_problem(resource, source, finding, renderer, secrets);
     Problems::check(found.iter().map(problem).collect()).map(drop)
 }
@@ -48,8 +43,8 @@ fn finding_to_problem(
     secrets: Option<&Secrets>,
 ) -> Problem {
     let line = finding.line.checked_sub(1).and_then(|at| text.lines().nth(at));
-    let template_location = template.and_then(|name| renderer.place(name, line?));
-    let location = template_location.unwrap_or_else(|| SourceLocation::clone(&resource.place));
+    let template_location = template.and_then(|name| renderer.location(name, line?));
+    let location = template_location.unwrap_or_else(|| SourceLocation::clone(&resource.location));
     let at = if finding.line > 0 { format!(" at line {}", finding.line) } else { String::new() };
     let message = format!("{} would be invalid{at}: {}", resource.id, finding.message);
     let masked_message = secrets.map_or_else(|| message.clone(), |secrets| secrets.mask().redact(&message));

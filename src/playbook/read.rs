@@ -13,19 +13,18 @@ use super::check::check_steps;
 use super::model::{Body, Diagnosis, Once, PackageList, Phase, Playbook, ReadBody, Step, StepKind};
 use super::step_aliases;
 use crate::group::GroupId;
-use crate::inventory::misfit;
-use crate::inventory::{PLAYBOOK_START, Wanted, document, language};
+use crate::inventory::deserialization_problem;
+use crate::inventory::{ExpectedFile, PLAYBOOK_START, document, language};
 use crate::problem::{Problem, Problems};
+use crate::registry::kinds::each_kind;
 use crate::release::RELEASES;
-use crate::resource::each_kind;
-#[allow(clippy::wildcard_imports, reason = "`each_kind!` refers to the type of every kind")]
-use crate::resource::*;
+use crate::resource::Kind;
 use crate::shared::Shared;
 use crate::span::{Source, SourceLocation};
 
 type Text = Spanned<String>;
 
-const WANTED: Wanted = Wanted { what: "a playbook", start: PLAYBOOK_START };
+const EXPECTED_FILE: ExpectedFile = ExpectedFile { what: "a playbook", start: PLAYBOOK_START };
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -76,7 +75,7 @@ struct Header {
 /// Defines `RawStep` with one optional field per kind, of which exactly one must be set. An enum with
 /// serde's `flatten` or `tag` would lose the spans.
 macro_rules! raw_step {
-    ($($word:ident $kind:ident,)*) => {
+    ($($word:ident $kind:ident: $type:ty,)*) => {
         #[derive(Deserialize)]
         #[serde(deny_unknown_fields)]
         pub(super) struct RawStep {
@@ -101,7 +100,7 @@ macro_rules! raw_step {
             each: Option<Text>,
             package: Option<PackageList>,
             sysctl: Option<BTreeMap<String, String>>,
-            $($word: Option<Shared<$kind>>,)*
+            $($word: Option<Shared<$type>>,)*
         }
 
         impl RawStep {
@@ -139,14 +138,14 @@ pub(super) fn read_playbook_lazily(source: &Arc<Source>) -> Option<Playbook> {
 }
 
 fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Problems> {
-    if let Some(problem) = language(source, WANTED) {
+    if let Some(problem) = language(source, EXPECTED_FILE) {
         return Err(problem.into());
     }
     // `cause` and `refuse` are deprecated names, which are translated only after the syntax check.
     let mut document = document(source, &["step", "diagnosis", "port", "validation", "cause", "refuse"])?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
-    let document =
-        Document::deserialize(document.into_deserializer()).map_err(|error| misfit(source, &error))?;
+    let document = Document::deserialize(document.into_deserializer())
+        .map_err(|error| deserialization_problem(source, &error))?;
     let (mut steps, mut problems) = (Vec::new(), Vec::new());
     let playbook_has_each = document.playbook.get_ref().each.is_some();
     for raw in document.step {
@@ -213,7 +212,7 @@ pub(super) fn read_step(
         uses_item: (playbook_has_each || raw.each.is_some()) && kind.uses_item(),
         each: raw.each.map(spanned),
         kind,
-        place: SourceLocation { source: Arc::clone(source), span }.into(),
+        location: SourceLocation { source: Arc::clone(source), span }.into(),
     })
 }
 
@@ -251,14 +250,12 @@ fn kind_error(kind: &StepKind, name: &str) -> Option<(&'static str, String, Stri
             let help = "give the URL of a file that you have verified, and the checksum from `sha256sum`";
             download.validation_error().map(|message| ("HAC-E099", message, help.to_owned()))
         }
-        StepKind::One(Kind::Manifest(manifest)) => {
-            manifest.validation_error().map(|(message, help)| ("HAC-E100", message, help.to_owned()))
-        }
+        StepKind::One(other) => other.manage().playbook_error(),
         StepKind::Packages(list) => list.unknown_systems().next().map(|system| {
             let known = RELEASES.iter().map(|release| release.system).collect::<Vec<_>>().join(", ");
             let message = format!("step {name:?} lists packages for the unknown operating system {system:?}");
             ("HAC-E091", message, format!("use one of {known}, or `default` for all others"))
         }),
-        StepKind::One(_) | StepKind::Sysctls(_) => None,
+        StepKind::Sysctls(_) => None,
     }
 }

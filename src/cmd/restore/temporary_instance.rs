@@ -2,11 +2,11 @@
 
 use serde_json::json;
 
-use super::placement::for_side_restore;
 use super::replace::Recovered;
-use super::resolve::Request;
-use super::session::Session;
 use crate::cli::RestoreArgs;
+use crate::component::pgbackrest::operations::placement::for_side_restore;
+use crate::component::pgbackrest::operations::resolve::Request;
+use crate::component::pgbackrest::operations::session::Session;
 use crate::error::{Exit, Failure};
 
 pub(super) async fn restore(
@@ -54,8 +54,9 @@ pub(super) async fn restore(
 
 /// Returns the address at which clients reach the live instance.
 fn client_address(session: &Session<'_>) -> String {
-    let vip = session.world.inventory.vip.database.filter(|_| session.instance.component().is_none());
+    let vip = session.workspace.inventory.vip.database.filter(|_| session.instance.component().is_none());
     let primary = session.members.states.iter().find(|state| state.is_primary);
-    let host = primary.and_then(|primary| session.world.hosts.iter().find(|host| host.name == primary.host));
+    let host =
+        primary.and_then(|primary| session.workspace.hosts.iter().find(|host| host.name == primary.host));
     vip.or(host.map(|host| host.address)).map_or_else(|| "PRIMARY".to_owned(), |address| address.to_string())
 }

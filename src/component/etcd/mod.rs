@@ -12,13 +12,15 @@
 //! an existing cluster it joins as a learner and is then promoted. During a split brain,
 //! `etcd_member` refuses to join and `etcd_members` refuses to remove members.
 
+pub(crate) mod checks;
+pub mod config;
 pub mod facts;
 pub(crate) mod api;
-pub(crate) mod auth;
+pub mod auth;
 pub(crate) mod group;
 pub(crate) mod removal;
 pub(crate) mod login;
-pub(crate) mod member;
-pub(crate) mod members;
-pub(crate) mod password;
+pub mod member;
+pub mod members;
+pub mod password;
 pub(crate) mod status;

@@ -9,14 +9,17 @@
 //!
 //! A new cluster is bootstrapped only if every server was probed and none has data.
 
+pub(crate) mod checks;
+pub mod config;
 pub mod facts;
 pub(crate) mod group;
 pub mod images;
 pub(crate) mod kubeconfig;
 pub(crate) mod losses;
-pub(crate) mod manifest;
-pub(crate) mod member;
-pub(crate) mod members;
+pub mod manifest;
+pub mod member;
+pub mod members;
 mod objects;
+pub(crate) mod operations;
 pub(crate) mod status;
-pub(crate) mod token;
+pub mod token;

@@ -3,8 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::config::{Packages, SynchronousMode};
 use crate::facts::{Fact, Facts, HostIdentity};
-use crate::inventory::{Host, Inventory, Packages, SynchronousMode};
+use crate::inventory::{Host, Inventory};
 use crate::problem::Problem;
 use crate::release::{OsRelease, PatroniFeature, missing_features, patroni_version};
 
@@ -57,7 +58,7 @@ impl<'a> SystemCompatibility<'a> {
     }
 
     fn problem(&self, path: &str, message: String) -> Problem {
-        let span = self.inventory.place_of(path).map_or(0..0, |location| location.span);
+        let span = self.inventory.location_of(path).map_or(0..0, |location| location.span);
         Problem::error(self.inventory.source(), "HAC-E056", span, message)
     }
 

@@ -17,7 +17,7 @@ fn is_same_endpoint(host: &Host, jump: &JumpHost) -> bool {
 }
 
 /// Reports nodes that are their own jump host.
-pub(super) fn through_itself(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn through_itself(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     for host in inventory.hosts() {
         let Some(index) = host.ssh_jump.iter().position(|jump| is_same_endpoint(&host, jump)) else {
@@ -31,7 +31,7 @@ pub(super) fn through_itself(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-pub(super) fn repeated_hops(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn repeated_hops(inventory: &Inventory) -> Vec<Problem> {
     let mut problems: Vec<Problem> = Vec::new();
     for host in inventory.hosts() {
         let same = |one: &JumpHost, other: &JumpHost| (&one.host, one.port) == (&other.host, other.port);
@@ -43,7 +43,7 @@ pub(super) fn repeated_hops(inventory: &Inventory) -> Vec<Problem> {
         let message = format!("the jump chain of {} contains {} twice", host.name, chain[index]);
         let problem = inventory.problem("HAC-E048", &format!("{path}[{index}]"), message);
         // Many nodes share the chain in `[ssh]`, so report it only once.
-        if !problems.iter().any(|known| known.place().span == problem.place().span) {
+        if !problems.iter().any(|known| known.location().span == problem.location().span) {
             problems.push(problem.help("list each jump host once, nearest first"));
         }
     }

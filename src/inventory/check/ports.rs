@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use crate::inventory::Inventory;
-use crate::inventory::Row;
-use crate::inventory::component::wants;
+use crate::inventory::PortRule;
+use crate::inventory::component::is_enabled;
 use crate::inventory::ports::{Port, ports};
 use crate::problem::Problem;
 
 /// Pairs of services that use the same port, with the nodes that run both.
 type Clashes = BTreeMap<(&'static str, &'static str, u16), (Port, Port, Vec<String>)>;
 
-pub(super) fn conflicts(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn conflicts(inventory: &Inventory) -> Vec<Problem> {
     let mut clashes = Clashes::new();
     for host in inventory.hosts() {
         let mut seen: BTreeMap<(u16, &str), Port> = BTreeMap::new();
@@ -48,8 +48,8 @@ fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> O
     let fixed = if kept.settable { "" } else { " (fixed port)" };
     let key = path.rsplit('.').next().unwrap_or(path);
     let problem = inventory.problem("HAC-E049", path, message).help(format!("write {key} = {free}"));
-    Some(match inventory.place_of(&kept.path) {
-        Some(place) => problem.also(place.span, format!("{}{fixed}", kept.service)),
+    Some(match inventory.location_of(&kept.path) {
+        Some(location) => problem.also(location.span, format!("{}{fixed}", kept.service)),
         None => problem,
     })
 }
@@ -67,7 +67,7 @@ fn format_nodes(hosts: &[String]) -> String {
 /// traffic to that port.
 const NODE_PORTS: RangeInclusive<u16> = 30_000..=32_767;
 
-pub(super) fn in_node_port_range(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn in_node_port_range(inventory: &Inventory) -> Vec<Problem> {
     let mut taken: BTreeMap<String, (Port, Vec<String>)> = BTreeMap::new();
     for host in inventory.hosts().iter().filter(|host| host.has("k3s_node")) {
         for port in ports(inventory, host).into_iter().filter(|port| NODE_PORTS.contains(&port.number)) {
@@ -113,7 +113,7 @@ const UNPRIVILEGED: [&str; 3] = ["etcd", "postgres", "patroni"];
 /// Only root can bind ports below this number.
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 
-fn is_unprivileged(row: &Row) -> bool {
+fn is_unprivileged(row: &PortRule) -> bool {
     UNPRIVILEGED.contains(&row.on)
 }
 
@@ -122,9 +122,9 @@ fn default_port(inventory: &Inventory, path: &str) -> Option<u16> {
     inventory.catalog.schema().default_of(path)?.parse().ok()
 }
 
-pub(super) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
-    let rows = inventory.catalog.ports().filter(|row| is_unprivileged(row) && wants(inventory, row.on));
-    let problem = |row: &Row| {
+pub(crate) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
+    let rows = inventory.catalog.ports().filter(|row| is_unprivileged(row) && is_enabled(inventory, row.on));
+    let problem = |row: &PortRule| {
         let (number, path) =
             (inventory.number(row).filter(|number| *number < FIRST_UNPRIVILEGED_PORT)?, row.key()?);
         let default = default_port(inventory, path)?;
@@ -139,7 +139,7 @@ pub(super) fn below_1024(inventory: &Inventory) -> Vec<Problem> {
 }
 
 /// Reports etcd ports that would exceed 65535 on a node with several members, whose ports are 10 apart.
-pub(super) fn etcd_port_overflow(inventory: &Inventory) -> Vec<Problem> {
+pub(crate) fn etcd_port_overflow(inventory: &Inventory) -> Vec<Problem> {
     let members = inventory.hosts().iter().map(|host| host.etcd_members.len()).max().unwrap_or(0);
     let offset = u16::try_from(members.saturating_sub(1) * 10).unwrap_or(u16::MAX);
     let etcd = &inventory.etcd;

@@ -1,0 +1,45 @@
+//! Lists the components that contribute to `status` and to `explain faults`.
+
+use crate::component::{etcd, ingress, k3s, keepalived, patroni, pgbackrest, postgres, sentinel};
+use crate::facts::Needs;
+use crate::inventory::{Host, Inventory};
+use crate::report::faults::{LossOutcome, QuorumLosses};
+use crate::report::section::{StatusContext, StatusSection};
+
+/// The functions that build the sections of `status`, in column order.
+pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 7] = [
+    etcd::status::section,
+    patroni::status::section,
+    postgres::status::section,
+    k3s::status::section,
+    keepalived::status::section,
+    ingress::status::section,
+    pgbackrest::status::section,
+];
+
+/// Adds the probes that `status` needs on a host beyond those that the steps request.
+pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+    k3s::status::add_needs(inventory, needs);
+    ingress::status::add_needs(inventory, host, needs);
+    patroni::promotion_hook::add_needs(host, needs);
+    pgbackrest::status::add_needs(inventory, host, needs);
+    postgres::status::add_needs(inventory, host, needs);
+}
+
+/// The failure analyses of the components that depend on a quorum.
+pub(crate) const LOSSES: [fn(&Inventory) -> Option<QuorumLosses>; 3] =
+    [patroni::losses::losses, k3s::losses::losses, sentinel::losses::losses];
+
+/// Returns the effect of losing one host on the services whose hosts are not interchangeable.
+pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {
+    pgbackrest::losses::single_loss(inventory).into_iter().collect()
+}
+
+/// Returns the effect of losing the `lost` hosts on the components for which it matters which hosts
+/// are lost.
+pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<LossOutcome> {
+    [patroni::losses::outcomes_without, pgbackrest::losses::outcomes_without]
+        .iter()
+        .flat_map(|outcomes| outcomes(inventory, lost))
+        .collect()
+}

@@ -1,0 +1,162 @@
+//! The service probes of one host and their results, with one field per product.
+
+use std::collections::BTreeMap;
+
+use crate::component::etcd::facts::{self as etcd, EtcdEndpoint, EtcdFact};
+use crate::component::k3s::facts::kubernetes;
+use crate::component::k3s::facts::kubernetes::KubernetesFact;
+use crate::component::k3s::facts::{self as k3s, K3sEndpoint};
+use crate::component::patroni::facts::{self as patroni, PatroniEndpoint, PatroniFact};
+use crate::component::peers;
+use crate::component::peers::{PeerFacts, PeerNeeds};
+use crate::component::postgres::facts::{self as postgres, PostgresFacts, PostgresNeeds, PostgresServer};
+use crate::reading::{Fact, unanswered_fact};
+
+/// The name and shell script of one section of a probe.
+pub type ProbeSection = (String, String);
+
+/// The service probes to run on one host.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServiceNeeds {
+    /// The local etcd members, by name.
+    pub etcd: BTreeMap<String, EtcdEndpoint>,
+    pub patroni: Option<PatroniEndpoint>,
+    /// Whether Patroni should respond without waiting for PostgreSQL, because the probe is repeated
+    /// soon.
+    pub patroni_no_wait: bool,
+    pub k3s: Option<K3sEndpoint>,
+    /// The queries for each local PostgreSQL server, by port.
+    pub postgres: BTreeMap<String, PostgresNeeds>,
+    /// The probes that this host runs against other hosts.
+    pub peers: PeerNeeds,
+}
+
+impl ServiceNeeds {
+    /// Returns the queries for a local PostgreSQL server, inserting an empty set if there is none.
+    pub fn postgres(&mut self, server: &PostgresServer) -> &mut PostgresNeeds {
+        self.postgres.entry(server.port.clone()).or_insert_with(|| PostgresNeeds::new(server))
+    }
+
+    /// Keeps only the probes that report the health of groups and their members.
+    #[must_use]
+    pub fn group_probes_only(self) -> Self {
+        Self { etcd: self.etcd, patroni: self.patroni, k3s: self.k3s, ..Self::default() }
+    }
+
+    /// Returns only the health probes of the named group, for polling it.
+    #[must_use]
+    pub fn probes_for_group(&self, group: &str) -> Self {
+        match group {
+            "etcd" => Self { etcd: self.etcd.clone(), ..Self::default() },
+            "patroni" => Self {
+                patroni: self.patroni.clone(),
+                patroni_no_wait: self.patroni.is_some(),
+                ..Self::default()
+            },
+            "k3s" => Self { k3s: self.k3s.clone(), ..Self::default() },
+            _ => self.clone().group_probes_only(),
+        }
+    }
+
+    /// Returns the probe sections as lists. The lists run in parallel, and the sections within a
+    /// list run in sequence.
+    pub fn sections(&self, seconds: u32) -> Vec<Vec<ProbeSection>> {
+        let members =
+            self.etcd.iter().map(|(name, endpoint)| (format!("etcd:{name}"), etcd::probe_script(endpoint)));
+        let patroni = self
+            .patroni
+            .iter()
+            .map(|endpoint| ("patroni".to_owned(), patroni::probe_script(endpoint, self.patroni_no_wait)));
+        let k3s = self.k3s.iter().map(|endpoint| ("k3s".to_owned(), k3s::probe_script(endpoint)));
+        let servers = self.postgres.iter();
+        let servers =
+            servers.map(|(port, needs)| (format!("postgres:{port}"), postgres::probe_script(needs, seconds)));
+        let peer_sections = peers::sections(&self.peers).into_iter().map(|section| vec![section]);
+        [members.collect(), patroni.collect(), k3s.collect(), servers.collect()]
+            .into_iter()
+            .chain(peer_sections)
+            .collect()
+    }
+
+    /// Parses the results, using `section` to look up a section's output and exit status by name.
+    pub fn parse_facts<'a>(&self, section: impl Fn(&str) -> Option<(&'a str, i32)>) -> ServiceFacts {
+        let body = |name: &str| section(name).map(|(body, _)| body);
+        let member = |name: &String| {
+            let output = body(&format!("etcd:{name}"));
+            (name.clone(), output.map_or_else(unanswered_fact, |text| Fact::Present(etcd::parse_fact(text))))
+        };
+        let patroni = || {
+            body("patroni").map_or_else(unanswered_fact, |output| Fact::Present(patroni::parse_fact(output)))
+        };
+        let k3s =
+            || body("k3s").map_or_else(unanswered_fact, |output| Fact::Present(k3s::parse_fact(output)));
+        let server = |(port, needs): (&String, &PostgresNeeds)| {
+            (port.clone(), postgres::parse_facts(needs, section(&format!("postgres:{port}"))))
+        };
+        let api_endpoint = self.k3s.as_ref().filter(|endpoint| !endpoint.extra_paths.is_empty());
+        ServiceFacts {
+            etcd: self.etcd.keys().map(member).collect(),
+            patroni: self.patroni.as_ref().map(|_| patroni()),
+            k3s: self.k3s.as_ref().map(|_| k3s()),
+            kubernetes: api_endpoint.and_then(|_| body("k3s")).map(kubernetes::parse_fact),
+            postgres: self.postgres.iter().map(server).collect(),
+            peers: peers::parse_facts(&self.peers, body),
+        }
+    }
+}
+
+/// The results of the service probes on one host.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServiceFacts {
+    pub etcd: BTreeMap<String, Fact<EtcdFact>>,
+    pub patroni: Option<Fact<PatroniFact>>,
+    /// The state of the etcd member embedded in the host's K3s server.
+    pub k3s: Option<Fact<EtcdFact>>,
+    /// The cluster state from the Kubernetes API, if it was queried.
+    pub kubernetes: Option<KubernetesFact>,
+    /// The contents of each PostgreSQL server, by port.
+    pub postgres: BTreeMap<String, PostgresFacts>,
+    /// The results of probing other hosts.
+    pub peers: PeerFacts,
+}
+
+impl ServiceFacts {
+    /// Returns the facts of a PostgreSQL server, if it was queried.
+    pub fn server(&self, server: &PostgresServer) -> Option<&PostgresFacts> {
+        self.postgres.get(&server.port)
+    }
+
+    /// Discards the state that members reported, and keeps only whether they have data.
+    pub fn clear_member_state(&mut self) {
+        for fact in self.etcd.values_mut().chain(&mut self.k3s) {
+            if let Fact::Present(member) = fact {
+                *member = EtcdFact { has_data: member.has_data, ..EtcdFact::default() };
+            }
+        }
+        if let Some(Fact::Present(member)) = &mut self.patroni {
+            *member = PatroniFact { has_data: member.has_data, ..PatroniFact::default() };
+        }
+        self.postgres.values_mut().for_each(|server| server.runtime_config = None);
+    }
+
+    /// Overwrites these facts with those in `newer`, and keeps the facts that `newer` did not
+    /// probe.
+    pub fn merge(&mut self, newer: Self) {
+        // Peer results expire as soon as the host reports on its own members again.
+        if newer.patroni.is_some() || !newer.etcd.is_empty() || newer.peers != PeerFacts::default() {
+            self.peers = newer.peers;
+        }
+        self.etcd.extend(newer.etcd);
+        if newer.patroni.is_some() {
+            self.patroni = newer.patroni;
+        }
+        self.k3s = newer.k3s.or(self.k3s.take());
+        self.kubernetes = newer.kubernetes.or(self.kubernetes.take());
+        for (port, newer) in newer.postgres {
+            match self.postgres.get_mut(&port) {
+                Some(known) => known.merge(newer),
+                None => drop(self.postgres.insert(port, newer)),
+            }
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! The cluster-wide state of the services, combined from the facts of all hosts.
+
+use std::collections::BTreeMap;
+
+use super::services::ServiceFacts;
+use crate::component::etcd::facts::EtcdView;
+use crate::component::k3s::facts::K3S_ETCD;
+use crate::component::k3s::facts::kubernetes::KubernetesFact;
+use crate::component::patroni::facts::PatroniView;
+use crate::component::peers::PeerFacts;
+use crate::component::postgres::facts::{PostgresFacts, RuntimeConfig};
+use crate::reading::{Fact, describe_split_brain};
+
+/// The combined state of all services, with one field per product.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServicesView {
+    pub etcd: EtcdView,
+    /// The etcd cluster embedded in K3s. Each member is named after its host.
+    pub k3s: EtcdView,
+    pub kubernetes: KubernetesFact,
+    pub patroni: PatroniView,
+    /// The effective configuration of each PostgreSQL server that reported it, by host and port.
+    pub runtime_configs: BTreeMap<String, BTreeMap<String, RuntimeConfig>>,
+}
+
+impl ServicesView {
+    /// Adds the facts of one host. If the host has become unreachable, its facts are stale and do
+    /// not count as its current state.
+    pub(crate) fn add(&mut self, host: &str, facts: &ServiceFacts, is_unreachable: bool) {
+        for (name, fact) in &facts.etcd {
+            self.etcd.add_probe_result(name, host, fact, is_unreachable);
+        }
+        if let Some(fact) = &facts.k3s {
+            self.k3s.add_probe_result(host, host, fact, is_unreachable);
+        }
+        if let Some(fact) = facts.kubernetes.as_ref().filter(|_| !is_unreachable) {
+            self.kubernetes.merge(fact);
+        }
+        if let Some(Fact::Present(fact)) = &facts.patroni {
+            self.patroni.add(host, fact);
+            if !is_unreachable {
+                self.patroni.probed_hosts.insert(host.to_owned());
+            }
+        }
+        self.add_peer_facts(host, &facts.peers);
+        let runtime_config = |(port, server): (&String, &PostgresFacts)| {
+            Some((port.clone(), server.runtime_config.as_ref()?.present()?.clone()))
+        };
+        self.runtime_configs
+            .insert(host.to_owned(), facts.postgres.iter().filter_map(runtime_config).collect());
+    }
+
+    /// Adds the results of the peer probes that `observer` ran. One successful probe outweighs any
+    /// number of failed ones.
+    fn add_peer_facts(&mut self, observer: &str, facts: &PeerFacts) {
+        for (host, fact) in &facts.peers {
+            for (name, member) in &fact.etcd {
+                self.etcd.add_peer_report(observer, name, member.is_healthy);
+            }
+            if let Some(patroni) = &fact.patroni {
+                self.patroni.add_peer_report(observer, host, patroni.member.as_ref());
+            }
+        }
+        if self.patroni.lease_ages.is_empty() {
+            self.patroni.lease_ages.clone_from(&facts.lease_ages);
+        }
+    }
+
+    /// Returns the effective configuration of the PostgreSQL server that Patroni manages on `host`.
+    pub fn patroni_runtime_config(&self, host: &str) -> Option<&RuntimeConfig> {
+        let member = self.patroni.members.iter().find(|row| row.name == self.patroni.member_name(host));
+        let port = member.and_then(|row| row.port).map(|port| port.to_string());
+        let servers = self.runtime_configs.get(host)?;
+        port.map_or_else(|| servers.values().next(), |port| servers.get(&port))
+    }
+
+    /// Returns a message, including the remedy, for each etcd cluster whose alarms block writes.
+    pub fn alarms(&self) -> Vec<String> {
+        self.etcd.alarm_message("etcd").into_iter().chain(self.k3s.alarm_message(K3S_ETCD)).collect()
+    }
+
+    /// Returns the address of the named member, if Patroni or either etcd cluster lists it.
+    pub fn address_of(&self, name: &str) -> Option<String> {
+        let patroni = self.patroni.members.iter().find(|row| row.name == name).map(|row| row.host.clone());
+        let etcd = || {
+            let mut rows = self.etcd.members.iter().chain(&self.k3s.members);
+            let row = rows.find(|row| row.name == name)?;
+            let url = row.peer_urls.first()?.strip_prefix("https://")?;
+            url.rsplit_once(':').map(|(address, _)| address.to_owned())
+        };
+        patroni.or_else(etcd)
+    }
+
+    /// Returns a message for each split brain, listing the hosts on each side. Nothing may be
+    /// changed during a split brain, because a change would discard one of the sides.
+    pub fn split_brain_messages(&self) -> Vec<String> {
+        let identifiers = self.patroni.hosts_by_system_identifier();
+        let leaders = self.patroni.primary_hosts();
+        let leaders = (leaders.len() > 1 && identifiers.len() < 2)
+            .then(|| format!("{} PostgreSQL primaries are running: {}", leaders.len(), leaders.join(", ")));
+        [
+            describe_split_brain("separate etcd clusters are running, by cluster ID", &self.etcd.clusters),
+            describe_split_brain("separate K3s clusters are running, by cluster ID", &self.k3s.clusters),
+            describe_split_brain(
+                "separate PostgreSQL clusters are running, by system identifier",
+                &identifiers,
+            ),
+            leaders,
+        ]
+        .into_iter()
+        .flatten()
+        .collect()
+    }
+}
