@@ -22,7 +22,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         vrrp_check_unicast_src
     }
 
-    vrrp_script pg_primary_soon {
+    vrrp_script pg_primary {
         script "/usr/local/libexec/hacluster/pg-primary soon"
         interval 1
         timeout 5
@@ -37,7 +37,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
         interface host0
         virtual_router_id 200
         priority 100
-        # All other nodes are in FAULT, so there is no election to wait for.
+        # All others are in FAULT, so there is nobody to wait for.
         advert_int 0.1
         down_timer_adverts 1
         nopreempt
@@ -51,7 +51,7 @@ fn keepalived_finds_the_interface_that_carries_the_address() {
             192.168.15.200/24 dev host0
         }
         track_script {
-            pg_primary_soon
+            pg_primary
         }
     }
     "#);
