@@ -10,8 +10,8 @@ use super::Cli;
 use super::help::with_grouped_commands;
 
 /// The global flags that `completions` rejects: it reads no files and has one output format.
-const REJECTED_BY_COMPLETIONS: [&str; 8] =
-    ["file", "templates", "playbooks", "identity", "color", "json", "verbose", "quiet"];
+const REJECTED_BY_COMPLETIONS: [&str; 9] =
+    ["file", "templates", "playbooks", "identity", "color", "json", "verbose", "quiet", "debug"];
 
 impl Cli {
     /// Parses the arguments, and rejects global flags that do not apply to the command.

@@ -1,12 +1,11 @@
 //! Selects the private keys for SSH logins, and prompts for a passphrase if one is needed.
 
-use std::io::{self, IsTerminal as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use console::Term;
-
 use crate::error::{Failure, Reason};
+use crate::report::passphrase::prompt_for_passphrase;
 use crate::secret::Secret;
 use crate::transport::identity::{self, KeyError, KeyFile, LockedKey};
 use crate::transport::{Keyring, PublicKey, agent_keys};
@@ -146,17 +145,6 @@ fn passphrase_note(path: &Path) -> String {
 
 fn key_failure(error: &KeyError) -> Failure {
     Failure::new(Reason::Usage, error.to_string()).hint(error.hint())
-}
-
-/// Reads a passphrase from the terminal without echo, or returns `None` if there is no terminal.
-fn prompt_for_passphrase(path: &Path, is_retry: bool) -> io::Result<Option<Secret>> {
-    let terminal = Term::stderr();
-    if !io::stdin().is_terminal() || !terminal.is_term() {
-        return Ok(None);
-    }
-    let wrong = if is_retry { "Incorrect passphrase. " } else { "" };
-    terminal.write_str(&format!("{wrong}Enter passphrase for {}: ", path.display()))?;
-    terminal.read_secure_line().map(|typed| Some(Secret::new(typed)))
 }
 
 #[cfg(test)]

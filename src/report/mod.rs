@@ -33,6 +33,7 @@ pub mod lock;
 pub(crate) mod text;
 pub mod diagram;
 mod plain;
+pub mod passphrase;
 pub mod plan;
 mod plan_entry;
 mod plan_new_resources;

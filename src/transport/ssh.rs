@@ -216,7 +216,7 @@ impl SshSessionInner {
 
     fn channel_refused_error(&self, reason: &ChannelOpenFailure) -> TransportError {
         let why = format!(
-            "sshd refused ({reason:?}): earlier scripts may still be running, or MaxSessions is below {}",
+            "sshd refused a new session ({reason:?}): earlier scripts may still be running, or MaxSessions is below {}",
             MAX_BUSY_CHANNELS + 1
         );
         TransportError::Io { node: self.target.name.clone(), what: "open an SSH channel".into(), why }

@@ -93,7 +93,7 @@ fn show_plan(session: &Session<'_>, resolved: &Resolved, placement: &Placement) 
              The replaced data is kept on {host}, so the restore can be undone."
         ),
         Some(cause) => format!(
-            "The restore is in place and cannot be undone with --undo: {cause}.\n\
+            "The restore runs in place and cannot be undone with --undo: {cause}.\n\
              {title} on {host} stops now, and its data is overwritten."
         ),
     };

@@ -79,7 +79,7 @@ fn in_place(stage: &mut Stage, time: &str) -> Result {
     stage.lab.on_all(&HOSTS, shrink)?;
     wait_healthy(stage)?;
     let declined = stage.expect(1, &["restore", time])?;
-    ensure!(declined.stdout.contains("The restore is in place"), "{}", declined.describe());
+    ensure!(declined.stdout.contains("The restore runs in place"), "{}", declined.describe());
     restore(stage, &[time], "A B")?;
     stage.lab.on_all(&HOSTS, "! ls -d /var/lib/postgresql/17/*.before-*")?;
     wait_for_cleanup(stage)
