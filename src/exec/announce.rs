@@ -9,9 +9,11 @@ use futures_util::future::join_all;
 use crate::group::GroupId;
 use crate::transport::Connection;
 
-/// The time limit for the leader, which may have to flush all of its memory to a slow disk.
+/// The time limit for the leader's preparation script, which may have to flush all of the server's
+/// memory to a slow disk.
 const LEADER_TIMEOUT: Duration = Duration::from_mins(5);
-/// The time limit for each host. It is short because clients may be paused in the meantime.
+/// The time limit for the preparation script that runs on every host. The limit is short because
+/// clients may be paused while the script runs.
 const HOST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs the group's preparation scripts, first on the leader and then on all hosts. Returns a

@@ -34,7 +34,7 @@ pub enum ApplyError {
     /// The hosts report more than one cluster.
     #[error("split brain: {0}; nothing was changed")]
     SplitBrain(String),
-    /// Files that hacluster does not manage occupy paths that the plan would write.
+    /// The plan would overwrite files that hacluster does not manage.
     #[error("the plan would overwrite files that hacluster does not manage: {0}; nothing was changed")]
     UnmanagedFiles(String),
     /// Another run rotated and applied the secrets between planning and locking.

@@ -16,7 +16,7 @@ pub enum Outcome {
     Failed {
         why: String,
     },
-    /// A dependency failed or could not be run.
+    /// The step was skipped because a dependency failed or could not be run.
     Skipped {
         because: String,
     },
@@ -86,7 +86,8 @@ pub enum Event {
     Waiting {
         what: String,
         seen: String,
-        /// The category of the reason, if a group cannot currently spare a member.
+        /// The category of the refusal, if the run is waiting because a group cannot tolerate the
+        /// loss of a member.
         #[serde(skip_serializing_if = "Option::is_none")]
         reason: Option<RefusalReason>,
     },
@@ -117,7 +118,8 @@ impl Event {
         Self::Waiting { what: what.into(), seen: seen.into(), reason: None }
     }
 
-    /// Creates the event for a wait in which a group cannot yet spare the member named by `what`.
+    /// Creates the `Waiting` event for a group that cannot yet tolerate the loss of the member
+    /// named by `what`.
     pub(super) fn refused(what: String, why: Refusal) -> Self {
         Self::Waiting { what, seen: why.message, reason: Some(why.reason) }
     }
@@ -130,7 +132,7 @@ pub trait EventSink: Send + Sync {
     /// Receives the id of a step that ended without an event, because it had nothing to do.
     fn step_needed_no_change(&self, _id: &str) {}
 
-    /// Outputs anything that the sink has withheld. The caller of a run calls this after the run.
+    /// Writes any output that the sink has buffered. Call this method after the run has ended.
     fn flush(&self) {}
 }
 

@@ -8,23 +8,26 @@ use std::time::{Duration, Instant};
 use super::mutex::lock;
 use crate::group::GroupId;
 
-/// The age up to which a probe counts as current, about five times the duration of a probe of
-/// healthy members. It is longer in tests, which count probes and must pass on a busy machine.
+/// The maximum age at which a probe result can be reused, about five times the duration of a probe
+/// of healthy members. The age is longer in tests, which count probes and must pass on a busy
+/// machine.
 const MAX_AGE: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 1 });
 
 /// The times of a run's most recent change and probes.
 #[derive(Debug)]
 pub(super) struct ProbeFreshness {
     last_change: Mutex<Instant>,
-    /// For each group, the start times of the first and the last of the consecutive polls that
-    /// found it healthy.
+    /// For each group, the start times of the first and the last poll in the current series of
+    /// healthy polls.
     healthy: Mutex<BTreeMap<GroupId, (Instant, Instant)>>,
     /// The start time of the last poll of all groups. The mutex is held during a poll, so that
     /// concurrent callers share the result.
     pub last_poll: tokio::sync::Mutex<Option<Instant>>,
-    /// Like `last_poll`, for polls of a single group.
+    /// The start time of the last single-group poll of each group. The mutex is held during a poll,
+    /// so that concurrent callers share the result.
     pub last_group_poll: tokio::sync::Mutex<BTreeMap<GroupId, Instant>>,
-    /// The start time of the last full probe of each host that has received no batch since.
+    /// The start time of each host's last full probe. A host's entry is removed when a batch is
+    /// sent to it.
     full_probes: Mutex<BTreeMap<String, Instant>>,
 }
 
@@ -73,8 +76,8 @@ impl ProbeFreshness {
         }
     }
 
-    /// Returns whether the group has been healthy since the last change in polls that span at least
-    /// `apart`, the latest of them within `MAX_AGE`.
+    /// Returns whether the group has been healthy in consecutive polls since the last change. The
+    /// polls must span at least `apart`, and the latest must be no older than `MAX_AGE`.
     pub(super) fn is_stable(&self, group: GroupId, apart: Duration) -> bool {
         let seen = lock(&self.healthy).get(&group).copied();
         seen.is_some_and(|(first, last)| last - first >= apart && last.elapsed() < MAX_AGE)
@@ -99,7 +102,8 @@ mod tests {
 
     const APART: Duration = Duration::from_secs(10);
 
-    /// Returns the state after polls with the given results, `APART` from each other.
+    /// Returns the `ProbeFreshness` after a series of polls, `APART` from each other, with the
+    /// given results.
     fn after_polls(polls: &[bool]) -> ProbeFreshness {
         let freshness = ProbeFreshness::default();
         for (number, healthy) in (1..).zip(polls) {

@@ -18,8 +18,8 @@ use crate::transport::{Connection, Dialer, ProbeScript, Prober, SshTarget, Trans
 /// frozen service takes up to 3 s.
 const PROBE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The initial number of concurrent probes. Each response is buffered until it is complete, which
-/// takes 0.3 MB for 440 steps.
+/// The initial number of concurrent probes. The number bounds memory use, because each response is
+/// buffered until it is complete (0.3 MB for 440 steps).
 const INITIAL_CONCURRENCY: usize = 16;
 /// The maximum number of concurrent probes. Unreachable hosts cost time but no memory, so each
 /// failure allows three more probes.
@@ -79,7 +79,7 @@ pub async fn connect(targets: &[SshTarget], sink: &dyn EventSink) -> HostResults
     gathered
 }
 
-/// Concurrently probes the hosts in `needs` that have a prober.
+/// Concurrently probes each host in `needs` for which a `Prober` is available.
 pub async fn probe_all(
     probers: &BTreeMap<String, Prober>,
     needs: &BTreeMap<String, Needs>,

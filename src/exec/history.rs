@@ -37,11 +37,11 @@ pub fn history(state: &Path, cluster: &str) -> Vec<PastRun> {
 /// Returns the text of the inventory that the newest run applied.
 pub fn last_applied_inventory(state: &Path, cluster: &str) -> Option<String> {
     let files = fs::read_dir(runs_dir(state, cluster)).ok()?.flatten().map(|file| file.path());
-    // Only the first record is needed, and megabytes may follow it.
+    // Read only the first record, because the rest of the journal may be megabytes long.
     Some(summarize_journal(&first_line(&files.max()?)?)?.text).filter(|text| !text.is_empty())
 }
 
-/// Fails if a later release wrote any journal or operation record of the cluster.
+/// Fails if a newer hacluster release wrote any journal or operation record of the cluster.
 pub fn check_journal_formats(state: &Path, cluster: &str) -> Result<(), NewerFormat> {
     #[derive(Deserialize)]
     struct Header {

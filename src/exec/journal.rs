@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::event::Outcome;
 use crate::format_version;
 
-/// The format of journals and operation records. The first line of each file carries it.
+/// The format version of journals and operation records, stored in the first line of each file.
 pub(super) const VERSION: u32 = 1;
 
 /// One line of the journal.
@@ -42,8 +42,8 @@ pub(super) enum JournalRecord {
         outcome: String,
         time: u64,
     },
-    /// The exit codes of steps that an earlier run left running on a host, with `None` if one is
-    /// unknown.
+    /// The exit codes of the steps that an earlier run left running on a host. An unknown exit code
+    /// is `None`.
     Adopted {
         host: String,
         run: String,
@@ -63,7 +63,7 @@ pub struct InterruptedRun {
     pub steps: Vec<String>,
 }
 
-/// The maximum number of steps listed. The rest are counted.
+/// The maximum number of unfinished steps that a message names. Further steps are only counted.
 const MAX_LISTED: usize = 4;
 
 impl InterruptedRun {
@@ -135,7 +135,8 @@ pub(super) mod kill {
         static REMAINING: RefCell<Option<(usize, Sender<bool>)>> = const { RefCell::new(None) };
     }
 
-    /// Makes this thread stop at the kill point with this index, and signal `stopped` when it does.
+    /// Makes this thread stop at kill point number `point`, and signal `stopped` when it does. A
+    /// kill point is the moment before a journal write or after a sync.
     pub(in crate::exec) fn at_point(point: usize, stopped: Sender<bool>) {
         REMAINING.set(Some((point, stopped)));
     }

@@ -17,8 +17,8 @@ fn an_interrupted_run_lists_its_unfinished_steps() {
     journal.write(&ended).unwrap();
     let interrupted = Some(InterruptedRun { run, steps: vec!["node1/b".into()] });
     assert_eq!(last_interrupted_run(dir.path(), "cold"), interrupted);
-    // Add a line that is torn inside a character, and a newer run that was killed before its first
-    // record.
+    // Append a line that is cut off inside a UTF-8 character, and add a newer run that was killed
+    // before its first record.
     std::io::Write::write_all(&mut journal.file, b"{\"record\":\"step_ended\",\"id\":\"\xc3").unwrap();
     Journal::open(dir.path(), "cold", "run2").unwrap();
     assert_eq!(last_interrupted_run(dir.path(), "cold"), interrupted);

@@ -97,7 +97,7 @@ mod tests {
         assert!(before < listener.elapsed_seconds() && before < 1.0);
     }
 
-    /// A script ends when its host reboots, for example.
+    /// The listener restarts a script that has ended, for example because its host rebooted.
     #[tokio::test]
     async fn script_is_restarted_after_it_ends() {
         let links = [("node1".to_owned(), Arc::new(Connection::Local(LocalConnection::new("node1"))))].into();
@@ -111,7 +111,7 @@ mod tests {
             () = listener.listen(&links, "echo one; echo two") => {}
             () = twice => {}
         }
-        let received: Vec<String> = listener.lines().into_iter().map(|said| said.line).collect();
+        let received: Vec<String> = listener.lines().into_iter().map(|entry| entry.line).collect();
         assert_eq!(received[..4], ["one", "two", "one", "two"]);
     }
 }

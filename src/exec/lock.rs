@@ -15,8 +15,8 @@ use crate::facts::{LockHolder, RunningBatch};
 use crate::shell::quote;
 use crate::transport::{Connection, HeldProcess, TransportError};
 
-/// The interval between heartbeats. A plain `flock` is not enough, because sshd can keep the
-/// session of a vanished client alive for hours.
+/// The interval between the heartbeats that keep a host's lock alive. A plain `flock` is not
+/// enough, because sshd can keep the session of a vanished client alive for hours.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// The number of seconds without a heartbeat after which a host releases the lock.
 const HEARTBEAT_TIMEOUT_SECONDS: u32 = 30;
@@ -40,7 +40,8 @@ pub(super) fn describe_holder(command: &str, run: &str) -> String {
 pub struct ClusterLock {
     /// The fencing token of each locked host. A host rejects batches that carry an older token.
     pub fences: BTreeMap<String, u64>,
-    /// The batches that an earlier run left running, by host. They have ended by now.
+    /// The batches that an earlier run left running, by host. Acquiring the lock waited for them to
+    /// end.
     pub(super) adopted: BTreeMap<String, RunningBatch>,
     /// The hosts that had become unreachable when the lock was requested.
     pub(super) unreachable: BTreeMap<String, TransportError>,

@@ -34,7 +34,7 @@ mod tests {
     fn groups_require_a_locked_majority_of_votes() {
         let reason =
             |locked: &[&str]| no_majority_reason(&TestModel::lab().resources, |host| locked.contains(&host));
-        // Each node has one vote, and the NAS has two.
+        // In this inventory, each node has one vote and the NAS has two.
         assert_eq!(reason(&["node1", "node2", "node3"]), None);
         assert_eq!(reason(&["node3", "nas"]), None);
         let why = reason(&["node1", "node2"]).unwrap();

@@ -32,7 +32,8 @@ pub struct Operation {
     /// The command, with its resolved arguments.
     pub command: String,
     pub started: u64,
-    /// The duration. It and `outcome` are `None` if the process was killed.
+    /// The duration of the operation. Both `seconds` and `outcome` are `None` if the process was
+    /// killed.
     pub seconds: Option<u64>,
     pub outcome: Option<OperationOutcome>,
     #[serde(skip)]

@@ -17,9 +17,9 @@ use crate::facts::RunningBatch;
 use crate::shell::quote;
 use crate::transport::{Connection, Prober};
 
-/// The maximum age at which facts are reused without a new probe under the lock, provided that no
-/// other run held the lock in between. Changes made outside hacluster can happen at any moment
-/// anyway.
+/// The maximum age at which the plan's facts are reused after locking, provided that no other run
+/// held the lock in between. A new probe would gain little, because changes made outside hacluster
+/// can happen at any moment.
 const MAX_FACTS_AGE: Duration = Duration::from_secs(5);
 /// The time limit for reading a batch's output, which is only a few kilobytes.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(30);

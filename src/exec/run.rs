@@ -141,8 +141,8 @@ impl<'a> Apply<'a> {
         Ok(summary)
     }
 
-    /// Takes the parallelism limits and lowers the named limit of each package update to one host,
-    /// because an update loads the disks of live servers and may be faulty.
+    /// Takes the parallelism limits out of the run and restricts each package update to one host at
+    /// a time, because an update loads the disks of live servers and may be faulty.
     pub(super) fn take_parallelism(&mut self) -> Parallelism {
         let mut parallelism = std::mem::take(&mut self.parallelism);
         let is_update =
@@ -187,8 +187,9 @@ impl<'a> Apply<'a> {
         self.planner.excluded_changes(&self.selection, plan, &self.observed.view)
     }
 
-    /// Returns the resources that this run defers, each with the reason: those that are unselected
-    /// or on an unreachable host, and all group resources if the locked hosts are not a majority.
+    /// Returns the resources that this run defers, each with the reason. A resource is deferred if
+    /// it is not selected or its host is unreachable. All group resources are deferred if the
+    /// locked hosts are not a majority.
     fn deferred_resources(
         &self,
         left_out: ExcludedChanges,

@@ -10,7 +10,7 @@ use crate::resource::{Change, Kind, is_sensitive_field};
 #[serde(rename_all = "snake_case")]
 pub enum StepAction {
     Added,
-    /// An existing object was moved aside or deleted to make room for the resource.
+    /// An existing object was renamed or deleted to make room for the resource.
     Replaced,
     Changed,
     Removed,

@@ -21,7 +21,7 @@ pub struct RunSummary {
     /// The number of skipped steps in each playbook.
     pub skipped_by_playbook: BTreeMap<String, usize>,
     pub deferred: Vec<(String, String)>,
-    /// The ids of resources that still differ after they were applied. Each indicates a bug.
+    /// The ids of resources that still differ after they were applied. Each entry indicates a bug.
     pub unconverged: Vec<String>,
     /// Whether a selected host was unreachable, or a resource could not be probed after the run.
     pub unreachable: bool,

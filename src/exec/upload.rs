@@ -23,8 +23,8 @@ pub(super) struct Upload {
 /// Returns the receiving script, which reads each chunk's size and data and acknowledges it with an
 /// empty line.
 ///
-/// The file gets its final name only after the line `whole`, so an interrupted upload never looks
-/// complete.
+/// The file gets its final name only after the sender writes the line `whole`, so an interrupted
+/// upload never looks complete.
 fn receiver_script(file: &str) -> String {
     let (dir, name) = (format!("{HOST_STATE_DIR}/downloads"), quote(file));
     format!(

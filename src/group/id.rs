@@ -18,7 +18,8 @@ impl GroupId {
         Self(group)
     }
 
-    /// Returns the hosts that lead a client-facing group. Clients notice their loss immediately.
+    /// Returns the hosts that run the leader of a client-facing group. Clients immediately notice
+    /// an outage of these hosts.
     pub fn client_facing_leaders(view: &View) -> Vec<String> {
         let client_facing = Self::ALL.into_iter().filter(|group| group.is_client_facing());
         client_facing.filter_map(|group| group.leader_host(view)).collect()

@@ -69,8 +69,8 @@ pub trait Group: Sync {
         false
     }
 
-    /// Returns the store that holds the resources shared by all members, under the name that their
-    /// kinds return from `shared_in`.
+    /// Returns the name of the store that holds the resources shared by all members. The kinds of
+    /// those resources return the same name from `shared_in`.
     fn shared_store(&self) -> Option<&'static str>;
 
     /// Returns whether any member has data. From then on, members are changed one at a time.
@@ -137,8 +137,8 @@ pub trait Group: Sync {
     /// Describes the group that remains after a removal. Returns `None` if no member departs.
     fn describe_removal(&self, departures: &Departures, view: &View) -> Option<String>;
 
-    /// Returns the log position, in bytes, of the members that are not healthy yet. While it grows,
-    /// they are catching up without help.
+    /// Returns the log replay position, in bytes, of the members that are not healthy yet. A
+    /// growing value means that those members are catching up by themselves.
     fn replay_progress(&self, _view: &View) -> u64 {
         0
     }
@@ -210,7 +210,7 @@ mod tests {
         assert_eq!(batches(Formation::Sequential, &[1, 2]), [[1], [2]]);
     }
 
-    /// Covers the default methods of the trait.
+    /// A group that does not override a method of `Group` gets the default behaviour.
     #[test]
     fn groups_fall_back_to_the_default_methods() {
         let (etcd, mut view) = (GroupId::ETCD, view(&["a", "b"], &["a"]));

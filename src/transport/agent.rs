@@ -24,8 +24,8 @@ pub(super) async fn connect_for_session(
 ) -> Result<(AgentClient<UnixStream>, Vec<AgentIdentity>), keys::Error> {
     let mut agent = AgentClient::connect_uds(socket).await?;
     if let Some(binding) = handle.agent_session_binding() {
-        // Destination-constrained keys require the binding. Agents older than OpenSSH 8.9 reject
-        // it, so errors are ignored.
+        // Destination-constrained keys work only if the agent is bound to the session. Agents older
+        // than OpenSSH 8.9 reject the request, so errors are ignored.
         let _ = agent.bind_session(binding, false).await;
     }
     let identities = agent.request_identities().await?;

@@ -8,12 +8,12 @@ pub(super) enum StdinMode {
     /// Standard input carries no data and closes when the client goes away. The script must be
     /// written in Perl, which can watch for that (see `probe.pl`).
     Watched,
-    /// Standard input carries lines from the client. They must be sent after the script has
-    /// started, or the command that reads the script might consume them.
+    /// Standard input carries lines from the client. The client must send them only after the
+    /// script has started, or the loader that reads the script might consume them.
     Lines,
 }
 
-/// The line printed just before a script starts. Anything before it, with or without a final
+/// The line printed just before a script starts. Any earlier output, with or without a final
 /// newline, comes from the login shell.
 pub(super) const READY: &str = "hacluster-ready";
 
@@ -143,7 +143,8 @@ mod tests {
         }
     }
 
-    /// Compares the whole environment, so that variables not listed here are covered too.
+    /// The test compares the script's whole environment, so it also detects inherited variables
+    /// that it does not name.
     #[test]
     fn host_environment_is_not_inherited() {
         let host_variables =

@@ -10,7 +10,7 @@ use super::host_pattern;
 /// Checks that `presented` is a certificate for `host`, signed by one of the CAs in `authorities`
 /// and valid at Unix time `now`.
 ///
-/// The error is worded to follow "its certificate".
+/// The error text completes a sentence that begins with "its certificate".
 pub(super) fn verify_host_certificate(
     presented: &Certificate,
     host: &str,
@@ -43,7 +43,7 @@ pub(super) fn verify_host_certificate(
 
 /// Checks that `certificate` is a user certificate for `key` that is valid at Unix time `now`.
 ///
-/// The error is worded to follow "its certificate".
+/// The error text completes a sentence that begins with "its certificate".
 pub(super) fn verify_user_certificate(
     certificate: &Certificate,
     key: &KeyData,
@@ -68,8 +68,8 @@ fn check_validity_period(certificate: &Certificate, now: u64) -> Result<(), Stri
     Ok(())
 }
 
-/// Returns whether the signature is valid. To check nothing else, the certificate is validated at
-/// its own start time and against the CA that it names.
+/// Returns whether the certificate's signature is valid. The certificate is validated at its own
+/// start time and against the CA that it names, so that only the signature can fail.
 fn has_valid_signature(certificate: &Certificate) -> bool {
     let signer = certificate.signature_key().fingerprint(HashAlg::Sha256);
     certificate.validate_at(certificate.valid_after(), [&signer]).is_ok()

@@ -114,8 +114,8 @@ fn known_hosts_entries_decide_whether_a_certificate_is_trusted() {
         (format!("@cert-authority *,!{HOST} {authority}"), NOW, unknown("is signed by")),
         (format!("@cert-authority * {stranger}"), NOW, unknown("is signed by")),
         (format!("@cert-authority * {authority}"), 2000, unknown("expired on")),
-        // If the certificate has expired, the pin decides: the same key is trusted, and a different
-        // key counts as changed.
+        // An expired certificate is checked as a plain key: the pinned key is trusted, and a
+        // different key counts as changed.
         (format!("@cert-authority * {authority}\n[{HOST}]:2222 {ours}"), 2000, trusted()),
         (format!("@cert-authority * {authority}\n[{HOST}]:2222 {stranger}"), 2000, "Changed 2".to_owned()),
         (format!("@cert-authority * {authority}\n[{HOST}]:2222 {stranger}"), NOW, trusted()),

@@ -17,7 +17,7 @@ pub(super) struct ChannelLease {
     read: ChannelReadHalf,
     /// The write half, shared with the task that sends the close message on drop.
     write: Arc<ChannelWriteHalf<Msg>>,
-    /// Whether the peer has not closed the channel yet.
+    /// Whether the channel is still open on the peer's side.
     is_open: bool,
     /// The permit that counts this channel against the host's limit of busy channels.
     pub(super) permit: Option<OwnedSemaphorePermit>,
@@ -35,7 +35,8 @@ impl Drop for ChannelLease {
         if !self.is_open {
             return;
         }
-        // Closing is asynchronous. Without a runtime, the connection is already gone.
+        // Closing a channel needs the Tokio runtime. If the runtime has shut down, the connection
+        // is already closed.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         let write = Arc::clone(&self.write);
         runtime.spawn(async move { write.close().await });
@@ -46,8 +47,8 @@ impl Drop for ChannelLease {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum CommandEnd {
     Status(i32),
-    /// The exit status or the close message after it never arrived. If the command was sent, its
-    /// outcome is unknown.
+    /// The exit status, or the close message that follows it, never arrived. If the command was
+    /// sent, its outcome is unknown.
     Lost {
         sent: bool,
     },
@@ -72,7 +73,8 @@ pub(super) async fn run_command(
         return CommandEnd::Lost { sent: false };
     }
     let end = pump_streams(&mut lease, &mut input, sink).await;
-    // After an overflow the peer is still sending, so the drop must close the channel.
+    // After the output limit is exceeded the peer is still sending, so dropping the lease must
+    // close the channel.
     lease.is_open = matches!(end, CommandEnd::Overflow(_));
     end
 }
@@ -89,7 +91,7 @@ async fn pump_streams(
                 return;
             }
         }
-        // Only the read side can tell how the command ended, so it reports any failure.
+        // Write errors are ignored, because only the read side can determine how the command ended.
         let _ = write.eof().await;
     };
     let reading = read_to_close(read, sink);

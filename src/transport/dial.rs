@@ -65,7 +65,8 @@ impl Dialer {
     /// Connects, checks the host key, and logs in.
     pub(super) async fn login(&self, target: &SshTarget) -> Result<Handle<HostKeyGuard>, TransportError> {
         let limit = target.connect_timeout;
-        // Connect before taking a permit, because jump hosts need permits for their own logins.
+        // Connect before taking a handshake permit, because jump hosts need permits for their own
+        // logins.
         let pipe = self.open_stream(target).await?;
         let _permit = self.handshakes.acquire().await;
         let login = async {
@@ -123,8 +124,8 @@ impl JumpConnection {
         via: &SshTarget,
     ) -> Result<BoxedStream, TransportError> {
         let (address, port) = (target.address.clone(), u32::from(target.port));
-        // A channel that opens after the timeout must be closed again. Only a stream closes on
-        // drop, so a separate task converts the channel to one.
+        // A channel that opens after the timeout must still be closed. A channel does not close on
+        // drop but a stream does, so a separate task converts the channel to a stream.
         let opening = tokio::spawn(async move {
             let channel = self.handle.channel_open_direct_tcpip(address, port, "127.0.0.1", 0).await;
             channel.map(Channel::into_stream)

@@ -107,7 +107,7 @@ pub struct UnknownKey {
     /// The type and SHA-256 fingerprint of the key that the host presented.
     pub shown: String,
     pub file: PathBuf,
-    /// The path on the host of the public key that it presented.
+    /// The path, on the host, of the public key file for the presented key.
     pub key_file: String,
     /// A remark about an unusable entry or certificate for this host, or an empty string.
     pub note: String,
@@ -126,7 +126,7 @@ pub struct ChangedKey {
     pub location: KnownHostsLocation,
     pub pinned: String,
     pub shown: String,
-    /// The path on the host of the public key that it presented.
+    /// The path, on the host, of the public key file for the presented key.
     pub key_file: String,
 }
 

@@ -16,7 +16,8 @@ use super::output::{LineCallback, Output, OutputCollector, OutputSink};
 use super::probe;
 
 type ResponseRule = Box<dyn Fn(&str) -> Option<Output> + Send>;
-/// Maps a held script to the script to run on the control machine instead, if any.
+/// Maps a long-running script, started with `hold`, to the script to run on the control machine
+/// instead, if any.
 type LocalScriptRule = Arc<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
 /// A simulated host. Clones share their rules and recorded calls.
@@ -66,7 +67,8 @@ impl FakeConnection {
         self
     }
 
-    /// Runs a held script in a real local shell if `rewrite` returns a script to run for it.
+    /// Runs a long-running script, started with `hold`, in a real local shell if `rewrite` returns
+    /// a replacement for it.
     #[must_use]
     pub fn hold_locally(self, rewrite: impl Fn(&str) -> Option<String> + Send + Sync + 'static) -> Self {
         self.state().local_rule = Some(Arc::new(rewrite));
@@ -107,7 +109,7 @@ impl FakeConnection {
         self.state().calls.clone()
     }
 
-    /// Returns all lines sent to held scripts so far.
+    /// Returns all lines sent so far to the long-running scripts that `hold` started.
     pub fn received_lines(&self) -> Vec<String> {
         self.state().received_lines.clone()
     }
@@ -164,8 +166,8 @@ impl FakeConnection {
         Ok(sink.finish(output.status))
     }
 
-    /// Simulates a held process that prints the response's standard output and then runs until its
-    /// input is closed.
+    /// Simulates a long-running process that prints the canned standard output and then runs until
+    /// its input is closed.
     pub(super) async fn hold(&self, script: &str) -> Result<HeldProcess, TransportError> {
         let rule = self.state().local_rule.clone();
         if let Some(script) = rule.and_then(|rewrite| rewrite(script)) {

@@ -20,7 +20,7 @@ const STDERR_LIMIT: usize = 64 << 10;
 /// The time that [`HeldProcess::close`] waits for the process to exit after closing its input.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The exit status and standard error of a held process that has ended.
+/// The exit status and standard error of a [`HeldProcess`] that has ended.
 pub(super) type HeldProcessResult = Result<Output, TransportError>;
 
 /// A process on a host whose standard input stays open.

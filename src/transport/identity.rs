@@ -30,8 +30,8 @@ pub struct Keyring {
 pub struct SshIdentity {
     pub(super) path: PathBuf,
     pub(super) key: Arc<PrivateKey>,
-    /// The certificate next to the key file, if there is one, or the reason why it cannot be
-    /// offered.
+    /// The certificate stored next to the key file, or the reason why it cannot be offered. The
+    /// value is `None` if there is no certificate file.
     pub(super) certificate: Option<Result<Arc<Certificate>, String>>,
 }
 
@@ -39,7 +39,7 @@ pub struct SshIdentity {
 #[derive(Debug, Clone)]
 pub struct LockedKey {
     pub path: PathBuf,
-    /// The public key, if known. Formats older than OpenSSH's own encrypt it too.
+    /// The public key, if known. Key formats older than OpenSSH's own encrypt the public key too.
     pub public: Option<PublicKey>,
     text: Secret,
 }
@@ -150,7 +150,8 @@ pub(super) fn unix_time() -> u64 {
 mod tests {
     use super::*;
 
-    /// A parent that is not a directory indicates a mistake in the path.
+    /// A key path whose parent is not a directory is an error rather than a missing key, because
+    /// the path must be mistyped.
     #[test]
     fn missing_key_is_absent_and_inaccessible_key_is_an_error() {
         assert!(matches!(read_key_file(Path::new("/nowhere/id_ed25519")), Ok(KeyFile::Absent)));

@@ -219,7 +219,7 @@ impl KnownHostsEntry {
             fields.next();
         }
         let (hosts, kind, base64) = (fields.next()?, fields.next()?, fields.next()?);
-        // Certificates contain no port, so a CA entry also matches the bare address.
+        // Certificates contain no port, so a CA entry also matches the address without a port.
         let names = [&*host.entry_name, &host.host];
         let names = if marker == KnownHostsMarker::CertAuthority { &names[..] } else { &names[..1] };
         if !host_pattern::field_matches(hosts, names) {

@@ -84,8 +84,8 @@ impl LocalConnection {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            // Keep the terminal's Ctrl-C away from the script so that hacluster handles it, as it
-            // does over SSH.
+            // A separate process group keeps the terminal's Ctrl-C from reaching the script, so
+            // that hacluster handles the signal as it does over SSH.
             .process_group(0)
             .kill_on_drop(true)
             .spawn()

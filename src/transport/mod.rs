@@ -74,8 +74,8 @@ pub enum Connection {
 impl Connection {
     /// Connects to `target` over SSH.
     ///
-    /// The worst case is 4 s for TCP, a wait for other handshakes, and `connect_timeout` for the
-    /// login. Each jump host on the route can take as long again.
+    /// At worst, connecting takes 4 s for TCP, plus the time queued behind other handshakes, plus
+    /// `connect_timeout` for the login. Each jump host on the route can add the same amount.
     pub async fn open(target: &SshTarget, dialer: &Dialer) -> Result<Self, TransportError> {
         ssh::SshSession::open(target, dialer).await.map(Self::Ssh)
     }

@@ -42,7 +42,7 @@ fn write_pin(file: &Path, host: &str, key: &OfferedKey) -> io::Result<()> {
 /// Returns `text` with `key` (type and base64) as the only pin of `host`.
 ///
 /// The new line takes the position of the first old pin, or is appended if there is none. Comments
-/// and lines with a marker are preserved.
+/// and lines with a marker such as `@revoked` are preserved.
 fn replace_pin(text: &str, host: &str, key: &str) -> String {
     let mut new = String::with_capacity(text.len() + key.len() + host.len() + 2);
     let mut is_written = false;

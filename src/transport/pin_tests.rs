@@ -27,7 +27,8 @@ fn only_the_pin_of_the_given_host_is_replaced() {
             format!("# mine\r\n\n  other {OLD} a  comment\n{HOST} {OLD}\nlast {OLD}"),
             format!("# mine\r\n\n  other {OLD} a  comment\n{HOST} {NEW}\nlast {OLD}"),
         ),
-        // Keys of other types are removed too, because they would still be accepted.
+        // The host's pinned keys of other types are removed too, because they would otherwise still
+        // be accepted.
         (
             format!("{HOST} {OLD}\nx {OLD}\n{HOST} ssh-rsa AAAAB3NzaC1yc2E\n"),
             format!("{HOST} {NEW}\nx {OLD}\n"),
@@ -36,15 +37,15 @@ fn only_the_pin_of_the_given_host_is_replaced() {
         (format!("node1,{HOST},db {OLD} c\n"), format!("{HOST} {NEW}\nnode1,db {OLD} c\n")),
         (format!("\t{HOST},node1 {OLD}\n"), format!("{HOST} {NEW}\n\tnode1 {OLD}\n")),
         (format!("{HOST},!10.0.0.1 {OLD}\n"), format!("{HOST} {NEW}\n")),
-        // A wildcard is kept, with the host negated.
+        // A line with a wildcard is kept, and a negated pattern excludes the host from it.
         (format!("192.168.15.* {OLD}\n"), format!("{HOST} {NEW}\n192.168.15.*,!{HOST} {OLD}\n")),
         (format!("192.168.*,!{HOST} {OLD}\n"), format!("192.168.*,!{HOST} {OLD}\n{HOST} {NEW}\n")),
-        // Comments and lines with a marker are not pins.
+        // Comments and lines with a marker such as `@revoked` are not pins, so they are kept.
         (
             format!("@revoked * {OLD}\n@cert-authority {HOST} {OLD}\n#{HOST} {OLD}\n"),
             format!("@revoked * {OLD}\n@cert-authority {HOST} {OLD}\n#{HOST} {OLD}\n{HOST} {NEW}\n"),
         ),
-        // An entry for another port belongs to another host.
+        // An entry for another port counts as a different host, so it is kept.
         (format!("[{HOST}]:2222 {OLD}\n"), format!("[{HOST}]:2222 {OLD}\n{HOST} {NEW}\n")),
     ];
     for (before, after) in cases {

@@ -17,14 +17,14 @@ use super::target::SshTarget;
 /// The prefix of the status line that the wrapper prints before the probe's output.
 const STATUS_PREFIX: &str = "hacluster-probe ";
 const WRAPPER: &str = include_str!("probe.pl");
-/// The time by which the host's timeout for a probe exceeds the client's. The host's timeout
-/// matters only if the connection is lost silently, so that nothing else ends the probe.
+/// The extra time that the host allows a probe beyond the client's timeout. The host's timeout
+/// matters only if the connection is lost silently, when nothing else would end the probe.
 const GRACE: Duration = Duration::from_secs(2);
 
 /// A script that its author declares to be read-only.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProbeScript {
-    /// The language as the wrapper names it: `sh` or `perl`.
+    /// The script's language, as the wrapper `probe.pl` expects it: `sh` or `perl`.
     language: &'static str,
     body: String,
 }
@@ -86,7 +86,7 @@ impl Prober {
         Self { connection: ProberConnection::Open(connection), is_protected: true }
     }
 
-    /// Creates a protected prober that is connected only while a probe runs.
+    /// Creates a write-protected prober that is connected only while a probe runs.
     pub fn on_demand(target: SshTarget, dialer: &Dialer) -> Self {
         Self { connection: ProberConnection::OnDemand(Arc::new(target), dialer.clone()), is_protected: true }
     }
@@ -177,7 +177,8 @@ mod tests {
         assert!(wrapped.starts_with("@ARGV = (5, '', 'sh');\n"), "{wrapped}");
     }
 
-    /// The script is larger than a pipe buffer and contains the wrapper's own markers.
+    /// A script arrives unchanged even if it is larger than a pipe buffer and contains the probe
+    /// wrapper's own markers.
     #[tokio::test]
     async fn a_script_arrives_byte_for_byte() {
         let odd = "\r\n__END__\n$_ \\ é\n#hacluster-end\n";

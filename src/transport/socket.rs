@@ -49,7 +49,7 @@ impl LowLatencySocket {
     /// read.
     #[cfg(target_os = "linux")]
     fn acknowledge(&self) {
-        // The option is only an optimization, so errors are ignored.
+        // `TCP_QUICKACK` is only an optimization, so errors are ignored.
         let _ = socket2::SockRef::from(&self.0).set_tcp_quickack(true);
     }
 

@@ -35,13 +35,13 @@ pub(super) fn check_for_failure(node: &str, user: &str, output: &Output) -> Resu
 }
 
 fn diagnose(status: i32, stderr: &str) -> Option<MissingPrivilege> {
-    // Both the status and the message must match, so that a script's own failure is not mistaken
-    // for one of sudo.
+    // Both the exit status and the message must match, so that a script's own failure is not
+    // mistaken for a sudo failure.
     match status {
         126 if NOEXEC_MESSAGES.iter().any(|message| stderr.contains(message)) => {
             Some(MissingPrivilege::NoExec)
         }
-        // `env` cannot find sudo. Its message is in the host's language, so only the names are
+        // `env` cannot find sudo. The error message is localized, so only the program names are
         // matched.
         127 if stderr.lines().any(|line| line.contains("env: ") && line.contains("sudo")) => {
             Some(MissingPrivilege::SudoNotInstalled)

@@ -16,8 +16,8 @@ pub(crate) type ComposedBatch = (Vec<BatchStep>, BTreeMap<usize, usize>);
 /// The index of a resource, and the indices of its dependencies within the batch.
 type StepWithDependencies = (usize, Vec<usize>);
 
-/// Builds a batch in which files are written before units are started. A batch that must be
-/// confirmed under `guard` keeps its order.
+/// Builds a batch in which files are written before units are started. If `guard`, the id of a
+/// revert timer, is given, the steps keep their original order.
 pub(crate) fn ordered_batch(
     planner: &Planner<'_>,
     assessments: &BTreeMap<usize, Assessment>,
@@ -31,8 +31,8 @@ pub(crate) fn ordered_batch(
     compose_batch(resources, assessments, &files_first(graph, resources, steps), None)
 }
 
-/// Moves files, directories, certificates, users and groups ahead of units that they do not depend on.
-/// systemd then reloads once for all units; each reload takes 0.15 s.
+/// Moves files, directories, certificates, users and groups ahead of the units that they do not
+/// depend on. One `daemon-reload`, which takes 0.15 s, then covers all units.
 fn files_first(
     graph: &Graph,
     resources: &[Resource],
@@ -75,7 +75,8 @@ pub(crate) fn compose_batch(
         let requires: Vec<usize> = requires.iter().filter_map(|r| positions.get(r).copied()).collect();
         let mut position = batch.len();
         if let Some(package) = package_to_install(assessment) {
-            // A package that depends on the open transaction, or on a later step, starts a new one.
+            // A package starts a new install transaction if it depends on the transaction that is
+            // being built, or on a step after that transaction.
             let open = packages.take().filter(|(first, _)| requires.iter().all(|r| r < first));
             let (first, mut names) = open.unwrap_or((position, Vec::new()));
             names.push(package);

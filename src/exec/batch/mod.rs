@@ -20,8 +20,8 @@ pub(super) struct BatchStep {
     pub script: Script,
     /// The positions of the earlier steps in the batch that must have succeeded.
     pub requires: Vec<usize>,
-    /// The units that are marked as pending a restart or reload as soon as the step begins, each
-    /// with that action.
+    /// The units that this step marks as pending a restart or reload when it begins. Each pair is a
+    /// unit name and the pending action.
     pub pending_restarts: Vec<(String, &'static str)>,
 }
 
@@ -68,7 +68,8 @@ pub(super) fn batch_script(
              echo 'another hacluster run took over'; printf '%s over\\n' {nonce}; exit 1; fi\n"
         );
     }
-    // The next lock holder reads this file to find a batch that is still running.
+    // The batch describes itself in a file, so that the next lock holder can detect that the batch
+    // is still running.
     let line = serde_json::to_string(running).unwrap_or_default();
     let _ = writeln!(
         text,
@@ -110,8 +111,8 @@ fn success_condition(positions: &[usize]) -> String {
     positions.iter().map(|p| format!("[ \"$hac_{p}\" = 0 ] && ")).collect::<String>() + "true"
 }
 
-/// The number of bytes that must be free for a batch's output, without which the step results would
-/// be lost.
+/// The number of bytes that must be free in `/run` for a batch's output. Without that space, the
+/// step results would be lost.
 const OUTPUT_RESERVE_BYTES: usize = 64 << 10;
 
 const LAUNCH: &str = include_str!("launch.sh");
@@ -136,8 +137,8 @@ pub(super) fn launch_script(body: &str, unit: &str, seconds: u64) -> String {
 /// Returns the script that waits for `unit` after a reconnect and prints its output. The script
 /// fails if the unit left no output file.
 ///
-/// It also waits for the step lock, which a batch holds until it ends, so that it works on hosts
-/// without systemd.
+/// For hosts without systemd, the script also waits for the step lock, which a batch holds until it
+/// ends.
 pub(super) fn reattach_script(unit: &str) -> String {
     format!(
         "hac=/run/hacluster/{unit}\n[ -e \"$hac.out\" ] || exit 1\n\

@@ -84,8 +84,8 @@ impl BatchRunner<'_> {
         redact_text(&self.known_secrets.redact(text))
     }
 
-    /// Redacts the next line of a batch's output. A secret can span several lines, but never a
-    /// marker line, so a marker resets the redactor.
+    /// Redacts the next line of a batch's output. A secret can span several lines, but never one of
+    /// the marker lines that delimit steps, so a marker line resets the redactor.
     fn redact_line(&self, redactor: &mut Redactor, parser: &BatchOutputParser, line: &str) -> String {
         if parser.is_marker(line) {
             *redactor = Redactor::default();

@@ -11,7 +11,7 @@ pub(crate) struct StepResult {
     pub lines: Vec<String>,
     /// The root cause of a failure, if the step reported one.
     pub cause: Option<String>,
-    /// The time between the arrival of the step's begin and end markers.
+    /// The duration of the step, measured between the arrival of its begin and end marker lines.
     pub millis: u64,
 }
 
@@ -27,10 +27,10 @@ const SHOWN_LINES_AFTER_CAUSE: usize = 5;
 /// Returns the error message for a failed step: the root cause, if one was reported, and the end of
 /// the output.
 pub(crate) fn failure_message(result: Option<&StepResult>, status: Option<i32>) -> String {
-    let lines = result.map_or(&[][..], |receipt| &receipt.lines);
+    let lines = result.map_or(&[][..], |result| &result.lines);
     // Lines are truncated only after redaction, because a partial secret would not be recognized.
     let truncate = |line: &String| line.chars().take(SHOWN_WIDTH).collect::<String>();
-    let cause = result.and_then(|receipt| receipt.cause.as_ref());
+    let cause = result.and_then(|result| result.cause.as_ref());
     let shown = if cause.is_some() { SHOWN_LINES_AFTER_CAUSE } else { SHOWN_LINES };
     let last = lines[lines.len().saturating_sub(shown)..].iter();
     let lines = cause.into_iter().chain(last).map(truncate).collect::<Vec<_>>().join("\n");
@@ -41,8 +41,8 @@ pub(crate) fn failure_message(result: Option<&StepResult>, status: Option<i32>) 
     }
 }
 
-/// A line-by-line parser for the output of a batch. Lines that start with the nonce are markers
-/// from the batch script, and all others are step output.
+/// A line-by-line parser for the output of a batch. The batch script prints marker lines, which
+/// start with a random token (the nonce). All other lines are step output.
 #[derive(Debug)]
 pub(crate) struct BatchOutputParser {
     nonce: String,
@@ -63,7 +63,8 @@ pub(crate) enum BatchLine {
     Output(String),
     /// The step is waiting for a lock. Holds the lock's name and a description of its holder.
     Waiting(String, String),
-    /// The lock was released. Holds the lock's name and the wait in milliseconds.
+    /// The lock that the step was waiting for was released. Holds the lock's name and the time
+    /// waited, in milliseconds.
     Released(String, u64),
     /// The step reported its progress.
     Progress(String),
@@ -87,7 +88,7 @@ impl BatchOutputParser {
             result.status = Some(TIMED_OUT);
             result.lines.extend(self.waiting_for.take());
             result.lines.push(format!("the step timed out after {seconds} s, or the node went down"));
-            for result in self.results.iter_mut().filter(|receipt| receipt.status.is_none()) {
+            for result in self.results.iter_mut().filter(|result| result.status.is_none()) {
                 result.lines.push("an earlier step was interrupted".to_owned());
             }
         }
@@ -198,7 +199,8 @@ mod tests {
         assert_eq!(failure_message(parser.results.first(), None), "the step did not run");
     }
 
-    /// The cause may be buried under hundreds of later output lines.
+    /// A failure message starts with the root cause, which hundreds of later output lines could
+    /// otherwise hide.
     #[test]
     fn failure_message_starts_with_the_root_cause() {
         let mut parser = BatchOutputParser::new("N", 1);

@@ -41,7 +41,8 @@ pub(super) struct Schedule<'a> {
     unselected: BTreeSet<usize>,
     /// The groups that were already formed before the run.
     pub(super) formed_groups: Vec<GroupId>,
-    /// The gates that need no polling, because neither a member nor a later resource changes.
+    /// The gates that need no polling, because the run changes neither a member of the group nor a
+    /// resource that waits for the gate.
     idle_gates: BTreeSet<NodeIndex>,
     /// The nodes to skip because the corresponding step failed on another host, each with the id of
     /// that step.
@@ -53,7 +54,7 @@ pub(super) struct Schedule<'a> {
 }
 
 /// Returns whether the change must run on one host at a time. A `serial` step is exempt if it
-/// changes a unit's state, as a start does.
+/// changes a unit's state, for example by starting the unit.
 pub(crate) fn is_serial_change(step: &Resource, assessment: &Assessment) -> bool {
     step.confirm || (step.serial && assessment.change.new_value("state").is_none())
 }
@@ -99,8 +100,8 @@ impl<'a> Schedule<'a> {
         }
     }
 
-    /// Marks which of the deferred resources were merely unselected, and may therefore be in
-    /// working order. `initial_view` is the state of the cluster before the run.
+    /// Records which resources were deferred only because they are not selected. Such resources may
+    /// already be working. `initial_view` is the state of the cluster before the run.
     pub(super) fn with_unselected(mut self, unselected: BTreeSet<usize>, initial_view: &View) -> Self {
         let changes = |index: usize| self.tasks.get(&index).is_some_and(|task| task.has_change);
         self.idle_gates = self.graph.idle_gates(|index| changes(index) && !unselected.contains(&index));

@@ -23,7 +23,8 @@ impl Schedule<'_> {
         let resource = &self.resources[index];
         let group = resource.group.filter(|_| resource.rolling)?;
         if resource.guest {
-            // A guest only follows the group's order, and its first start interrupts nothing.
+            // A guest resource follows the rolling order of a group whose members another playbook
+            // creates. Its first start interrupts nothing, so it needs no ordering.
             let interrupts_service = self.tasks.get(&index).is_some_and(|task| task.interrupts_service);
             return (interrupts_service && group.is_formed(view)).then_some(group);
         }
@@ -131,7 +132,8 @@ impl Schedule<'_> {
             let mut requires = BTreeSet::new();
             let satisfied = self.graph.predecessors(*node).all(|(from, edge)| {
                 if let Some(inherited) = in_batch.get(&from) {
-                    // A soft edge only sets the order, which the script already preserves.
+                    // A soft dependency only sets the order of steps, which the batch script
+                    // already preserves.
                     requires.extend(inherited.iter().copied().filter(|_| !edge.is_soft));
                     return true;
                 }
@@ -146,8 +148,8 @@ impl Schedule<'_> {
                     let first = steps.first().map(|(first, _)| *first);
                     if self.can_join_batch(index, host, first, view) {
                         steps.push((index, requires.into_iter().collect()));
-                        // A limited or serial step is not followed by its dependents, so that other
-                        // hosts get their turn sooner.
+                        // The dependents of a serial step, or of a step with a named limit, go into
+                        // a later batch. Other hosts can then run the step sooner.
                         if self.named_limit(index).is_none() && !self.ends_batch(index) {
                             in_batch.insert(*node, [index].into());
                         }
@@ -176,7 +178,8 @@ impl Schedule<'_> {
     /// its facts depend on earlier steps or were unavailable.
     fn needs_reprobe(&self, index: usize) -> bool {
         let resource = &self.resources[index];
-        // The host of a run-once step may have changed since planning, so it is probed there.
+        // The host of a run-once step may have changed since planning, so the step is always probed
+        // again.
         resource.once.is_some()
             || resource.kind.manage().is_diff_deferred()
             || self.tasks.get(&index).is_some_and(|task| task.is_unknown)
@@ -225,8 +228,8 @@ impl Schedule<'_> {
                     .rolling_order(free.map(|index| host(index).clone()).collect(), view)
                     .into_iter()
                     .next()?;
-                // The leader also waits for members that are not ready yet. Departing members are
-                // excluded, because they wait for all remaining members, including the leader.
+                // The leader also waits for members whose steps are not ready yet. It does not wait
+                // for members that are being removed, because their removal waits for the leader.
                 let is_leaving = |index: &usize| matches!(self.resources[*index].kind, Kind::Gone(_));
                 let can_precede = |other: &String| *other != first && !group.waits_for_leader(other, view);
                 let others = || pending().filter(|(_, index)| can_precede(host(index)) && !is_leaving(index));
@@ -256,8 +259,8 @@ impl Schedule<'_> {
             .collect()
     }
 
-    /// Returns the work that starts a group's members, once every member is ready or has dropped
-    /// out.
+    /// Returns the work that starts a group's members, once the step of every member is ready or
+    /// can no longer run.
     pub(crate) fn next_formation(&self, view: &View) -> Option<Work> {
         GroupId::ALL.into_iter().find_map(|group| {
             if self.is_rolling || (group.is_formed(view) && !self.is_group_stopped(group, view)) {
@@ -303,8 +306,8 @@ impl Schedule<'_> {
     /// Returns whether a change that needs confirmation must wait, because a unit that it notifies
     /// cannot join the batch yet.
     ///
-    /// If the change were confirmed before the unit loaded it, a power failure in between would
-    /// activate an untested change with nothing to revert it.
+    /// The unit must load the change before the confirmation. Otherwise a power failure would
+    /// activate an untested change after its revert timer was cancelled.
     pub(crate) fn must_wait_for_notified_unit(&self, index: usize) -> bool {
         self.resources[index].confirm
             && self.resource_nodes().find(|(_, other)| *other == index).is_some_and(|(node, _)| {
@@ -313,8 +316,9 @@ impl Schedule<'_> {
             })
     }
 
-    /// Returns whether the step's dependents must go into a later batch. This holds for serial
-    /// steps, except those that need confirmation, whose units must follow in the same batch.
+    /// Returns whether the step's dependents must go into a later batch, which is the case for
+    /// serial steps. A step that needs confirmation is exempt, because the units that it notifies
+    /// must run in the same batch.
     pub(crate) fn ends_batch(&self, index: usize) -> bool {
         self.tasks.get(&index).is_some_and(|task| task.is_serial) && !self.resources[index].confirm
     }

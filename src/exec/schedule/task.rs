@@ -28,10 +28,10 @@ impl NodeState {
 pub(crate) enum Work {
     /// Ordinary changes on one host, each with the steps of the same batch that it requires.
     Batch { host: String, steps: Vec<(usize, Vec<usize>)> },
-    /// Resources that must be probed and assessed again first, because their facts depend on
+    /// Steps that must be probed and assessed again before they run, because their facts depend on
     /// earlier steps.
     Late { host: String, steps: Vec<usize> },
-    /// The joint start of a group's members on all hosts.
+    /// The coordinated start of a group's members on all hosts.
     Form { group: GroupId, steps: Vec<usize> },
     /// A change to one member of a formed group.
     Roll { group: GroupId, step: usize },

@@ -9,7 +9,8 @@ use crate::exec::event::{Event, Outcome};
 use crate::exec::{ApplyError, RunSummary};
 use crate::ledger::Ledger;
 
-/// Three files, one of which contains a secret, and a command that prints the secret.
+/// A playbook with three files, one of which contains a secret, and a command that prints the
+/// secret.
 pub(super) const STEPS: &str = r#"
 [[step]]
 name = "one"

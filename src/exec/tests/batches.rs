@@ -11,7 +11,8 @@ use crate::exec::event::Outcome;
 use crate::transport::Output;
 use crate::transport::fake::FakeConnection;
 
-/// This happens if `/run` is full, for example. The error output may contain secrets.
+/// A batch cannot start if `/run` is full, for example. Its error output may contain secrets and
+/// must be redacted.
 #[tokio::test]
 async fn batch_that_cannot_start_reports_a_redacted_error() {
     let mut lab = TestCluster::new(STEPS);
@@ -26,7 +27,7 @@ async fn batch_that_cannot_start_reports_a_redacted_error() {
     assert_eq!(failed, ["the step did not run: no room for (patroni.rest)"; 3], "{summary:?}");
 }
 
-/// The steps of a batch share the sum of their timeouts.
+/// The timeout of a batch is the sum of the timeouts of its steps.
 #[tokio::test]
 async fn timed_out_batch_is_stopped_and_shows_its_output() {
     let step = |name: &str| {
@@ -46,7 +47,7 @@ async fn timed_out_batch_is_stopped_and_shows_its_output() {
     assert_eq!(failed, [stopped, "the step did not run: an earlier step was interrupted"], "{summary:?}");
 }
 
-/// Another run has taken the lock in the meantime.
+/// A batch fails if another run has taken the host's lock since this run acquired it.
 #[tokio::test]
 async fn batch_with_a_stale_fencing_token_fails() {
     let lab = TestCluster::new(STEPS);

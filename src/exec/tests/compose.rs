@@ -94,7 +94,7 @@ fn install_script_pins_versions_and_holds_units() {
     }
 }
 
-/// The same unit may have no packages on another host, and is not held there.
+/// A unit is protected from restarts by package scripts only on the hosts where it has packages.
 #[test]
 fn unit_is_held_per_host_and_passed_to_the_revert_timer() {
     let mut cluster = TestModel::tiny(

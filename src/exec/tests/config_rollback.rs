@@ -42,7 +42,7 @@ fn connections(config: &Value) -> &Value {
 
 /// Returns the requests that restarted a PostgreSQL server, in order.
 fn restarts(state: &FakePatroniState) -> Vec<&str> {
-    state.requests.iter().map(String::as_str).filter(|asked| !asked.contains("PATCH")).collect()
+    state.requests.iter().map(String::as_str).filter(|request| !request.contains("PATCH")).collect()
 }
 
 async fn run(members: &FakePatroni, connections: u64) -> (TestCluster, RunSummary) {
@@ -65,7 +65,8 @@ async fn replicas_restart_before_the_switchover_and_the_change_is_committed() {
     assert_eq!(state.config["hacluster"], Value::Null, "nothing is left to prove");
 }
 
-/// The restart step fails, and the leader and the configuration end up unchanged.
+/// If a member does not start with new settings, its restart step fails. The leader and the
+/// configuration end up unchanged.
 #[tokio::test]
 async fn a_member_that_does_not_start_gets_its_old_settings_back() {
     let members = FakePatroni::start();
@@ -84,7 +85,8 @@ async fn a_member_that_does_not_start_gets_its_old_settings_back() {
     ));
 }
 
-/// A killed run left the change, and the next run wants a different value.
+/// A killed run left an unverified setting with which a member does not start. The next run rolls
+/// that setting back first.
 #[tokio::test]
 async fn unverified_change_of_an_earlier_run_is_rolled_back_first() {
     let members = FakePatroni::start();
@@ -102,7 +104,8 @@ async fn unverified_change_of_an_earlier_run_is_rolled_back_first() {
     assert!(lab.has_note("patroni: the members are healthy again"));
 }
 
-/// A member is still starting with the new settings, as after a power failure.
+/// An unverified change is kept if a member is merely slow to start with it, as after a power
+/// failure.
 #[tokio::test]
 async fn unverified_change_is_committed_once_members_become_healthy() {
     let members = FakePatroni::start();
@@ -118,7 +121,8 @@ async fn unverified_change_is_committed_once_members_become_healthy() {
     assert_eq!(members.state().config["hacluster"], Value::Null);
 }
 
-/// No previous value is recorded, so the inventory's value is the only available repair.
+/// Members are down and no previous setting is recorded, so the only possible repair is to apply
+/// the inventory's value.
 #[tokio::test]
 async fn repair_is_applied_first_if_members_are_down() {
     let members = FakePatroni::start();
@@ -132,7 +136,7 @@ async fn repair_is_applied_first_if_members_are_down() {
     ));
 }
 
-/// A repair respects the selection like any other change.
+/// A repair is not applied if its step is excluded from the run's selection.
 #[tokio::test]
 async fn unselected_repair_is_not_applied() {
     let members = FakePatroni::start();
@@ -147,7 +151,8 @@ async fn unselected_repair_is_not_applied() {
     assert_eq!(members.state().max_connections, [Some(100), None]);
 }
 
-/// The next run performs the restarts.
+/// A run that changes settings but excludes the restarts reports them as pending. The next run
+/// performs the restarts.
 #[tokio::test]
 async fn settings_with_pending_restarts_are_reported() {
     let members = FakePatroni::start();
@@ -162,7 +167,7 @@ async fn settings_with_pending_restarts_are_reported() {
     assert_eq!((state.max_connections, &state.config["hacluster"]), ([Some(200); 2], &Value::Null));
 }
 
-/// The dry run fails on the replica only.
+/// Settings are applied nowhere if their dry run fails on one member, in this test the replica.
 #[tokio::test]
 async fn settings_that_fail_one_dry_run_are_not_applied() {
     let members = FakePatroni::start();
@@ -186,7 +191,8 @@ async fn settings_that_fail_one_dry_run_are_not_applied() {
     assert_eq!((connections(&state.config), restarts(&state).len()), (&json!(100), 0));
 }
 
-/// An unverified change has a timeout of seconds, which is extended while WAL replay advances.
+/// Members have only seconds to become healthy with an unverified change, but the timeout is
+/// extended while WAL replay advances.
 #[tokio::test]
 async fn timeout_is_extended_while_a_member_catches_up() {
     let members = FakePatroni::start();
@@ -204,7 +210,7 @@ async fn timeout_is_extended_while_a_member_catches_up() {
     assert!(waited[0] + Duration::from_secs(1) < waited[1], "{waited:?}");
 }
 
-/// Every member must restart for the change, one after the other.
+/// A setting that restarts every member in turn is refused while any member is unhealthy.
 #[tokio::test]
 async fn settings_are_refused_while_a_member_is_unhealthy() {
     let members = FakePatroni::start();
@@ -218,7 +224,8 @@ async fn settings_are_refused_while_a_member_is_unhealthy() {
     }
 }
 
-/// The members become healthy without a repair, whatever their settings.
+/// Members that are still starting become healthy by themselves, so the run waits before it
+/// attempts a repair.
 #[tokio::test]
 async fn starting_members_get_time_before_a_repair() {
     let members = FakePatroni::start();
@@ -228,7 +235,8 @@ async fn starting_members_get_time_before_a_repair() {
     assert!(!lab.has_note("applied first"));
 }
 
-/// A replica cannot run with a lower value than its primary.
+/// The leader restarts first when `max_connections` is lowered, because a replica cannot run with a
+/// lower value than its primary.
 #[tokio::test]
 async fn leader_restarts_first_if_a_setting_is_lowered() {
     let members = FakePatroni::start();

@@ -51,8 +51,8 @@ after = ["before"]
 unit  = { name = "a", state = "started", on_change = "reload" }
 "#;
 
-/// A power failure between the confirmation and the unit's reload would otherwise leave an untested
-/// change in place.
+/// A change and the reload of its unit share a batch. Otherwise a power failure between the
+/// confirmation and the reload would leave an untested change in place.
 #[test]
 fn change_and_its_notified_unit_share_a_batch() {
     let notifying = TestModel::tiny(NOTIFYING_STEPS, None);
@@ -140,7 +140,7 @@ async fn change_is_kept_if_a_new_connection_confirms_it() {
 #[tokio::test]
 async fn locked_out_host_reverts_and_other_hosts_are_skipped() {
     let mut lab = TestCluster::new(STEPS);
-    // Either host may go first.
+    // The run may change either host first.
     refuse_confirmations(&mut lab, "n1", 4);
     refuse_confirmations(&mut lab, "n2", 4);
     let summary = lab.run().await.unwrap();

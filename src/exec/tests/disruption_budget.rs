@@ -1,5 +1,5 @@
-//! Tests that a disruptive step is refused if a group cannot spare the host, or if another member
-//! has become unhealthy during the run.
+//! Tests that a disruptive step is refused if a group cannot tolerate an outage of the host, or if
+//! another member has become unhealthy during the run.
 
 use super::fake_host::MEMBER_URL;
 use super::fake_patroni::FakePatroni;
@@ -46,7 +46,8 @@ async fn disruptive_step_waits_for_a_replica_to_resume_streaming() {
     assert!(failed(&run(&members, "", "serial = true").await).is_empty());
 }
 
-/// The members' responses may be incomplete while the group is unhealthy.
+/// A step that is assessed during the run waits for its group to recover, because the members'
+/// responses may be incomplete while the group is unhealthy.
 #[tokio::test]
 async fn late_step_waits_for_a_briefly_unhealthy_group() {
     let once = |name: &str, run: &str| {
@@ -60,7 +61,8 @@ async fn late_step_waits_for_a_briefly_unhealthy_group() {
     assert!(failed(&run(&FakePatroni::start(), &steps, "").await).is_empty());
 }
 
-/// This applies even to a change with a revert timer, which is otherwise exempt.
+/// Once another member has become unhealthy during the run, even a change with a revert timer is
+/// refused.
 #[tokio::test]
 async fn no_host_is_disrupted_after_another_member_became_unhealthy() {
     let break_replica = format!(

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use super::test_cluster::TestCluster;
 use crate::exec::event::Event;
 
-/// A download whose URL has no server. The hash is that of 1 MiB of the letter `n`.
+/// The fields of a download step whose URL has no server. The hash matches 1 MiB of the letter `n`.
 const FILE: &str = "url = \"http://127.0.0.1:9/tool\", sha256 = \"2eafc5e2cc78bdce969ff131bde15e93be3724d281e41722c0f9af10c80f1933\", size = 1048576";
 
 #[tokio::test]

@@ -93,7 +93,7 @@ fn unreachable_host_does_not_block_other_hosts() {
     }
 }
 
-/// Returns the lab model during a rotation of the cluster's internal passwords.
+/// Returns the model of the lab inventory during a rotation of the cluster's internal passwords.
 fn rotating_model() -> TestModel {
     let mut files = crate::builtin::playbooks();
     for (name, source) in &mut files {
@@ -140,8 +140,8 @@ fn gate_is_deferred_if_all_members_are_deferred() {
     assert!(outcomes.iter().all(|deferred| *deferred), "{:?}", sim.outcomes);
 }
 
-/// A step behind the gate names the member that failed or, if no member was attempted, the reason
-/// for the deferral.
+/// A step that is blocked by a gate names the member that failed. If no member step ran, it gives
+/// the reason why they were deferred.
 #[test]
 fn gate_blames_a_failed_member_before_unreachable_ones() {
     let cluster = TestModel::lab();

@@ -27,13 +27,14 @@ pub(super) const MEMBER_URL: &str = "http://member.test";
 
 /// Creates a fake host whose scripts run in `dir`.
 pub(super) fn fake_host(name: &str, dir: PathBuf) -> FakeConnection {
-    for (_, subdir) in PATH_REWRITES.iter().filter(|(_, folder)| *folder != "none") {
+    for (_, subdir) in PATH_REWRITES.iter().filter(|(_, subdir)| *subdir != "none") {
         fs::create_dir_all(dir.join(subdir)).unwrap();
     }
     install_stubs(&dir);
     let here = dir.clone();
     let fake = FakeConnection::new(name).hold_locally(move |script| {
-        // The upload receiver is the only long-lived script that reads more than heartbeats.
+        // Only the upload receiver runs in a real shell, because the other long-lived scripts read
+        // nothing but heartbeats.
         script.contains("iflag=fullblock").then(|| rewrite_paths(script, &here))
     });
     with_shell_fallback(fake, dir)
@@ -62,7 +63,7 @@ fn rewrite_paths(script: &str, dir: &Path) -> String {
     PATH_REWRITES.iter().fold(script.replace("PATH=/usr/", &path).replace(MEMBER_URL, &member), rewrite)
 }
 
-/// Makes `fake` run every script in a shell that none of its earlier rules handles.
+/// Makes `fake` use a real shell for every script that none of its earlier rules handles.
 pub(super) fn with_shell_fallback(fake: FakeConnection, dir: PathBuf) -> FakeConnection {
     fake.on_script(move |script| Some(run_in_shell(script, &dir)))
 }

@@ -87,7 +87,7 @@ impl FakePatroni {
         reader.read_exact(&mut body).unwrap();
         let (status, response) = self.state().respond(at, line.trim_end_matches(" HTTP/1.1\r\n"), &body);
         let length = response.len();
-        // The client may have disconnected.
+        // Write errors are ignored because the client may have disconnected.
         let _ = write!(
             call,
             "HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{response}"
@@ -119,8 +119,8 @@ impl FakePatroniState {
                 ("200 OK", self.config.to_string())
             }
             "POST /restart" => self.restart(at),
-            // This endpoint and the next exist only for tests. This one stops the other member from
-            // streaming.
+            // `/apart` and `/dozes` exist only for tests. `/apart` stops the other member from
+            // streaming, and `/dozes` makes both members report `starting` for five queries.
             "POST /apart" => {
                 self.not_streaming[1 - at] = true;
                 ("200 OK", String::new())

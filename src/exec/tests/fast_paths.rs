@@ -74,7 +74,8 @@ async fn first_apply_probes_each_host_once_after_its_batch() {
     assert_eq!(lab.plan().await.changes().count(), 0);
 }
 
-/// The result of the check may change when the other hosts finish.
+/// A host with a guard command such as `unless` is probed again at the end of the run, because the
+/// guard's result may change when the other hosts finish.
 #[tokio::test]
 async fn host_with_a_check_is_probed_again_at_the_end() {
     let check =

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::test_cluster::TestCluster;
 
-/// A gate can take minutes and changes nothing on the hosts.
+/// After Ctrl-C, a run does not wait for a gate, which can take minutes and changes nothing on the
+/// hosts.
 #[tokio::test]
 async fn interrupted_run_does_not_wait_for_a_gate() {
     let step =
@@ -15,8 +16,8 @@ async fn interrupted_run_does_not_wait_for_a_gate() {
     assert!(summary.interrupted && summary.changed == 2, "{summary:?}");
 }
 
-/// A member's timeout is several minutes. The member has been started, and the next run checks its
-/// health.
+/// After Ctrl-C, a run does not wait for a started member to become healthy, which can take
+/// minutes. The next run checks the member's health.
 #[tokio::test]
 async fn interrupted_run_does_not_wait_for_a_member() {
     let lab = TestCluster::new(
@@ -28,7 +29,8 @@ async fn interrupted_run_does_not_wait_for_a_member() {
     assert!(lab.path("n1", "units/member.service").exists());
 }
 
-/// systemd reports the unit as active although its process keeps exiting.
+/// A gate detects a crash loop even though systemd reports the unit as active while its process
+/// keeps exiting.
 #[tokio::test]
 async fn gate_fails_on_a_crash_loop_and_shows_the_log_line() {
     let lab = TestCluster::new(

@@ -44,7 +44,8 @@ async fn leader_switches_over_before_a_restart_but_not_a_reload() {
     }
 }
 
-/// Patroni is paused, so no member can safely be restarted.
+/// Patroni is paused in this test, so the wait until a member can safely be restarted never
+/// succeeds.
 #[tokio::test]
 async fn safety_wait_is_skipped_without_a_change_and_otherwise_times_out() {
     let members = FakePatroni::start();
@@ -58,7 +59,8 @@ async fn safety_wait_is_skipped_without_a_change_and_otherwise_times_out() {
     assert!(matches!(&outcomes[..], [(_, Outcome::Failed { .. })]), "{outcomes:?}");
 }
 
-/// Only the units of members are queried, and only for the time since the wait began.
+/// Service logs are queried only for the units of group members, and only for the time since the
+/// health check began.
 #[tokio::test]
 async fn service_logs_are_queried_periodically_and_on_timeout() {
     let lab = patroni_cluster(&FakePatroni::start(), "restart");

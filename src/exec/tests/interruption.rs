@@ -14,8 +14,8 @@ use crate::exec::event::Event;
 use crate::ledger::Ledger;
 use crate::transport::fake::FakeConnection;
 
-/// The index of the first batch among a run's calls to a host. It follows the lock, the probe and
-/// the ledger claim.
+/// The index of the first batch among a run's calls to a host. The calls before it take the lock,
+/// probe the host and record ownership in the ledger.
 const FIRST_BATCH_CALL: usize = 3;
 
 #[tokio::test]
@@ -163,7 +163,7 @@ async fn first_ctrl_c_waits_for_running_batches() {
     assert_eq!(ledger_ids(&lab, "n1").len(), 3);
 }
 
-/// Two steps with a timeout of 20 s each leave just under 40 s.
+/// The countdown starts just under 40 s, because two steps with a timeout of 20 s each are running.
 #[tokio::test]
 async fn countdown_after_ctrl_c_shows_hosts_and_remaining_time() {
     let step = |name: &str| {
@@ -223,7 +223,7 @@ async fn recent_facts_are_not_probed_again_under_the_lock() {
     let (_sender, stops) = unbounded_channel();
     let summary = apply.run_until(stops).await.unwrap();
     assert_eq!(summary.changed, 8, "{summary:?}");
-    // The first batch directly follows the lock and the ledger claim, without another probe.
+    // The first batch directly follows the lock and the first ledger write, without another probe.
     assert!(lab.fakes["n1"].calls()[FIRST_BATCH_CALL - 1].contains("hacluster-"));
 }
 

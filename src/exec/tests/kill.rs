@@ -32,8 +32,8 @@ after = ["word"]
 command = { name = "all", run = "cat ROOT/one >>ROOT/all", creates = "ROOT/all" }
 "#;
 
-/// Applies the plan, and retries once if it was stale. A batch left by a killed run can finish
-/// between the probe and the lock.
+/// Applies the plan, and retries once if the plan was stale. That happens when a batch left by a
+/// killed run finishes between the probe and the lock.
 fn run(lab: &TestCluster) -> RunSummary {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     match runtime.block_on(lab.run()) {
@@ -68,7 +68,8 @@ fn kill_and_recover(point: usize, expected: &BTreeMap<String, String>) -> bool {
     let lab = Arc::new(TestCluster::new(STEPS));
     let (sender, receiver) = channel();
     let victim = Arc::clone(&lab);
-    // At the kill point the thread blocks forever, and it holds no lock on the hosts.
+    // The thread simulates the killed process: it blocks forever at the kill point, and holds no
+    // lock on the hosts.
     thread::spawn(move || {
         kill::at_point(point, sender.clone());
         run(&victim);

@@ -101,8 +101,8 @@ fn lock_waits_for_a_running_batch_and_keeps_its_output() {
     next.disconnect();
 }
 
-/// The files of a killed run may contain passwords. This includes the file names that older
-/// versions used.
+/// Taking the lock removes the files of a killed run, which may contain passwords. Files with the
+/// names that older versions used are removed too.
 #[test]
 fn taking_the_lock_removes_files_of_a_killed_run() {
     let host = host();
@@ -199,7 +199,8 @@ async fn acquire_with_responses(
     (lock, calls.load(Relaxed))
 }
 
-/// Retries matter because two runs that start at the same moment both release their locks.
+/// Locking is retried because two runs that start at the same moment can both fail and release
+/// their locks.
 #[tokio::test]
 async fn lock_is_tried_three_times_before_reporting_the_holder() {
     let (lock, calls) = acquire_with_responses(&["busy 1 eve\n", "busy 1 eve\n", "held 7\n"]).await;
@@ -236,7 +237,8 @@ async fn count_probes(change: impl Fn(&TestCluster, &mut Apply<'_>)) -> usize {
     lab.fakes["n1"].calls().iter().filter(|script| script.contains("sub identity")).count()
 }
 
-/// This is `apply --auto-approve` directly after planning, with no other run in between.
+/// The second probe is skipped only for `apply --auto-approve` directly after planning, with no
+/// other run in between.
 #[tokio::test]
 async fn probe_under_the_lock_is_skipped_only_for_recent_approved_facts() {
     let once = count_probes(|_, _| {}).await;

@@ -114,7 +114,7 @@ impl TestModel {
         Self::with_secrets(secrets(), inventory, playbooks, templates)
     }
 
-    /// Like `new`, but with the given secrets, so that two models render identical files.
+    /// Builds a model with the given secrets, so that two models can render identical files.
     pub(super) fn with_secrets(
         secrets: Arc<Secrets>,
         inventory: &str,

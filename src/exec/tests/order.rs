@@ -85,7 +85,8 @@ fn patroni_starts_after_etcd_accounts_and_before_keepalived() {
     }
 }
 
-/// keepalived follows Patroni's order, but this inventory has no Patroni.
+/// keepalived follows the Patroni group's rolling order, but this inventory has no Patroni members,
+/// so the group gets no gate.
 #[test]
 fn group_without_members_has_no_gate() {
     let text = include_str!("../../../inventories/lab-k3s.toml");
@@ -98,7 +99,8 @@ fn group_without_members_has_no_gate() {
     assert_eq!(gates.collect::<Vec<_>>(), [GroupId::K3S]);
 }
 
-/// On any other host the step could only wait, which would also block the gate.
+/// A step that must run on the leader is deferred if the leader is unreachable. On any other host
+/// it could only wait, and would block the gate.
 #[test]
 fn leader_step_is_deferred_if_the_leader_is_unreachable() {
     let cluster = TestModel::lab();

@@ -31,7 +31,7 @@ name = "other"
 file = { path = "ROOT/other", content = "o\n", OWN }
 "#;
 
-/// Only the last step of `STEPS`, under a different name.
+/// A playbook that contains only the last step of `STEPS`, under a different name.
 const REDUCED_STEPS: &str = r#"
 [[step]]
 name = "called otherwise"
@@ -84,7 +84,8 @@ async fn orphans_are_removed_and_data_is_kept_until_destroy_is_allowed() {
     assert_eq!(owned_ids(&lab, "n1"), ["file:/other"]);
 }
 
-/// The host's other pending changes are neither applied with the removal nor block it.
+/// When only a removal is selected, the host's other pending changes are not applied and do not
+/// block the removal.
 #[tokio::test]
 async fn removal_can_be_selected_alone() {
     let mut lab = TestCluster::new(STEPS);

@@ -36,7 +36,8 @@ async fn ledger_stores_the_inventory_only_if_the_host_converged() {
     }
 }
 
-/// A different host may be the leader in the next run.
+/// A run-once step is recorded on every host where it may run, because a different host may be the
+/// leader in the next run.
 #[tokio::test]
 async fn run_once_step_is_recorded_on_every_eligible_host() {
     let step = |name: &str| {
@@ -53,7 +54,7 @@ async fn run_once_step_is_recorded_on_every_eligible_host() {
     assert_eq!(ledger_ids(&lab, "n2"), ["cluster/command:both"]);
 }
 
-/// Syncing `/dev/null` fails, as it would on a broken local disk.
+/// The test syncs the journal to `/dev/null`, which fails as a faulty local disk would.
 #[tokio::test]
 async fn journal_sync_failure_is_reported() {
     let lab = TestCluster::new(STEPS);

@@ -47,8 +47,8 @@ fn the_leaders_host_is_last_whatever_is_ready_first() {
     }
 }
 
-/// This holds even if the member's host is slower than the others, or if the member is the leader,
-/// which it can remain with a full disk.
+/// An unhealthy member is changed first even if its host is slower than the others, or if it is the
+/// leader. A member with a full disk can remain the leader.
 #[test]
 fn unhealthy_member_is_changed_first() {
     for seed in 1..32 {
@@ -191,7 +191,8 @@ fn leader_step_runs_on_the_current_leader() {
     assert_eq!(host, Some("node3"));
 }
 
-/// The objects are probed again where they will be applied, because the leader may have changed.
+/// PostgreSQL objects are probed again on the host where they will be applied, because the leader
+/// may have changed since planning.
 #[test]
 fn postgres_objects_are_applied_on_the_current_leader() {
     let more = "[[postgres.database]]\nname = \"shop\"\nowner = \"app\"\nextensions = [\"pg_trgm\"]\n[[postgres.user]]\nname = \"app\"\n";

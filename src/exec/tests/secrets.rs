@@ -1,5 +1,5 @@
-//! Tests of the generation of secrets that ledgers record, and of the refusal to apply older
-//! secrets.
+//! Tests that ledgers record the generation (version) of the secrets, and that a run refuses to
+//! apply an older generation.
 
 use std::fs;
 use std::process::Command;
@@ -25,7 +25,7 @@ fn rotate_secrets(lab: &mut TestCluster) -> Secrets {
 async fn ledger_records_the_generation_and_is_not_rewritten_without_changes() {
     let mut lab = TestCluster::new(STEPS);
     lab.run().await.unwrap();
-    // No generation is recorded until the first rotation.
+    // Ledgers record no secrets generation until the secrets are first rotated.
     assert_eq!(recorded_generation(&lab, "n1"), None);
     assert!(!lab.read("n1", "state/ledger.json").unwrap().contains("secrets"));
     rotate_secrets(&mut lab);
@@ -47,12 +47,14 @@ async fn ledger_records_the_generation_and_is_not_rewritten_without_changes() {
     assert_eq!((writes(&lab), recorded_generation(&lab, "n1")), (before, newest));
 }
 
-/// An interrupted run may already have delivered some of the new secrets.
+/// The secrets generation is recorded before the first change, because an interrupted run may
+/// already have delivered some of the new secrets.
 #[tokio::test]
 async fn generation_is_recorded_before_the_first_change() {
     let mut lab = TestCluster::new(STEPS);
     rotate_secrets(&mut lab);
-    // The connection is lost permanently after the lock, the probe and the ledger claim.
+    // The connection is lost permanently after three calls: the lock, the probe and the first
+    // ledger write.
     lab.configure_host("n1", |fake| fake.disconnect_at(3));
     lab.run().await.unwrap();
     assert_eq!(lab.read("n1", "root/one"), None);
@@ -79,7 +81,8 @@ async fn outdated_secrets_are_refused_under_the_lock() {
     assert_eq!((lab.journal().as_str(), lab.read("n1", "root/one")), ("", None));
 }
 
-/// Ledger formats up to version 2 contain the key, and so do their backup copies.
+/// The ledger's hashing key must remain only in its own file. Ledger formats up to version 2
+/// contain the key, and so do their backup copies.
 #[tokio::test]
 async fn ledger_key_is_stored_only_in_its_own_file() {
     let lab = TestCluster::new(STEPS);
@@ -95,7 +98,7 @@ async fn ledger_key_is_stored_only_in_its_own_file() {
     let files_with_key =
         Command::new("grep").args(["-rl", key]).arg(lab.path("n1", "state")).output().unwrap();
     assert_eq!(String::from_utf8(files_with_key.stdout).unwrap().trim(), key_path.to_str().unwrap());
-    // Hashes that were made with the key still match.
+    // Hashes that were made with the ledger's key still match.
     let observed = lab.observe().await;
     let ledger = observed.ledger("n1").unwrap();
     let plan = lab.plan().await;

@@ -176,8 +176,8 @@ fn gate_depends_on_its_members_until_the_group_is_formed() {
     assert_eq!(members(&view), 0);
 }
 
-/// Unselected members must not defer the gate, because that would also defer the selected steps
-/// behind it.
+/// A gate is polled even if its members are not selected. Deferring the gate would also defer the
+/// selected steps that wait for it.
 #[test]
 fn gate_is_polled_even_if_its_members_are_unselected() {
     let cluster = TestModel::lab();

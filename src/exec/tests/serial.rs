@@ -86,7 +86,8 @@ fn outcomes_of(work: &Work, outcome: &Outcome) -> Vec<(usize, Outcome)> {
     steps_of(work).into_iter().map(|step| (step, outcome.clone())).collect()
 }
 
-/// The rule applies whether or not a group is formed.
+/// A serial step blocks only the serial steps of its own playbook, whether or not a group is
+/// formed.
 #[test]
 fn serial_step_blocks_only_serial_steps_of_its_playbook() {
     let cluster = model_of(&[BASE, OTHER]);
@@ -135,7 +136,8 @@ fn failed_serial_step_is_skipped_on_other_hosts() {
     assert_eq!(start_next_work(&cluster, &mut schedule, &view).1, "n2/w n2/y");
 }
 
-/// The changes are a member's file and a step that depends on the member's group.
+/// A change to a member's file and a step that waits for the member's group go into separate
+/// batches.
 #[test]
 fn batch_does_not_cross_a_gate() {
     let members =
@@ -181,7 +183,8 @@ fn failed_gate_outcomes() -> Vec<(usize, Outcome)> {
     vec![(0, Outcome::Failed { why: "no".to_owned() })]
 }
 
-/// An example is a replica that can lower a setting only after its leader has.
+/// A rolling step that returns no outcome is scheduled again. For example, a replica can lower a
+/// setting only after its leader has restarted.
 #[test]
 fn rolling_step_without_an_outcome_is_requeued() {
     let cluster = TestModel::lab();

@@ -1,5 +1,5 @@
-//! Runs `shellcheck` on the scripts that the executor wraps around steps. The scripts of the steps
-//! themselves are checked by the resource cases.
+//! Runs `shellcheck` on the scripts that the executor wraps around steps. The tests of each
+//! resource kind check the scripts of the steps themselves.
 
 use std::fs;
 use std::process::Command;
@@ -38,8 +38,9 @@ fn generated_scripts() -> Vec<String> {
     ]
 }
 
-/// The checks that are disabled, as for the resource cases: shared functions that a script does not
-/// call (2317), a `$` in single quotes (2016), and a `\` before a closing quote (1003).
+/// The disabled `shellcheck` rules: shared functions that a script does not call (2317), a `$` in
+/// single quotes (2016), and a `\` before a closing quote (1003). The tests of the resource kinds
+/// disable the same rules.
 const EXCLUDED_CHECKS: &str = "SC1003,SC2016,SC2317";
 
 #[test]

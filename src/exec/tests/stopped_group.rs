@@ -12,8 +12,8 @@ use crate::group::GroupId;
 use crate::plan::Assessment;
 use crate::resource::Kind;
 
-/// All members were stopped, or their units were removed and added again. No member can become
-/// healthy alone.
+/// The members of a stopped group start together, because no member can become healthy alone. A
+/// group is stopped if all members were stopped, or if their units were removed and added again.
 #[test]
 fn members_of_a_stopped_group_start_together() {
     let cluster = TestModel::lab();
@@ -45,8 +45,8 @@ fn members_of_a_stopped_group_start_together() {
     }
 }
 
-/// Returns whether etcd counts as stopped if all of its members are off and `change` then adjusts
-/// the tasks.
+/// Returns whether etcd counts as a stopped group. The tasks initially start every member, and
+/// `change` can adjust them.
 fn is_etcd_stopped(formed: bool, change: impl Fn(&mut BTreeMap<usize, Task>)) -> bool {
     let cluster = TestModel::lab();
     let mut tasks = all_changing_tasks(cluster);
@@ -81,7 +81,7 @@ fn group_is_not_stopped_if_a_member_runs_or_has_other_changes() {
     assert!(is_etcd_stopped(true, |tasks| drop(tasks.remove(&unit(tasks)))), "its host is unknown");
 }
 
-/// The other members are healthy.
+/// One stopped member is started by a rolling step if the other members are healthy.
 #[test]
 fn single_stopped_member_is_a_rolling_step() {
     let cluster = TestModel::lab();

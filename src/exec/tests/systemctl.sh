@@ -2,12 +2,12 @@
 # A systemctl stub for a fake host. A unit is active if ../units contains a file with its name.
 units=${0%/*}/../units
 
-# state UNIT
+# Prints whether a unit is active or inactive. Usage: state UNIT
 state() {
     if [ -e "$units/$1" ]; then echo active; else echo inactive; fi
 }
 
-# show -p PROPERTIES [--value] [--] UNIT...
+# Implements `systemctl show`. Usage: show -p PROPERTIES [--value] [--] UNIT...
 show() {
     wanted=$2 value=
     shift 2
@@ -20,7 +20,7 @@ show() {
     done
 }
 
-# tell UNIT
+# Prints the requested properties of one unit. Usage: tell UNIT
 tell() {
     case $value in
     ActiveState) state "$1" ;;

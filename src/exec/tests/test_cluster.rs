@@ -26,8 +26,8 @@ use crate::transport::{Connection, Prober};
 
 /// An event sink that records all events and can simulate Ctrl-C.
 ///
-/// The fields are the events, one sender for each Ctrl-C to send, and the text of the wait that
-/// triggers them.
+/// The fields are the recorded events, one sender for each Ctrl-C to send, and the text that a
+/// `Waiting` event must contain to trigger Ctrl-C.
 #[derive(Default)]
 pub(super) struct EventRecorder(
     pub(super) Mutex<Vec<Event>>,
@@ -36,8 +36,8 @@ pub(super) struct EventRecorder(
 );
 
 impl EventSink for EventRecorder {
-    /// Records `event`. Sends the pending stop signals at the first wait that matches the trigger
-    /// text or, if that text is empty, at the first batch.
+    /// Records `event`, and sends the pending stop signals at the first `Waiting` event that
+    /// matches the trigger text. If the trigger text is empty, the first batch triggers them.
     fn event(&self, event: Event) {
         let wait = *self.2.lock().unwrap();
         let is_trigger = match &event {

@@ -65,7 +65,7 @@ fn add_live_settings(cluster: &TestModel, observed: &mut ObservedState) {
     }
 }
 
-/// Marks all packages as installed and all units as started some time after that.
+/// Marks all packages as installed, and all units as started after the installation.
 fn mark_running(facts: &mut Facts, own: serde_json::Value) {
     facts.identity.time = NOW;
     for fact in facts.packages.values_mut() {
@@ -88,7 +88,8 @@ fn mark_running(facts: &mut Facts, own: serde_json::Value) {
     }
 }
 
-/// Counts the resources that would restart for an update, by id without the host.
+/// Counts the resources that a package update would restart. The keys are resource ids without the
+/// host prefix.
 fn restarts(plan: &Plan) -> BTreeMap<String, usize> {
     let mut found = BTreeMap::new();
     let update = |field: &FieldChange| field.to.contains("/package:") || field.from.contains(": ");

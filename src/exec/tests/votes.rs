@@ -28,7 +28,8 @@ fn elect(etcd: &mut EtcdView, gone: &[String]) {
     }
 }
 
-/// Tracks the members that the run has taken down, and the steps after which a member stays down.
+/// Tracks the members that the simulated run has taken down, and the steps after which a member
+/// does not recover.
 #[derive(Default)]
 pub(super) struct VoteTracker {
     initial_view: View,
@@ -106,7 +107,8 @@ impl VoteTracker {
         steps.into_iter().filter(|step| self.breaking_steps.contains(step)).collect()
     }
 
-    /// Brings the interrupted members back up, unless one of the steps is a breaking step.
+    /// Brings the interrupted members back up, unless one of the steps is set to leave its member
+    /// down.
     fn bring_up(&mut self, cluster: &TestModel, view: &mut View, outcomes: &[(usize, Outcome)]) {
         for (step, outcome) in outcomes {
             let group = match cluster.resources[*step].kind {
@@ -170,8 +172,8 @@ impl Simulation<'_> {
 /// The name of a member whose host was removed from the inventory.
 const REMOVED_MEMBER: &str = "left";
 
-/// The numbers and roles of additional nodes. Some are only K3s agents, with or without a database.
-/// The number of votes is always odd.
+/// The cluster variants to test, each as a number of additional nodes and their roles. Some nodes
+/// are only K3s agents, with or without a database. The number of votes is always odd.
 const EXTRA_NODES: [(usize, &str); 5] = [
     (0, ""),
     (1, "roles = [\"k3s_agent\", \"-etcd\", \"-postgres\", \"-patroni\"]\n"),
@@ -193,8 +195,8 @@ fn model_with_extra_nodes((more, roles): (usize, &str)) -> TestModel {
     TestModel::new(&text, &playbook::built_in().unwrap(), None)
 }
 
-/// Randomly leaves `group` intact, or makes one member be down, not yet joined, or removed from the
-/// inventory.
+/// Randomly leaves `group` intact or alters one member, which is then down, not yet joined, or
+/// removed from the inventory.
 fn perturb_group(sim: &mut Simulation<'_>, group: GroupId) {
     let kind = sim.rng.below(4);
     let etcd = etcd(&mut sim.view, group);

@@ -40,7 +40,8 @@ fn no_plan_disrupts_two_hosts_at_once() {
     assert!(rolled.iter().all(|count| *count > 100), "{rolled:?}");
 }
 
-/// This must hold even while other work keeps the leader's host busy.
+/// The leader restarts first for a lowered setting, even while other work keeps the leader's host
+/// busy.
 #[test]
 fn leader_restarts_first_for_a_lowered_setting() {
     let cluster = three_group_model();

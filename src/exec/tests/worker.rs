@@ -105,7 +105,8 @@ async fn a_first_start_of_voters_needs_a_majority() {
     let skipped = |index: &usize| (*index, Outcome::Skipped { because: because.to_owned() });
     let refused: Vec<_> = etcd[..2].iter().map(skipped).collect();
     assert_eq!(worker.form_group(GroupId::ETCD, &etcd[..2]).await, refused);
-    // Both calls pass the majority check. They return nothing because the steps have no assessment.
+    // Both `form_group` calls pass the majority check. They return no outcomes because the steps
+    // have no assessment.
     assert_eq!(worker.form_group(GroupId::ETCD, &etcd[..3]).await, []);
     assert_eq!(worker.form_group(GroupId::PATRONI, &patroni[..1]).await, []);
 }
@@ -166,7 +167,7 @@ fn handover_script_addresses_the_leader() {
     }
 }
 
-/// The update may be faulty.
+/// A package update runs on one host at a time because the new version may be faulty.
 #[test]
 fn a_package_is_updated_on_one_host_at_a_time() {
     let dir = tempfile::tempdir().unwrap();
@@ -185,7 +186,8 @@ fn only_hosts_with_members_are_polled_for_group_health() {
     assert!(group_needs(&TestModel::tiny(plans::STEPS, None).resources).is_empty());
 }
 
-/// Otherwise every waiter would probe all members of the group separately.
+/// Tasks that wait for the same group share one poll. Otherwise each task would probe all members
+/// separately.
 #[tokio::test]
 async fn concurrent_waiters_share_a_poll_and_use_it_only_once() {
     let worker = offline_worker(TestModel::lab(), View::default());
@@ -195,7 +197,7 @@ async fn concurrent_waiters_share_a_poll_and_use_it_only_once() {
     assert!(worker.poll_groups_after(one).await > one);
 }
 
-/// A poll made since the last change is reused, and an earlier poll is not.
+/// A gate reuses a health poll that was made after the last change, but not an earlier poll.
 #[tokio::test]
 async fn gate_requires_two_polls_after_the_last_change() {
     let worker = offline_worker(TestModel::lab(), View::default());
@@ -216,8 +218,8 @@ async fn gate_requires_two_polls_after_the_last_change() {
     }
 }
 
-/// This reduces the load on hosts with starting members. The poll that passes the gate still covers
-/// all groups.
+/// Polling only the unhealthy group reduces the load on hosts with starting members. The final
+/// poll, which lets the gate pass, still covers all groups.
 #[tokio::test]
 async fn unhealthy_group_is_polled_alone() {
     let worker = offline_worker(TestModel::lab(), View::default());

@@ -1,10 +1,10 @@
-//! The work that depends on the state of a group: late steps, the start of members, gates and rolling
-//! changes.
+//! The work that depends on the state of a group: late steps (which are assessed only after earlier
+//! changes), the start of members, gates and rolling changes.
 //!
-//! To change a member of a formed group, the worker waits until the group can tolerate the change, moves
-//! leadership elsewhere, applies the change and waits until the member is healthy again. Before any other
-//! disruptive step, it checks that every group can tolerate a brief outage of the host. Each decision is
-//! based on a probe made immediately before it.
+//! To change a member of a formed group, the worker waits until the group can tolerate the change,
+//! moves leadership elsewhere, applies the change and waits until the member is healthy again.
+//! Before any other disruptive step, it checks that every group can tolerate a brief outage of the
+//! host. Each decision is based on a probe made immediately before it.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
@@ -34,7 +34,7 @@ use crate::resource::{Change, Kind, Script};
 /// The time that a newly started service has to respond before it is considered faulty.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
 
-/// The number of seconds to wait for a group to be able to spare a member.
+/// The number of seconds to wait until a group can tolerate the loss of a member.
 pub(crate) const SAFETY_WAIT_SECONDS: u64 = if cfg!(test) { 3 } else { 60 };
 
 impl Worker<'_> {
@@ -59,8 +59,8 @@ impl Worker<'_> {
         outcomes
     }
 
-    /// Returns the host on which a late step must run, or its final outcome if it need not or
-    /// cannot run.
+    /// Returns the host on which to run a step whose facts depend on earlier changes. Returns the
+    /// step's final outcome instead if the step has nothing to do or cannot run.
     async fn prepare_late_step(&self, host: &str, index: usize) -> Result<String, Outcome> {
         let (chosen, assessment) = self.assess_late_step(host, index).await?;
         match assessment.change.clone() {
@@ -77,8 +77,9 @@ impl Worker<'_> {
         }
     }
 
-    /// Returns the host and the assessment of a late step. Retries for up to `RESPONSE_TIMEOUT`,
-    /// because a service that has just started may not respond yet.
+    /// Assesses a step whose facts depend on earlier changes, and returns its host and assessment.
+    /// Retries for up to `RESPONSE_TIMEOUT`, because a service that has just started may not
+    /// respond yet.
     async fn assess_late_step(&self, host: &str, index: usize) -> Result<(String, Assessment), Outcome> {
         let resource = &self.planner.resources[index];
         let (began, mut probed_host) = (Instant::now(), Some(host.to_owned()));
@@ -148,9 +149,9 @@ impl Worker<'_> {
         outcomes
     }
 
-    /// Returns a reason not to form the group if fewer than a majority of its members are ready.
-    /// They would create data without reaching quorum, and could then neither work nor be joined
-    /// later.
+    /// Returns a reason not to form the group if fewer than a majority of its members are ready. A
+    /// minority would create data without reaching quorum. It could not serve requests, and other
+    /// members could not join it later.
     fn no_quorum_reason(&self, group: GroupId, ready: usize) -> Option<String> {
         let is_member = |r: &&crate::expand::Resource| {
             r.group == Some(group) && r.rolling && r.makes_member() && matches!(r.kind, Kind::Unit(_))
@@ -266,7 +267,8 @@ impl Worker<'_> {
             return Ok(vec![(index, Outcome::Unchanged)]);
         }
         if group.waits_for_leader(host, &self.view()) {
-            // The step was scheduled from older facts, so it is requeued once.
+            // The scheduler chose this step from facts that are now outdated, so the step is
+            // requeued once.
             if lock(&self.requeued).insert(index) {
                 return Ok(Vec::new());
             }
@@ -274,7 +276,8 @@ impl Worker<'_> {
             return Ok(vec![(index, Outcome::Deferred { because })]);
         }
         let handed_over = self.hand_over_leadership(group, index, host).await?;
-        // Restarting as a replica during the handover may already have applied the change.
+        // The handover may have restarted this member as a replica, which already applies the
+        // change.
         if handed_over && self.wait_until_safe_to_change(group, index, host).await?.change.is_none() {
             return Ok(vec![(index, Outcome::Changed)]);
         }
@@ -396,12 +399,12 @@ impl Worker<'_> {
         script.ok_or_else(|| format!("no step on {host} can perform the {}", handover.operation))
     }
 
-    /// Returns failures for the steps that may take down the host's members, if a group cannot
-    /// spare them.
+    /// Returns a failure for each step that may take down the host's members, if a group cannot
+    /// tolerate that outage.
     ///
     /// Rolling steps are exempt, because their own group checks them. Changes with a revert timer
-    /// may proceed even if a group has no member to spare: open connections survive them, and a new
-    /// host may need them in order to join.
+    /// may proceed even if a group cannot lose a member: open connections survive such changes, and
+    /// a new host may need them in order to join.
     pub(crate) async fn enforce_disruption_budget(
         &self,
         host: &str,
@@ -424,8 +427,8 @@ impl Worker<'_> {
         }
     }
 
-    /// Polls until every group can spare `host` and no member elsewhere has become unhealthy during
-    /// the run. With `has_revert_timer`, only the second condition applies.
+    /// Polls until every group can tolerate an outage of `host` and no member elsewhere has become
+    /// unhealthy during the run. With `has_revert_timer`, only the second condition applies.
     async fn wait_until_host_can_be_spared(&self, host: &str, has_revert_timer: bool) -> Result<(), String> {
         let formed = |group: &GroupId| group.is_formed(&self.view());
         if !GroupId::ALL.iter().any(formed) {
@@ -451,8 +454,9 @@ impl Worker<'_> {
         }
     }
 
-    /// Returns a refusal that names the group's unhealthy members, if there are any. Ignores
-    /// `except`, which is a host and a member name, and members that this run has yet to start.
+    /// Returns a refusal that names the group's unhealthy members, if there are any. The member in
+    /// `except`, given as host and member name, is ignored. So are members that this run has yet to
+    /// start.
     pub(crate) fn check_unhealthy_members(
         &self,
         group: GroupId,

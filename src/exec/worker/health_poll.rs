@@ -16,7 +16,8 @@ use crate::group::GroupId;
 use crate::resource::Kind;
 use crate::shell::quote;
 
-/// The number of seconds that a member has to become healthy with an unverified change.
+/// The number of seconds within which a member must become healthy after a cluster-wide change that
+/// is not verified yet.
 pub(crate) const VERIFY_SECONDS: u64 = if cfg!(test) { 3 } else { 20 };
 /// The minimum interval between two polls of a group.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(400);
@@ -126,8 +127,8 @@ impl Worker<'_> {
                 return Err(format!("{what} was not healthy after {waited} s: {state}"));
             }
             self.sink.event(Event::waiting(what, state));
-            // Use the shorter of the last two polls: a slow host is slow every time, whereas a
-            // single slow poll only hit a service that was starting.
+            // Use the shorter duration of the last two polls. A slow host is slow every time,
+            // whereas a single slow poll usually means that a service was starting.
             let previous = std::mem::replace(&mut took, poll_started.elapsed());
             tokio::time::sleep(next_poll_delay(passed > 0, polled_at, took.min(previous))).await;
         }
@@ -144,9 +145,11 @@ fn next_poll_delay(is_healthy: bool, polled_at: Instant, poll_duration: Duration
     }
 }
 
-/// The interval between log queries. Most members are healthy before the first query.
+/// The interval between queries of the service logs. Most members are healthy before the first
+/// query.
 const QUERY_INTERVAL: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 30 });
-/// The number of exits during one wait after which a service is not expected to recover.
+/// The number of times a service may exit during a health check before it is considered unable to
+/// recover.
 const MAX_EXITS: u32 = 8;
 /// An awk program that prints the number of exits in a service log and the line before the last
 /// exit. A single exit is ignored, because it is a normal restart.
@@ -162,7 +165,8 @@ struct CrashedUnit {
     last_line: String,
 }
 
-/// The repeated exits of a group's services since a wait for the group began.
+/// Tracks which of a group's services have exited repeatedly since the run began to wait for the
+/// group.
 #[derive(Debug)]
 pub(crate) struct CrashLoop {
     began: Instant,
@@ -175,7 +179,7 @@ impl CrashLoop {
         Self { began, queried_at: began, crashed: Vec::new() }
     }
 
-    /// Queries the service logs if `QUERY_INTERVAL` has passed or the wait has timed out.
+    /// Queries the service logs if `QUERY_INTERVAL` has passed or the health check has timed out.
     pub(crate) async fn refresh(&mut self, worker: &Worker<'_>, group: GroupId, timed_out: bool) {
         if !timed_out && self.queried_at.elapsed() < QUERY_INTERVAL {
             return;

@@ -110,7 +110,7 @@ impl Worker<'_> {
                 continue;
             }
             let old = Ledger::from_facts(facts);
-            // A later release may have run between the plan and the lock.
+            // A newer hacluster release may have written the ledger between planning and locking.
             if old.is_none() && LedgerHeader::from_facts(facts).is_some_and(|head| head.version > VERSION) {
                 continue;
             }
@@ -124,7 +124,8 @@ impl Worker<'_> {
             if ledger == Ledger::new(&ledger.cluster, ledger.salt.clone()) {
                 continue;
             }
-            // These secrets descend from those the host had, or the run would have been refused.
+            // This run's secrets are at least as new as the host's, because a run with older
+            // secrets is refused.
             let current_generation = self.planner.secrets.and_then(|secrets| secrets.generation());
             ledger.secrets = current_generation.map(str::to_owned).or(ledger.secrets);
             if old.as_ref() != Some(&ledger) {
@@ -197,8 +198,9 @@ impl Worker<'_> {
 
 /// Returns the script that writes `ledger` if the fencing token is still current.
 ///
-/// The ledger's key is stored in a separate file. Backup copies of ledgers in the older format
-/// contain the key, so all backup copies are deleted. So is the hash cache of earlier releases.
+/// The ledger's key is stored in a separate file. The script deletes all backup copies of the
+/// ledger, because copies in the older format contain the key. It also deletes the hash cache of
+/// earlier releases.
 pub(crate) fn write_ledger_script(run: &str, fence: u64, ledger: &Ledger) -> String {
     let text = serde_json::to_string(ledger).unwrap_or_default();
     format!(
@@ -217,8 +219,8 @@ pub(crate) fn write_ledger_script(run: &str, fence: u64, ledger: &Ledger) -> Str
     )
 }
 
-/// Returns the id and deferral reason for a resource that could not be probed. Its state is
-/// unknown, so its step is not blamed.
+/// Returns the id and deferral reason for a resource that could not be probed. The resource's state
+/// is unknown, so its step does not count as failed.
 fn unreadable_entry(assessment: &Assessment) -> (String, String) {
     let why = assessment.change.blocked_reason().unwrap_or_default();
     (assessment.id.to_string(), format!("could not be read after the run: {why}"))

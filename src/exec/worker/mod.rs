@@ -77,8 +77,8 @@ pub(super) struct Worker<'a> {
     pub lock: ClusterLock,
     pub journal: Mutex<Journal>,
     pub batch_count: AtomicU32,
-    /// The pairs of host and unit that failed with a change, or whose pending change was rolled
-    /// back.
+    /// The units that failed after a change, or whose pending change was rolled back, as pairs of
+    /// host and unit.
     pub failed_units: Mutex<BTreeSet<(String, String)>>,
     /// The cluster-wide changes that were rolled back because a member was unhealthy with them.
     pub rolled_back: Mutex<BTreeSet<usize>>,
@@ -94,8 +94,8 @@ pub(super) struct Worker<'a> {
 /// The size of one upload chunk.
 const CHUNK_BYTES: u64 = 4 << 20;
 
-/// The pause before each connection attempt, in tenths of a second. There are few attempts because
-/// sshd penalizes clients for refused logins.
+/// The pause before each attempt to connect and confirm a change, in tenths of a second. There are
+/// few attempts because sshd penalizes clients for refused logins.
 const PAUSES: [u64; 4] = [0, 20, 40, 80];
 const TENTH: Duration = if cfg!(test) { Duration::from_millis(1) } else { Duration::from_millis(100) };
 /// The number of attempts, 2 s apart, to reach a host after its revert timer has expired.
@@ -188,8 +188,8 @@ impl Worker<'_> {
         outcomes
     }
 
-    /// Returns the outcomes of the steps that cannot run: those without a usable assessment fail,
-    /// and their dependents are skipped.
+    /// Returns the outcomes of the steps that cannot run. A step without a usable assessment fails,
+    /// and its dependents are skipped.
     fn reject_unassessed(&self, steps: &[(usize, Vec<usize>)]) -> Vec<(usize, Outcome)> {
         let mut out: Vec<(usize, Outcome)> = Vec::new();
         for (index, requires) in steps {
@@ -419,8 +419,8 @@ impl Worker<'_> {
     }
 
     /// Returns all resources of `host` if probing them now can replace the final probe of the run.
-    /// That requires that no work other than `done` remains on the host, and that no other host can
-    /// affect its facts.
+    /// For that, `done` must be the host's last work, and no other host may be able to affect its
+    /// facts.
     fn resources_for_final_probe(&self, host: &str, done: &[usize]) -> Option<Vec<usize>> {
         let is_pending = |a: &Assessment| a.host == host && a.change.needs_work() && !done.contains(&a.index);
         if lock(&self.assessments).values().any(is_pending) {

@@ -52,7 +52,7 @@ impl Worker<'_> {
             .kind
             .manage()
             .change_dry_run(&assessment.change)
-            .is_some_and(|trial| trial.needs_restart);
+            .is_some_and(|dry_run| dry_run.needs_restart);
         if let Some(group) = resource.group.filter(|_| restarts) {
             self.poll_groups().await;
             self.check_unhealthy_members(group, None, &self.view()).map_or(Ok(()), |why| {
@@ -65,17 +65,20 @@ impl Worker<'_> {
     /// Runs the change's dry run on every reachable host of the resource, including hosts whose
     /// member is down.
     pub(crate) async fn dry_run(&self, assessment: &Assessment) -> Result<(), String> {
-        let Some(trial) = assessment.kind.manage().change_dry_run(&assessment.change) else { return Ok(()) };
+        let Some(dry_run) = assessment.kind.manage().change_dry_run(&assessment.change) else {
+            return Ok(());
+        };
         let resource = &self.planner.resources[assessment.index];
         let hosts: Vec<&String> =
             resource.hosts.iter().filter(|host| self.connections.get(host).is_some()).collect();
         let results = join_all(
-            hosts.iter().map(|host| self.run_auxiliary_script(host, "trial", &resource.id, &trial.script)),
+            hosts.iter().map(|host| self.run_auxiliary_script(host, "trial", &resource.id, &dry_run.script)),
         )
         .await;
         // Members usually fail with the same message, so hosts are grouped by message.
         let mut failed: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-        for (host, why) in hosts.iter().zip(results).filter_map(|(host, said)| Some((host, said.err()?))) {
+        for (host, why) in hosts.iter().zip(results).filter_map(|(host, result)| Some((host, result.err()?)))
+        {
             failed.entry(why).or_default().push(host);
         }
         let failed: Vec<String> =
@@ -98,7 +101,8 @@ impl Worker<'_> {
         let status = results.first().and_then(|result| result.status);
         let outcome = if status == Some(0) { "changed" } else { "failed" };
         self.record(&JournalRecord::StepEnded { id: id.clone(), outcome: outcome.to_owned(), time: now() });
-        // The caller reports the result, so this event only marks the end of the step.
+        // The caller reports the script's result, so the `StepEnded` event only marks the end of
+        // the step.
         self.sink.event(Event::StepEnded {
             host: host.to_owned(),
             id,
@@ -130,8 +134,8 @@ impl Worker<'_> {
         resources.filter_map(to_task).collect()
     }
 
-    /// Commits the unverified changes that every member runs with, and rolls back those with which
-    /// a member does not start. Returns whether anything was rolled back.
+    /// Commits each unverified change that all members are running with. Rolls a change back if a
+    /// member does not start with it. Returns whether anything was rolled back.
     ///
     /// With `wait_for_start`, members that are still starting first get time to become healthy.
     pub(crate) async fn commit_or_roll_back(&self, group: Option<GroupId>, wait_for_start: bool) -> bool {
@@ -216,7 +220,7 @@ impl Worker<'_> {
         )
         .await;
         for ((host, ..), why) in
-            down.iter().zip(results).filter_map(|(member, said)| Some((member, said.err()?)))
+            down.iter().zip(results).filter_map(|(member, result)| Some((member, result.err()?)))
         {
             self.sink.event(Event::Note { text: format!("{host}: {why}") });
         }
@@ -244,8 +248,8 @@ impl Worker<'_> {
         self.sink.event(Event::Note { text });
     }
 
-    /// After a member's step has failed, rolls back the group's unverified change if a member does
-    /// not start with it, and adds that to the failure message.
+    /// Handles the failure of a member's step. If a member does not start with the group's
+    /// unverified change, rolls the change back and mentions the rollback in the failure message.
     pub(crate) async fn roll_back_after_failure(&self, group: GroupId, outcomes: &mut [(usize, Outcome)]) {
         let failed = |(_, outcome): &(usize, Outcome)| matches!(outcome, Outcome::Failed { .. });
         if !outcomes.iter().any(failed)
@@ -261,8 +265,8 @@ impl Worker<'_> {
         }
     }
 
-    /// Commits or rolls back unverified changes at the end of a run. A change that members have yet
-    /// to restart for is left to a later run.
+    /// Commits or rolls back unverified changes at the end of a run. A change that still has
+    /// pending restarts is left to a later run.
     pub(crate) async fn resolve_unverified_changes(&self) {
         self.commit_or_roll_back(None, true).await;
         if self.rollback_tasks(None).iter().any(|task| task.change.status == VerificationStatus::Pending) {
@@ -295,8 +299,9 @@ impl Worker<'_> {
         Some(format!("rolled back: {unit} is unhealthy with the change on this or another node"))
     }
 
-    /// Rolls back the changes that await a restart on other hosts, for each rolling or serial unit
-    /// that failed. Otherwise those hosts would load the faulty change at their next boot.
+    /// For each rolling or serial unit that failed, rolls back its changes on the hosts where the
+    /// unit has not restarted yet. Otherwise those hosts would load the faulty change at their next
+    /// boot.
     pub(crate) async fn roll_back_pending_changes(&self) {
         let failed_units = lock(&self.failed_units).clone();
         let resources = self.planner.resources;
@@ -339,7 +344,7 @@ impl Worker<'_> {
                 return self.sink.event(Event::Note { text });
             }
         };
-        for (unit, result) in units.iter().zip(results).filter(|(_, receipt)| !receipt.lines.is_empty()) {
+        for (unit, result) in units.iter().zip(results).filter(|(_, result)| !result.lines.is_empty()) {
             lock(&self.failed_units).insert((host.to_owned(), unit.clone()));
             let text =
                 format!("{host}: rollback before {unit} loaded the change: {}", result.lines.join("; "));
