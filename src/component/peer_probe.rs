@@ -1,7 +1,6 @@
 //! Plans the probes that reachable hosts send to unreachable ones over the cluster's own network.
 //!
-//! A host that hacluster cannot reach may still be a working member, so its peers are used to
-//! check.
+//! A host that hacluster cannot reach may still be a working member, so the other hosts probe it.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +14,8 @@ use crate::registry::services::ServiceNeeds;
 /// The number of hosts that probe their peers. A single host could itself be cut off from the peer.
 const PROBING_HOSTS: usize = 2;
 
-/// Returns the peer probes to run, by probing host. The map is empty if there is nothing left to
-/// find out.
+/// Returns the peer probes to run, by probing host. The map is empty if no member's health is
+/// unknown.
 pub(crate) fn peer_probes(
     hosts: &[Host],
     vip: Option<String>,

@@ -50,7 +50,7 @@ fn patroni_section(host: &str) -> String {
 
 const LEASES_SECTION: &str = "locks";
 
-/// Returns the name and script of each probe section. Any of them may block on a dead host until it
+/// Returns the name and script of each probe section. Any section may block on a dead host until it
 /// times out.
 pub(crate) fn sections(needs: &PeerNeeds) -> Vec<(String, String)> {
     let mut sections = Vec::new();

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::shell::{quote, words};
 
-/// The number of seconds that a section may take before it counts as unreadable.
+/// The number of seconds that a section of a probe may take before it counts as unreadable.
 pub(super) const SECTION_SECONDS: u32 = 10;
 
 /// Wraps a shell command in the section timeout. The result uses `exec`, so it replaces the shell

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A batch that runs detached in its own unit.
+/// A batch of steps that runs in its own systemd unit, detached from the SSH session.
 ///
 /// The host records it in `/run/hacluster/running`: the unit's name on the first line, and this
 /// struct as JSON on the second.
@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 pub struct RunningBatch {
     pub unit: String,
     pub run: String,
-    /// The nonce that marks the batch's own lines in its output.
+    /// The random token that marks hacluster's own lines in the batch's output.
     pub nonce: String,
     /// The ids of the resources that each step applies.
     pub steps: Vec<Vec<String>>,

@@ -17,7 +17,7 @@ pub const LEDGER_KEY_FILE: &str = "ledger.key";
 /// configuration, and is not read in full.
 pub const MAX_DISPLAY_BYTES: usize = 1 << 20;
 
-/// Returns the text of the program.
+/// Returns the text of the Perl program that probes a host.
 pub(super) fn build_program(needs: &Needs, nonce: &str) -> String {
     let lists = [
         ("packages", &needs.packages),

@@ -73,8 +73,8 @@ pub(super) fn parse_scan(body: &str, status: i32) -> Fact<LanFact> {
 mod tests {
     use super::*;
 
-    /// Checks only the command. A real scan needs other machines and is covered by the
-    /// `vip-occupied` drill.
+    /// This test checks only the text of the scan command. A real scan needs other machines and is
+    /// covered by the `vip-occupied` drill.
     #[test]
     fn scan_command_uses_the_given_interface() {
         let needs = LanNeeds { interface: "eth0".to_owned(), addresses: vec!["10.0.0.1".to_owned()] };

@@ -6,7 +6,8 @@ use super::holder::{LockHolder, RunningBatch};
 use super::identity::HostIdentity;
 use super::rows::{PackageFact, PathFact, PathType, UnitFact, UserFact};
 
-/// Resolves duplicate rows for one key. The last row wins unless an earlier row is preferred.
+/// Chooses between duplicate rows of probe output for one key. The last row wins unless an earlier
+/// row is preferred.
 pub(super) trait RowPreference {
     fn is_preferred(&self) -> bool {
         false

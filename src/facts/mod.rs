@@ -57,8 +57,8 @@ pub struct Facts {
     /// The members of each requested group.
     pub groups: BTreeMap<String, Fact<Vec<String>>>,
     pub sysctls: BTreeMap<String, Fact<String>>,
-    /// The exit status of each guard, keyed by its command. A guard that timed out has the status
-    /// of `timeout`.
+    /// The exit status of each guard (a playbook's read-only check), keyed by its command. A guard
+    /// that timed out has the exit status of the `timeout` program.
     pub checks: BTreeMap<String, Fact<i32>>,
     /// The output of each service query, keyed by its command.
     pub query_outputs: BTreeMap<String, Fact<String>>,
@@ -87,7 +87,7 @@ pub struct Facts {
 
 impl Facts {
     /// Saves memory by sharing the path metadata, and the keys of the hashes, with another host
-    /// that has equal ones.
+    /// whose values are equal.
     pub fn share<'a>(&mut self, mut others: impl Iterator<Item = &'a Self> + Clone) {
         self.paths.share(others.clone().map(|other| &other.paths));
         if let Some(matching) = others.find(|other| other.hashes.keys().eq(self.hashes.keys())) {

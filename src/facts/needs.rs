@@ -21,10 +21,10 @@ pub struct Needs {
     pub users: BTreeSet<String>,
     pub groups: BTreeSet<String>,
     pub sysctls: BTreeSet<String>,
-    /// The guard commands to run with `sh -c`.
+    /// The guards (read-only checks from playbooks) to run with `sh -c`.
     pub checks: BTreeSet<String>,
-    /// The guard commands to run in the sandbox. The value is true if a failure is conclusive, and
-    /// false if the guard may have failed because of the sandbox.
+    /// The guards (read-only checks from playbooks) to run in the sandbox. The value is true if a
+    /// failure is conclusive, and false if the guard may have failed because of the sandbox.
     pub confined: BTreeMap<String, bool>,
     /// The commands that query services, for example for their effective settings.
     pub queries: BTreeSet<String>,

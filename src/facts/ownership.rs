@@ -33,7 +33,7 @@ mod tests {
 
     use super::*;
 
-    /// Uses the real dpkg, apt and find of the test machine.
+    /// This test uses the real dpkg, apt and find of the test machine.
     #[test]
     fn commands_report_conffiles_removals_and_change_times() {
         let stdout_of = |text: String| {
@@ -44,7 +44,7 @@ mod tests {
         let ours = dir.path().join("ours");
         std::fs::write(&ours, "").unwrap();
         let ours = ours.to_str().unwrap();
-        // A conffile of dpkg that is unlikely to have been edited.
+        // This file is a dpkg conffile that is unlikely to have been edited on the test machine.
         let conffile = "/etc/alternatives/README";
         let files = [ours, conffile].map(str::to_owned).into();
         assert_eq!(stdout_of(package_defaults_command(&files)).lines().collect::<BTreeSet<_>>().len(), 2);

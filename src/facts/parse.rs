@@ -136,7 +136,8 @@ fn parse_keyed_section<K: Ord + for<'k> From<&'k String>, T: RowPreference>(
     keys.iter().map(|k| (k.into(), rows.remove(k).map_or_else(|| absent(k), Fact::Present))).collect()
 }
 
-/// Parses a keyed section whose command exits with one of [`LOOKUP_STATUSES`] when it completes.
+/// Parses a probe section that has one row per key, and whose command exits with one of
+/// [`LOOKUP_STATUSES`] when it completes.
 fn parse_lookup_section<K: Ord + for<'k> From<&'k String>, T: RowPreference>(
     keys: &BTreeSet<String>,
     section: Option<&OutputSection<'_>>,
@@ -165,8 +166,9 @@ fn parse_units(
     keys.iter().map(|u| (u.clone(), blocks.get(u).cloned().map_or_else(unreadable, Fact::Present))).collect()
 }
 
-/// Returns each key with the exit status and output of its item, or with `None` if the item is
-/// incomplete. Items appear in the order of `keys`.
+/// Splits a probe section that ran one command per key. Returns each key with its command's exit
+/// status and output, or with `None` if the output is incomplete. The outputs appear in the order
+/// of `keys`.
 fn split_items<'a>(
     keys: &'a BTreeSet<String>,
     section: Option<&'a OutputSection<'_>>,
@@ -187,8 +189,8 @@ fn split_items<'a>(
     })
 }
 
-/// Parses a section in which each item's output is the fact. An item that exits with
-/// [`NOT_FOUND_STATUS`] is absent.
+/// Parses a probe section that ran one command per key, where each command's output is the fact.
+/// The fact is absent if the command exits with [`NOT_FOUND_STATUS`].
 fn parse_items(
     keys: &BTreeSet<String>,
     section: Option<&OutputSection<'_>>,

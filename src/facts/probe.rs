@@ -35,7 +35,7 @@ pub fn probe_body(needs: &Needs, nonce: &str) -> String {
     )
 }
 
-/// Returns the sections that query no service and that the Perl program does not cover.
+/// Returns the probe sections that query no service and that the Perl program does not cover.
 fn fast_sections(needs: &Needs, nonce: &str) -> String {
     let mut probe = SectionBuilder { text: String::new(), nonce };
     // A file that is not a key yields the hash of empty input, which matches no certificate.
@@ -184,7 +184,7 @@ mod tests {
         file
     }
 
-    /// Uses the test machine's own sh, which is dash on Debian.
+    /// This test uses the test machine's own sh, which is dash on Debian.
     #[test]
     fn reads_whole_values_below_proc_sys() {
         let needs = Needs { sysctls: ["kernel.osrelease".to_owned()].into(), ..Needs::default() };

@@ -7,5 +7,5 @@ pub(crate) const TIMED_OUT: [i32; 2] = [124, 137];
 pub(crate) const LOOKUP_STATUSES: [i32; 2] = [0, 1];
 /// The statuses of a completed lookup by `getent`, where 2 means that some names do not exist.
 pub(crate) const GETENT_STATUSES: [i32; 2] = [0, 2];
-/// The status of a probe item whose file does not exist.
+/// The exit status with which a probe command reports that its file does not exist.
 pub(crate) const NOT_FOUND_STATUS: i32 = 66;

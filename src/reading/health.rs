@@ -61,13 +61,14 @@ impl VoteTally {
         margin(self.healthy, self.total)
     }
 
-    /// Returns the margin on the assumption that all unknown members are healthy.
+    /// Returns how many more votes can be lost before writes stop, assuming that all unknown
+    /// members are healthy.
     pub fn best_case_margin(self) -> isize {
         self.margin() + self.unknown.cast_signed()
     }
 
-    /// Formats the margin that remains after `lost` more votes are lost: `2`, or `at least 1` if
-    /// some members are unknown.
+    /// Formats the number of spare votes that remain after `lost` more votes are lost: `2`, or `at
+    /// least 1` if some members are unknown.
     pub fn describe_margin(self, lost: isize) -> String {
         let (remaining, unknown) = (self.margin() - lost, self.unknown > 0);
         if unknown { format!("at least {remaining}") } else { remaining.to_string() }

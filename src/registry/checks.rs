@@ -14,7 +14,7 @@ use crate::inventory::check::{
 };
 use crate::problem::Problem;
 
-/// A pure check that returns no problems if the inventory satisfies it.
+/// An inventory rule: a pure function that returns the problems that it finds in the inventory.
 type Rule = fn(&Inventory) -> Vec<Problem>;
 
 /// A rule whose hint suggests an unused address.

@@ -1,4 +1,5 @@
-//! The defaults that depend on another key. They are resolved before validation.
+//! The inventory defaults that depend on another key. These defaults are resolved before
+//! validation.
 
 use std::net::Ipv4Addr;
 

@@ -35,8 +35,8 @@ pub(crate) fn single_loss_outcomes(inventory: &Inventory) -> Vec<LossOutcome> {
     pgbackrest::losses::single_loss(inventory).into_iter().collect()
 }
 
-/// Returns the effect of losing the `lost` hosts on the components for which it matters which hosts
-/// are lost.
+/// Returns the effect of losing exactly the `lost` hosts. Only components whose hosts are not
+/// interchangeable are included.
 pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<LossOutcome> {
     [patroni::losses::outcomes_without, pgbackrest::losses::outcomes_without]
         .iter()

@@ -37,7 +37,8 @@ impl ServiceNeeds {
         self.postgres.entry(server.port.clone()).or_insert_with(|| PostgresNeeds::new(server))
     }
 
-    /// Keeps only the probes that report the health of groups and their members.
+    /// Keeps only the probes that report the health of replicated groups, such as etcd or Patroni,
+    /// and of their members.
     #[must_use]
     pub fn group_probes_only(self) -> Self {
         Self { etcd: self.etcd, patroni: self.patroni, k3s: self.k3s, ..Self::default() }
@@ -126,7 +127,8 @@ impl ServiceFacts {
         self.postgres.get(&server.port)
     }
 
-    /// Discards the state that members reported, and keeps only whether they have data.
+    /// Discards the state that the host's cluster members reported, except whether each member has
+    /// data.
     pub fn clear_member_state(&mut self) {
         for fact in self.etcd.values_mut().chain(&mut self.k3s) {
             if let Fact::Present(member) = fact {
@@ -142,7 +144,8 @@ impl ServiceFacts {
     /// Overwrites these facts with those in `newer`, and keeps the facts that `newer` did not
     /// probe.
     pub fn merge(&mut self, newer: Self) {
-        // Peer results expire as soon as the host reports on its own members again.
+        // The results of probing other hosts are discarded as soon as a newer probe reports on this
+        // host's own members.
         if newer.patroni.is_some() || !newer.etcd.is_empty() || newer.peers != PeerFacts::default() {
             self.peers = newer.peers;
         }

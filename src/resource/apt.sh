@@ -175,13 +175,13 @@ hac_apt_cause() {
         'E: '*) hac_cause=${1#E: } ;;
         esac
         ;;
-    # The reason follows on the next line.
+    # An error that ends in a colon continues with its reason on the next line.
     *:) hac_cause="$hac_cause ${1# }" ;;
     esac
     hac_before=$1
 }
 
-# hac_does TEXT NUMBER: prints a progress line for package NUMBER of hac_of.
+# hac_does TEXT NUMBER: prints a progress line for package NUMBER out of the total in hac_of.
 hac_does() {
     printf '%s does %s, %s of %s\n' "${hac_nonce:-}" "$1" "$2" "$hac_of"
 }

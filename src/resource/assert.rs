@@ -20,7 +20,8 @@ pub struct Assert {
     /// Whether a failure prevents all changes on all hosts.
     #[serde(default)]
     pub fatal: bool,
-    /// Whether the check only reads files, as for the guard of a `command`.
+    /// Whether the check only reads files, so that `drift-check` can trust its result from the
+    /// sandbox.
     #[serde(default)]
     pub sandboxed: Option<bool>,
 }

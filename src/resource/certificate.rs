@@ -42,7 +42,7 @@ pub struct Certificate {
     pub renew_before_days: u64,
     #[serde(skip)]
     pub authority: Option<CertificateAuthority>,
-    /// The other trusted CA during a CA rotation.
+    /// The second CA that is trusted while the cluster's CA is being rotated.
     #[serde(skip)]
     pub other: Option<CertificateAuthority>,
     /// Whether a certificate issued by `other` is kept, because some hosts do not trust `authority`
@@ -81,7 +81,8 @@ impl Certificate {
         LeafSpec { common_name: self.common_name.clone(), names, usages, days: self.days }
     }
 
-    /// Returns whether the certificate file or the key file still exists.
+    /// Returns the state of a certificate being removed: whether the certificate file or the key
+    /// file still exists.
     fn leftover_state(&self, host: &Facts) -> ActualState {
         for path in [&self.cert, &self.key] {
             match host.paths.get(path) {

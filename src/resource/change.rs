@@ -76,10 +76,11 @@ pub enum Change {
     Remove,
     /// The resource stays on the host, but hacluster stops managing it.
     Forget(String),
-    /// The change is not known yet. The resource is probed again after its predecessors finish.
+    /// The change is not known yet. The resource is probed again after the steps that it depends on
+    /// finish.
     Late(String),
     Unreadable(String),
-    /// The change would be harmful now, for the given reason.
+    /// The change is refused because it would be harmful now. The text gives the reason.
     Refused(String),
 }
 

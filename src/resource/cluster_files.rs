@@ -13,7 +13,7 @@ use crate::secret::Secret;
 use crate::secrets::Secrets;
 use crate::shell::quote;
 
-/// The name of the secrets in the archive, regardless of how the operator stores them.
+/// The name of the secrets file in the archive, regardless of how the operator stores them.
 const SECRETS_FILE: &str = "secrets.toml";
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -136,7 +136,7 @@ impl Removable for Directory {
         }
     }
 
-    /// Blocks the removal if the directory has entries that are not removed with it.
+    /// Blocks the removal if the directory has entries that are not also due for removal.
     fn removal_blocker(
         &self,
         also_removed: &BTreeSet<String>,

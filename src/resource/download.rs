@@ -29,7 +29,7 @@ pub struct Download {
     /// Whether to take over an existing file that hacluster does not manage.
     #[serde(default)]
     pub overwrite: bool,
-    /// The pinned version to install, or an empty string if there is only one.
+    /// The pinned version to install, or an empty string if only one version is pinned.
     #[serde(default)]
     pub version: String,
     /// The pinned files, one for each version and architecture.

@@ -108,7 +108,7 @@ hac_link() (
     ln -sfnT -- "$2" "$hac_name" && sync .
 )
 
-# hac_erase PATH: removes it with its contents. A mounted file system may hold other data, so
+# hac_erase PATH: removes PATH with its contents. A mounted file system may hold other data, so
 # nothing is removed if one is mounted at or below PATH.
 hac_erase() (
     [ -d "${1%/*}/" ] || exit 0

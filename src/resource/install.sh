@@ -15,7 +15,8 @@ hac_install() {
 
 # hac_hold UNIT...: prevents maintainer scripts from stopping or restarting these units, which
 # hacluster restarts later. The wrappers are in a directory that is in no other PATH, so they are
-# harmless if a killed run leaves them behind. It is not under /run, which may be mounted noexec.
+# harmless if a killed run leaves them behind. That directory is not under /run, which may be
+# mounted noexec.
 hac_hold() {
     HAC_HELD=$*
     mkdir -p "$HAC_STATE/hold"

@@ -50,13 +50,14 @@ pub enum LiveQueryFormat {
 /// The message for a query that was not run.
 const NOT_QUERIED_MESSAGE: &str = "the effective settings were not queried: `drift-check` runs queries from custom \
      playbooks only with --trust-guards";
-/// The prefix of a line in a field value that already describes a difference.
+/// The prefix that marks a line of a field value as a finished description of a difference, rather
+/// than a setting.
 const DIFFERENCE_PREFIX: &str = "! ";
 /// The number of differences listed per service before the rest are only counted.
 const MAX_LISTED_DIFFERENCES: usize = 8;
 
-/// The name as written and the value of each setting, keyed by the name used for comparison (in
-/// lower case for `Pairs`).
+/// A service's settings, each as its original name and its value. The key is the name used for
+/// comparison, which is in lower case for `Pairs`.
 type LiveSettings = BTreeMap<String, (String, String)>;
 
 impl LiveQueryFormat {
@@ -96,7 +97,7 @@ fn collapse_whitespace(line: &str) -> String {
     line.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-/// Returns the lines that are not blank, comments or locations.
+/// Returns the lines that are not blank, comments or `/PATH:LINE:TEXT` locations.
 fn setting_lines(text: &str) -> impl Iterator<Item = &str> {
     text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '/']))
 }
@@ -195,8 +196,8 @@ impl LiveQuery {
     }
 }
 
-/// Returns the unmanaged files that a value of the effective settings field names as overriding a
-/// desired setting.
+/// Returns the paths of the unmanaged files that override a desired setting. The paths come from
+/// the ` (PATH:LINE)` suffixes in `value`, which lists the effective settings.
 pub(super) fn overriding_files(value: &str) -> impl Iterator<Item = &str> {
     value.lines().filter_map(|line| {
         let (_, location) = line.strip_suffix(')')?.rsplit_once(" (/")?;

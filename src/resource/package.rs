@@ -84,8 +84,8 @@ impl ResourceKind for Package {
             Some(Fact::Present(package)) if package.is_installed() => {
                 ActualState::Fields(fields([("installed", "yes"), (Self::VERSION, &package.version)]))
             }
-            // Either only configuration files remain (`rc`, `pc`, `hc`), or the package is not
-            // installed.
+            // In this case the package counts as absent: it is not installed, or only its
+            // configuration files remain (`rc`, `pc`, `hc`).
             Some(Fact::Present(package)) if package.status.ends_with(['c', 'n']) => ActualState::Absent,
             Some(Fact::Absent) => ActualState::Absent,
             Some(Fact::Present(package)) => {
@@ -143,8 +143,8 @@ impl Removable for Package {
             .then(|| format!("its removal would also remove {}", summarize_names(&unexpected))))
     }
 
-    /// Returns a script that first checks with apt again that no packages other than `also_removed`
-    /// would be removed too.
+    /// Returns the removal script. The script first checks again that apt would remove no other
+    /// packages than those in `also_removed`.
     fn custom_removal_script(&self, also_removed: &BTreeSet<String>) -> Option<Script> {
         let names = words(std::iter::once(self.name.as_str()).chain(also_removed.iter().map(String::as_str)));
         Some(Script::new(format!("hac_remove {names}")))

@@ -64,8 +64,8 @@ hac_drop() (
     hac_enter "$1" && hac_keep "$1" && rm -f -- "./$hac_to" && sync .
 )
 
-# Writes, validates and renames the file. Returns 1 if the content or the target is rejected, and 2
-# if the write fails.
+# hac_fill: writes, validates and renames the file. Returns 1 if the content or the target is
+# rejected, and 2 if the write fails.
 hac_fill() {
     # `install` keeps the new file private until its owner and mode are set, and takes one process
     # instead of four.

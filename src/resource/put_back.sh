@@ -1,9 +1,9 @@
 # shellcheck shell=sh
 # Automatic rollback of a unit's files if the unit is unhealthy after a change.
 
-# hac_note PATH BACKUP: records how to roll back PATH for each unit in hac_owing. BACKUP holds the
-# previous content, or is an empty string if PATH did not exist. An earlier record is kept, because
-# it is the last known good state.
+# hac_note PATH BACKUP: records how to roll back PATH for each unit listed in the variable
+# hac_owing. BACKUP holds the previous content, or is an empty string if PATH did not exist. An
+# earlier record is kept, because it is the last known good state.
 hac_note() {
     for hac_for in ${hac_owing:-}; do
         hac_notes=$HAC_STATE/undo/$hac_for
@@ -124,7 +124,7 @@ hac_well() {
     done
 }
 
-# Prints the seconds since boot, which changes to the system clock do not affect.
+# hac_uptime: prints the seconds since boot, which changes to the system clock do not affect.
 hac_uptime() {
     read -r hac_now _ </proc/uptime
     echo "${hac_now%.*}"

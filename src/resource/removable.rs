@@ -11,15 +11,17 @@ use crate::facts::{Fact, Facts, Needs, PathType, View};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RemovalStage {
     Members = 1,
-    /// Running services. If a service cannot be stopped, the host's data directories are kept. If
-    /// it is a group member, all later stages on the host are blocked.
+    /// The stage that stops running services. If a service cannot be stopped, the host's data
+    /// directories are kept. If that service is a group member, all later stages on the host are
+    /// blocked.
     Services,
     Objects,
     Packages,
     Directories,
     Users,
     Groups,
-    /// Masked units, which come last because a mask keeps a package from starting its service.
+    /// The stage that unmasks units. It comes last because a mask keeps a package from starting its
+    /// service.
     Masks,
 }
 
@@ -38,8 +40,8 @@ pub enum RemovalPolicy {
     },
 }
 
-/// The container name for packages. Like `DATABASES`, it plays the role that a directory plays for
-/// files.
+/// The name of the container that holds all packages. For removal, a container such as this or
+/// `DATABASES` holds resources in the way that a directory holds files.
 pub(super) const PACKAGES: &str = "packages";
 pub(crate) const DATABASES: &str = "databases";
 
@@ -58,13 +60,14 @@ pub trait Removable {
         None
     }
 
-    /// Returns the resource's container and its name in that container, if the resource is not
-    /// identified by a path.
+    /// Returns the resource's container, such as `PACKAGES`, and its name in that container, if the
+    /// resource is not identified by a path.
     fn container_and_name(&self) -> Option<(&str, &str)> {
         None
     }
 
-    /// Returns the container whose other entries may be removed together with this resource.
+    /// Returns the container, such as `PACKAGES`, whose other entries may be removed together with
+    /// this resource.
     fn cascades_to(&self) -> Option<&str> {
         None
     }
@@ -94,8 +97,8 @@ pub trait Removable {
         None
     }
 
-    /// Returns whether the resource deregisters from its group on removal. If so, it must be
-    /// resolved first, as for any other change.
+    /// Returns whether the resource deregisters from its group on removal. If so, its templates and
+    /// secrets must be resolved before the removal.
     fn deregisters(&self) -> bool {
         false
     }

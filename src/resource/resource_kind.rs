@@ -6,15 +6,16 @@ use crate::facts::{Facts, Needs, View};
 use crate::lint::Lint;
 use crate::secret::Secret;
 
-/// The label of a resource that must be applied first if it is managed at all, and the reason.
+/// A dependency of a resource: the label of another resource, and the reason. If hacluster manages
+/// that other resource, it is applied first.
 pub type Prerequisite = (String, &'static str);
 
-/// A file that a host can receive from the bundle on the control machine.
+/// A file that a host can receive from the offline bundle on the control machine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BundleFile {
     /// The file's name, both in the bundle and on the host that receives it.
     pub file: String,
-    /// The source from which the bundle obtains the file.
+    /// The source from which the offline bundle obtains the file.
     pub source: String,
 }
 
@@ -23,8 +24,8 @@ pub struct BundleFile {
 /// The methods never contact a host, and both `plan` and `apply` use them, so a plan shows the
 /// changes that `apply` would make.
 pub trait ResourceKind: Removable {
-    /// Returns the name that distinguishes the resource from others of its kind. It forms the
-    /// second half of the label.
+    /// Returns the name that distinguishes the resource from others of its kind. The name is the
+    /// second half of a label such as `file:/etc/hosts`.
     fn name(&self) -> String;
 
     /// Passes the step's name to the resource, for kinds that have no name of their own.
@@ -70,7 +71,7 @@ pub trait ResourceKind: Removable {
     /// Returns the script that makes `change`.
     fn apply_script(&self, change: &Change) -> Script;
 
-    /// Returns the files that `change` needs on the host and that the bundle may provide.
+    /// Returns the files that `change` needs on the host and that the offline bundle may provide.
     fn required_bundle_files(&self, _change: &Change) -> Vec<BundleFile> {
         Vec::new()
     }
@@ -104,13 +105,14 @@ pub trait ResourceKind: Removable {
         false
     }
 
-    /// Returns whether this resource, as a step of a group, helps to create a member. If false, it
-    /// only disrupts an existing member.
+    /// Returns whether this resource helps to create a member of its step's group, such as etcd. If
+    /// false, applying the resource only disrupts an existing member.
     fn creates_member(&self) -> bool {
         true
     }
 
-    /// Returns whether a difference is always drift, because no configuration can request it.
+    /// Returns whether any difference in this resource counts as drift, because no change to the
+    /// inventory could have caused it.
     fn is_always_drift(&self) -> bool {
         false
     }
@@ -169,7 +171,8 @@ pub trait ResourceKind: Removable {
         None
     }
 
-    /// Returns the fields that the ledger stores for the removal, if it must not store all of them.
+    /// Returns the fields that the ledger stores for a later removal, or `None` if the ledger may
+    /// store all of the resource's fields.
     fn removal_fields(&self) -> Option<serde_json::Value> {
         None
     }
@@ -180,13 +183,14 @@ pub trait ResourceKind: Removable {
         None
     }
 
-    /// Returns the change that is in the shared store but has not been verified yet, if any.
+    /// Returns the change, if any, that was written to the cluster-wide store (etcd) but has not
+    /// been verified on every member yet.
     fn unverified_change(&self, _cluster: &View) -> Option<UnverifiedChange> {
         None
     }
 
-    /// Returns `change` as a repair to apply first, if members are down that may need it in order
-    /// to start.
+    /// Returns `change` as a repair that is applied before other steps, if some members are down
+    /// and may need the change in order to start.
     fn repair(&self, _change: &Change, _cluster: &View) -> Option<Repair> {
         None
     }

@@ -13,7 +13,7 @@ pub struct ChangeDryRun {
     pub needs_restart: bool,
 }
 
-/// The state of the members after a change was written to the shared store.
+/// The state of the members after a change was written to the cluster-wide store (etcd).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VerificationStatus {
     /// Every member runs with the change.
@@ -26,7 +26,8 @@ pub enum VerificationStatus {
     Failed,
 }
 
-/// A change in the shared store with which not every member has yet been seen to be healthy.
+/// A change that was written to the cluster-wide store (etcd), but is not yet verified because some
+/// members have not been seen healthy with it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnverifiedChange {
     /// A description of the previous settings, for display.

@@ -152,7 +152,7 @@ fn change_needs_work_unless_the_host_stays_unchanged() {
     assert_eq!(all.map(|change| change.needs_work()), [false, false, true, true]);
 }
 
-/// The Patroni configuration is the only one that reaches all members at once.
+/// The Patroni configuration is the only resource that reaches all members at once.
 #[test]
 fn cluster_wide_configuration_supports_dry_run_and_rollback() {
     let keys = ["template", "url", "ca", "identity", "data", "bin"];
@@ -188,8 +188,8 @@ fn unit_is_configured_by_its_own_files_and_those_of_its_template() {
     }
 }
 
-/// The record contains no file content, and there is no record for a resource that cannot be
-/// removed.
+/// The ledger's removal record contains no file content, and there is no record for a resource that
+/// cannot be removed.
 #[test]
 fn removal_record_holds_only_the_data_needed_for_removal() {
     let undo = |spec: Value| kind(spec).removal_record();

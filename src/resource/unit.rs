@@ -84,8 +84,8 @@ impl Unit {
         }
     }
 
-    /// Returns the state that systemd reported for the unit. If there is none, the error is the
-    /// absent or unreadable state to report instead.
+    /// Returns the state that systemd reported for the unit. If systemd reported nothing, the error
+    /// holds the state that the resource should report: absent or unreadable.
     pub(super) fn unit_fact<'a>(&self, host: &'a Facts) -> Result<&'a UnitFact, ActualState> {
         let name = self.full_name();
         match host.units.get(&name) {
@@ -195,7 +195,8 @@ impl ResourceKind for Unit {
             (Self::CONFIGURATION, &configuration),
         ]);
         have.extend(live);
-        // A known difference takes precedence over effective settings that could not be read.
+        // If the unit is already known to differ, report that difference even if its effective
+        // settings could not be read.
         let is_converged = || {
             self.desired_state()
                 .is_some_and(|want| want.iter().all(|(name, value)| have.get(name) == Some(value)))

@@ -31,7 +31,8 @@ impl UnitChange<'_> {
         calls.extend(self.removal_commands.clone());
         calls.extend(self.change.new_value("enabled").map(|enabled| match enabled {
             "yes" => format!("hac_enable {name}"),
-            // Each call removes either the persistent or the runtime links, not both.
+            // Each `systemctl disable` call removes either the persistent or the runtime links, not
+            // both.
             _ => format!("systemctl disable {name}\nsystemctl disable --runtime {name}"),
         }));
         calls.push(format!("hac_reload_units {name}"));

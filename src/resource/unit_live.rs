@@ -41,7 +41,8 @@ impl Unit {
         want
     }
 
-    /// Returns the actual values of the live fields, or the reason why they could not be read.
+    /// Returns the actual values of the fields that describe the running service, or the reason why
+    /// they could not be read.
     pub(super) fn actual_live_fields(&self, unit: &UnitFact, host: &Facts) -> Result<Fields, String> {
         let mut have = self.desired_live_fields();
         if let Some(value) = have.get_mut(EFFECTIVE_SETTINGS_FIELD) {
@@ -105,7 +106,7 @@ impl Unit {
     /// Returns whether `path` is an unmanaged file in a configuration directory that the unit
     /// reads.
     fn is_unmanaged_config_file(&self, path: &str) -> bool {
-        let dir = path.rsplit_once('/').map_or("", |(folder, _)| folder);
+        let dir = path.rsplit_once('/').map_or("", |(parent, _)| parent);
         self.config_files.iter().any(|own| own == dir) && !self.ours.iter().any(|own| own == path)
     }
 

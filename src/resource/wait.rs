@@ -18,7 +18,8 @@ pub struct Wait {
     pub name: String,
     /// A read-only check that succeeds if the service is healthy.
     pub run: String,
-    /// Whether the check only reads files, as for the guard of a `command`.
+    /// Whether the check only reads files, so that `drift-check` can trust its result from the
+    /// sandbox.
     #[serde(default)]
     pub sandboxed: Option<bool>,
     /// The number of consecutive times that the check must pass, half a second apart.
@@ -38,7 +39,8 @@ fn timeout() -> u32 {
 }
 
 impl Wait {
-    /// Returns the script that polls `check`. The gates of groups use it too.
+    /// Returns the script that polls `check`. The health checks between the steps of a rolling
+    /// update (gates) use the same script.
     pub fn script(check: &str, times: u32, seconds: u32) -> Script {
         Script::new(format!(
             "deadline=$(($(date +%s) + {seconds})); passed=0\n\

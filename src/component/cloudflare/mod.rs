@@ -1,3 +1,4 @@
-//! The Cloudflare tunnel. Playbooks install it, and this module has its inventory table.
+//! Support for the Cloudflare tunnel. Playbooks install the tunnel, and this module defines the
+//! `[cloudflare]` inventory table.
 
 pub mod config;

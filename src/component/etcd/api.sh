@@ -47,7 +47,7 @@ etcd_authenticate() {
     [ -s "$etcd_header" ]
 }
 
-# etcd_curl PATH <body
+# etcd_curl PATH <body: sends the request body on stdin to PATH of etcd's API.
 etcd_curl() {
     curl -qsS -m 10 --cacert "$etcd_ca" --cert "$etcd_identity.crt" --key "$etcd_identity.key" \
         -H @"$etcd_header" -d @- "$etcd_url$1"

@@ -28,7 +28,8 @@ pub struct EtcdAuth {
     pub root_password: Option<Secret>,
     #[serde(skip)]
     pub user_password: Option<Secret>,
-    /// The password fingerprints of root and of `user`, each paired with its user name.
+    /// The password fingerprints (keyed hashes) of root and of `user`, each paired with its user
+    /// name.
     #[serde(skip)]
     pub marks: Vec<(String, String)>,
 }

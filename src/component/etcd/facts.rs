@@ -1,5 +1,5 @@
-//! The probe of an etcd member, and the facts that it yields. The probe uses only curl, so it does
-//! not require etcdctl.
+//! The probe of an etcd member, and the facts that the probe returns. The probe uses only curl, so
+//! it does not require etcdctl.
 
 mod response;
 mod view;
@@ -95,8 +95,8 @@ pub(crate) fn remote_probe_script(endpoint: &EtcdEndpoint) -> String {
 mod tests {
     use super::*;
 
-    /// Otherwise the member would be mistaken for a learner with data, and the run would wait for a
-    /// promotion that cannot happen.
+    /// A failed start leaves files but no WAL. If those files counted as data, the member would be
+    /// mistaken for a learner, and the run would wait for a promotion that cannot happen.
     #[test]
     fn files_left_by_a_failed_start_do_not_count_as_data() {
         let dir = tempfile::tempdir().unwrap();

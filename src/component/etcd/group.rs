@@ -21,11 +21,11 @@ fn members_on_host<'a>(
 /// An etcd cluster as a group, in which each member has one vote.
 #[derive(Debug)]
 pub(crate) struct EtcdGroup {
-    /// The name used in playbooks and ledgers.
+    /// The group's name as used in playbooks and ledgers.
     pub(crate) name: &'static str,
-    /// The name used in messages.
+    /// The group's name as used in messages.
     pub(crate) title: &'static str,
-    /// Selects this cluster's state from the view.
+    /// The function that selects this etcd cluster's state from the combined `View` of all hosts.
     pub(crate) select_view: fn(&View) -> &EtcdView,
     pub(crate) formation: Formation,
     /// Whether leadership is transferred before the leader is disrupted.
@@ -67,7 +67,8 @@ impl EtcdGroup {
             return Some(Refusal::new(RefusalReason::Split, message));
         }
         if !members_on_host(host, member, etcd).any(|name| etcd.healthy.contains(name)) {
-            // A member that is already down costs no vote, so it may be repaired without a quorum.
+            // A member that is already down costs no vote, so that member may be repaired without a
+            // quorum.
             return None;
         }
         if etcd.members.is_empty() {
@@ -152,13 +153,13 @@ impl Group for EtcdGroup {
         self.etcd(view).leader.as_ref().and_then(|name| self.etcd(view).hosts.get(name)).cloned()
     }
 
-    /// Requires a quorum without one healthy voter. The members of a host are disrupted one at a
-    /// time.
+    /// Refuses the disruption if the cluster would lose its quorum with one healthy voter fewer.
+    /// Only one vote is at stake, because the members of a host are disrupted one at a time.
     fn blocks_disruption(&self, host: &str, member: Option<&str>, view: &View) -> Option<Refusal> {
         self.quorum_refusal(host, member, view, 1)
     }
 
-    /// Requires a quorum without all the voters on the host.
+    /// Refuses the outage if the cluster would lose its quorum without the voters on `host`.
     fn blocks_host_outage(&self, host: &str, view: &View) -> Option<Refusal> {
         self.quorum_refusal(host, None, view, isize::MAX)
     }
@@ -187,8 +188,9 @@ impl Group for EtcdGroup {
         format!("{} members healthy, leader {leader}", summarize_members(&members))
     }
 
-    /// Chooses a healthy voter on another host. Hosts that do not run the PostgreSQL primary are
-    /// preferred, because losing both leaders at once adds an election to the failover.
+    /// Chooses a healthy voter on another host as the next etcd leader. Hosts that do not run the
+    /// PostgreSQL primary are preferred, because losing both leaders at once adds an election to
+    /// the failover.
     fn plan_handover(
         &self,
         host: &str,
@@ -218,7 +220,8 @@ impl Group for EtcdGroup {
         Ok(Some(Handover { operation: "move-leader", from: from.clone(), to, to_id, client_impact: "" }))
     }
 
-    /// Covers both the members whose data is deleted and those that the remaining members remove.
+    /// Describes the removal of members, both those whose data is deleted and those that the
+    /// remaining members evict.
     fn describe_removal(&self, departures: &Departures, view: &View) -> Option<String> {
         let is_departing =
             |row: &&EtcdRow| departures.members.contains(&row.name) || departures.members.contains(&row.id);

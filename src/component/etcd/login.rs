@@ -10,9 +10,10 @@ const RESET_ROOT: &str = include_str!("reset_root.sh");
 
 #[derive(Debug, Clone, Default)]
 pub struct RootLogin {
-    /// The passwords that etcd may have, the newest first.
+    /// The root passwords that etcd may currently accept, newest first.
     passwords: Vec<Secret>,
-    /// After `secrets recover`: the CA that issues a certificate for root, and the current time.
+    /// The CA that issues a client certificate for root, and the current time. Both are set only
+    /// after `secrets recover`.
     issuer: Option<(CertificateAuthority, u64)>,
 }
 
@@ -23,8 +24,9 @@ impl RootLogin {
         Ok(Self { passwords: secrets.current_and_previous("etcd.root"), issuer })
     }
 
-    /// Returns the shell code that defines the etcd functions and logs in at one of `endpoints`.
-    /// A reset may go through any of `members`. Both are URLs separated by spaces.
+    /// Returns the shell code that defines the etcd functions and logs in at one of `endpoints`. A
+    /// password reset may go through any of `members`. Both arguments are lists of URLs separated
+    /// by spaces.
     pub(crate) fn script(&self, ca: &str, identity: &str, endpoints: &str, members: &str) -> String {
         format!(
             "{ETCD_API}\n{}etcd_login {} {}\n",

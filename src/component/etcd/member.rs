@@ -58,8 +58,9 @@ impl EtcdMember {
 
     /// Returns the ids of the members to remove before joining.
     ///
-    /// These are the entry with this member's name or peer URL, and the other members on this host
-    /// that lost their data. etcd rejects a new member while a voter is unreachable.
+    /// The ids cover any old entry with this member's name or peer URL, and the other members on
+    /// this host that lost their data. They must be removed because etcd rejects a new member while
+    /// a voter is unreachable.
     fn stale_member_ids<'a>(&self, etcd: &'a EtcdView, host: &Facts) -> Vec<&'a str> {
         let own_id = self.row(etcd).map(|m| m.id.as_str());
         let local_members = &host.services.etcd;
@@ -228,8 +229,8 @@ impl ResourceKind for EtcdMember {
         }
     }
 
-    /// Sends the request to this member, because only the leader can transfer leadership. `to` is a
-    /// member id.
+    /// Returns the script that transfers leadership to the member with the id `to`. The request
+    /// goes to the local member, because only the leader can transfer leadership.
     fn leader_transfer_script(&self, _from: &str, to: &str) -> Option<Script> {
         let login = self.root.script(&self.ca, &self.identity, &self.client, &self.endpoints);
         let body = quote(&format!("{{\"targetID\":\"{to}\"}}"));
@@ -240,14 +241,15 @@ impl ResourceKind for EtcdMember {
 
     fn resolve(&mut self, resolver: &dyn Resolver) -> Result<(), ResolveError> {
         let secrets = resolver.secrets().ok_or(ResolveError::NoSecrets)?;
-        // The token is not a secret, because etcd logs it. The CA certificate makes it unique to
-        // this cluster.
+        // The initial cluster token is not a secret, because etcd logs it. Deriving the token from
+        // the CA certificate makes it unique to this cluster.
         self.token = Some(sha256(&secrets.authority.cert_pem)[..16].to_owned());
         self.root = RootLogin::resolve(resolver)?;
         Ok(())
     }
 
-    /// Depends on the data directory, so that the member leaves before the directory is removed.
+    /// The member depends on the data directory, so that the member leaves before the directory is
+    /// removed.
     fn implicit_prerequisites(&self) -> Vec<Prerequisite> {
         let data = (format!("directory:{}", self.data), "its directory comes first");
         parent_prerequisites(&self.data).into_iter().chain([data]).collect()

@@ -19,7 +19,7 @@ pub struct EtcdMembers {
     pub name: String,
     /// All members in the inventory, as `name=peer,...`.
     pub cluster: String,
-    /// The client URLs of those members, separated by spaces.
+    /// The client URLs of all members in the inventory, separated by spaces.
     pub endpoints: String,
     pub ca: String,
     /// The path of the client certificate and key, without the extension.
@@ -104,7 +104,7 @@ impl ResourceKind for EtcdMembers {
         vec![&self.ca, &self.identity]
     }
 
-    /// Requests nothing, because the `etcd_member` resources already probe the members.
+    /// Requests no facts, because the `etcd_member` resources already probe the members.
     fn add_needs(&self, _needs: &mut Needs) {}
 
     fn desired_state(&self) -> Option<Fields> {

@@ -20,8 +20,8 @@ use crate::shell::quote;
 #[serde(deny_unknown_fields)]
 pub struct EtcdPassword {
     pub user: String,
-    /// The seconds to wait before the change, so that clients can load the new password while their
-    /// old login still works. Empty if the user has no other clients.
+    /// The seconds to wait before the password change, so that clients can load the new password
+    /// while their old login still works. Empty if the user has no other clients.
     #[serde(default, deserialize_with = "crate::duration::seconds_template")]
     pub delay: String,
     pub endpoints: String,
@@ -31,7 +31,7 @@ pub struct EtcdPassword {
     pub root: RootLogin,
     #[serde(skip)]
     pub password: Option<Secret>,
-    /// The fingerprint that the host should have.
+    /// The password fingerprint (a keyed hash) that the host should have recorded.
     #[serde(skip)]
     pub mark: Option<String>,
 }
@@ -98,7 +98,8 @@ impl ResourceKind for EtcdPassword {
         }
         let recorded = cluster.state_file_hashes.get(&self.path());
         let is_recorded = |hash: &&String| recorded.is_some_and(|known| known.contains(*hash));
-        // The host that set the password last may be the unreachable one.
+        // A missing fingerprint proves nothing while a host is unreachable, because that host may
+        // have set the password last.
         let is_unknown = recorded.is_none() && !cluster.unreachable.is_empty();
         let wanted = self.wanted_hash();
         let local = host.hashes.get(&*self.path()).and_then(Fact::present).cloned();
@@ -106,8 +107,8 @@ impl ResourceKind for EtcdPassword {
         ActualState::Fields(found.map(|hash| fields([("password", &hash)])).unwrap_or_default())
     }
 
-    /// Defers the change while a host is unreachable, because its Patroni would return with the old
-    /// password and be locked out.
+    /// Defers the password change while a host is unreachable, because the Patroni on that host
+    /// would come back with the old password and be locked out.
     fn diff(&self, host: &Facts, cluster: &View) -> Change {
         let change = change::compare(self.desired_state(), self.actual_state(host, cluster));
         let unreachable = cluster.unreachable.join(", ");
@@ -207,7 +208,7 @@ mod tests {
         let diff = |delay| password(delay).diff(&host(Some("old")), &view(Some("old"), &["nas"]));
         let Change::Unreadable(reason) = diff("10") else { panic!("{:?}", diff("10")) };
         assert!(reason.ends_with("until all nodes are reachable: nas would be locked out"), "{reason}");
-        // The user has no other clients.
+        // Without a delay, the user has no other clients, so the password can change at once.
         assert!(matches!(diff(""), Change::Update(_)));
     }
 }

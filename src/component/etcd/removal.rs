@@ -7,7 +7,8 @@ use crate::resource::{Removable, RemovalPolicy, RemovalStage, ResourceKind, Scri
 use crate::shell::quote;
 
 impl EtcdMember {
-    /// Returns what remains of the member: its data, or its entry in the member list.
+    /// Returns the state that is left of a member being removed: its data, or its entry in the
+    /// member list.
     fn remaining_state(&self, host: &Facts, cluster: &View) -> ActualState {
         match self.actual_state(host, cluster) {
             ActualState::Absent if self.row(&cluster.services.etcd).is_some() => {
@@ -17,8 +18,8 @@ impl EtcdMember {
         }
     }
 
-    /// Returns the script that removes the member. It leaves the cluster first, unless the whole
-    /// cluster is being removed. Its unit may already be stopped and deleted while its data
+    /// Returns the script that removes the member. The member leaves the cluster first, unless the
+    /// whole cluster is being removed. Its unit may already be stopped and deleted while its data
     /// remains.
     pub(crate) fn removal_script(&self) -> Script {
         let deregister = || format!("{}etcd_leave {}\n", self.login_script(), quote(&self.name));

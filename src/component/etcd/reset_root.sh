@@ -3,7 +3,8 @@
 # etcd takes the common name of a client certificate as the user name, but only over gRPC, so this
 # needs etcdctl. A member accepts the certificate once it has restarted with the new CA.
 
-# etcd_reset_root: reads etcd_ca, and etcd_reset_{certificate,key,password,endpoints}.
+# etcd_reset_root: resets the root password. Its inputs are the variables etcd_ca and
+# etcd_reset_{certificate,key,password,endpoints}.
 etcd_reset_root() (
     umask 077
     directory=$(mktemp -d "${HAC_TMP:-/run}/hacluster.XXXXXX") || exit 1

@@ -22,8 +22,8 @@ pub(crate) struct EtcdVotes {
     /// The minimum number of votes that can be lost before writes stop. Negative if they have
     /// stopped.
     pub(crate) margin: isize,
-    /// Members that count as alive although they fail their health check, because the cluster as a
-    /// whole cannot commit writes.
+    /// The number of members that count as alive although they fail their health check, because the
+    /// cluster as a whole cannot commit writes.
     #[serde(skip)]
     pub(crate) stalled: usize,
 }
@@ -90,8 +90,8 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     section
 }
 
-/// Returns a host's table cell. Several members are listed by name, or counted if they are all in
-/// the same state.
+/// Returns a host's entry in the etcd column of the `status` table. Several members are listed by
+/// name, or counted if they are all in the same state.
 fn cell(host: &Host, etcd: &EtcdView) -> Value {
     let members = host.etcd_members.iter().filter(|_| host.has("etcd"));
     let members: Vec<_> = members.map(|member| (&member.name, member_state(etcd, &member.name))).collect();

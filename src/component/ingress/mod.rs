@@ -1,5 +1,5 @@
-//! The Kubernetes ingress. Playbooks install it. This module has its inventory table and rules, and
-//! reports its VIP and certificate in `status`.
+//! Support for the Kubernetes ingress, which playbooks install. This module defines the `[ingress]`
+//! table and its rules, and reports the ingress VIP and certificate in `status`.
 
 pub(crate) mod checks;
 pub mod config;

@@ -12,7 +12,8 @@ use crate::inventory::{Host, Inventory};
 use crate::report::section::{StatusContext, StatusSection};
 use certificate::CertificateExpiry;
 
-/// Adds the probes that this section needs beyond those that the steps request.
+/// Adds the probes that the ingress section of `status` needs in addition to those of the playbook
+/// steps.
 pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     if !inventory.ingress.enabled.on() {
         return;
@@ -27,7 +28,7 @@ pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
     }
 }
 
-/// Builds the section, which is empty until the K3s cluster has formed.
+/// Builds the ingress section of `status`, which is empty until the K3s cluster has formed.
 pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     let mut section = StatusSection::default();
     let ingress = &cluster.inventory.ingress;

@@ -28,7 +28,7 @@ pub(crate) fn overlapping_k3s_networks(inventory: &Inventory) -> Vec<Problem> {
     ];
     let networks: Vec<_> = lans.chain(own).collect();
     let mut problems = Vec::new();
-    // `sites::overlapping_subnets` reports an overlap between two LANs.
+    // An overlap between two LANs is skipped here, because `sites::overlapping_subnets` reports it.
     for (index, (path, description, cidr)) in networks.iter().enumerate() {
         for (other_path, other, earlier) in &networks[..index] {
             if !path.starts_with("k3s.") || cidr.range().overlap(earlier.range()).is_none() {

@@ -39,7 +39,8 @@ pub(crate) fn probe_script(endpoint: &K3sEndpoint) -> String {
     let K3sEndpoint { data, port, extra_paths } = endpoint;
     let tls = |name: &str| quote(&format!("{data}/server/tls/{name}"));
     let url = |path: &str| quote(&format!("https://127.0.0.1:{port}{path}"));
-    // The API pretty-prints over many lines for user agents such as curl, so set a different one.
+    // The Kubernetes API spreads its JSON over many lines for user agents such as curl, so send a
+    // different user agent.
     let table_options = format!(" --fail-early -A hacluster -H {}", quote(kubernetes::AS_TABLE));
     let urls: Vec<String> = std::iter::once(&"/readyz").chain(extra_paths).map(|path| url(path)).collect();
     format!(

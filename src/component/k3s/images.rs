@@ -17,7 +17,7 @@ use crate::shell::{quote, words};
 const FUNCTIONS: &str = include_str!("images.sh");
 /// The directory from which K3s imports images. The kubelet never garbage-collects these images.
 const IMAGES_DIR: &str = "/var/lib/rancher/k3s/agent/images";
-/// The name of the field that lists the images supplied by the bundle.
+/// The name of the field that lists the images supplied by the offline bundle.
 const BUNDLED_FIELD: &str = "brought";
 /// The supported architectures, each as its `uname -m` name and its name in image manifests.
 pub const ARCHITECTURES: [(&str, &str); 2] = [("x86_64", "amd64"), ("aarch64", "arm64")];
@@ -29,12 +29,13 @@ pub struct Images {
     pub name: String,
     /// The image references, including registry and tag: `docker.io/library/traefik:3.7`.
     pub list: Vec<String>,
-    /// The file names of the image archives that the bundle contains.
+    /// The file names of the image archives that the offline bundle contains.
     #[serde(skip)]
     pub bundled: BTreeSet<String>,
 }
 
-/// Returns the file name of an image's archive in the bundle. `arch` is a name from `uname -m`.
+/// Returns the file name of an image's archive in the offline bundle. `arch` is a name from `uname
+/// -m`.
 pub fn image_archive_name(image: &str, arch: &str) -> String {
     format!("{}.{arch}.tar", image.replace('/', "+").replace(':', "="))
 }
@@ -45,7 +46,7 @@ impl Images {
         format!("{IMAGES_DIR}/{}.txt", self.name)
     }
 
-    /// Records which of the image archives are among the bundle's files.
+    /// Records which of the image archives are among the offline bundle's files.
     pub fn record_bundled(&mut self, bundle_files: &BTreeSet<String>) {
         let files = |image: &String| ARCHITECTURES.map(|(arch, _)| image_archive_name(image, arch));
         self.bundled = self.list.iter().flat_map(files).filter(|file| bundle_files.contains(file)).collect();
@@ -56,7 +57,7 @@ impl Images {
         File { text: Some(Secret::new(lines)), ..File::literal(&self.path(), "") }
     }
 
-    /// Returns the path on the host of an archive from the bundle.
+    /// Returns the path on the host of an archive from the offline bundle.
     fn archive_path(&self, archive: &str) -> String {
         format!("{IMAGES_DIR}/{}.images.{archive}", self.name)
     }
@@ -177,8 +178,8 @@ mod tests {
         host.paths.insert(path.to_owned(), Fact::Present(fact));
     }
 
-    /// Without a bundle there is nothing to change. With one, only the missing archives are
-    /// uploaded.
+    /// Without an offline bundle, no image needs uploading. With a bundle, only the archives that
+    /// the host lacks are uploaded.
     #[test]
     fn a_bundled_image_is_uploaded_only_once() {
         let mut images =

@@ -19,7 +19,7 @@ pub(crate) fn losses(inventory: &Inventory) -> Option<QuorumLosses> {
             "remaining pods keep running; no scheduling or changes until nodes return"
         }
     };
-    // VRRP declares a host down after three advertisement intervals plus a fraction of one.
+    // VRRP declares a host down after three advertisement intervals plus a fraction of an interval.
     let vip_failover_seconds = (inventory.postgres.preset.timing().vrrp_advert * 4).div_ceil(100);
     let address = inventory.vip.kubernetes.filter(|_| votes.total() > 1).map_or_else(String::new, |vip| {
         format!("\nThe API VIP {vip} moves to another server within {vip_failover_seconds} s.")

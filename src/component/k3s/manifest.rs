@@ -221,7 +221,8 @@ impl ResourceKind for Manifest {
         Some((Lint::Kubernetes, self.text.as_ref()?, self.template.as_deref()))
     }
 
-    /// The manifest's objects are recorded in the Kubernetes cluster.
+    /// Returns the fields that the ledger needs for a removal. The list of the manifest's objects
+    /// is not among them, because the Kubernetes cluster records it.
     fn removal_fields(&self) -> Option<serde_json::Value> {
         Some(serde_json::json!({ "name": self.name }))
     }

@@ -14,8 +14,8 @@ use crate::shell::quote;
 
 /// The file that configures a server without data to bootstrap or join.
 const BOOTSTRAP_FILE: &str = "/run/hacluster/k3s.initial";
-/// The number of restarts after which a join has failed for good, for example because the token is
-/// wrong.
+/// The number of restarts after which joining the cluster counts as failed permanently, for example
+/// because the token is wrong.
 const MAX_JOIN_RESTARTS: u32 = 8;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -63,7 +63,7 @@ impl K3sMember {
         }
     }
 
-    /// Plans a join through a healthy server.
+    /// Plans how this server joins the existing cluster through a healthy server.
     fn plan_join(&self, k3s: &EtcdView) -> Change {
         if self.is_registered(k3s) {
             return Change::Late(format!("{} is still in the K3s member list", self.name));

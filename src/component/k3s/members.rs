@@ -48,7 +48,7 @@ impl ResourceKind for K3sMembers {
         vec![&self.data]
     }
 
-    /// Requests nothing, because the `k3s_member` resources already probe the servers.
+    /// Requests no facts, because the `k3s_member` resources already probe the servers.
     fn add_needs(&self, _needs: &mut Needs) {}
 
     fn desired_state(&self) -> Option<Fields> {
@@ -90,8 +90,8 @@ impl ResourceKind for K3sMembers {
         ])
     }
 
-    /// Also deletes each node and its password, because K3s would otherwise reject a new node of
-    /// the same name.
+    /// Returns the script that removes the stale servers. The script also deletes each Kubernetes
+    /// node and its password, because K3s would otherwise reject a new node of the same name.
     fn apply_script(&self, change: &Change) -> Script {
         let list = |name: &str| change.new_value(name).unwrap_or_default().split_whitespace();
         let passwords: Vec<String> = list("nodes").map(|name| format!("{name}.node-password.k3s")).collect();

@@ -12,7 +12,8 @@ use crate::facts::{Health, Needs, ObservedHealth};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{HealthFindings, LineSeverity, StatusContext, StatusSection};
 
-/// Adds the node and snapshot queries, which the steps do not request.
+/// Adds the Kubernetes queries for nodes and snapshots, which `status` needs but the playbook steps
+/// do not request.
 pub(crate) fn add_needs(inventory: &Inventory, needs: &mut Needs) {
     if let Some(k3s) = &mut needs.services.k3s {
         k3s.extra_paths.push(NODES);
@@ -65,7 +66,7 @@ fn condition(cluster: &StatusContext<'_>) -> HealthFindings {
             _ if !k3s.members.is_empty() && !k3s.members.iter().any(|row| row.name == *name) => {
                 (Health::Broken, format!("K3s on {name} has not joined"))
             }
-            // The node report already covers this server.
+            // Skip this server, because `status` already reports its Kubernetes node as not ready.
             Health::Unknown if nodes::is_not_ready(cluster, host) => (Health::Well, String::new()),
             Health::Unknown => (health, format!("the health of K3s on {name} is unknown")),
             _ => (health, format!("K3s on {name} is not ready")),

@@ -30,8 +30,8 @@ pub struct K3sToken {
 }
 
 impl K3sToken {
-    /// Returns the command that prints the current token. In the file it follows the hash of the
-    /// cluster's CA: `K10...::server:TOKEN`.
+    /// Returns the command that prints the current token. In the token file, the token follows the
+    /// hash of the cluster's CA: `K10...::server:TOKEN`.
     fn read_token_command(&self) -> String {
         format!("sed 's/.*:://; s/^[a-z]*://' {}", quote(&format!("{}/server/token", self.data)))
     }
@@ -86,7 +86,8 @@ impl ResourceKind for K3sToken {
         change
     }
 
-    /// Does the same as `k3s token rotate`, but keeps both tokens out of the process list.
+    /// Returns a script that works like `k3s token rotate`, but keeps both tokens out of the
+    /// process list.
     fn apply_script(&self, _change: &Change) -> Script {
         let body = json!({ "newToken": self.secret.as_ref().map(Secret::expose) }).to_string();
         Script::new(format!(

@@ -12,15 +12,15 @@ use crate::report::section::{HealthFindings, LineSeverity, StatusContext, Status
 pub(crate) struct VipStatus {
     pub(crate) address: String,
     pub(crate) holders: Vec<String>,
-    /// The peer that reached the holder, if the holder could not be probed directly.
+    /// The other host that reached the VIP's holder, if the holder could not be probed directly.
     pub(crate) by: Option<String>,
-    /// Whether the probes suffice to determine the holder.
+    /// Whether the probes suffice to determine which host holds the VIP.
     pub(crate) known: bool,
 }
 
 impl VipStatus {
-    /// Finds the holders from the hosts' own addresses, or else from the Patroni that responded to
-    /// a peer at the VIP.
+    /// Finds the hosts that hold the VIP from their own address lists. Failing that, uses the
+    /// Patroni that responded when another host queried the VIP.
     fn new(cluster: &StatusContext<'_>, router: &VirtualRouter) -> Self {
         let (view, patroni) = (cluster.view, &cluster.view.services.patroni);
         let address = router.address.to_string();
@@ -46,8 +46,8 @@ impl VipStatus {
         (format!("{} on {holder_names}{source}", self.address), tone)
     }
 
-    /// Returns the VIP's problems. `leader` is the host that should hold the VIP, if a specific
-    /// host should.
+    /// Returns the VIP's problems. `leader` is the host that should hold the VIP, or `None` if any
+    /// host may hold it.
     pub(crate) fn condition(&self, leader: Option<&str>) -> HealthFindings {
         let (mut problems, address) = (HealthFindings::default(), &self.address);
         match (self.holders.as_slice(), leader) {

@@ -44,7 +44,8 @@ pub(crate) fn in_dhcp_range(inventory: &Inventory) -> Vec<Problem> {
     let Some(range) = inventory.network.dhcp_range else { return Vec::new() };
     let mut problems = Vec::new();
     for (path, pool) in pools(inventory) {
-        // The default pool is the ingress VIP, which `vip::in_dhcp_range` reports.
+        // Skip the default pool, which is the ingress VIP, because `vip::in_dhcp_range` already
+        // reports it.
         let Some(overlap) = pool.overlap(range).filter(|_| inventory.is_written(&path)) else { continue };
         let count = overlap.count();
         let message = format!("the MetalLB pool {pool} and the DHCP range {range} share {overlap} ({count})");

@@ -1,5 +1,5 @@
-//! MetalLB, which assigns addresses to Kubernetes services. Playbooks install it, and this module has its
-//! inventory table and rules.
+//! Support for MetalLB, which assigns addresses to Kubernetes services. Playbooks install MetalLB,
+//! and this module defines the `[metallb]` table and its rules.
 
 pub(crate) mod checks;
 pub mod config;

@@ -63,7 +63,7 @@ patroni_replays() {
         esac
         sleep 1
     done
-    # PostgreSQL accepts connections, so Patroni will notice in its next loop.
+    # PostgreSQL accepts connections, so Patroni will see it running in its next loop.
     patroni_runs 6 "$4" "$5"
 }
 

@@ -1,4 +1,5 @@
-//! Finds the problems and unknowns of the Patroni cluster for `status`.
+//! Finds the Patroni cluster's problems for `status`, and the parts of its state that could not be
+//! determined.
 
 use super::promotion_hook;
 use super::synchronous::SynchronousSettings;
@@ -6,7 +7,7 @@ use crate::facts::{Health, ObservedHealth};
 use crate::inventory::Host;
 use crate::report::section::{HealthFindings, StatusContext};
 
-/// Returns a suffix such as ` (node2 says so)` if the health comes from a peer probe.
+/// Returns a suffix such as ` (node2 says so)` if the health was probed from another host.
 fn source_suffix(known: &ObservedHealth<'_>) -> String {
     known.reported_by.map(|observer| format!(" (reported by {observer})")).unwrap_or_default()
 }

@@ -24,8 +24,8 @@ pub(crate) fn set_leaf(body: &mut Value, name: &str, value: Value) {
     *node = value;
 }
 
-/// Flattens `want` into fields by dotted name, and returns them with the values that `have` holds
-/// under the same names.
+/// Flattens the desired configuration `want` into fields by dotted name. Also returns the values
+/// that the actual configuration `have` holds under the same names.
 pub(crate) fn flatten_pair(want: &Value, have: &Value) -> (Fields, Fields) {
     let mut both = (Fields::new(), Fields::new());
     collect_leaves("", want, Some(have), &mut both);

@@ -46,8 +46,9 @@ pub struct PatroniConfig {
 /// The key under which hacluster stores its own data in the configuration. Patroni preserves and
 /// ignores it.
 pub(crate) const METADATA_KEY: &str = "hacluster";
-/// Settings that affect durability or when a member is given up (see Patroni's "Dynamic
-/// Configuration Settings"). If one is present but not declared, it was set by hand and is removed.
+/// The Patroni settings that affect durability or when a member counts as failed (see Patroni's
+/// "Dynamic Configuration Settings"). If such a setting is present but not declared, it was set by
+/// hand and is removed.
 const SAFETY_SETTINGS: [&str; 6] = [
     "maximum_lag_on_syncnode",
     "member_slots_ttl",
@@ -56,14 +57,15 @@ const SAFETY_SETTINGS: [&str; 6] = [
     "synchronous_mode_strict",
     "synchronous_node_count",
 ];
-/// The timeout in seconds for a request, which makes one write to etcd.
+/// The timeout in seconds for a PATCH request, which makes one write to etcd.
 const PATCH_SECONDS: u32 = 10;
 
 impl PatroniConfig {
     /// The name of the field that holds the `pg_hba.conf` rules.
     pub const RULES: &str = "postgresql.pg_hba";
 
-    /// The name of the field that shows the values replaced by an unverified change.
+    /// The name of the field that shows the values replaced by a change that has not yet been
+    /// verified on every member.
     pub(crate) const UNVERIFIED_FIELD: &str = "unproved, instead of";
 
     /// Returns the name, old value and new value of each PostgreSQL parameter in `change`.
@@ -132,8 +134,8 @@ impl PatroniConfig {
         let loop_wait = self.config["loop_wait"].as_u64().unwrap_or(10);
         match (restart_flags.contains(&Some(true)), restart_flags.contains(&None)) {
             (true, _) => Some(self.propagation_seconds()),
-            // These parameters may not need a restart, in which case the wait always runs to its
-            // end.
+            // A parameter of an unknown extension may not need a restart. No member then reports
+            // one and the whole timeout elapses, so the timeout is shorter.
             (false, true) => Some(loop_wait + 3),
             (false, false) => None,
         }
@@ -186,8 +188,9 @@ impl ResourceKind for PatroniConfig {
         change::compare_exact(self.desired_state().unwrap_or_default(), self.actual_state(host, cluster))
     }
 
-    /// Waits until every member has applied the change, because only then are pending restarts
-    /// known. If there are none, the change is marked as verified.
+    /// Returns a script that patches the configuration and waits until every member has applied it,
+    /// because only then are pending restarts known. If no restart is pending, the script marks the
+    /// change as verified.
     fn apply_script(&self, change: &Change) -> Script {
         let Some(seconds) = self.pending_restart_timeout(change) else {
             return Script::new(self.patch_command(&self.patch_body(change)));

@@ -1,4 +1,4 @@
-//! The probe of a Patroni member, and the facts that it yields.
+//! The probe of a Patroni member, and the facts that the probe returns.
 
 mod pending;
 mod view;
@@ -39,7 +39,7 @@ impl PatroniFact {
     }
 }
 
-/// Returns the script that queries the three endpoints over one connection.
+/// Returns the script that queries `/patroni`, `/cluster` and `/config` over one connection.
 ///
 /// If PostgreSQL does not respond, `/patroni` retries after a second or two. With `no_wait`, the
 /// script uses `/health`, which returns the same document immediately (see Patroni's `api.py`).

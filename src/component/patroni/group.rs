@@ -12,8 +12,8 @@ use crate::group::{Departures, Formation, Group, Handover, HandoverHooks, Refusa
 
 /// The measured effect of a switchover on clients.
 const SWITCHOVER_IMPACT: &str = "writes stop for about 1 s";
-/// The largest lag, in bytes, at which a member may take over. With more, writes would be blocked
-/// while it catches up.
+/// The largest lag, in bytes, at which a member may take over. With a larger lag, writes would be
+/// blocked while the member catches up.
 const MAX_CANDIDATE_LAG: u64 = 1 << 20;
 
 /// Returns a refusal if Patroni is paused, because an operator is then working on the cluster.
@@ -23,8 +23,9 @@ fn pause_refusal(patroni: &PatroniView) -> Option<Refusal> {
     is_paused.then(|| Refusal::new(RefusalReason::Paused, message))
 }
 
-/// Returns whether a member waits for a lowered setting but is not streaming. Such a standby cannot
-/// learn that the primary has restarted with the lower value.
+/// Returns whether a member has a pending restart for a lowered limit such as `max_connections`,
+/// but is not streaming. Such a standby cannot learn that the primary has restarted with the lower
+/// value.
 fn cannot_receive_lowered_setting(host: &str, view: &View) -> bool {
     !view.services.patroni.is_healthy(host)
         && pending_settings(host, &view.services.patroni).iter().any(PendingSetting::lowers_standby_limit)
@@ -101,7 +102,8 @@ impl Group for PatroniGroup {
         view.services.patroni.leader_host().map(str::to_owned)
     }
 
-    /// Allows for a base backup, which takes about 10 s even for an empty database.
+    /// Returns the seconds that a member may take to become healthy. The timeout allows for a base
+    /// backup, which takes about 10 s even for an empty database.
     fn health_timeout(&self) -> u64 {
         600
     }
@@ -117,7 +119,8 @@ impl Group for PatroniGroup {
             .keys()
             .filter(|host| view.services.patroni.is_healthy(host))
             .count();
-        // In strict mode a leader without a standby cannot commit, so steps that write would block.
+        // In strict synchronous mode, a leader without a standby cannot commit, so steps that write
+        // would block.
         let is_strict =
             SynchronousSettings::from_view(&view.services.patroni).is_some_and(|settings| settings.is_strict);
         let may_be_alone = view.services.patroni.members.len() < 2 && !is_strict;
@@ -221,7 +224,8 @@ impl Group for PatroniGroup {
         }
         let mut candidates: Vec<(u64, u64, &str)> = Vec::new();
         let mut rejections = Vec::new();
-        // A NAS may lead only if no node is healthy. A node that is merely lagging is waited for.
+        // A NAS may become the leader only if no node is healthy. If a node is merely lagging, the
+        // switchover waits for that node.
         let is_last_resort = |other: &String| patroni.statuses[other]["tags"]["noloadbalance"] == true;
         let others = || patroni.statuses.keys().filter(|other| *other != host);
         let has_healthy_node = others().any(|other| !is_last_resort(other) && patroni.is_healthy(other));
@@ -243,7 +247,8 @@ impl Group for PatroniGroup {
         Ok(Some(switchover_between(patroni.member_name(host).to_owned(), patroni.member_name(to).to_owned())))
     }
 
-    /// Guards each script with a test, because playbooks install them and a host may have neither.
+    /// Returns the hook commands that run around a switchover. Each command first tests that its
+    /// script exists, because playbooks install the scripts and a host may lack them.
     fn handover_hooks(&self) -> Option<HandoverHooks> {
         Some(HandoverHooks {
             on_leader: "[ ! -x /etc/patroni/switchover ] || /etc/patroni/switchover checkpoint",

@@ -9,8 +9,9 @@ use crate::report::faults::{LossOutcome, QuorumLosses};
 /// The seconds that promotion and the VIP move take after the leader key expires. Measurements
 /// range from 3.6 to 4.5 s.
 const PROMOTION_SECONDS: u32 = 5;
-/// The seconds beyond the TTL if etcd's leader is lost too: etcd holds an election and then
-/// restarts the key's TTL. Downtime was measured at 30.0 s with a TTL of 20, and 40.7 s with 30.
+/// The seconds of downtime beyond the leader key's TTL if etcd's leader is lost too. In that case
+/// etcd holds an election and then restarts the key's TTL. Downtime was measured at 30.0 s with a
+/// TTL of 20, and 40.7 s with 30.
 const ETCD_ELECTION_SECONDS: u32 = 11;
 
 fn ttl(inventory: &Inventory) -> u32 {
@@ -26,13 +27,15 @@ fn runs_postgres(host: &Host) -> bool {
     host.has("patroni")
 }
 
-/// In synchronous mode, Patroni promotes only a synchronous standby.
+/// Returns whether `host` may become the primary. In synchronous mode, Patroni promotes only a
+/// synchronous standby.
 fn can_be_primary(inventory: &Inventory, host: &Host) -> bool {
     runs_postgres(host) && host.failover_priority > 0 && !(inventory.postgres.synchronous && host.nosync)
 }
 
-/// Returns the restriction that synchronous replication puts on a cluster that still has a quorum
-/// and a candidate. `lost_candidates` could have been promoted; `members_left` run PostgreSQL.
+/// Returns how synchronous replication restricts a cluster that still has a quorum and a failover
+/// candidate. `lost_candidates` counts the lost members that could have been promoted, and
+/// `members_left` counts the members that still run PostgreSQL.
 fn synchronous_restriction(
     inventory: &Inventory,
     lost_candidates: usize,
@@ -58,14 +61,16 @@ pub(crate) fn synchronous_restriction_without(inventory: &Inventory, lost: &[&st
     synchronous_restriction(inventory, lost_candidates, members_left)
 }
 
-/// Returns how many of the hosts that match `filter` are lost and left in the worst case.
+/// Returns how many of the hosts that match `filter` are lost in the worst case, and how many
+/// remain.
 fn worst_case(hosts: &[Host], loss: Loss, filter: impl Fn(&Host) -> bool) -> (usize, usize) {
     let count = |nas: bool| hosts.iter().filter(|host| host.is_nas == nas && filter(host)).count();
     let removed = count(false).min(loss.nodes) + if loss.nas { count(true) } else { 0 };
     (removed, count(false) + count(true) - removed)
 }
 
-/// The VIP follows the primary, so without a primary clients cannot even read through it.
+/// Describes whether clients can still write or read. The VIP follows the primary, so without a
+/// primary clients cannot even read through the VIP.
 fn availability(inventory: &Inventory, has_primary: bool, has_server: bool) -> &'static str {
     match (has_primary, has_server) {
         (true, _) => "tolerated: writes continue",
@@ -77,7 +82,7 @@ fn availability(inventory: &Inventory, has_primary: bool, has_server: bool) -> &
     }
 }
 
-/// Whether the hosts that remain can elect a primary.
+/// Returns whether the remaining hosts can elect a primary after the `lost` hosts fail.
 pub(crate) fn has_primary_without(inventory: &Inventory, lost: &[&str]) -> bool {
     let is_candidate = |host: &Host| can_be_primary(inventory, host) && !lost.contains(&host.name.as_str());
     inventory.votes().survives(lost) && inventory.hosts().iter().any(is_candidate)
@@ -90,7 +95,8 @@ pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Loss
         hosts.iter().partition(|host| lost.contains(&host.name.as_str()));
     let is_affected = failed.iter().any(|host| runs_postgres(host) || !host.etcd_members.is_empty());
     let remains = |role: &str| remaining.iter().any(|host| host.has(role));
-    // With no member and no vote left, the general outcome applies.
+    // Report nothing specific if PostgreSQL is unaffected, or if no Patroni or etcd member remains.
+    // The general failure analysis covers those cases.
     if !is_affected || !(remains("patroni") || remains("etcd")) {
         return Vec::new();
     }

@@ -27,7 +27,7 @@ pub(super) fn problems(cluster: &StatusContext<'_>) -> Vec<String> {
 fn describe(host: &str, output: &str, has_primary: bool) -> Option<String> {
     let cause = match output.split_whitespace().collect::<Vec<_>>()[..] {
         ["missing", hook] => format!("{hook} is missing or not executable; run `hacluster apply`"),
-        // Once another member is the primary, an earlier failure is no longer the current state.
+        // Once another member is the primary, an earlier failure of the hook no longer matters.
         ["failed", hook, status] if !has_primary => {
             format!("{hook} exited with status {status}; see `journalctl -u patroni` on {host}")
         }

@@ -23,8 +23,8 @@ const START_SECONDS: u32 = 20;
 /// The timeout for WAL replay. A standby replays everything since its last restartpoint, up to
 /// `max_wal_size`.
 const REPLAY_SECONDS: u32 = 300;
-/// The time to wait before restarting a stopped server, because Patroni itself tries to start it in
-/// every loop.
+/// The seconds to wait before restarting a stopped server, because Patroni itself tries to start it
+/// in every loop.
 const REVIVE_SECONDS: u32 = 10;
 /// The timeout for a switchover request. Patroni itself gives up after 20 s.
 const SWITCHOVER_SECONDS: u32 = 60;
@@ -70,7 +70,7 @@ impl PatroniRestart {
         )
     }
 
-    /// Returns a script that gets the local member running with the current configuration.
+    /// Returns a script that brings the local member back up with the current configuration.
     pub(crate) fn revive(&self) -> Script {
         let (ca, url) = (quote(&self.ca), quote(&self.url));
         let restart = self.restart_command(&json!({ "timeout": START_SECONDS }));
@@ -167,9 +167,9 @@ impl ResourceKind for PatroniRestart {
         ]))
     }
 
-    /// Restarts for changed settings only if the restart is still pending, because someone else may
-    /// have done it. Other restarts are unconditional, because Patroni is unaware of package
-    /// updates.
+    /// Returns the restart script. A restart for changed settings happens only if it is still
+    /// pending, because someone else may have restarted the server. Other restarts are
+    /// unconditional, because Patroni is unaware of package updates.
     fn apply_script(&self, change: &Change) -> Script {
         let is_unconditional =
             change.fields().iter().any(|field| parse_pending_reason(&field.from).is_some());
@@ -177,8 +177,8 @@ impl ResourceKind for PatroniRestart {
         if !is_unconditional {
             body["restart_pending"] = json!(true);
         }
-        // A standby that has not yet received a setting lowered on the primary needs another
-        // restart.
+        // If the primary lowered a limit such as `max_connections`, a standby that has not received
+        // the new value yet needs another restart.
         let (ca, url) = (quote(&self.ca), quote(&self.url));
         let retry = format!(
             "for _ in 1 2 3; do\npatroni_owes {ca} {url} || break\nsleep 2\n{}\ndone",

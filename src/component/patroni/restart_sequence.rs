@@ -1,5 +1,5 @@
-//! Simulates a rolling restart of the Patroni members for the plan. It applies the executor's
-//! ordering rules to a copy of the view.
+//! Simulates a rolling restart of the Patroni members for the plan. The simulation applies the
+//! executor's ordering rules to a copy of the cluster's state.
 
 use serde_json::{Value, json};
 
@@ -147,7 +147,8 @@ mod tests {
     use super::*;
     use crate::component::postgres::facts::RuntimeConfig;
 
-    /// The previous value in etcd may never have taken effect.
+    /// A change is compared with the running value, because the previous value in etcd may never
+    /// have taken effect.
     #[test]
     fn a_change_is_compared_with_the_effective_setting() {
         let mut view = View::default();

@@ -17,7 +17,8 @@ use crate::resource::{Change, FieldChange, Kind};
 pub(crate) struct PostgresRestarts;
 
 impl RestartPredictor for PostgresRestarts {
-    /// Adjusts a server's assessment for the configuration change that precedes it in the plan.
+    /// Adjusts the planned change of a server to account for the Patroni configuration change that
+    /// comes earlier in the plan.
     fn predict_config_effects(&self, assessment: &mut Assessment, plan: &Plan, view: &View) {
         match assessment.kind {
             Kind::PatroniRestart(_) => predict_pending_restart(assessment, plan, view),
@@ -26,9 +27,11 @@ impl RestartPredictor for PostgresRestarts {
         }
     }
 
-    /// Returns whether a package update needs no separate PostgreSQL restart, because Patroni itself
-    /// restarts or PostgreSQL is not running. In the first case, also clears a restart that was planned
-    /// for an update or because the server was started manually.
+    /// Returns whether a package update needs no separate PostgreSQL restart. That is the case if
+    /// Patroni itself restarts, or if PostgreSQL is not running.
+    ///
+    /// If Patroni restarts, this function also drops a PostgreSQL restart that was planned because
+    /// of an update or a manual start.
     fn skip_redundant_restart(
         &self,
         assessment: &mut Assessment,
@@ -114,22 +117,22 @@ fn restart_only_changes(plan: &Plan) -> Vec<PendingSetting> {
     at_start.map(to_pending).collect()
 }
 
-/// Returns the view as it will be once the plan's configuration is written.
+/// Returns the cluster's state as it will be once the plan's configuration is written.
 fn predicted_view(plan: &Plan, view: &View) -> View {
     let mut view = view.clone();
     assume_settings(&mut view, &restart_only_changes(plan));
     view
 }
 
-/// Returns whether the assessment restarts Patroni's unit, and with it PostgreSQL.
+/// Returns whether the planned change restarts Patroni's unit, and with it PostgreSQL.
 fn is_patroni_unit_restart(assessment: &Assessment, resources: &[Resource]) -> bool {
     let resource = &resources[assessment.index];
     let is_member = resource.group == Some(GroupId::PATRONI) && resource.makes_member();
     is_member && matches!(resource.kind, Kind::Unit(_)) && assessment.has_pending_restart()
 }
 
-/// Updates the assessment with the restart that will be pending once the plan's configuration is
-/// written.
+/// Updates a member's planned change with the restart that will be pending once the plan's
+/// configuration is written.
 fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View) {
     let Some(configuration) = config_assessment(plan) else { return };
     if package_updates::has_unconditional_restart(assessment) {
@@ -153,8 +156,8 @@ fn predict_pending_restart(assessment: &mut Assessment, plan: &Plan, view: &View
     }
 }
 
-/// Defers the check of the effective settings until the plan's configuration is applied. If there
-/// are unrelated differences, the assessment is kept so that they are reported now.
+/// Defers the check of the effective settings until the plan's configuration is applied. If other
+/// settings differ too, the check is not deferred, so that the plan reports those differences now.
 fn defer_runtime_check(assessment: &mut Assessment, plan: &Plan) {
     let Some(configuration) = config_assessment(plan) else { return };
     let changed: Vec<&str> =
@@ -228,8 +231,8 @@ fn describe_step(current: &RestartStep, next: Option<&RestartStep>, view: &View)
     }
 }
 
-/// Describes the write downtime of a step, if it has any. The durations come from the
-/// `restart-parameter` drill in the test lab.
+/// Describes the write downtime of a step, if it has any. The durations were measured with the
+/// `restart-parameter` drill.
 fn describe_downtime(step: &RestartStep, address: Option<&str>) -> Option<String> {
     match step {
         RestartStep::Handover(Handover { operation, from, to, .. }) => {

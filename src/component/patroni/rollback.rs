@@ -29,7 +29,8 @@ fn revert_patch(change: &Change) -> String {
     body.to_string()
 }
 
-/// Returns the stored previous values, if there is an unverified change.
+/// Returns the previous settings that are stored in etcd for a rollback, if a change has not been
+/// verified yet.
 fn stored_previous_values(view: &View) -> Option<Map<String, Value>> {
     let text = view.services.patroni.config.as_ref()?[METADATA_KEY]["before"].as_str()?;
     serde_json::from_str(text).ok()
@@ -87,8 +88,8 @@ fn describe_values(body: &Map<String, Value>) -> String {
 }
 
 impl PatroniConfig {
-    /// Adds the previous values to `body`, unless those of an earlier unverified change are still
-    /// stored.
+    /// Adds the previous settings to `body` for a rollback. If the settings from before an earlier
+    /// unverified change are still stored, they are kept instead.
     pub(crate) fn add_previous_values(body: &mut Value, change: &Change) {
         if change.fields().iter().all(|field| field.name != Self::UNVERIFIED_FIELD) {
             body[METADATA_KEY] = json!({ "before": revert_patch(change) });
@@ -231,7 +232,8 @@ pub(super) mod tests {
             let rollback = found.rollback.expose();
             assert!(rollback.contains(r#""huge_pages":null,"work_mem":"4MB""#), "{rollback}");
         }
-        // A plan shows the unverified change, except while a run is about to verify it.
+        // A plan shows a change that is still unverified, unless the current run is about to verify
+        // it.
         let is_shown = |members: &[Value]| PatroniConfig::describe_unverified(&view(true, members)).is_some();
         assert!(
             !is_shown(&[healthy.clone(), pending.clone()])

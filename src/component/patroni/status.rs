@@ -16,11 +16,11 @@ use crate::report::size::format_bytes;
 struct LeaderStatus {
     name: String,
     health: Health,
-    /// The peer that probed the leader, if the leader could not be probed directly.
+    /// The other host that probed the leader, if the leader could not be probed directly.
     by: Option<String>,
     /// How long ago the leader renewed its lock, if it no longer responds.
     ago: Option<String>,
-    /// The same age as a number, if it is known.
+    /// The seconds since the leader renewed its lock, if known.
     lock_age_seconds: Option<u64>,
 }
 
@@ -87,7 +87,8 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     section
 }
 
-/// Returns the role, state, timeline and lag cells, which are empty if the host has no member.
+/// Returns the role, state, timeline and lag columns of the host's row in `status`. They are empty
+/// if the host has no member.
 fn cells(host: &str, patroni: &PatroniView) -> [String; 4] {
     let Some(row) = patroni.members.iter().find(|row| patroni.host_of(&row.name) == host) else {
         return Default::default();
@@ -111,7 +112,8 @@ fn is_stale(host: &str, patroni: &PatroniView) -> bool {
     health == Health::Unknown || (health == Health::Broken && patroni.status_of(host).is_none())
 }
 
-/// Returns the timeline and the lag as numbers. Each is null if its cell has no number.
+/// Returns a member's timeline and lag as JSON numbers. A value is null if the `status` table shows
+/// no number for it.
 fn replication_values(host: &str, patroni: &PatroniView) -> Vec<(&'static str, Value)> {
     let row = patroni.members.iter().find(|row| patroni.host_of(&row.name) == host);
     let row = row.filter(|_| !is_stale(host, patroni));

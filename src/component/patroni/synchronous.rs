@@ -1,4 +1,4 @@
-//! Synchronous replication as it is in effect in the running cluster.
+//! The synchronous replication settings that are in effect in the running cluster.
 
 use serde_json::Value;
 
@@ -14,7 +14,8 @@ pub(super) struct SynchronousSettings {
 }
 
 impl SynchronousSettings {
-    /// Returns `None` if replication is asynchronous or the configuration is unknown.
+    /// Reads the synchronous replication settings from Patroni's configuration. Returns `None` if
+    /// replication is asynchronous or the configuration is unknown.
     pub(super) fn from_view(patroni: &PatroniView) -> Option<Self> {
         let config = patroni.config.as_ref()?;
         let mode = &config["synchronous_mode"];
@@ -26,7 +27,7 @@ impl SynchronousSettings {
         })
     }
 
-    /// Describes the mode for `status`, such as `quorum, strict, 1 standby required`.
+    /// Describes the synchronous mode for `status`, such as `quorum, strict, 1 standby required`.
     pub(super) fn summary(self) -> String {
         let mode = if self.is_quorum { "quorum" } else { "priority" };
         let strict = if self.is_strict { "strict" } else { "not strict" };
@@ -40,7 +41,8 @@ impl SynchronousSettings {
             |row: &&PatroniRow| patroni.member_health(patroni.host_of(&row.name)).health != Health::Broken;
         let standbys = || patroni.members.iter().filter(|row| is_synchronous_standby(row));
         if patroni.lock_holder().is_none() {
-            // Without a primary no standby streams, so only the roles count.
+            // Without a primary no standby streams, so only the roles that Patroni lists are
+            // checked.
             let text = "no standby is synchronous, so only the last primary is known to have all commits: bring that node back online";
             return (!patroni.members.is_empty() && standbys().next().is_none()).then(|| text.to_owned());
         }
@@ -57,12 +59,13 @@ impl SynchronousSettings {
     }
 }
 
-/// Whether Patroni lists the member as a synchronous standby, in either mode.
+/// Returns whether Patroni lists the member as a synchronous standby, in priority or quorum mode.
 pub(super) fn is_synchronous_standby(row: &PatroniRow) -> bool {
     matches!(row.role.as_str(), "sync_standby" | "quorum_standby")
 }
 
-/// Patroni also accepts these spellings, which `patronictl edit-config` can store.
+/// Returns whether Patroni treats `value` as true. Besides the JSON boolean, Patroni accepts
+/// strings that `patronictl edit-config` can store.
 fn is_true(value: &Value) -> bool {
     let text = value.as_str().map_or_else(|| value.to_string(), str::to_lowercase);
     ["true", "on", "yes", "1"].contains(&text.as_str())

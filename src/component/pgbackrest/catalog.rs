@@ -1,8 +1,8 @@
 //! The contents of a pgBackRest stanza: backups, the tree of timelines, and the archived WAL.
 //!
 //! Every promotion starts a timeline. After a failover the new timeline continues its parent, and
-//! holds the parent's last, incomplete segment. After a restore it forks earlier, and the rest of
-//! the parent stays in the archive as a second history.
+//! holds the parent's last, incomplete segment. After a restore the new timeline forks earlier, and
+//! the rest of the parent stays in the archive as a second history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::wal::{Lsn, Segment, SegmentSize};
 
-/// The agent's report.
+/// The contents of a stanza, as the recovery agent on a host reports them.
 #[derive(Deserialize)]
 struct Listing {
     info: Value,
@@ -20,7 +20,7 @@ struct Listing {
     timelines: Vec<ListedTimeline>,
 }
 
-/// Consecutive segments, and the time at which the last one was archived.
+/// A run of consecutive WAL segments, and the time at which the last segment was archived.
 #[derive(Deserialize)]
 struct ListedRun {
     first: String,
@@ -42,7 +42,8 @@ pub(crate) struct BackupSet {
     pub timeline: u32,
     pub start: Lsn,
     pub stop: Lsn,
-    /// The earliest time to recover to. pgBackRest rounds its stop time down, so this is a second later.
+    /// The earliest time to which this backup can be recovered. pgBackRest rounds the backup's stop
+    /// time down, so this time is one second later.
     pub usable_from: Timestamp,
     pub size: u64,
 }
@@ -71,7 +72,7 @@ pub(crate) struct Catalog {
     /// The PostgreSQL major version and the system identifier of the newest data in the stanza.
     pub version: String,
     pub system_id: String,
-    /// The backups of that data, oldest first.
+    /// The backups of the newest database cluster in the stanza, oldest first.
     pub backups: Vec<BackupSet>,
     pub segment_size: SegmentSize,
     /// The archived history files, by timeline.
@@ -79,7 +80,8 @@ pub(crate) struct Catalog {
     /// The parent of each timeline, and the LSN of the fork.
     forks: BTreeMap<u32, (u32, Lsn)>,
     began: BTreeMap<u32, Timestamp>,
-    /// Each segment, with the time at which the last segment of its run was archived.
+    /// Each archived WAL segment, with the archive time of the last segment in the same consecutive
+    /// run.
     segments: BTreeMap<Segment, Timestamp>,
 }
 
@@ -164,7 +166,8 @@ impl Catalog {
         History(line)
     }
 
-    /// Returns the history that holds all the WAL of a timeline, continued through later failovers.
+    /// Returns the history (chain of timelines) that holds all the WAL of a timeline, continued
+    /// through later failovers.
     pub(crate) fn history_through(&self, timeline: u32) -> History {
         let continuation = |parent: &u32| {
             let end = self.last_archived(*parent).map(|(last, _)| self.segment_size.start(last.number + 1));
@@ -177,7 +180,8 @@ impl Catalog {
         self.ancestry(std::iter::successors(Some(timeline), continuation).last().unwrap_or(timeline))
     }
 
-    /// Returns every history that has a backup, the current one first.
+    /// Returns every history (chain of timelines) that has a backup, starting with the current
+    /// history.
     pub(crate) fn histories(&self) -> Vec<History> {
         let ends: BTreeSet<u32> =
             self.timelines().iter().map(|start| self.history_through(*start).timeline()).collect();
@@ -189,13 +193,13 @@ impl Catalog {
         self.backups.iter().filter(|backup| history.contains(backup))
     }
 
-    /// Returns the segment that recovery along a history reads for this number.
+    /// Returns the WAL segment with the given number that recovery reads when it follows `history`.
     pub(crate) fn segment_in(&self, history: &History, number: u64) -> Segment {
         let last_byte = Lsn(self.segment_size.start(number + 1).0 - 1);
         Segment { timeline: history.timeline_at(last_byte), number }
     }
 
-    /// Returns the archived segments of a history, in order.
+    /// Returns the archived WAL segments of a history (chain of timelines), in order.
     pub(crate) fn segments_in(&self, history: &History) -> impl DoubleEndedIterator<Item = Segment> {
         self.segments.keys().copied().filter(|segment| self.segment_in(history, segment.number) == *segment)
     }
@@ -209,8 +213,8 @@ impl Catalog {
         segment
     }
 
-    /// Returns the first missing segment if it is a gap, which means that the backup itself needs
-    /// it or later segments exist.
+    /// Returns the first WAL segment that is missing after `backup`, if it is a real gap. A missing
+    /// segment is a gap if the backup itself needs it or if later segments exist.
     pub(crate) fn gap_after(&self, history: &History, backup: &BackupSet) -> Option<Segment> {
         let missing = self.first_missing(history, backup);
         let is_needed = missing.number <= self.segment_size.number(Lsn(backup.stop.0.saturating_sub(1)));
@@ -219,7 +223,8 @@ impl Catalog {
         (is_needed || has_later).then_some(missing)
     }
 
-    /// Returns when a segment was archived. The time is exact only for the last segment of a run.
+    /// Returns when a segment was archived. The time is exact only for the last segment of a
+    /// consecutive run.
     pub(crate) fn archived_at(&self, segment: Segment) -> Option<Timestamp> {
         self.segments.get(&segment).copied()
     }
@@ -235,7 +240,7 @@ fn start_of(backup: &Value) -> Option<(Lsn, &str)> {
     Some((backup["lsn"]["start"].as_str()?.parse().ok()?, backup["archive"]["start"].as_str()?))
 }
 
-/// Whether a backup in pgBackRest's `info` has page checksum errors or failed verification.
+/// Returns whether a backup in pgBackRest's `info` has page checksum errors or failed verification.
 pub(super) fn is_corrupt(backup: &Value) -> bool {
     backup["error"] == true || !backup["annotation"]["spoiled"].is_null()
 }

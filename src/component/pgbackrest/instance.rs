@@ -10,13 +10,15 @@ macro_rules! modules {
     ($($name:literal),*) => { &[$(($name, include_str!(concat!("agent/", $name, ".py")))),*] };
 }
 
-/// Each module comes after those that it imports.
+/// The recovery agent's Python modules for reading the archive. Each module is listed after the
+/// modules that it imports.
 const READER: &[(&str, &str)] = modules!("process", "instance", "archive");
 const SESSION: &[(&str, &str)] = modules!("copies", "server", "patroni", "restore", "session");
 const HEALTH: &[(&str, &str)] = modules!("health");
 const TIMESCALEDB: &str = "timescaledb";
 
-/// The serialized fields are those of the agent's `Instance`.
+/// A PostgreSQL instance with backups. The serialized fields match the `Instance` class of the
+/// Python recovery agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Instance {
     pub stanza: String,
@@ -53,12 +55,12 @@ impl Instance {
         std::iter::once(cluster).chain(timescaledb).collect()
     }
 
-    /// Returns the value of `--component`, which is `None` for the cluster.
+    /// Returns the value of `--component`, which is `None` for the Patroni cluster.
     pub(crate) fn component(&self) -> Option<&'static str> {
         (self.unit == TIMESCALEDB).then_some(TIMESCALEDB)
     }
 
-    /// Returns ` --component COMPONENT` for a command line, or nothing for the cluster.
+    /// Returns ` --component COMPONENT` for a command line, or nothing for the Patroni cluster.
     pub(crate) fn flag(&self) -> String {
         self.component().map(|component| format!(" --component {component}")).unwrap_or_default()
     }
@@ -71,12 +73,14 @@ impl Instance {
         host.has(self.unit)
     }
 
-    /// Returns a script that serves requests on its standard input.
+    /// Returns a script that starts the recovery agent, which serves requests from its standard
+    /// input.
     pub(crate) fn session_script(&self) -> String {
         format!("exec {}", self.agent(SESSION))
     }
 
-    /// Returns a read-only script that reports on the current timeline, on the primary only.
+    /// Returns a read-only script that reports whether the current timeline is restorable. The
+    /// script prints a report only on the primary.
     pub(crate) fn health_script(&self) -> String {
         let psql =
             format!("runuser -u postgres -- psql -p {} -XAtwc 'select pg_is_in_recovery()'", self.port);

@@ -66,7 +66,7 @@ mod tests {
         let output = "cold:\ncold: the archive lacks A\ncold: the archive lacks B\ncold-timescaledb:\n";
         let result = |name: &str, messages: &[&str]| MaintenanceResult {
             name: name.to_owned(),
-            messages: messages.iter().map(|told| (*told).to_owned()).collect(),
+            messages: messages.iter().map(|message| (*message).to_owned()).collect(),
         };
         let expected = [
             result("cold", &["the archive lacks A", "the archive lacks B"]),

@@ -10,13 +10,14 @@ use super::wal::Lsn;
 #[serde(rename_all = "snake_case")]
 pub(crate) enum TimelineState {
     Current,
-    /// The current data descends from all of this timeline.
+    /// The current data descends from the end of this timeline, so none of the timeline was
+    /// discarded.
     Ancestor,
-    /// A restore replaced all or the end of this timeline.
+    /// A restore discarded this timeline, or the last part of it.
     Replaced,
 }
 
-/// A period in which every time is recoverable, in whole seconds.
+/// A period, in whole seconds, within which recovery to any point in time is possible.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Range {
     pub timeline: u32,
@@ -25,7 +26,7 @@ pub(crate) struct Range {
     pub state: TimelineState,
 }
 
-/// Returns the ranges, oldest first. A gap in the WAL splits a timeline's range.
+/// Returns the recoverable time ranges, oldest first. A gap in the WAL splits a timeline's range.
 pub(crate) fn recoverable_ranges(catalog: &Catalog) -> Vec<Range> {
     let (succession, current) = (catalog.succession(), catalog.current_timeline());
     let mut ranges: Vec<Range> = Vec::new();
@@ -53,7 +54,8 @@ pub(crate) fn recoverable_ranges(catalog: &Catalog) -> Vec<Range> {
     ranges
 }
 
-/// Returns the last time that replay from a backup reaches, on a timeline that may have `ended`.
+/// Returns the latest time that WAL replay from a backup can reach. `ended` is the time at which
+/// the timeline ended, if it has.
 fn last_recoverable_time(
     catalog: &Catalog,
     history: &History,

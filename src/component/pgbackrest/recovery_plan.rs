@@ -13,9 +13,9 @@ const LIST_HINT: &str = "`hacluster backup list` shows the backups and the recov
 /// The point at which WAL replay stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RecoveryStop {
-    /// Before the first commit after this time.
+    /// Replay stops before the first commit after this time.
     Time(Timestamp),
-    /// After the record at this LSN.
+    /// Replay stops after the WAL record at this LSN.
     Lsn(Lsn),
     EndOfBackup,
 }
@@ -28,9 +28,11 @@ pub(crate) struct RecoveryPlan {
     /// The timeline on which the target lies: `timeline` or one of its ancestors.
     pub target_timeline: u32,
     pub stop: RecoveryStop,
-    /// The start of the last segment, if the end of the archive may stand in for a later time.
+    /// The start of the last archived WAL segment. It is set if recovery may stop at the end of the
+    /// archive when the target time lies beyond it.
     pub end_of_archive: Option<Lsn>,
-    /// A missing segment that may or may not lie before the target.
+    /// A WAL segment that is missing from the archive and that recovery may need before it reaches
+    /// the target.
     pub gap: Option<String>,
 }
 
@@ -62,7 +64,8 @@ impl RecoveryPlan {
             None => (catalog.history_through(then_current), then_current),
         };
         let complete_by = |time| catalog.backups_in(&history).rfind(|backup| backup.usable_from <= time);
-        // pgBackRest's own stop time, which is rounded down, means the end of that backup.
+        // A target equal to the stop time that pgBackRest shows, which is rounded down, selects the
+        // end of that backup.
         let backup = complete_by(time).or_else(|| complete_by(time.checked_add(1.second()).ok()?));
         let backup = backup.ok_or_else(|| {
             let first = catalog.backups_in(&history).next().map(|first| format_time(first.usable_from, zone));
@@ -112,7 +115,8 @@ impl RecoveryPlan {
         })
     }
 
-    /// Resolves a target that was found in these histories. It must be the same record in all of them.
+    /// Plans a recovery to a WAL record that a search found in one or more histories (chains of
+    /// timelines). Every match must be the same record.
     pub(crate) fn to_unique(
         catalog: &Catalog,
         subject: &str,
@@ -151,7 +155,8 @@ impl RecoveryPlan {
             RecoveryStop::Lsn(lsn) => ("recovery_target_lsn", lsn.to_string()),
             RecoveryStop::EndOfBackup => ("recovery_target", "immediate".to_owned()),
         };
-        // A number requires a history file, which the backup's own timeline may not have.
+        // A numeric target timeline requires a history file, which the backup's own timeline may
+        // lack, so that timeline is requested as "current".
         let is_own = self.timeline == self.backup.timeline;
         json!({
             "backup": { "label": self.backup.label, "size": self.backup.size },

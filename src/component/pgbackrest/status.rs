@@ -1,5 +1,6 @@
-//! Backups in `status`: the age of the newest one, the last restore test, and whether the current
-//! timeline is restorable. A script that `[backup]` installs decides when a backup is overdue.
+//! The backup section of `status`: the age of the newest backup, the last restore test, and whether
+//! the current timeline is restorable. A script that `[backup]` installs decides when a backup is
+//! overdue.
 
 pub(crate) mod backups;
 pub(crate) mod dumps;
@@ -54,7 +55,7 @@ fn add_restorability(cluster: &StatusContext<'_>, instance: &Instance, section: 
     let (script, name) = (instance.health_script(), &instance.stanza);
     let mut reports = cluster.facts.values().filter_map(|facts| facts.query_outputs.get(&script)?.present());
     let Some(found) = reports.find_map(|report| Restorability::assess(instance, report)) else {
-        // The cause, such as a missing primary or repository, has a line of its own.
+        // `status` reports the cause, such as a missing primary or repository, on a separate line.
         section.lines.push(("restorable", format!("{name}: unknown"), LineSeverity::Warning));
         return;
     };

@@ -7,15 +7,15 @@ use super::wal::Lsn;
 
 #[derive(Debug, Clone, PartialEq)]
 pub enum Target {
-    /// The end of the WAL archive.
+    /// Recover to the end of the WAL archive.
     Latest,
     Time(TargetTime),
-    /// The end of the backup with this label.
+    /// Recover to the end of the backup with this label.
     Backup(String),
     Lsn(Lsn),
-    /// The end of this transaction.
+    /// Recover to the end of the transaction with this id.
     Xid(u32),
-    /// A restore point.
+    /// Recover to the restore point with this name.
     Name(String),
 }
 
@@ -54,7 +54,8 @@ impl FromStr for Target {
     }
 }
 
-/// Matches `20261226-195833F` and `20261226-195833F_20261227-020001D`.
+/// Returns whether `text` is a pgBackRest backup label, such as `20261226-195833F` or
+/// `20261226-195833F_20261227-020001D`.
 fn is_backup_label(text: &str) -> bool {
     let shape: String = text.chars().map(|c| if c.is_ascii_digit() { '0' } else { c }).collect();
     let rest = shape.strip_prefix("00000000-000000F");

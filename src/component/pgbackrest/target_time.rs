@@ -1,4 +1,4 @@
-//! Times as people write them, and as hacluster prints them.
+//! Parses the recovery target times that users write, and formats times for output.
 
 use std::str::FromStr;
 
@@ -10,7 +10,7 @@ use jiff::{SpanFieldwise, Timestamp, ToSpan as _};
 const FORMATS: &str = "write a time such as \"2026-12-20 09:08:43\", 2026-12-20T09:08:43+01:00 or \"10 minutes ago\"; \
                        for a restore point with this name, put name: before it";
 
-/// Abbreviations that mean one offset wherever they are used, with that offset in hours.
+/// The time zone abbreviations that are unambiguous, each with its UTC offset in hours.
 const ABBREVIATIONS: [(&str, i8); 17] = [
     ("Z", 0),
     ("UTC", 0),
@@ -53,7 +53,7 @@ pub enum Day {
 pub enum Zone {
     Cluster,
     Offset(Offset),
-    /// An IANA name or an abbreviation.
+    /// A time zone given by its IANA name or its abbreviation.
     Named(String),
 }
 
@@ -89,7 +89,7 @@ impl FromStr for TargetTime {
     }
 }
 
-/// Separates a trailing zone name, and rewrites the rest as ISO 8601.
+/// Separates a trailing time zone name from `text`, and rewrites the rest as ISO 8601.
 fn split_zone_name(text: &str) -> (String, Option<String>) {
     let mut words: Vec<&str> = text.split_whitespace().collect();
     let name = words.pop_if(|word| word.starts_with(char::is_alphabetic)).map(str::to_owned);
@@ -104,7 +104,8 @@ fn split_zone_name(text: &str) -> (String, Option<String>) {
 }
 
 impl TargetTime {
-    /// Whether a text is an attempt to write a time, and so must not be taken for a restore point.
+    /// Returns whether `text` looks like a time, even a malformed one, and so must not be treated
+    /// as the name of a restore point.
     pub(super) fn is_meant_by(text: &str) -> bool {
         let lower = text.to_lowercase();
         let is_day = |day: &str| lower == day || lower.starts_with(&format!("{day} "));
@@ -112,7 +113,7 @@ impl TargetTime {
         is_numeric || lower.ends_with(" ago") || is_day("today") || is_day("yesterday")
     }
 
-    /// Returns the instant. `zone` applies if the text names none.
+    /// Converts the time to a timestamp. `zone` applies if the user gave no time zone.
     pub(crate) fn resolve(&self, zone: &TimeZone, now: Timestamp) -> Result<Timestamp, String> {
         let out_of_range = |error: jiff::Error| error.to_string();
         let (day, time, written) = match self {

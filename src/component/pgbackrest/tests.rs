@@ -1,4 +1,4 @@
-//! Resolution of recovery targets against example repositories.
+//! Tests that resolve recovery targets against example repositories.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -19,7 +19,7 @@ fn name(timeline: u32, segment: u64) -> String {
     format!("{timeline:08X}{:08X}{:08X}", segment / 256, segment % 256)
 }
 
-/// A position within a segment.
+/// Returns an LSN within the given WAL segment.
 fn lsn(segment: u64) -> Lsn {
     Lsn(segment * SEGMENT + 0x1000)
 }
@@ -35,7 +35,8 @@ fn backup(label: &str, timeline: u32, segment: u64, stop: i64) -> Value {
 /// A timeline, its ancestors with the segment of each fork, and the time it began.
 type Timeline<'a> = (u32, &'a [(u32, u64)], i64);
 
-/// Runs are timeline, first segment, last segment and archive time.
+/// Builds a repository listing. Each entry of `runs` holds a timeline, its first and last segment,
+/// and the archive time.
 fn listing(backups: &[Value], runs: &[(u32, u64, u64, i64)], timelines: &[Timeline<'_>]) -> Value {
     let run = |&(timeline, first, last, time): &(u32, u64, u64, i64)| json!({ "first": name(timeline, first), "last": name(timeline, last), "archived": time });
     let timeline = |&(id, forks, began): &Timeline<'_>| {
@@ -50,7 +51,8 @@ fn listing(backups: &[Value], runs: &[(u32, u64, u64, i64)], timelines: &[Timeli
     })
 }
 
-/// A failover to timeline 2 at time 200, then at time 400 a restore to segment 12 of timeline 2.
+/// Returns a listing with a failover to timeline 2 at time 200, then at time 400 a restore to
+/// segment 12 of timeline 2.
 fn restored_listing() -> Value {
     listing(
         &[backup("first", 1, 2, 100), backup("replaced", 2, 15, 300)],
@@ -63,7 +65,8 @@ fn restored() -> Catalog {
     Catalog::parse(restored_listing()).unwrap()
 }
 
-/// Segments 6 and 7 were dropped, and a second backup followed.
+/// Returns a catalog in which WAL segments 6 and 7 are missing, and a second backup follows the
+/// gap.
 fn with_gap() -> Catalog {
     let backups = [backup("first", 1, 2, 100), backup("second", 1, 9, 300)];
     Catalog::parse(listing(&backups, &[(1, 2, 5, 150), (1, 8, 12, 400)], &[])).unwrap()

@@ -40,7 +40,8 @@ pub(crate) struct SegmentSize(u64);
 impl SegmentSize {
     pub(crate) const DEFAULT: Self = Self(16 << 20);
 
-    /// Returns the size at which each LSN lies in the segment that is named with it.
+    /// Infers the WAL segment size from `samples`, each of which pairs an LSN with the name of the
+    /// segment that contains it.
     pub(crate) fn infer(samples: &[(Lsn, &str)]) -> Self {
         let fits = |size: &Self| {
             samples.iter().all(|(lsn, name)| {

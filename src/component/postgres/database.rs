@@ -51,13 +51,14 @@ impl ResourceKind for PostgresDatabase {
         }
     }
 
-    /// Uses no transaction, because `CREATE DATABASE` cannot run inside one.
+    /// Returns the script that creates, alters or drops the database. The script uses no
+    /// transaction, because `CREATE DATABASE` cannot run inside one.
     fn apply_script(&self, change: &Change) -> Script {
         let (name, owner) = (identifier(&self.name), identifier(&self.owner));
         let mut text = String::new();
         if matches!(change, Change::Remove) {
-            // Open connections prevent the drop, and the default verbosity includes them in the
-            // error.
+            // Open connections prevent `DROP DATABASE`. With psql's default verbosity, the error
+            // mentions those connections.
             text.push_str(&format!("\\set VERBOSITY default\nDROP DATABASE {name};\n"));
         } else if matches!(change, Change::Create(_)) {
             let limit = &self.connection_limit;

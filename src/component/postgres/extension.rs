@@ -55,13 +55,14 @@ impl ResourceKind for PostgresExtension {
         )
     }
 
-    /// Creates the extension with its dependencies, but does not drop it while other objects depend
-    /// on it. The default verbosity shows PostgreSQL's hint if the package is missing.
+    /// Returns the script that creates, updates or drops the extension. Dependencies are created
+    /// too, but the extension is not dropped while other objects depend on it. psql's default
+    /// verbosity shows PostgreSQL's hint if the package is missing.
     fn apply_script(&self, change: &Change) -> Script {
         let name = identifier(&self.name);
         let statement = match change {
             Change::Remove => format!("DROP EXTENSION {name}"),
-            // TimescaleDB requires this to be the first statement of the session.
+            // TimescaleDB requires `ALTER EXTENSION` to be the first statement of the session.
             Change::Update(_) => format!("ALTER EXTENSION {name} UPDATE"),
             _ => format!("CREATE EXTENSION {name} CASCADE"),
         };
@@ -69,7 +70,8 @@ impl ResourceKind for PostgresExtension {
         psql_script(&self.server, &self.database, &text)
     }
 
-    /// Extensions come in packages such as `postgresql-17-pgvector` and `timescaledb-2-postgresql-17`.
+    /// Returns whether `package` may provide the extension. Extensions come in packages such as
+    /// `postgresql-17-pgvector` and `timescaledb-2-postgresql-17`.
     fn depends_on_package(&self, package: &str) -> bool {
         package.contains("postgresql-") || package.contains(&self.name)
     }

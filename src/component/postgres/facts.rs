@@ -154,7 +154,7 @@ pub struct ExtensionFact {
 pub struct GrantFact {
     /// The number of objects that the grant covers.
     pub total: u64,
-    /// For each privilege, the number of those objects on which the user has it.
+    /// For each privilege, the number of covered objects on which the user has it.
     pub held: BTreeMap<String, u64>,
     /// The user's default privileges on future objects.
     pub future: BTreeSet<String>,

@@ -75,8 +75,8 @@ impl PostgresGrant {
         matches!(self.on.as_str(), "tables" | "sequences")
     }
 
-    /// Describes the privileges that the user has. If there are no objects, they count as the
-    /// desired ones.
+    /// Describes the privileges that the user has. If the grant covers no objects, the user counts
+    /// as having the desired privileges.
     fn held_privileges(&self, grant: &GrantFact) -> String {
         if grant.total == 0 {
             return self.wanted_privileges();

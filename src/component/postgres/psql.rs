@@ -6,7 +6,7 @@ use crate::resource::Script;
 use crate::resource::change::ActualState;
 use crate::shell::quote;
 
-/// The name of the shared store that holds roles, databases and their contents.
+/// The name of the service that stores roles, databases and their contents for all members.
 pub(crate) const PRODUCT: &str = "PostgreSQL";
 
 /// Returns a script that passes statements to psql on standard input. They appear in neither the
@@ -16,7 +16,8 @@ pub(crate) fn psql_script(server: &PostgresServer, database: &str, statements: &
     Script::new(format!("printf %s {} | {} >/dev/null", quote(&text), server.psql_command(database, false)))
 }
 
-/// Returns the server's facts if it is the primary, and otherwise the state to report instead.
+/// Returns the server's facts if it is the primary. Otherwise the error holds the state that the
+/// resource should report.
 pub(crate) fn primary_facts<'f>(
     host: &'f Facts,
     server: &PostgresServer,
@@ -34,7 +35,8 @@ pub(crate) fn primary_facts<'f>(
     }
 }
 
-/// Returns a fact's value if it is present, and otherwise the state to report instead.
+/// Returns a fact's value if it is present. Otherwise the error holds the state that the resource
+/// should report.
 pub(crate) fn require_fact<'a, T>(fact: Option<&'a Fact<T>>, name: &str) -> Result<&'a T, ActualState> {
     match fact {
         None => Err(ActualState::Unreadable(format!("{name} was not queried"))),
@@ -44,7 +46,7 @@ pub(crate) fn require_fact<'a, T>(fact: Option<&'a Fact<T>>, name: &str) -> Resu
     }
 }
 
-/// Formats a connection limit, where `-1` means none.
+/// Formats a connection limit, where `-1` means no limit.
 pub(crate) fn format_limit(number: &str) -> String {
     if number == "-1" { "none".to_owned() } else { number.to_owned() }
 }

@@ -29,7 +29,7 @@ pub struct PostgresRoleAudit {
 /// The expected privileges of the roles that Patroni creates.
 const PATRONI_ROLES: [(&str, &[&str]); 2] =
     [("postgres", &["SUPERUSER", "REPLICATION", BYPASSRLS]), ("replicator", &["REPLICATION"])];
-/// The one attribute that the inventory cannot declare for a user.
+/// The only role attribute that the inventory cannot declare for a user.
 const BYPASSRLS: &str = "BYPASSRLS";
 
 const FIELD: &str = "roles with power that nobody declared";

@@ -103,8 +103,8 @@ impl PostgresRuntimeConfig {
             let value = line.value.clone().unwrap_or_default();
             is_same_value(wanted, &SettingFact { value, ..found.clone() })
         };
-        // Check only the file if the probe's session hides the value, or if it needs a restart,
-        // which is another step.
+        // Check only the configuration file in two cases: if the probe's session hides the
+        // setting's value, or if the setting needs a restart, which a separate step performs.
         let is_checked_by_file = found.context == "postmaster" || !reflects_config_files(found);
         let is_computed = wanted == "-1" && found.kind == "integer";
         let is_correct = is_checked_by_file || is_computed || is_same_value(wanted, found);
@@ -173,8 +173,8 @@ impl PostgresRuntimeConfig {
 
 const LOADED: &str = "loaded as it stands";
 
-/// Returns whether a line is not overridden by a later one. A line with a pending restart is not
-/// applied, but has an error.
+/// Returns whether a configuration line is the last one to set its parameter. PostgreSQL marks a
+/// line that awaits a restart as not applied and gives it an error, but that line still counts.
 fn is_effective_line(line: &SettingLine) -> bool {
     line.applied || line.error.is_some()
 }

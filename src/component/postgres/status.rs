@@ -5,8 +5,8 @@ use crate::facts::{Fact, Needs};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{LineSeverity, StatusContext, StatusSection};
 
-/// The query for the WAL that each slot retains and its limit, in megabytes. It returns nothing on
-/// a standby, whose slots are copies.
+/// The query for the WAL that each replication slot retains and its limit, in megabytes. It returns
+/// nothing on a standby, whose slots are copies.
 const QUERY: &str = "select slot_name, slot_type, wal_status,
     pg_wal_lsn_diff(pg_current_wal_lsn(), restart_lsn)::bigint >> 20,
     (select setting from pg_settings where name = 'max_slot_wal_keep_size')
@@ -65,8 +65,8 @@ impl<'a> SlotUsage<'a> {
         Some(Self { name, is_logical: kind == "logical", is_lost: state == "lost", retained_mb, limit_mb })
     }
 
-    /// Returns a warning if the slot is lost or has reached half of its limit, which leaves time to
-    /// react.
+    /// Returns a warning if the replication slot is lost or retains half of its WAL limit. Warning
+    /// at half leaves the operator time to react.
     fn lag_warning(self) -> Option<String> {
         let Self { name, retained_mb, limit_mb, .. } = self;
         let limit_mb = limit_mb?;

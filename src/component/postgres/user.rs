@@ -153,7 +153,8 @@ impl ResourceKind for PostgresUser {
         ActualState::Fields(have)
     }
 
-    /// Uses one transaction, so that a role never exists without its limits.
+    /// Returns the script that creates, alters or drops the role. The script uses one transaction,
+    /// so that a role never exists without its limits.
     fn apply_script(&self, change: &Change) -> Script {
         let user = identifier(&self.name);
         let run = |statements: &str| {

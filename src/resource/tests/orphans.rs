@@ -76,7 +76,7 @@ fn download_is_absent_if_its_path_is_a_directory() {
     assert_eq!(download.manage().state_to_remove(&host_with(PathType::File), &View::default()), None);
 }
 
-/// State that the resource never requested does not need to be undone.
+/// Removing a unit undoes only the state that the resource requested, such as running or enabled.
 #[test]
 fn unit_is_absent_once_no_requested_state_remains() {
     let remains = |requested: Value, unit: UnitFact| {

@@ -52,7 +52,7 @@ fn numeric_field(json: &Value, key: &str) -> Option<String> {
 /// as a missing leader.
 fn parse_alarms(json: &Value) -> Vec<String> {
     let errors = json.get("errors").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_str);
-    let names = errors.filter_map(|said| said.split_once("alarm:")).map(|(_, name)| name.trim());
+    let names = errors.filter_map(|error| error.split_once("alarm:")).map(|(_, name)| name.trim());
     names.filter(|name| name.bytes().all(|byte| byte.is_ascii_uppercase())).map(str::to_owned).collect()
 }
 

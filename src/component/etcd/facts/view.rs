@@ -18,7 +18,8 @@ pub struct EtcdView {
     applied_index: u64,
     /// The names of the members that report themselves healthy.
     pub healthy: Vec<String>,
-    /// The members that respond but fail their health check, and whether each has a leader.
+    /// The members that respond but fail their health check. The value is true if the member has a
+    /// leader.
     failing: BTreeMap<String, bool>,
     /// The name of the Raft leader.
     pub leader: Option<String>,
@@ -31,8 +32,8 @@ pub struct EtcdView {
     pub without_data: Vec<String>,
     /// The names of the members whose probe failed.
     pub unreadable: Vec<String>,
-    /// The results of peer probes, for members that could not be probed directly: the probing host,
-    /// and whether the member is healthy.
+    /// The results for members that could only be probed from another host. Each value holds the
+    /// probing host and whether the member is healthy.
     pub peer_reports: BTreeMap<String, (String, bool)>,
     /// The host of each probed member.
     pub hosts: BTreeMap<String, String>,
@@ -110,7 +111,8 @@ impl EtcdView {
         self.voters_and_margin(&self.members).1
     }
 
-    /// Returns the number of voters and the margin of a cluster with the given members.
+    /// Returns the number of voters among `members`, and how many votes they can lose before writes
+    /// stop.
     pub fn voters_and_margin<'a>(&self, members: impl IntoIterator<Item = &'a EtcdRow>) -> (usize, isize) {
         let voters: Vec<&EtcdRow> = members.into_iter().filter(|m| !m.is_learner).collect();
         let alive = voters.iter().filter(|m| self.healthy.contains(&m.name)).count();
@@ -127,19 +129,20 @@ impl EtcdView {
         }
     }
 
-    /// Returns those of `members` that could not be probed.
+    /// Returns the `members` that could not be probed.
     ///
-    /// While there are any, a member without data must not bootstrap a cluster. It would forget the
-    /// votes that it has cast, or create a second cluster.
+    /// While any member is unobserved, a member without data must not bootstrap a cluster.
+    /// Bootstrapping would discard that member's earlier votes, or create a second cluster.
     pub fn unobserved<'a>(&self, members: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
         let is_unreadable = |name: &str| self.unreadable.iter().any(|unread| unread == name);
         members.filter(|name| !self.hosts.contains_key(*name) || is_unreadable(name)).collect()
     }
 
-    /// Returns whether a running member has a leader, if no member of the cluster is healthy.
-    /// Returns `None` otherwise.
+    /// If no member of the cluster is healthy, returns whether the running member `name` has a
+    /// leader. Returns `None` otherwise.
     ///
-    /// Without a quorum, or with an alarm, all members fail their health check. They are not down.
+    /// Without a quorum, or with an alarm, all members fail their health check even though they are
+    /// running.
     pub fn stalled(&self, name: &str) -> Option<bool> {
         let has_healthy = !self.healthy.is_empty() || self.peer_reports.values().any(|(_, healthy)| *healthy);
         self.failing.get(name).copied().filter(|_| !has_healthy)
@@ -150,7 +153,8 @@ impl EtcdView {
         self.clusters.len() > 1
     }
 
-    /// Adds the result of a peer probe. One successful probe outweighs any number of failed ones.
+    /// Adds the result of probing a member from another host. One successful probe outweighs any
+    /// number of failed ones.
     pub(crate) fn add_peer_report(&mut self, observer: &str, name: &str, is_healthy: bool) {
         let report = self.peer_reports.entry(name.to_owned()).or_insert_with(|| (observer.to_owned(), false));
         if is_healthy && !report.1 {
@@ -158,7 +162,7 @@ impl EtcdView {
         }
     }
 
-    /// Returns a member's health, from its own probe or else from a peer probe.
+    /// Returns a member's health, as probed on its own host or else from another host.
     pub fn member_health(&self, name: &str) -> ObservedHealth<'_> {
         let was_probed =
             self.hosts.contains_key(name) && !self.unreadable.iter().any(|unreadable| unreadable == name);

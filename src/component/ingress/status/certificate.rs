@@ -19,23 +19,23 @@ const RENEWAL_DAYS: u64 = 30;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(super) struct CertificateExpiry {
-    /// The expiry date, such as `2027-03-19`.
+    /// The certificate's expiry date, such as `2027-03-19`.
     ends: String,
     days_left: u64,
     expired: bool,
-    /// Advice for the operator, if renewal is due.
+    /// The renewal advice for the operator, if the certificate is due for renewal.
     renew: Option<&'static str>,
 }
 
-/// Returns whether cert-manager renews the certificate. It has no certificate if the ingress has no
-/// hostnames.
+/// Returns whether cert-manager renews the ingress certificate. If the ingress has no hostnames,
+/// cert-manager has no certificate to renew.
 pub(super) fn is_managed_by_cert_manager(inventory: &Inventory) -> bool {
     inventory.ingress.certificate == Certificate::Dns01 && !inventory.ingress.hostnames.is_empty()
 }
 
 impl CertificateExpiry {
-    /// Returns the earliest expiry, together with the problems about missing or unreadable
-    /// certificates.
+    /// Returns the earliest expiry of the ingress certificates, together with the problems about
+    /// missing or unreadable certificates.
     pub(super) fn assess(cluster: &StatusContext<'_>) -> (Option<Self>, HealthFindings) {
         match cluster.inventory.ingress.certificate {
             Certificate::Dns01 if is_managed_by_cert_manager(cluster.inventory) => {

@@ -4,7 +4,7 @@ use crate::inventory::host::Host;
 use crate::inventory::tables::Tables;
 use crate::postgres_settings::rows;
 
-/// PostgreSQL pages per MiB. `shared_buffers` is measured in pages.
+/// The number of PostgreSQL pages per MiB. `shared_buffers` is measured in pages.
 const PAGES_PER_MIB: f64 = 128.0;
 
 /// Returns the reserved memory in MiB: `k3s.reserved_memory`, plus `shared_buffers` on PostgreSQL nodes.

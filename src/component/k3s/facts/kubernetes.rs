@@ -8,8 +8,8 @@ use serde_json::Value;
 use crate::component::rest::json_responses;
 use crate::reading::Health;
 
-/// The header that requests tables like those of kubectl. A full node object is large because it
-/// lists all its images.
+/// The HTTP header that requests compact tables like those of kubectl. Full node objects are large
+/// because they list every image on the node.
 pub(super) const AS_TABLE: &str = "Accept: application/json;as=Table;v=v1;g=meta.k8s.io,application/json";
 
 /// The API path that lists the nodes.
@@ -43,8 +43,8 @@ pub struct CertificateTimes {
 /// The cluster state from the Kubernetes API. A field is `None` if the API did not return it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct KubernetesFact {
-    /// The readiness of each node. It is unknown for a node that has just joined and is not ready
-    /// yet.
+    /// The readiness of each node. Readiness is unknown for a node that has just joined and is not
+    /// ready yet.
     pub nodes: Option<BTreeMap<String, Health>>,
     /// The nodes that announce the ingress VIP.
     pub announcers: Option<Vec<String>>,
@@ -91,7 +91,7 @@ pub(crate) fn parse_fact(body: &str) -> KubernetesFact {
     fact
 }
 
-/// Derives the times from the snapshot names, which end in a timestamp:
+/// Derives the snapshot times from the snapshot names, which end in a timestamp:
 /// `etcd-snapshot-node1-1797857942`.
 fn snapshot_times(rows: &[[&str; 2]]) -> SnapshotTimes {
     let times = |is_in_bucket: bool| {
@@ -120,7 +120,8 @@ fn select_columns<'t, const N: usize>(table: &'t Value, columns: [&str; N]) -> O
 }
 
 /// Converts a node's status, such as `Ready,SchedulingDisabled` or `NotReady`, to its health. A
-/// node counts as new if its age is in seconds (`41s`), which is the case below two minutes.
+/// node counts as new if its age is in seconds (`41s`). Kubernetes uses that format for ages below
+/// two minutes.
 fn node_health(status: &str, age: &str) -> Health {
     let is_new = age.strip_suffix('s').is_some_and(|seconds| seconds.parse::<u32>().is_ok());
     match status.split(',').next() {

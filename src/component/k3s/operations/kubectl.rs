@@ -32,7 +32,7 @@ pub(crate) fn merge_kubeconfig(kubectl: &str, file: &Path, added: &str) -> Resul
     let lines = added.lines().filter(|line| !line.starts_with("current-context:"));
     let temp_file = dir.join(format!(".hacluster.{}", std::process::id()));
     let written = replace_file(&temp_file, &lines.map(|line| format!("{line}\n")).collect::<String>());
-    // If both files define a name, kubectl uses the first.
+    // If both files define a name, kubectl uses the definition from the first file.
     let files = env::join_paths([&*temp_file, file]).map_err(|error| failed(error.to_string()))?;
     let merged = written.and_then(|()| {
         Command::new(kubectl).args(["config", "view", "--raw"]).env("KUBECONFIG", files).output()

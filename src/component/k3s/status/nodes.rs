@@ -28,7 +28,7 @@ pub(super) fn health(cluster: &StatusContext<'_>, host: &Host) -> Health {
         .map_or(Health::Unknown, |nodes| nodes.get(&host.name).copied().unwrap_or(Health::Broken))
 }
 
-/// Returns the table cell for a host that runs only an agent.
+/// Returns the text in the `status` table for a host that runs only an agent.
 pub(super) fn agent_state(health: Health) -> &'static str {
     match health {
         Health::Well => "agent",

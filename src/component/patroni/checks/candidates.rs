@@ -20,7 +20,8 @@ pub(crate) fn synchronous_nas(inventory: &Inventory) -> Vec<Problem> {
     vec![problem.also(inventory.span("truenas"), "configured as a failover candidate").help(help)]
 }
 
-/// With a lower `maximum_lag_on_failover`, even a slight lag prevents promotion of the NAS.
+/// The lowest recommended `maximum_lag_on_failover`, in bytes. With a lower value, even a slight
+/// lag prevents promotion of the NAS.
 const MIN_RECOMMENDED_LAG: u64 = 4 * 1024 * 1024;
 
 pub(crate) fn low_lag_limit(inventory: &Inventory) -> Vec<Problem> {

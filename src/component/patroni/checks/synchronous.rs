@@ -18,7 +18,8 @@ fn eligible_standbys(hosts: &[Host]) -> usize {
     eligible().count() - usize::from(eligible().any(|host| host.failover_priority > 0))
 }
 
-/// Patroni ignores these options in asynchronous mode, so the user would be unprotected.
+/// Reports synchronous replication options that are set while synchronous mode is off. Patroni
+/// ignores the options then, so they protect no data.
 pub(crate) fn options_without_mode(inventory: &Inventory) -> Vec<Problem> {
     let postgres = &inventory.postgres;
     let options = [
@@ -84,7 +85,7 @@ pub(crate) fn unused_nosync(inventory: &Inventory) -> Vec<Problem> {
     inventory.hosts().iter().filter(|host| host.nosync).filter_map(problem).collect()
 }
 
-/// With these values of `synchronous_commit`, PostgreSQL does not wait for a standby.
+/// Reports values of `synchronous_commit` with which PostgreSQL does not wait for a standby.
 pub(crate) fn local_commits(inventory: &Inventory) -> Vec<Problem> {
     let value =
         inventory.postgres.parameters.get("synchronous_commit").map(|value| value.to_string().to_lowercase());

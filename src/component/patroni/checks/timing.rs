@@ -3,7 +3,7 @@
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-/// The minimums that Patroni enforces, in seconds.
+/// The minimum values that Patroni enforces for its timing settings, in seconds.
 const MINIMA: [(&str, u32); 3] =
     [("postgres.ttl", 20), ("postgres.loop_wait", 1), ("postgres.retry_timeout", 3)];
 

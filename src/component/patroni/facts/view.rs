@@ -19,8 +19,8 @@ pub struct PatroniView {
     pub statuses: BTreeMap<String, Value>,
     /// The hosts whose Patroni was probed directly.
     pub probed_hosts: BTreeSet<String>,
-    /// The results of peer probes, for members that could not be probed directly: the probing host,
-    /// and the member's status if it responded.
+    /// The results for members that could only be probed from another host. Each value holds the
+    /// probing host, and the member's status if it responded.
     pub peer_reports: BTreeMap<String, (String, Option<Value>)>,
     /// The seconds since each Patroni lease was renewed, oldest first. A healthy member renews its
     /// lease every few seconds.
@@ -92,8 +92,9 @@ impl PatroniView {
             && (is_primary(status) || self.is_streaming(host, status))
     }
 
-    /// Returns whether the member is streaming. Before 3.0.4, Patroni reports neither this nor its
-    /// name, so the host name is looked up in the primary's replication list.
+    /// Returns whether the member is streaming. Before 3.0.4, Patroni reports neither the
+    /// replication state nor the member's name, so the host name is looked up in the primary's
+    /// replication list.
     fn is_streaming(&self, host: &str, status: &Value) -> bool {
         if let Some(state) = status.get("replication_state") {
             return state == "streaming";
@@ -137,7 +138,8 @@ impl PatroniView {
             .collect()
     }
 
-    /// Adds the result of a peer probe. One successful probe outweighs any number of failed ones.
+    /// Adds the result of probing a member from another host. One successful probe outweighs any
+    /// number of failed ones.
     pub(crate) fn add_peer_report(&mut self, observer: &str, host: &str, status: Option<&Value>) {
         let report = self.peer_reports.entry(host.to_owned()).or_insert_with(|| (observer.to_owned(), None));
         if status.is_some() && report.1.is_none() {
@@ -145,7 +147,7 @@ impl PatroniView {
         }
     }
 
-    /// Returns the health of the member on `host`, from its own probe or else from a peer probe.
+    /// Returns the health of the member on `host`, as probed locally or else from another host.
     pub fn member_health(&self, host: &str) -> ObservedHealth<'_> {
         let direct = self.probed_hosts.contains(host).then(|| self.is_healthy(host));
         let is_reported_healthy =
@@ -185,7 +187,7 @@ impl PatroniView {
         self.lease_ages.first().copied().filter(|_| self.members.iter().filter(is_unresponsive).count() == 1)
     }
 
-    /// Returns the status of the member on `host`, from its own probe or else from a peer probe.
+    /// Returns the status of the member on `host`, as probed locally or else from another host.
     pub fn status_of(&self, host: &str) -> Option<&Value> {
         self.statuses.get(host).or_else(|| self.peer_reports.get(host)?.1.as_ref())
     }

@@ -19,7 +19,7 @@ pub(crate) enum PatroniOwner {
     Theirs,
 }
 
-/// The state of a host during adoption.
+/// The state of a host while `hacluster adopt` takes over its existing Patroni.
 #[derive(Debug, Clone, Deserialize)]
 pub(crate) struct AdoptionState {
     pub patroni: Option<PatroniOwner>,

@@ -7,10 +7,12 @@ use crate::shell::quote;
 
 const WITNESS: &str = include_str!("witness.py");
 
-/// The SQL that creates the table that witnesses write to, in the `postgres` database.
+/// The SQL that creates the table that a drill's test clients (witnesses) write to, in the
+/// `postgres` database.
 pub(crate) const CREATE_TABLE_SQL: &str =
     "drop table if exists hacluster_drill; create table hacluster_drill (number bigint)";
-/// The SQL that prints the table's rows, one per line, and drops the table.
+/// The SQL that prints the rows that a drill's test clients wrote, one per line, and drops the
+/// table.
 pub(crate) const READ_AND_DROP_TABLE_SQL: &str =
     "select number from hacluster_drill; drop table hacluster_drill";
 

@@ -10,7 +10,8 @@ use crate::exec::LockedHosts;
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 const TIMER_UNIT: &str = "hacluster-maintenance";
 
-/// Cancels any earlier timer, and starts a new one if `command` has a duration.
+/// Cancels any earlier timer for ending maintenance mode, and starts a new timer if `command` has a
+/// duration.
 ///
 /// Every member gets a timer, because any of them may be down when it expires.
 pub(crate) async fn reset_resume_timers(

@@ -9,7 +9,7 @@ use serde_json::json;
 use super::recovery_agent::RecoveryAgent;
 use crate::error::{Failure, Reason};
 
-/// The state of the instance on one host.
+/// The state of the PostgreSQL instance on one host.
 #[derive(Debug, Clone, Default, Deserialize)]
 pub(crate) struct MemberState {
     #[serde(skip)]
@@ -20,12 +20,13 @@ pub(crate) struct MemberState {
     pub timeline: u32,
     pub checkpoint: Option<String>,
     pub is_primary: bool,
-    /// Free space beside the data directory, and where a side restore goes.
+    /// The free space next to the data directory, in bytes. `free_bytes_beside` is the free space
+    /// at the location of a temporary restored instance.
     pub free_bytes: u64,
     pub free_bytes_beside: u64,
     /// A mount point among the instance's directories, which therefore cannot be renamed.
     pub unmovable: Option<String>,
-    /// The slots of the data directories that restores have kept, oldest first.
+    /// The names under which earlier restores have kept old data directories, oldest first.
     pub kept: Vec<String>,
 }
 
@@ -43,14 +44,15 @@ struct PatroniCluster {
 pub(crate) struct Members {
     pub agents: Vec<RecoveryAgent>,
     pub states: Vec<MemberState>,
-    /// Members that cannot be used, each with the cause.
+    /// The members that cannot take part in the restore, each with the cause.
     pub absent: Vec<(String, String)>,
 }
 
 impl Members {
     /// Checks that every running member can be stopped and that Patroni can elect a leader.
     ///
-    /// The key of a member that has just died lasts for `ttl`. Returns the leader's name.
+    /// A member that has just died stays listed in etcd until its `ttl` expires. Returns the
+    /// leader's name.
     pub(crate) async fn check_switchable(
         &mut self,
         on: usize,
@@ -78,8 +80,8 @@ impl Members {
 
     /// Stops the instance everywhere, and returns the highest timeline that any member has seen.
     ///
-    /// The replicas stop first, so that none takes over. `last` stops after the leader, so that the
-    /// data directory it keeps has every commit.
+    /// The replicas stop first, so that none takes over. The member at index `last` stops after the
+    /// leader, so that its old data directory, which is kept, has every commit.
     pub(crate) async fn stop(&mut self, leader: Option<&str>, last: usize) -> Result<u32, Failure> {
         let stop_order = |at: usize, agent: &RecoveryAgent| {
             if at == last { 2 } else { u8::from(Some(&*agent.host) == leader) }

@@ -1,4 +1,5 @@
-//! Chooses the node that recovers, and whether it can keep its data directory.
+//! Chooses the node that performs the recovery, and decides whether that node can keep its old data
+//! directory.
 
 use std::cmp::Reverse;
 
@@ -7,13 +8,13 @@ use crate::component::pgbackrest::Lsn;
 use crate::error::{Failure, Reason};
 use crate::report::size::format_bytes;
 
-/// Extra space for the replayed WAL, and for the live server to keep writing.
+/// The extra disk space, in bytes, for the replayed WAL and for the live server to keep writing.
 const HEADROOM: u64 = 512 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Placement {
     pub member: usize,
-    /// Why the data directory is overwritten instead of kept, if it is.
+    /// The reason why the data directory is overwritten, or `None` if the old directory is kept.
     pub in_place: Option<String>,
 }
 
@@ -28,7 +29,7 @@ fn shortage(state: &MemberState, free: u64, backup_size: u64) -> Option<String> 
     })
 }
 
-/// Returns the members that `--on` allows, the one with the newest data first.
+/// Returns the members that `--on` allows, starting with the member that has the newest data first.
 fn candidates<'s>(
     states: &'s [MemberState],
     on: Option<&str>,

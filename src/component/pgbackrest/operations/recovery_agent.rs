@@ -20,7 +20,7 @@ const HEARTBEAT: Duration = Duration::from_secs(5);
 
 pub(crate) struct RecoveryAgent {
     pub(crate) host: String,
-    /// `None` once the agent has exited.
+    /// The agent's process, or `None` once the agent has exited.
     process: Option<HeldProcess>,
     heartbeat: JoinHandle<()>,
 }
@@ -42,7 +42,8 @@ impl RecoveryAgent {
         })
     }
 
-    /// Calls a method of the agent's `Restore`. `fields` is an object of its arguments.
+    /// Calls a method of the recovery agent's `Restore` class. `fields` is a JSON object with the
+    /// method's arguments.
     pub(crate) async fn call<T: DeserializeOwned>(
         &mut self,
         method: &str,
@@ -93,7 +94,8 @@ impl RecoveryAgent {
     }
 
     fn send(&mut self, request: &Value) {
-        // If the connection is lost, `receive` finds out and the cause is reported then.
+        // A send error is ignored, because `receive` detects a lost connection and reports the
+        // cause.
         let _ = self.process.as_mut().map(|process| process.send_line(&request.to_string()));
     }
 

@@ -1,4 +1,4 @@
-//! Turns the user's target into a recovery plan, reading the repository through an agent.
+//! Turns the user's restore target into a recovery plan, reading the repository through an agent.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +29,7 @@ impl From<Unresolvable> for Failure {
 /// The restore target, validated as far as possible without contacting a host.
 pub(crate) struct Request<'a> {
     target: &'a Target,
-    /// The instant, if the target is a time.
+    /// The point in time to recover to, if the target is a time.
     time: Option<Timestamp>,
     timeline: Option<u32>,
     pub zone: TimeZone,
@@ -38,7 +38,7 @@ pub(crate) struct Request<'a> {
 pub(crate) struct Resolved {
     pub catalog: Catalog,
     pub plan: RecoveryPlan,
-    /// The target as an argument of `restore`.
+    /// The target, formatted as a command-line argument of `restore`.
     pub argument: String,
     /// The target as described to the user.
     pub description: String,
@@ -176,12 +176,14 @@ struct Search<'a> {
     agent: &'a mut RecoveryAgent,
     catalog: &'a Catalog,
     reporter: &'a Reporter,
-    /// The results by batch. Histories share their older WAL, which is therefore read once.
+    /// The search results for each batch of WAL segments. Histories share their older WAL, so this
+    /// cache avoids reading a batch twice.
     found: BTreeMap<Vec<String>, Vec<Lsn>>,
 }
 
 impl Search<'_> {
-    /// Returns the newest matching record of each history that has one.
+    /// Returns the newest matching WAL record in each history (chain of timelines) that contains a
+    /// match.
     async fn in_each<'h>(
         &mut self,
         histories: &'h [History],
@@ -200,7 +202,7 @@ impl Search<'_> {
         let numbers: Vec<u64> = self.catalog.segments_in(history).map(|segment| segment.number).collect();
         for run in numbers.chunk_by(|one, next| one + 1 == *next).rev() {
             for start in (0..run.len()).step_by(BATCH).rev() {
-                // One more segment, because a record can continue there.
+                // Read one extra segment, because a WAL record can continue into the next segment.
                 let batch = &run[start..run.len().min(start + BATCH + 1)];
                 if let Some(lsn) = self.read(history, batch, kind, value).await?.last() {
                     return Ok(Some(*lsn));
@@ -210,7 +212,7 @@ impl Search<'_> {
         Ok(None)
     }
 
-    /// Plans recovery to the last record of a history.
+    /// Plans recovery to the last WAL record of `history`.
     async fn plan_latest(&mut self, history: &History) -> Result<RecoveryPlan, Failure> {
         let (catalog, timeline) = (self.catalog, history.timeline());
         let backup = catalog.backups_in(history).next_back();

@@ -129,7 +129,8 @@ impl<'a> Session<'a> {
         result
     }
 
-    /// Prints a finished phase. A closed output must not interrupt a restore, so errors are ignored.
+    /// Prints that a phase of the restore has finished. A closed output stream must not interrupt a
+    /// restore, so errors are ignored.
     pub(crate) fn report(&self, text: &str) {
         let _ = self.ui.print_success(&format!("{text} ({:.1} s)\n", self.started.elapsed().as_secs_f64()));
     }

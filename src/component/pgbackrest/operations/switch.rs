@@ -1,4 +1,4 @@
-//! The switch to a recovered copy, and the work that follows it.
+//! Replaces the live data with a recovered copy, then rejoins the replicas and takes a new backup.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,13 +14,15 @@ use crate::error::{Exit, Failure};
 use crate::exec::{StopSignals, wait_for_signals};
 use crate::shell::quote;
 
-/// The timeout of the new backup, which allows for terabytes over a slow link.
+/// The timeout of the backup that follows a restore, which allows for terabytes over a slow link.
 const BACKUP_TIMEOUT: Duration = Duration::from_hours(48);
 
-/// A copy that is paused and ready to replace the live data.
+/// A recovered copy of the data whose recovery is paused, and which is ready to replace the live
+/// data.
 pub(crate) struct Switch {
     pub member: usize,
-    /// The archive's history files. The new timeline gets a number above all of them.
+    /// The archive's history files. The new timeline gets a number above every timeline in these
+    /// files.
     pub history_files: BTreeMap<u32, String>,
     pub highest_timeline: u32,
 }
@@ -29,7 +31,8 @@ pub(crate) struct Switch {
 struct Replaced {
     system_id: String,
     kept: Option<String>,
-    /// False on a rebuilt host, where `apply` has yet to install the service.
+    /// Whether the service is started after the switch. This is false on a rebuilt host, where
+    /// `apply` has yet to install the service.
     is_started: bool,
 }
 
@@ -112,8 +115,8 @@ impl Switch {
         Ok((replaced, Some(timeline)))
     }
 
-    /// Keeps the replicas stopped after a failed start, because one with the old data must not
-    /// become a second primary.
+    /// Keeps the replicas stopped after a failed start, because a replica with the old data must
+    /// not become a second primary.
     async fn keep_replicas_stopped(&self, session: &mut Session<'_>, failure: Failure) -> Failure {
         join_all(
             session.members.others(self.member).map(|agent| agent.call::<()>("stay_stopped", json!({}))),
@@ -192,7 +195,7 @@ impl Switch {
 
 /// Drops all agent sessions after the connection to the restoring node is lost.
 ///
-/// That node may still finish the switch, so the others must not start at once. An agent whose
+/// That node may still finish the switch, so the other nodes must not start at once. An agent whose
 /// session is dropped waits for a leader first.
 fn leave_to_the_nodes(session: &mut Session<'_>, failure: Failure) -> Failure {
     session.members.agents.clear();

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::component::pgbackrest::catalog::Catalog;
 use crate::component::pgbackrest::instance::Instance;
 
-/// The agent's report from the primary.
+/// The recovery agent's report on the backups and the WAL archive, as printed on the primary.
 #[derive(Deserialize)]
 struct Report {
     catalog: Value,
@@ -18,11 +18,12 @@ struct Report {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// Restorable from the backup with this label.
+    /// The timeline can be restored from the backup with this label.
     Restorable(String),
-    /// The first backup is pending. The check of the backups' age reports a backup that never comes.
+    /// The first backup has not been taken yet. If it never is, the separate check of the backups'
+    /// age reports the problem.
     NoBackupYet,
-    /// The cause and the remedy.
+    /// The timeline cannot be restored. The text gives the cause and the remedy.
     NotRestorable(String),
 }
 
@@ -33,7 +34,8 @@ pub(crate) struct Restorability {
 }
 
 impl Restorability {
-    /// Returns `None` for a host that printed no report, such as a replica.
+    /// Determines from a host's report whether the instance is restorable. Returns `None` for a
+    /// host that printed no report, such as a replica.
     pub(crate) fn assess(instance: &Instance, report: &str) -> Option<Self> {
         let report: Report = serde_json::from_str(report).ok()?;
         let catalog = Catalog::parse(report.catalog).ok()?;

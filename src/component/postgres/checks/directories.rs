@@ -4,7 +4,8 @@ use crate::inventory::Inventory;
 use crate::inventory::value::path::{normal, within};
 use crate::problem::Problem;
 
-/// Home directories that packages create: the path, the service, and the key that may point into it.
+/// The home directories that packages create. Each entry holds the path, the service, and the
+/// inventory key that may point into the directory.
 const PACKAGE_HOMES: [(&str, &str, &str); 2] =
     [("/var/lib/postgresql", "PostgreSQL", "postgres.data"), ("/var/lib/etcd", "etcd", "etcd.data")];
 
@@ -57,7 +58,7 @@ pub(crate) fn package_homes(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// A data directory directly below /home may be a user's home directory.
+/// Reports a data directory directly below `/home`, because it may be a user's home directory.
 pub(crate) fn user_homes(inventory: &Inventory) -> Vec<Problem> {
     let is_home =
         |(_, path): &(&str, String)| path.strip_prefix("/home/").is_some_and(|name| !name.contains('/'));

@@ -3,7 +3,8 @@
 use crate::inventory::{Inventory, Scalar};
 use crate::problem::Problem;
 
-/// Parameter name, a test for the forbidden value, message and hint.
+/// A forbidden parameter value: the parameter's name, a test for the value, the error message and
+/// the hint.
 type ForbiddenValue = (&'static str, fn(&Scalar) -> bool, &'static str, &'static str);
 
 const FORBIDDEN_VALUES: &[ForbiddenValue] = &[

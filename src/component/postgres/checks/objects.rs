@@ -8,7 +8,8 @@ use crate::inventory::suggest::nearest;
 use crate::problem::Problem;
 use crate::secrets::BUILTIN_SECRETS;
 
-/// Roles that hacluster and Patroni manage, and SQL or `pg_hba.conf` keywords, each with the reason.
+/// The names that a declared user may not have, each with the reason. They are SQL or `pg_hba.conf`
+/// keywords, or roles that hacluster and Patroni manage.
 const RESERVED_USERS: &[(&str, &str)] = &[
     ("postgres", "it is the superuser, which Patroni manages"),
     ("replicator", "it is the replication user, which Patroni manages"),
@@ -237,7 +238,7 @@ pub(crate) fn passwords(inventory: &Inventory) -> Vec<Problem> {
     let mut problems = Vec::new();
     let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     let users = &inventory.postgres.user;
-    // `duplicates` already reports a user that is declared twice.
+    // Skip a user that is declared twice, because the `duplicates` rule already reports it.
     let is_duplicate = |one: usize, other: usize| {
         users[one].name == users[other].name && users[one].instance == users[other].instance
     };

@@ -53,7 +53,8 @@ const PATRONI_MINIMUMS: &[(&str, &str)] = &[
     ("wal_keep_size", "16MB"),
 ];
 
-/// Parameters that no supported version has, each with an example of its replacement.
+/// The parameters that no supported PostgreSQL version has, each with an example of its
+/// replacement.
 const SUCCESSORS: &[(&str, &str)] = &[
     ("wal_keep_segments", "wal_keep_size = \"512MB\", a size instead of a number of 16 MB segments"),
     ("checkpoint_segments", "max_wal_size = \"1GB\", a size instead of segments"),
@@ -244,7 +245,8 @@ pub(crate) fn below_patroni_minimum(inventory: &Inventory) -> Vec<Problem> {
         let setting = find(name, *inventory.postgres.version)?;
         let text = value.to_string();
         let message = match setting.validation_error(&text) {
-            // `bad_values` reports this for the keys of `[postgres.parameters]`.
+            // Only `postgres.max_connections` is reported here, because the `bad_values` rule
+            // covers the keys of `[postgres.parameters]`.
             Some(invalid) if path == "postgres.max_connections" => {
                 format!("`{path}` is {text}; it needs {}", invalid.expected)
             }

@@ -21,7 +21,7 @@ const UNLISTED_NAMES: [&str; 7] = [
     "default_with_oids",
     "ssl_renegotiation_limit",
 ];
-/// Hidden values of enumerated parameters.
+/// The values that enumerated parameters accept but that `pg_settings` does not list.
 const UNLISTED_CHOICES: [&str; 4] = ["archive", "hot_standby", "debug", "info"];
 
 pub(crate) fn names_and_values(inventory: &Inventory) -> Vec<Problem> {
@@ -78,7 +78,7 @@ fn is_other_spelling(setting: &PostgresSetting, value: &str) -> bool {
             !["", "o"].contains(&value.as_str()) && words.iter().any(|word| word.starts_with(&value))
         }
         SettingType::Enum => UNLISTED_CHOICES.contains(&value.as_str()),
-        // Hexadecimal or octal.
+        // PostgreSQL also accepts integers in hexadecimal or octal notation.
         SettingType::Integer => value
             .strip_prefix('0')
             .is_some_and(|rest| rest.starts_with(|c: char| c == 'x' || c.is_ascii_digit())),

@@ -54,7 +54,8 @@ pub(crate) fn unknown_databases(inventory: &Inventory) -> Vec<Problem> {
     slots(inventory).filter_map(missing).collect()
 }
 
-/// Reports a `wal_level` that rules out logical slots. If the parameter is omitted, hacluster sets it.
+/// Reports a `wal_level` that rules out logical slots. If the parameter is omitted, hacluster sets
+/// a suitable value.
 pub(crate) fn wal_level(inventory: &Inventory) -> Vec<Problem> {
     let level = inventory.postgres.parameters.get("wal_level").map(Scalar::to_string);
     let level = level.filter(|level| {

@@ -33,7 +33,8 @@ impl Contents {
         }
     }
 
-    /// Returns each list with its name, in the form that playbook steps use.
+    /// Returns the named lists of users, databases, extensions, grants and `pg_hba` rules that
+    /// playbook steps iterate over.
     pub(crate) fn lists(&self) -> [(&'static str, Value); 5] {
         [
             ("users", self.users.iter().map(user).collect()),
@@ -69,7 +70,8 @@ impl Contents {
     }
 }
 
-/// Returns the owner and database that `[timescaledb]` configures, if `instance` is that instance.
+/// Returns the owner and database that `[timescaledb]` configures, if `instance` is the
+/// `TimescaleDB` instance.
 fn timescaledb_defaults(
     tables: &Tables,
     instance: PostgresInstance,

@@ -9,8 +9,8 @@ use super::{GrantKey, GrantOn, PostgresNeeds};
 use crate::shell::quote;
 use crate::sql::{argument, conninfo, literal, literals};
 
-/// Returns the probe script. A host without a running server reports only that. A standby reports
-/// only its role and its effective configuration.
+/// Returns the probe script. If no server is running, the script reports just that fact. A standby
+/// reports only its role and its effective configuration.
 pub(crate) fn probe_script(needs: &PostgresNeeds, seconds: u32) -> String {
     let server = &needs.server;
     format!(

@@ -11,8 +11,8 @@ use crate::sql::literals;
 /// The effective configuration that a server reports.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub struct RuntimeConfig {
-    /// The settings by lower-case name: those that were requested and exist, those that are not at
-    /// their default, and those with a pending restart.
+    /// The settings by lower-case name. A setting is included if it was requested, is not at its
+    /// default, or has a pending restart.
     pub settings: BTreeMap<String, SettingFact>,
     /// Every line that sets a parameter, according to the current contents of the configuration
     /// files.
@@ -81,7 +81,7 @@ pub struct AccessRule {
 }
 
 /// Deserializes only the rows that have a file. A removed setting with a pending restart appears as
-/// a row without one.
+/// a row without a file.
 fn with_a_file<'de, D: Deserializer<'de>>(rows: D) -> Result<Vec<SettingLine>, D::Error> {
     let rows = Vec::<serde_json::Value>::deserialize(rows)?.into_iter();
     let lines = rows.filter(|row| !row["file"].is_null()).map(SettingLine::deserialize);

@@ -6,7 +6,7 @@ const UPGRADE: &str = include_str!("upgrade.sh");
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum UpgradeMode {
-    /// Only checks whether the upgrade is possible. The old server may be running.
+    /// This mode only checks whether the upgrade is possible. The old server may be running.
     Check,
     Upgrade,
 }

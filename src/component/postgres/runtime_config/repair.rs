@@ -25,8 +25,10 @@ pub(super) struct ConfigRepair<'a> {
 const RESET: &str = "SELECT 'ALTER SYSTEM RESET ALL' WHERE pg_read_file('postgresql.auto.conf', 0, 1000000, true) \
                      ~ '(^|\\n)[[:space:]]*[^#[:space:]]' \\gexec\n";
 
-/// Patroni reloads PostgreSQL in its next loop, up to `loop_wait` after the signal. Its own files
-/// may be correct all along, so only a new load time shows that the other edits are in effect.
+/// The query for the time at which PostgreSQL last loaded its configuration.
+///
+/// Patroni reloads PostgreSQL up to `loop_wait` after it is signalled. Patroni's own files may have
+/// been correct all along, so only a new load time shows that edits to other files are in effect.
 const LOAD_TIME: &str = "SELECT extract(epoch FROM pg_conf_load_time());\n";
 
 impl ConfigRepair<'_> {
@@ -55,7 +57,7 @@ impl ConfigRepair<'_> {
     fn remove_line_command(&self, field: &FieldChange) -> Option<String> {
         let (file, line) = parse_location(&field.from)?;
         let relative_path = file.strip_prefix(self.data)?.strip_prefix('/')?;
-        // These files are rewritten anyway.
+        // The files matched here need no edit, because the repair rewrites them anyway.
         if ["postgresql.conf", "postgresql.auto.conf", "pg_hba.conf"].contains(&relative_path) {
             return None;
         }
@@ -65,7 +67,8 @@ impl ConfigRepair<'_> {
         } else {
             format!("{line}{{")
         };
-        // Removing the line would cause a pending restart, even though the value does not change.
+        // A setting from `initdb` is reset instead of removed, because removing its line would
+        // cause a pending restart even though the value does not change.
         let (prelude, edit) = if INITDB_SETTINGS.iter().any(|(known, _)| *known == name) {
             let query = format!("SELECT boot_val FROM pg_settings WHERE name = {};\n", literal(&name));
             let command =

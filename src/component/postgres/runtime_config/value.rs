@@ -38,8 +38,8 @@ pub(super) fn is_same_value(text: &str, setting: &SettingFact) -> bool {
     }
 }
 
-/// Removes whitespace and case. PostgreSQL keeps lists as written, but changes the case of date
-/// styles and time zones.
+/// Removes whitespace and ignores case, so that values can be compared. PostgreSQL keeps lists as
+/// written, but changes the case of date styles and time zones.
 fn normalize(text: &str) -> String {
     text.chars().filter(|c| !c.is_whitespace()).flat_map(char::to_lowercase).collect()
 }
@@ -104,8 +104,9 @@ pub(super) fn format_value(setting: &SettingFact) -> String {
 
 /// Returns whether the reported value reflects the configuration files.
 ///
-/// It does not if it comes from the probe's session, role or database, or from the command line. It
-/// also does not if it is hidden, as `archive_command` is until `archive_mode` is on.
+/// The result is false if the value comes from the probe's session, role or database, or from the
+/// command line. The result is also false if PostgreSQL hides the value, as it does for
+/// `archive_command` until `archive_mode` is on.
 pub(super) fn reflects_config_files(setting: &SettingFact) -> bool {
     let other_sources = ["client", "session", "user", "database", "database user", "command line"];
     !other_sources.contains(&setting.source.as_str()) && setting.value != "(disabled)"
