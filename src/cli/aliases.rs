@@ -48,15 +48,15 @@ fn single_dash_name(word: &str) -> Option<&str> {
 
 /// Returns true if `command` or any command below it has the flag `--name`.
 ///
-/// Flags of other commands count, so that clap reports the whole flag as unexpected instead of its
-/// first letter.
+/// Flags of other commands count, so that clap reports the whole flag as unexpected instead of only the
+/// flag's first letter.
 fn has_long_flag(command: &Command, name: &str) -> bool {
     let mut flags = command.get_arguments().filter_map(Arg::get_long_and_visible_aliases);
     flags.any(|names| names.contains(&name))
         || command.get_subcommands().any(|subcommand| has_long_flag(subcommand, name))
 }
 
-/// The role of the word that follows.
+/// The role of the next word on the command line, such as a flag's value or a subcommand.
 enum Next {
     Word,
     OptionValue,
@@ -67,7 +67,7 @@ enum Next {
 struct Walk<'a> {
     root: &'a Command,
     command: &'a Command,
-    /// The subcommands so far, each followed by a space.
+    /// The subcommands that have been read so far, each followed by a space.
     path: String,
     positionals: usize,
     aliases: &'a Aliases,
@@ -82,7 +82,7 @@ impl Walk<'_> {
         }
         if single_dash_name(&text).is_some_and(|name| has_long_flag(self.root, name)) {
             text.insert(0, '-');
-            // Not built from `text`, because the value may be a path that is not UTF-8.
+            // The new flag is not built from `text`, because its value may be a path that is not UTF-8.
             let mut long_flag = OsString::from("-");
             long_flag.push(word.as_os_str());
             *word = long_flag;

@@ -32,7 +32,7 @@ impl Cli {
     }
 }
 
-/// Returns true if JSON output is requested, for a command line that failed to parse.
+/// Returns true if the arguments request JSON output. This is used when clap cannot parse them.
 pub fn is_json_requested(arguments: &[OsString]) -> bool {
     let false_values = ["", "0", "n", "no", "f", "false", "off"];
     let variable = std::env::var("HACLUSTER_JSON").unwrap_or_default().to_lowercase();

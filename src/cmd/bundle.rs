@@ -24,7 +24,7 @@ use crate::workspace::secrets_access::SecretsAccess;
 #[derive(PartialEq, Eq)]
 enum BundleArtifact {
     Pinned(PinnedFile),
-    /// The image reference, and the architecture as `uname -m` prints it.
+    /// A container image, given by its reference and by its architecture as `uname -m` prints it.
     Image(String, &'static str),
 }
 
@@ -158,8 +158,8 @@ fn file_sha256(path: &Path) -> std::io::Result<String> {
     }
 }
 
-/// Downloads a pinned file and verifies its checksum. Like the hosts it uses curl, here with this
-/// machine's proxy settings and CA certificates.
+/// Downloads a pinned file and verifies its checksum. The download uses curl, as on the hosts, but with the
+/// control machine's proxy settings and CA certificates.
 fn download_file(file: &PinnedFile, destination: &Path) -> Result<(), Failure> {
     let part: PathBuf = destination.with_extension("part");
     let mut curl = Command::new("curl");

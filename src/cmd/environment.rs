@@ -19,7 +19,7 @@ const TEST_PREFIXES: [&str; 9] = [
     "HACLUSTER_BATCH",
 ];
 
-/// Returns a warning for each unknown variable, because a misspelt setting has no effect.
+/// Returns a warning for each unknown `HACLUSTER_*` variable, because a misspelt variable has no effect.
 pub(super) fn warnings(variables: impl Iterator<Item = String>) -> Vec<String> {
     let mut known = Vec::new();
     collect_declared_variables(&Cli::command(), &mut known);

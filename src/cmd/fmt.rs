@@ -80,18 +80,19 @@ fn write_upgraded(ui: &Ui, file: &Path, text: &str, check: bool) -> Result<Exit,
     Ok(Exit::Clean)
 }
 
-/// Returns the text of the inventory with current names, after checking that it means the same.
+/// Returns the inventory text with deprecated names replaced, after checking that its meaning is unchanged.
 fn upgraded_inventory(inventory: &Inventory, text: &str, file: &Path) -> Result<String, Failure> {
     let changed = || failure(file, "cannot be upgraded without changing its meaning: nothing was written");
     let text = replay(text, inventory.rewrites()).ok_or_else(changed)?;
-    // A disabled table can hold a value that only the first release accepted.
+    // Validation can fail here, because a disabled table may hold a value that only hacluster's first release
+    // accepted.
     let upgraded = inventory.edited(&text).map_err(|problems| {
         Failure::from(problems).hint("nothing was written; correct these values, then run the command again")
     })?;
     if *upgraded == **inventory { Ok(text) } else { Err(changed()) }
 }
 
-/// Returns the path and new text of each of the user's playbooks and templates that changes.
+/// Returns the path and new text of each user playbook or template that the upgrade changes.
 fn upgraded_overrides(
     ui: &Ui,
     globals: &Globals,
@@ -113,7 +114,7 @@ fn upgraded_overrides(
         for found in variable_uses(&new, aliases).into_iter().rev() {
             new.replace_range(found.span, found.new.as_ref().unwrap_or(&found.old));
         }
-        // These variables have no direct replacement, so the user must edit them.
+        // Some deprecated variables have no direct replacement, so the user must edit them by hand.
         let source: Arc<Source> = Source::new(name.as_str(), new.as_str());
         for warning in variable_warnings(&source, aliases) {
             deprecations::print(ui, &warning.to_string());

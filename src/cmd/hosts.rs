@@ -28,7 +28,7 @@ enum HostKeyStatus {
     Changed { file: PathBuf, line: usize, pinned: String },
 }
 
-/// The action to take for a host. The number is an index into its offered keys.
+/// The action to take for a host. A variant's number is an index into the keys that the host offers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum TrustDecision {
     AlreadyTrusted,
@@ -135,9 +135,9 @@ fn trust_scanned_host(ui: &Ui, scan: &HostKeyScan, args: &TrustArgs) -> Result<(
     Ok(())
 }
 
-/// Decides which key to trust.
+/// Decides which of a host's SSH keys to trust.
 ///
-/// A fingerprint given on the command line overrides a pinned key. Without one, a changed key
+/// A fingerprint given on the command line overrides a pinned key. Without a fingerprint, a changed key
 /// always requires a prompt.
 fn decide_trust(
     node: &str,
@@ -185,7 +185,7 @@ fn prompt_for_trust(ui: &Ui, scan: &HostKeyScan, index: usize) -> Result<(), Fai
 }
 
 impl HostKeyScan {
-    /// Returns the known-hosts file to write: the one with the outdated key, or else the first.
+    /// Returns the known-hosts file to write: the file that has the outdated key, or else the first file.
     fn known_hosts_file(&self) -> &Path {
         match &self.status {
             HostKeyStatus::Changed { file, .. } => file,
@@ -248,7 +248,7 @@ mod tests {
             ..TrustArgs::default()
         };
         let decide = |status: &HostKeyStatus, args: &TrustArgs| decide_trust("n1", status, &["a", "b"], args);
-        // Columns: key status, --fingerprint, --accept-new, expected decision.
+        // Each case lists the key status, `--fingerprint`, `--accept-new` and the expected decision.
         for (status, fingerprints, new, expected) in [
             (&HostKeyStatus::Known, &[][..], false, TrustDecision::AlreadyTrusted),
             (&HostKeyStatus::Known, &["b"], false, TrustDecision::AlreadyTrusted),

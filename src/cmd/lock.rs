@@ -19,7 +19,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<E
     let LockCommand::Status = command;
     let workspace = tolerant_load::workspace(ui, globals, SecretsAccess::Skip)?;
     let names: Vec<&str> = workspace.hosts.iter().map(|host| host.name.as_str()).collect();
-    // Every probe returns the host's identity, which includes the lock.
+    // No extra facts are needed, because every probe returns the state of the host's lock.
     let needs: BTreeMap<String, Needs> =
         names.iter().map(|name| ((*name).to_owned(), Needs::default())).collect();
     let reporter = Reporter::for_read_only(ui);
@@ -32,7 +32,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, command: &LockCommand) -> Result<E
     for name in &names {
         let identity = observed.facts.get(*name).map(|facts| &facts.identity);
         let unreachable_kind =
-            observed.unreachable.get(*name).map_or(UnreachableKind::Silent, |away| away.kind);
+            observed.unreachable.get(*name).map_or(UnreachableKind::Silent, |error| error.kind);
         ui.json(&lock_report::json(name, identity, unreachable_kind))?;
         let is_busy = identity.is_none_or(|found| found.holder.is_some() || found.running.is_some());
         if is_busy || !ui.is_quiet() {

@@ -63,7 +63,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> Exit {
             return failure.exit();
         }
         Err(error) => {
-            // A closed pipe is not an error.
+            // The write error is ignored, because a closed pipe is not a failure of the command.
             let _ = error.print();
             return if error.use_stderr() { Exit::Error } else { Exit::Clean };
         }
@@ -163,8 +163,8 @@ fn block_on<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
     Ok(runtime(Builder::new_multi_thread())?.block_on(future))
 }
 
-/// Runs `future` on the current thread, which saves the memory that each worker thread would retain.
-/// Only for commands that do not prompt while connected, and that exit after printing a report.
+/// Runs `future` on the current thread, which saves the memory that each worker thread would retain. Use this
+/// only for commands that do not prompt while connected, and that exit after printing a report.
 fn block_on_this_thread<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
     // Leak the runtime, so that the report does not wait for the connections to close.
     Ok(ManuallyDrop::new(runtime(Builder::new_current_thread())?).block_on(future))

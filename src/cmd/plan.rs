@@ -1,4 +1,4 @@
-//! The `plan` command. It uses only probers, so it cannot write to a node.
+//! The `plan` command. It uses only read-only connections (probers), so it cannot change a node.
 
 use std::path::PathBuf;
 use std::time::Instant;

@@ -85,8 +85,8 @@ fn print_template(ui: &Ui, workspace: &Workspace, args: &RenderRequest<'_>) -> R
     Ok(Exit::Clean)
 }
 
-/// Returns the host's resources that use the template. If there are none, returns any one resource
-/// of the host to provide a rendering context.
+/// Returns the host's resources that use the template. If there are none, returns an arbitrary resource of
+/// the host, because rendering needs a resource as its context.
 fn resources_using_template<'w>(workspace: &'w Workspace, args: &RenderRequest<'_>) -> Vec<&'w Resource> {
     let here =
         || workspace.resources.iter().filter(|resource| resource.hosts.iter().any(|host| host == args.host));

@@ -46,8 +46,8 @@ fn find_run<'a>(past: &'a [PastRun], run: &str) -> Result<&'a PastRun, Failure> 
 
 /// Returns the newest run whose settings differ from those of the last run.
 ///
-/// The inventory on disk is ignored, because it may have been edited since. A run that failed
-/// without changing anything was never in effect, so it is not a state to return to.
+/// The inventory on disk is ignored, because it may have been edited since. A run that failed without
+/// changing anything is skipped, because its settings never took effect.
 fn before_last_change(past: &[PastRun]) -> Result<&PastRun, Failure> {
     let Some((last, earlier)) = past.split_last() else {
         return Err(not_found("nothing to roll back: no apply is recorded on this machine".to_owned()));

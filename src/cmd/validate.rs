@@ -72,7 +72,8 @@ fn show_warnings(ui: &Ui, workspace: &Workspace, warnings: &[Problem]) -> Result
     tolerance_warning::warn_if_reduced(ui, workspace)
 }
 
-/// Returns a suffix such as `, votes 1,1,1,2 (quorum 3): can lose any 2 nodes, or nas`.
+/// Describes the etcd votes for the summary line, as in
+/// `, votes 1,1,1,2 (quorum 3): can lose any 2 nodes, or nas`.
 pub(super) fn describe_votes(votes: &Votes) -> String {
     if votes.total() == 0 {
         return String::new();

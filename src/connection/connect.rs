@@ -59,7 +59,7 @@ pub(crate) fn ssh_targets(workspace: &Workspace, names: &[&str], keyring: &Arc<K
 
 fn target(workspace: &Workspace, host: &Host, home: &UserEnvironment, keyring: &Arc<Keyring>) -> SshTarget {
     let ssh = &workspace.inventory.ssh;
-    // A file named in the inventory replaces OpenSSH's default files.
+    // A `known_hosts` file named in the inventory replaces OpenSSH's default files.
     let default_files = || vec![home.home_dir.join(".ssh/known_hosts"), PathBuf::from(GLOBAL_KNOWN_HOSTS)];
     let known_hosts =
         ssh.known_hosts.as_ref().map_or_else(default_files, |path| vec![resolve_path(workspace, home, path)]);
@@ -136,10 +136,10 @@ pub(crate) async fn connect_probers(
     Ok(probers_for(&connect_hosts(workspace, names, sink).await?))
 }
 
-/// Returns probers for a command that probes every named host.
+/// Returns read-only connections for a command that probes every named host.
 ///
-/// With more than `MAX_OPEN_CONNECTIONS` hosts, each is connected on demand, so an unreachable host
-/// is detected only when it is probed.
+/// With more than `MAX_OPEN_CONNECTIONS` hosts, each host is connected on demand, so an unreachable host is
+/// detected only when it is probed.
 pub(crate) async fn connect_probers_lazily(
     workspace: &Workspace,
     names: &[&str],
@@ -225,8 +225,8 @@ pub(crate) async fn observe(
     Ok(observed)
 }
 
-/// Fails on a split brain, because a plan would overwrite one of the two clusters. Also fails if a
-/// later release wrote a ledger.
+/// Fails on a split brain, because a plan would overwrite one of the two clusters. Also fails if a newer
+/// release of hacluster wrote a host's ledger.
 pub(crate) fn check_single_cluster(observed: &ObservedState) -> Result<(), Failure> {
     observed.check_ledger_formats()?;
     let split_brain = observed.view.services.split_brain_messages();

@@ -19,13 +19,12 @@ const PASSPHRASE_ATTEMPTS: u32 = 3;
 #[derive(Debug)]
 pub(crate) struct SshKeyFiles {
     pub(crate) paths: Vec<PathBuf>,
-    /// Whether the inventory names the key. If so, a problem with the file is an error instead of a
-    /// reason to skip it.
+    /// Whether the inventory names the key file. If it does, an unusable file is an error and is not skipped.
     pub(crate) is_explicit: bool,
 }
 
-/// A callback that prompts for the passphrase of a key file. Its flag is set on a retry, and it
-/// returns `None` if there is no terminal.
+/// A callback that prompts for the passphrase of a key file. Its boolean argument is true on a retry. The
+/// callback returns `None` if there is no terminal.
 type PassphrasePrompt<'a> = &'a mut dyn FnMut(&Path, bool) -> io::Result<Option<Secret>>;
 
 /// Loads the keys once, for use with all hosts.
@@ -46,8 +45,8 @@ pub(crate) async fn load_keyring(files: &SshKeyFiles, agent: Option<PathBuf>) ->
     Ok(keyring)
 }
 
-/// Returns the error for a control machine without a usable key, so that it is not reported as a
-/// failure of the hosts.
+/// Returns the error for a control machine without a usable SSH key. A separate error keeps the problem from
+/// being reported as a failure of the hosts.
 fn no_key_error(files: &SshKeyFiles, keyring: &Keyring) -> Failure {
     let paths: Vec<String> = files.paths.iter().map(|path| path.display().to_string()).collect();
     let agent = match &keyring.agent {
@@ -77,7 +76,7 @@ fn resolve_encrypted_keys(
             _ if is_explicit || (agent_held.is_empty() && keyring.identities.is_empty()) => {
                 decrypt_key(&mut keyring, file, is_explicit, prompt)?;
             }
-            // Do not prompt if another key may work.
+            // Do not prompt for a passphrase if another key may work.
             _ => keyring.skipped.push(passphrase_note(&file.path)),
         }
     }
@@ -91,7 +90,7 @@ fn read_key_files(files: &SshKeyFiles, has_agent: bool) -> Result<(Keyring, Vec<
         match identity::read_key_file(path) {
             Ok(KeyFile::Open(identity)) => keyring.identities.push(identity),
             Ok(KeyFile::Locked(file)) => locked.push(file),
-            // Without an agent, there is no alternative to the configured key.
+            // Without an SSH agent, a missing key file is an error because no other key can be used.
             Ok(KeyFile::Absent) if files.is_explicit && !has_agent => {
                 let message = format!("SSH key file {} does not exist", path.display());
                 return Err(Failure::new(Reason::Usage, message).hint(

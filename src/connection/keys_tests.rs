@@ -91,7 +91,7 @@ const KEY_CASES: &[KeyCase] = &[
     ),
     (&["locked"], false, &["secret words"], "1 usable; ", 1),
     (&["locked"], false, &[], "0 usable; locked (needs a passphrase: run `ssh-add locked`)", 1),
-    // There is no prompt if another key may work.
+    // No passphrase is requested if another key may work.
     (&["locked", "open"], false, &[], "1 usable; locked (needs a passphrase: run `ssh-add locked`)", 0),
     (&["wide"], true, &[], "private key wide is accessible to other users (mode 0644) | chmod 600 wide", 0),
     (

@@ -28,7 +28,7 @@ pub(crate) fn no_usable_host_error(
     workspace: &Workspace,
     unreachable: &BTreeMap<String, Unreachable>,
 ) -> Failure {
-    // The key is the advice with the host's name replaced, so that similar failures are grouped.
+    // Group the hosts by their advice, with the host name replaced so that similar failures match.
     let mut groups: BTreeMap<String, UnreachableGroup> = BTreeMap::new();
     for (host, error) in unreachable {
         let lines = source_location::connection_lines(workspace, host, error.kind);
@@ -45,8 +45,7 @@ pub(crate) fn no_usable_host_error(
     groups.into_iter().fold(failure, |failure, (rest, shared)| failure.hint(shared.into_hint(&rest)))
 }
 
-/// A placeholder for host names. NUL occurs neither in hacluster's messages nor in those from
-/// hosts.
+/// A placeholder for host names. It is NUL, because no message from hacluster or from a host contains NUL.
 const HOSTS_PLACEHOLDER: &str = "\u{0}";
 
 impl UnreachableGroup {

@@ -34,7 +34,7 @@ fn is_managed_nas_guest(workspace: &Workspace, host: &str) -> bool {
 /// Returns the quoted inventory lines that are relevant to a connection failure of this kind.
 pub(crate) fn connection_lines(workspace: &Workspace, host: &str, kind: UnreachableKind) -> Vec<String> {
     let uses_jump_host = |known: &Host| known.ssh_jump.iter().any(|jump| jump.to_string() == host);
-    // A name that is not a host may be a jump host.
+    // If `host` is not an inventory host, it may be the jump host of an inventory host.
     let behind = || Some((workspace.hosts.iter().position(uses_jump_host)?, UnreachableKind::Behind));
     let own = workspace.hosts.iter().position(|known| known.name == host).map(|index| (index, kind));
     let Some((index, kind)) = own.or_else(behind) else { return Vec::new() };

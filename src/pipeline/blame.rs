@@ -18,8 +18,8 @@ use crate::workspace::Workspace;
 use crate::workspace::flatten::{ChangedValue, FlatInventory, changed_values, flatten_inventory};
 use crate::workspace::secrets_access;
 
-/// The total number of steps that may be expanded for reverted inventories, about one or two
-/// seconds of work. Beyond it, causes are inferred from the variables that a step reads.
+/// The maximum total number of steps that are expanded to find the causes of changes, which is one or two
+/// seconds of work. Beyond this limit, causes are inferred from the variables that a step reads.
 const MAX_EXPANDED_STEPS: usize = 40_000;
 
 /// The number of causes that are listed by name. The rest are only counted.
@@ -89,7 +89,8 @@ impl<'a> ChangeExplainer<'a> {
         let is_referenced = |change: &ChangedValue| {
             variables.iter().any(|name| is_within(&change.path, name) || is_within(name, &change.path))
         };
-        // Reverting can miss a removed key whose name contains a dot, so check that it took effect.
+        // Check that the value was really reverted, because reverting can miss a removed key whose name
+        // contains a dot.
         let is_reverted = |change: &ChangedValue, reverted: &RevertedInventory| {
             !self::changed_values(&ledger.inventory, &reverted.flat).contains(change)
         };
@@ -112,7 +113,7 @@ impl<'a> ChangeExplainer<'a> {
         causes.iter().filter(|change| !is_derived(change)).map(|one| one.path.clone()).collect()
     }
 
-    /// Returns whether `change` is a derived default that only changed because `other` did.
+    /// Returns whether `change` is a computed default that changed only because the value `other` changed.
     fn is_derived_from(&self, change: &ChangedValue, other: &ChangedValue, ledger: &Ledger) -> bool {
         let is_reverted_by = |value: &ChangedValue, with: &ChangedValue| {
             let reverted = self.reverted_inventory(std::slice::from_ref(with));
@@ -129,7 +130,7 @@ impl<'a> ChangeExplainer<'a> {
         let current = self.desired_fields(&self.workspace.resources[assessment.index], facts).ok()?;
         match self.desired_fields(step, facts) {
             Ok(wanted) => Some(wanted != current),
-            // The template rejects the old value for this host, so the value matters.
+            // The template fails with the old value on this host, so the value does affect the step.
             Err(ResolveError::Render(_)) => Some(true),
             Err(_) => None,
         }
@@ -141,8 +142,8 @@ impl<'a> ChangeExplainer<'a> {
         Ok(kind.manage().desired_state())
     }
 
-    /// Returns the cached inventory with `values` reverted, or `None` if it is invalid or the
-    /// expansion budget is spent.
+    /// Returns a cached copy of the inventory with `values` reverted, or `None` if the copy is invalid or
+    /// `MAX_EXPANDED_STEPS` has been reached.
     fn reverted_inventory(&self, values: &[ChangedValue]) -> Option<Rc<RevertedInventory>> {
         let key = format!("{values:?}");
         if let Some(cached) = self.reverted_cache.borrow().get(&key) {
@@ -189,8 +190,8 @@ mod tests {
         load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into())
     }
 
-    /// Ledgers store values including defaults, so setting any of them explicitly must change
-    /// nothing.
+    /// Ledgers store inventory values including defaults, so writing any stored value into the inventory must
+    /// change nothing.
     #[test]
     fn every_value_can_be_written_back() {
         let workspace = lab_workspace();
@@ -236,7 +237,8 @@ mod tests {
         assert_eq!(causes("node1/file:/etc/security/limits.d/60-hacluster.conf", &edits), [""; 0]);
     }
 
-    /// Such a key cannot be reverted, so it is found through the table that the template reads.
+    /// A removed key with a dot in its name cannot be reverted, so the cause is found through the table that
+    /// the template reads.
     #[test]
     fn removed_key_with_a_dot_is_a_cause() {
         let edits = [("postgres.parameters", serde_json::json!({ "pg_stat_statements.max": 7000 }))];

@@ -69,8 +69,8 @@ impl<'a> PlanReportBuilder<'a> {
         }
     }
 
-    /// Returns all reasons why `apply` would refuse the plan. `apply` itself stops at the first
-    /// kind that it finds.
+    /// Returns all reasons why `apply` would refuse the plan. `apply` itself stops at the first kind of
+    /// refusal that it finds.
     fn refusals(&self) -> Vec<String> {
         let foreign = ownership::check_no_conflicts(self.snapshot.selected_changes())
             .err()

@@ -62,7 +62,8 @@ pub(crate) fn mark_adopted(workspace: &mut Workspace, paths: &[String]) -> Resul
                 unit.adopt.push(path.clone());
                 found = true;
             }
-            // `all` never revokes a role's privileges, because a client may be using that role.
+            // `--adopt all` never revokes a PostgreSQL role's privileges, because a client may be using that
+            // role.
             if let Kind::PostgresRoleAudit(powers) = &mut resource.kind
                 && !path.contains('/')
                 && path != "all"
@@ -132,7 +133,7 @@ pub(crate) fn override_advice(path: &str) -> String {
     format!("remove the file with `apply --adopt {path}`, or keep it by declaring it in a `file` step")
 }
 
-/// Explains that an existing unmanaged file or directory is adopted, or that it blocks the change.
+/// Describes an existing unmanaged file or directory, which is either adopted or blocks the change.
 pub(crate) fn describe_adoption(assessment: &Assessment, diff: Option<String>) -> String {
     let backup_note = "saving a copy in /var/lib/hacluster/previous";
     let is_changed_line =

@@ -9,8 +9,8 @@ pub(crate) fn redact_field(workspace: &Workspace, field: &FieldChange) -> FieldC
     redact_field_with(field, &|text| workspace.masked(text))
 }
 
-/// Redacts a field, using `mask_known` for known secrets. An old line that differs from a new one
-/// only in its redacted part is marked, so that the change stays visible.
+/// Redacts a field, using `mask_known` for known secrets. If an old line and a new line differ only in their
+/// redacted parts, the old line is marked so that the change stays visible.
 fn redact_field_with(field: &FieldChange, mask_known: &dyn Fn(&str) -> String) -> FieldChange {
     let hide = |text: &str| redact_value(&field.name, &mask_known(text));
     let to = hide(&field.to);

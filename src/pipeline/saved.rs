@@ -131,7 +131,8 @@ fn config_parts(workspace: &Workspace) -> ConfigParts {
         .collect()
 }
 
-/// Lists the changed inputs, with the location of each that is still in the inventory.
+/// Lists the inputs that changed since the plan was saved. An input that is still in the inventory is shown
+/// with its location.
 fn with_locations(workspace: &Workspace, names: &[String]) -> Vec<String> {
     let locate =
         |name: &String| workspace.inventory.location_of(name).map(|location| format_location(&location));

@@ -1,6 +1,6 @@
 //! Takes a snapshot of all hosts and computes the plan from it.
 //!
-//! This module uses only probers, so it cannot change a host.
+//! This module uses only read-only connections (probers), so it cannot change a host.
 
 use std::collections::{BTreeMap, HashSet};
 use std::time::Instant;
@@ -58,7 +58,7 @@ impl PlanSnapshot {
         self.plan.selected_changes(&self.left_out)
     }
 
-    /// Returns `Exit::Unreachable` if a host that the selection concerns is unreachable.
+    /// Returns `Exit::Unreachable` if a host that the selected steps involve is unreachable.
     pub(crate) fn selection_exit(&self, workspace: &Workspace, selection: &Selection) -> Exit {
         let is_concerned = |host: &String| selection.affects_host(host, &workspace.resources);
         if self.observed.unreachable.keys().any(is_concerned) { Exit::Unreachable } else { Exit::Clean }
@@ -186,7 +186,7 @@ pub(crate) async fn fetch_contents(plan: &Plan, reached: &HostResults<Prober>) -
             needs.entry(assessment.host.to_string()).or_default().contents.insert(path.to_owned());
         }
     }
-    // The plan is already computed, so a host that fails now only lacks its diffs.
+    // The plan is already computed, so if a host fails now, only the diffs for that host are missing.
     let probed = probe_all(&reached.ok, &needs, &()).await;
     let mut contents = BTreeMap::new();
     for (host, facts) in probed.ok {

@@ -11,7 +11,7 @@ use crate::plan::{Assessment, ObservedState};
 use crate::transport::Prober;
 use crate::workspace::Workspace;
 
-/// The role, and the playbook, of the hosts that can hold a VIP.
+/// The name of the role of the hosts that can hold a VIP. Their playbook has the same name.
 const KEEPALIVED_ROLE: &str = "keepalived";
 
 /// The result of the check, as messages for the user.
@@ -71,9 +71,9 @@ fn keepalived_hosts(workspace: &Workspace) -> impl Iterator<Item = &Host> {
 
 /// Returns the LAN probe for each keepalived host.
 ///
-/// The probe also resolves the hosts' own addresses. A host may hold the VIP without our knowledge,
-/// because it is unreachable or took over after the facts were gathered. Its own address then has
-/// the same MAC as the VIP.
+/// The probe also looks up the MAC addresses of the cluster's own hosts. The facts do not show that a host
+/// holds the VIP if the host is unreachable or has only just taken over. Such a host is recognized because it
+/// has the same MAC address as the VIP.
 fn lan_probe_needs(
     workspace: &Workspace,
     observed: &ObservedState,
@@ -164,8 +164,7 @@ fn router_id_conflict(
     let (_, other) = foreign_routers().next()?;
     let (address, mac) = (&other.address, &other.mac);
     let observers = format_hosts(foreign_routers().map(|(host, _)| host));
-    // Only the database VIP has a configurable router ID. The other ID is the last octet of the
-    // VIP.
+    // Only the database VIP has a configurable VRRP router ID. Any other VIP uses its last octet as the ID.
     let (setting, path) = match router.name {
         "database" => ("virtual_router_id", "vip.virtual_router_id".to_owned()),
         name => (name, router.path()),
@@ -218,7 +217,7 @@ mod tests {
 
     const VIP: &str = "192.168.15.200";
 
-    /// Assesses the LAN scans of node1, node2 and nas. node3 is unreachable.
+    /// Checks the LAN scans of node1, node2 and nas for conflicts, in a cluster where node3 is unreachable.
     fn assess_scans(dir: &tempfile::TempDir, scans: [Option<Fact<LanFact>>; 3]) -> AddressConflicts {
         let workspace = lab_workspace(dir);
         let names = ["node1", "node2", "nas"].into_iter();
@@ -250,7 +249,7 @@ mod tests {
     #[test]
     fn vip_held_by_a_cluster_host_is_not_a_conflict() {
         let dir = tempfile::tempdir().unwrap();
-        // The VIP is held by an unreachable host, and by a host that has just taken it over.
+        // Two cluster hosts answer for the VIP: an unreachable host, and a host that has just taken over.
         let ours = [(VIP, "aa"), ("192.168.15.103", "aa"), (VIP, "bb"), ("192.168.15.101", "bb")];
         let found = assess_scans(
             &dir,

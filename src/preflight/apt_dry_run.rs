@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::facts::{Fact, Facts};
 use crate::shell::words;
 
-/// A script that prints a line for each held package, then simulates the installation.
+/// A script that prints a line for each package that is on hold in apt, then simulates the installation.
 ///
 /// Packages that apt does not know yet are skipped, because a later step adds their repository.
 const DRY_RUN_SCRIPT: &str = r#"known=$(apt-cache policy "$@" 2>/dev/null | awk '/^[^ ]/ { name = $1; sub(/:$/, "", name) } $1 == "Candidate:" && $2 != "(none)" { print name }')
@@ -64,7 +64,7 @@ fn lines_under_heading<'s>(output: &'s str, heading: &str) -> Vec<&'s str> {
 mod tests {
     use super::*;
 
-    /// The samples are output of apt 3.0 on Debian 13.
+    /// The sample texts in this test are output of apt 3.0 on Debian 13.
     #[test]
     fn apt_blockers_are_reported_with_a_fix() {
         let blockers = |output: &str| {

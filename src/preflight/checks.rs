@@ -10,8 +10,8 @@ use crate::facts::{Disk, HostIdentity};
 use crate::plan::{Assessment, ObservedState};
 use crate::resource::{Change, Kind};
 
-/// The free space required for files. New files are written next to the old ones, which are kept
-/// for several runs.
+/// The free space required to write configuration files. New files are written next to the old files, which
+/// are kept for several runs.
 const MIN_FREE_MIB: u64 = 64;
 /// The free space required to install packages. The database stack of Debian 13 takes 166 MiB as
 /// archives and 600 MiB unpacked.
@@ -25,7 +25,7 @@ const MIN_FREE_INODES: u64 = 1000;
 /// need clocks that agree within seconds, which chrony ensures once it is running.
 const MAX_CLOCK_SKEW_SECONDS: u64 = 300;
 
-/// The hosts that have changes, each with whether it installs packages.
+/// The hosts that the plan changes. The value is true if the plan installs packages on the host.
 type ChangedHosts<'a> = BTreeMap<&'a str, bool>;
 
 /// Fails with all `refusals` in one error, if there are any.
@@ -96,7 +96,7 @@ fn required_free_mib(disk: &Disk, installs: bool) -> u64 {
     match &*disk.path {
         "/run" => MIN_FREE_MIB_IN_RUN,
         "/etc" => MIN_FREE_MIB,
-        // A data directory with its own file system receives no packages.
+        // No packages are installed on a file system that holds only a data directory.
         path if path.starts_with("/var/lib/") => MIN_FREE_MIB,
         _ if installs => MIN_FREE_MIB_FOR_PACKAGES,
         _ => MIN_FREE_MIB,

@@ -8,8 +8,9 @@ use crate::resource::{Directory, Kind};
 use crate::shell::words;
 use crate::workspace::Workspace;
 
-/// A script that prints one line for each directory: the type of the file system that would hold
-/// it, its path, and the mount point above it in /etc/fstab if that is not mounted.
+/// A script that prints one line for each directory. The line has the type of the file system that would hold
+/// the directory, the directory's path, and any parent mount point that is in `/etc/fstab` but is not
+/// mounted.
 const MOUNT_PROBE: &str = r#"for folder; do
     there=$folder
     while [ ! -d "$there" ]; do there=${there%/*} there=${there:-/}; done
@@ -45,7 +46,7 @@ pub(crate) fn new_data_dirs<'a>(
     let contains_path =
         |path: &str, other: &str| other.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'));
     let is_unused = |directory: &&&Directory| !directory.may_hold_data(facts);
-    // The Patroni playbook checks the cluster's own data directory.
+    // Patroni's data directory is a special case, because the Patroni playbook checks it.
     let patroni_data = workspace.inventory.postgres.data.as_deref();
     let describe = |directory: &&'a Directory| {
         let listing = facts.entries.get(&directory.path).and_then(Fact::present);
@@ -113,8 +114,8 @@ mod tests {
         assert_eq!(find_problems("n1", &[], &facts), Vec::<String>::new());
     }
 
-    /// Runs the script with the local shell. /proc has its own file system type and is never an
-    /// unmounted fstab entry.
+    /// Runs the probe script with the local shell. The test uses `/proc`, which has its own file system type
+    /// and is always mounted.
     #[test]
     fn missing_directory_reports_the_file_system_of_its_parent() {
         let script = probe_script(&[NewDataDir {

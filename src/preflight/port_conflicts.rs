@@ -51,7 +51,8 @@ pub(crate) fn port_conflicts(
 ) -> Vec<String> {
     let unit = |resource: &Resource| {
         let kind = match &resource.kind {
-            // A playbook that replaces its own service frees the port itself.
+            // An old unit that the same playbook removes is not a conflict, because the removal frees the
+            // port.
             Kind::Gone(orphan) if starts.contains(&*resource.playbook) => &orphan.kind,
             kind => kind,
         };
@@ -84,14 +85,14 @@ pub(crate) fn port_conflicts(
 
 /// Returns the TCP ports that the playbooks in `starts` are about to open on the host.
 pub(crate) fn required_ports(workspace: &Workspace, host: &Host, starts: &BTreeSet<&str>) -> Vec<Port> {
-    // The SSH port is skipped: the current connection shows that the right program has it.
+    // The SSH port is skipped, because the current connection shows that the SSH server is listening on it.
     let is_about_to_open = |port: &Port| {
         port.protocol == "tcp" && port.number != host.ssh_port && starts.contains(playbook_for_role(port.on))
     };
     ports(&workspace.inventory, host).into_iter().filter(is_about_to_open).collect()
 }
 
-/// Returns the playbook whose unit listens for `role`. For example, Patroni starts PostgreSQL.
+/// Returns the playbook whose unit opens the ports of `role`. For example, Patroni's unit starts PostgreSQL.
 fn playbook_for_role(role: &str) -> &str {
     match role {
         "postgres" => "patroni",

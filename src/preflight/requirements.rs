@@ -32,8 +32,8 @@ pub(crate) fn major_version_mismatch<'a>(
     let patroni = |host: &String| observed.facts.get(host)?.services.patroni.as_ref()?.present();
     let running_version =
         members().filter_map(patroni).filter_map(PatroniFact::major_version).find(|served| *served != wanted);
-    // If all servers are stopped, the ledgers have the last applied version. They are ignored if a
-    // data directory for the new version exists.
+    // If all PostgreSQL servers are stopped, use the last applied version from the ledgers, unless a data
+    // directory for the new version already exists.
     let has_new_data = members().any(|host| patroni(host).is_some_and(|patroni| patroni.has_data));
     let applied = |(_, ledger): (&str, Ledger)| {
         let version =
@@ -52,14 +52,17 @@ pub(crate) fn major_version_mismatch<'a>(
     ))
 }
 
-/// Returns a refusal if `[timescaledb]` installed the extension in the release that last applied the
-/// cluster. The same table now describes a separate server, so `apply` would stop loading the extension.
+/// Returns a refusal if `apply` would stop loading the TimescaleDB extension.
+///
+/// In the first release, `[timescaledb]` could install the extension in the cluster. That table now describes
+/// a separate server.
 pub(crate) fn lost_timescaledb_extension(workspace: &Workspace, observed: &ObservedState) -> Option<String> {
     let had_extension = |(_, ledger): (&str, Ledger)| {
         let has = |key: &str, value: &str| ledger.inventory.get(key).is_some_and(|stored| stored == value);
         has("timescaledb.enabled", "true") && has("timescaledb.mode", "\"cluster\"")
     };
-    // Only the ledgers of the first release have these keys, and reading headers is much cheaper.
+    // Only ledgers from the first release have the old `timescaledb` keys. Check the ledger headers first,
+    // because that is much cheaper than parsing whole ledgers.
     let is_first_release = observed.ledger_heads().any(|(_, header)| header.version < 3);
     let is_lost = is_first_release
         && !workspace.inventory.postgres.timescaledb
@@ -128,7 +131,8 @@ mod tests {
     use crate::cmd::tests::load_workspace;
     use crate::facts::{Fact, Facts, Interface};
 
-    /// A server of the new version could not read the data and would start empty.
+    /// A server of the new PostgreSQL version could not read the old data and would start with an empty
+    /// database.
     #[test]
     fn data_of_another_major_version_is_not_started() {
         let dir = tempfile::tempdir().unwrap();

@@ -8,7 +8,7 @@ use crate::exec::Event;
 /// The current activity of one host.
 #[derive(Debug, Default)]
 struct HostActivity {
-    /// The unfinished steps of the host's batch.
+    /// The steps that were sent to the host as one batch and have not finished yet.
     steps: Vec<String>,
     /// The host's latest progress message, if any.
     progress: Option<String>,

@@ -8,8 +8,8 @@ use arcstr::ArcStr;
 use super::text::pluralize;
 use crate::exec::{Event, EventSink, Outcome, StepAction};
 
-/// An event sink that withholds the lines of successful steps, and reports their counts when the
-/// last planned step of their component ends. All other events pass through unchanged.
+/// An event sink that prints one summary line per component instead of one line per successful step. The
+/// summary is printed when the component's last planned step ends. All other events pass through unchanged.
 pub struct ComponentProgress {
     output: Arc<dyn EventSink>,
     /// The component of each resource, by id.
@@ -56,7 +56,7 @@ impl ComponentProgress {
         self.tallies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records the end of a step. `count` is the step's host and its index in the counts.
+    /// Records the end of a step. `count` holds the step's host and the index of the counter to increment.
     fn end_step(&self, id: &str, count: Option<(&str, usize)>) {
         let Some(component) = self.components.get(id) else { return };
         let mut tallies = self.tallies();
@@ -88,7 +88,8 @@ impl EventSink for ComponentProgress {
             return self.output.event(event);
         };
         let (outcome, index) = match outcome {
-            // Reporters print nothing for an unchanged step, but still update the host's activity.
+            // Forward the step as unchanged: reporters then print no line for it, but still update the host's
+            // activity.
             Outcome::Changed => (Outcome::Unchanged, Some(deed.unwrap_or(StepAction::Changed).count_index())),
             Outcome::Unchanged => (Outcome::Unchanged, None),
             incomplete => (incomplete, Some(NOT_APPLIED)),
@@ -101,7 +102,8 @@ impl EventSink for ComponentProgress {
         self.end_step(id, None);
     }
 
-    /// Reports the components of an interrupted run, and changes that were not planned.
+    /// Prints the summaries that are still pending, because the run was interrupted or a change was not
+    /// planned.
     fn flush(&self) {
         for (component, tally) in &mut *self.tallies() {
             self.report(component, tally);

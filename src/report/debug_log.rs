@@ -16,12 +16,12 @@ use crate::redact::SecretMask;
 use crate::redact::redact_text;
 use crate::secrets::Secrets;
 
-/// The masks of all secrets that this process has loaded or generated.
+/// The redaction patterns for all secrets that this process has loaded or generated.
 static MASKS: Mutex<Vec<SecretMask>> = Mutex::new(Vec::new());
 
 /// Turns the log on for the rest of the process.
 pub fn enable() {
-    // This fails only if the log is already on.
+    // Setting the subscriber fails only if the debug log is already enabled.
     let _ = tracing::subscriber::set_global_default(subscriber(io::stderr));
 }
 
@@ -29,7 +29,7 @@ pub(super) fn is_enabled() -> bool {
     LevelFilter::current() >= LevelFilter::DEBUG
 }
 
-/// Masks the values of `secrets` in all later lines.
+/// Redacts the values of `secrets` in all later lines of the debug log.
 pub fn register_secrets(secrets: &Secrets) {
     if is_enabled() {
         MASKS.lock().unwrap_or_else(PoisonError::into_inner).push(secrets.mask());
@@ -64,7 +64,8 @@ impl<W: Write> Write for RedactingWriter<W> {
 
 impl<W: Write> Drop for RedactingWriter<W> {
     fn drop(&mut self) {
-        // Sanitizing can join the parts of a secret, so the line is redacted both before and after.
+        // Removing control characters can join the parts of a secret, so the line is redacted both before and
+        // after that step.
         let line = redact(&sanitize_line(&redact(&String::from_utf8_lossy(&self.event))));
         // A closed stream must not fail the run.
         let _ = self.output.write_all(format!("{line}\n").as_bytes());

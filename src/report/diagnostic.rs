@@ -11,10 +11,10 @@ use super::ui::OutputStyle;
 use crate::problem::{Problem, Severity};
 
 const MAX_WIDTH: usize = 100;
-/// A narrower report would leave no space for the source line.
+/// The minimum width of an error report. A narrower report would leave no space for the source line.
 const MIN_WIDTH: usize = 40;
 
-/// A problem whose texts are sanitized, because miette prints them as they are.
+/// A problem with control characters removed from its texts, because miette prints texts unfiltered.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 struct ProblemDiagnostic {

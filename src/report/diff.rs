@@ -36,7 +36,7 @@ pub fn describe_changes(path: &str, old: &str, new: &str) -> String {
 /// Returns a unified diff without the file header.
 pub fn unified(old: &str, new: &str) -> String {
     if old.len() > MAX_DISPLAY_BYTES || new.len() > MAX_DISPLAY_BYTES {
-        // Larger files are read only up to the limit, so their exact size is unknown.
+        // Files above the size limit are read only up to that limit, so their exact size is unknown.
         let size = |text: &str| match text.len() {
             length if length > MAX_DISPLAY_BYTES => format!("more than {MAX_DISPLAY_BYTES}"),
             length => length.to_string(),
@@ -90,11 +90,12 @@ pub fn shorten(text: &str) -> String {
 /// The placeholder for the rest of a line that may contain a previous secret.
 const OLD_SECRET_PLACEHOLDER: &str = "(earlier value)";
 
-/// Redacts the parts of `old` that may be previous values of a secret. Current secrets must already
-/// be masked in `old`, and `masked` is `new` with its secrets masked.
+/// Redacts the parts of `old` that may be previous values of a secret. Current secrets must already be masked
+/// in `old`, and `masked` is `new` with its secrets masked.
 ///
-/// If `new` contains any secret, each old line that does not occur in `masked` is cut down to the
-/// longest safe prefix that it shares with a new line, unless the line is an ordinary setting.
+/// If `new` contains any secret, an old line that does not occur in `masked` may hold an old secret. Such a
+/// line is shortened to the longest safe prefix that it shares with a new line. Ordinary settings are not
+/// shortened.
 pub fn redact_old_secrets(old: &str, new: &str, masked: &str) -> String {
     if new == masked {
         return old.to_owned();
@@ -120,8 +121,10 @@ pub fn redact_old_secrets(old: &str, new: &str, masked: &str) -> String {
     hidden
 }
 
-/// Returns a predicate for old lines that cannot hold a secret: a PostgreSQL parameter with a one-word
-/// value, or a number, address or boolean under a name that has no secret in the new text.
+/// Returns a predicate that is true for old lines that cannot hold a secret.
+///
+/// A PostgreSQL parameter with a one-word value is safe. A number, an address or a boolean is also safe,
+/// unless the same setting holds a secret in the new text.
 fn ordinary_setting_filter<'a>(new: &'a str, masked: &'a str) -> impl Fn(&str) -> bool + 'a {
     let new_lines: BTreeSet<&str> = new.lines().collect();
     let names = |has_secret: bool| -> BTreeSet<&'a str> {
@@ -155,8 +158,8 @@ fn is_number_or_boolean(value: &str) -> bool {
         || (unit.len() < value.len() && UNITS.contains(&unit))
 }
 
-/// Returns a prefix of each new line that is safe to show: the text before its secret or, if it has
-/// no secret, its name and separator.
+/// Returns the prefix of each new line that is safe to show. The prefix is the text before the line's secret.
+/// For a line without a secret, it is the setting's name and separator.
 fn safe_prefixes<'a>(new: &'a str, masked: &str) -> BTreeSet<&'a str> {
     let start = |(new, masked): (&'a str, &str)| {
         let same = new.char_indices().zip(masked.chars()).take_while(|((_, a), b)| a == b);
@@ -200,7 +203,8 @@ mod tests {
             redact_old_secrets("pw: \"OLD\"", "pw: \"NEW\"", "pw: \"(db)\""),
             "pw: \"(earlier value)\""
         );
-        // The old line may be quoted or indented differently, commented out, or use another name.
+        // The old password must stay hidden if its line is quoted or indented differently, is commented out,
+        // or uses another setting name.
         for line in [
             "  password: 'OLD'",
             "# password: OLD",

@@ -11,19 +11,19 @@ const MAX_NAMED_STEPS: usize = 3;
 /// The level of detail of progress output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Verbosity {
-    /// Whether to also report probes and each line of a step's output.
+    /// Whether progress output also includes probes and each line of a step's output.
     pub(super) verbose: bool,
 }
 
-/// Returns the permanent log text for `event`, wrapped to the width of a progress line, or `None` if
-/// the event is not logged.
+/// Returns the log line for `event`, wrapped to the width of a progress line, or `None` if the event is not
+/// logged.
 pub(super) fn format_event(event: &Event, verbosity: Verbosity, paint: OutputStyle) -> Option<String> {
     describe_event(event, verbosity, paint).map(|line| wrap_lines(&line, paint.progress_width(), true))
 }
 
 fn describe_event(event: &Event, verbosity: Verbosity, paint: OutputStyle) -> Option<String> {
     let line = match event {
-        // The command prints the summary itself.
+        // These events get no log line. The command itself prints the summary at the end of a run.
         Event::Connecting { .. } | Event::Progress { .. } | Event::RunEnded { .. } => return None,
         Event::Connected { .. }
         | Event::Probed { .. }

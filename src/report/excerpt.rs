@@ -8,8 +8,7 @@ use super::sanitize::sanitize_preserving_offsets;
 
 /// The spaces that replace a tab.
 const TAB: &str = "    ";
-/// The divisor for the leading context: in a truncated line, a quarter of the width precedes the
-/// span.
+/// Positions the span in a truncated line: a quarter of the available width is shown before the span.
 const LEADING_CONTEXT_DIVISOR: usize = 4;
 
 /// The visible part of a line, and the bytes in it that the span covers.

@@ -13,11 +13,11 @@ pub struct QuorumLosses {
     pub component: &'static str,
     pub title: &'static str,
     pub votes: Votes,
-    /// Each partial loss of votes, with its outcome.
+    /// Each way to lose some of the component's votes, with the outcome of that loss.
     pub rows: Vec<(Loss, &'static str)>,
     /// A description of how long a failover takes, in one or more lines.
     pub timing_text: String,
-    /// The same timings for the JSON output.
+    /// The failover timings of `timing_text`, in seconds, for the JSON output.
     pub seconds: Value,
     /// For each row, the number of remaining hosts that could become the leader.
     pub candidates: Vec<usize>,
@@ -88,7 +88,8 @@ pub struct FaultsReport {
     pub services: Vec<ServicePlacement>,
 }
 
-/// The effect of a loss on one component, where votes and placement alone do not determine it.
+/// The effect of a host loss on one component, for cases in which the votes and the placement of its services
+/// do not determine the effect.
 #[derive(Debug, Clone)]
 pub struct LossOutcome {
     pub component: &'static str,
@@ -115,7 +116,8 @@ impl ServicePlacement {
 
 impl FaultsReport {
     pub fn json(&self) -> Vec<Value> {
-        // The summary repeats the database's quorum, for scripts that predate the `losses` record.
+        // The summary repeats the database's quorum, for scripts written before the JSON output had a
+        // `losses` record.
         let database = self.components.iter().find(|losses| losses.component == "postgres");
         let votes = database.map(|losses| &losses.votes);
         let summary = json!({

@@ -11,8 +11,9 @@ type Convert = fn(&Value) -> Value;
 const SAME: Convert = Value::clone;
 const DRIFT_RECORDS: &str = "drift known pending unreadable";
 
-/// The record types, the dotted path of the original field, the name of the synonym and its conversion.
-/// A path applies to every item of a list on the way.
+/// The JSON fields that get a synonym. Each entry has the record types, the dotted path of the original
+/// field, the name of the synonym and the conversion. If a path passes through a list, it applies to every
+/// item.
 const SYNONYMS: &[(&str, &str, &str, Convert)] = &[
     ("apply_summary", "deferred.why", "message", SAME),
     ("apply_summary", "failed.why", "message", SAME),
@@ -110,7 +111,7 @@ fn renamed(value: &Value, names: &[(&str, &str)]) -> Value {
     names.iter().find(|(old, _)| value == old).map_or_else(|| value.clone(), |(_, new)| json!(new))
 }
 
-/// Returns a boolean, or null if the health is unknown.
+/// Converts a health value to a JSON boolean, or to null if the health is unknown.
 fn is_healthy(health: &Value) -> Value {
     match health.as_str() {
         Some("well") => true.into(),

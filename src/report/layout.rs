@@ -121,7 +121,8 @@ impl LayoutRows {
                 self.rows[at].iter().map(|item| (ideal_x(item), *item)).collect();
             let (mut row, free): (Vec<_>, Vec<_>) =
                 row.drain(..).partition(|(_, item)| !self.is_unconnected(*item));
-            // Unconnected items go directly to the right of the others.
+            // Items with no edge to the neighbouring row are placed directly to the right of the connected
+            // items.
             let end = row.iter().map(|(preferred, _)| *preferred).fold(f64::NEG_INFINITY, f64::max);
             row.sort_by(|one, two| one.0.total_cmp(&two.0));
             row.extend(
@@ -180,7 +181,8 @@ impl LayoutRows {
     }
 }
 
-/// A run of adjacent items, each with its centre relative to a row that starts at 0.
+/// A sequence of items that touch each other in a row. Each item's centre is relative to a row that starts at
+/// 0.
 struct AdjacentItems {
     /// The sum, over all items, of the row offset that would put the item at its preferred
     /// position.

@@ -12,8 +12,8 @@ use super::sanitize::sanitize_text;
 /// The first lines of every generated page, which identify a file as written by hacluster.
 pub const PAGE_PREFIX: &str = "<!doctype html>\n<!-- A page of hacluster. -->\n";
 
-/// Returns the Content Security Policy hash of an inline style or script. The policy stops the
-/// browser from running anything else, even if text escapes the protection of [`render_markup`].
+/// Returns the Content Security Policy hash of an inline style or script. The policy stops the browser from
+/// running anything else, even if [`render_markup`] fails to escape some text.
 pub(super) fn csp_hash(text: &str) -> String {
     format!("sha256-{}", BASE64.encode(&Sha256::digest(text.as_bytes())))
 }

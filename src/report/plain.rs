@@ -80,10 +80,11 @@ impl HeartbeatState {
             Event::RunStarted { .. } => {
                 self.start = Instant::now();
                 self.is_running = true;
-                // Any wait from the planning phase has ended.
+                // The run has started, so any wait that was reported during planning has ended.
                 self.current_wait = None;
             }
-            // A wait that is still in progress will be reported again.
+            // Clear the current wait message. If the run is still waiting, a new event sets the message
+            // again.
             Event::StepEnded { id, .. } => {
                 (self.last_completed, self.current_wait) = (format!("{id} finished"), None);
             }
@@ -102,7 +103,7 @@ impl HeartbeatState {
         if !self.is_running {
             return None;
         }
-        // The wait comes first, because the end of a long line is cut off.
+        // Put the message about what the run is waiting for first, because the end of a long line is cut off.
         let mut activities: Vec<String> =
             self.current_wait.iter().cloned().chain(self.activity.describe_all()).collect();
         if activities.is_empty() {

@@ -22,7 +22,7 @@ pub enum ActionKind {
     /// A unit performs its pending restart.
     Restart,
     Reload,
-    /// The change is known only after its predecessors are applied.
+    /// The change is known only after the steps that it depends on have been applied.
     Later,
     Unreadable,
     /// The change is refused because it would currently be harmful.
@@ -128,8 +128,7 @@ impl PlanReport {
     }
 }
 
-/// Returns the number of actions that add, change, remove, are known only later, and forget, in
-/// that order.
+/// Counts the actions of each kind, in this order: add, change, remove, known only later, and forget.
 pub(super) fn count_actions<'a>(actions: impl IntoIterator<Item = &'a PlannedAction>) -> [usize; 5] {
     let mut counts = [0; 5];
     for action in actions {

@@ -19,7 +19,7 @@ pub(super) struct PlanEntry<'a> {
     reason: String,
     /// The formatted text of each field that is displayed.
     pub(super) fields: Vec<String>,
-    /// The number of lines of a new file, in verbose mode only.
+    /// The number of lines of a new file. It is set only in verbose mode.
     lines: Option<usize>,
 }
 
@@ -141,8 +141,8 @@ pub(super) fn action_phrase(sign: ActionKind) -> &'static str {
     }
 }
 
-/// Returns whether a field is displayed without verbose mode. Changed values are, as are the
-/// `start` and `replaces` fields of a new resource.
+/// Returns whether a field is displayed without `--verbose`. All fields of a changed or removed resource are
+/// displayed. A new resource shows only its `start` and `replaces` fields.
 fn is_shown_by_default(sign: ActionKind, field: &FieldChange) -> bool {
     match sign {
         ActionKind::Change | ActionKind::Replace | ActionKind::Remove | ActionKind::InTheWay => true,

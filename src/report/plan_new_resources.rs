@@ -23,8 +23,8 @@ pub(super) struct NewResourceList<'a> {
 }
 
 impl<'a> NewResourceList<'a> {
-    /// Splits `entries` into those that can be listed by name alone and the rest. A new resource
-    /// that would be alone in the list for its hosts stays with the rest.
+    /// Splits `entries` into new resources that can be listed by name alone, and all other entries. A
+    /// resource that would be the only name in the list for its hosts keeps its full entry.
     pub(super) fn split(entries: Vec<PlanEntry<'a>>) -> (Self, Vec<PlanEntry<'a>>) {
         let new: Vec<Vec<&str>> = entries
             .iter()
@@ -77,7 +77,7 @@ impl<'a> NewResourceList<'a> {
     }
 }
 
-/// Returns whether the entry is a new resource that its name describes sufficiently.
+/// Returns whether the entry is a new resource that can be listed by name alone, without details.
 fn is_name_sufficient(entry: &PlanEntry<'_>) -> bool {
     entry.action.is_first_apply()
         && entry.action.diff.is_none()

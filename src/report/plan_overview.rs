@@ -22,8 +22,8 @@ pub(super) struct OverviewRow<'a> {
 impl<'a> OverviewRow<'a> {
     /// Groups the actions of one component into rows, so that each host is in exactly one row.
     ///
-    /// A run-once action is added to the row of the host that runs it, and does not separate that
-    /// host from otherwise identical hosts.
+    /// An action that runs once for the whole cluster is added to the row of the host that runs it. That host
+    /// still shares its row with hosts whose other changes are identical.
     fn group_by_hosts(component: &'a str, actions: &[&'a PlannedAction]) -> Vec<Self> {
         let (once, each): (Vec<&PlannedAction>, Vec<&PlannedAction>) =
             actions.iter().copied().partition(|action| action.is_run_once());

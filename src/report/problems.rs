@@ -91,7 +91,8 @@ mod tests {
         assert_eq!(quote(19), format!("cluster.toml:3: jump = [{}...", "x".repeat(72)));
     }
 
-    /// Unlike the inventory, playbooks and templates are not redacted when they are loaded.
+    /// Error snippets must be redacted, because playbooks and templates, unlike the inventory, are not
+    /// redacted when they are loaded.
     #[test]
     fn snippet_redacts_secrets_in_the_source() {
         let text = "[step.file]\ncontent = \"password=hunter2\"\nmood = \"0640\"\ntoken = \"hunter2\"\n";

@@ -79,7 +79,7 @@ impl LineSeverity {
 pub struct StatusSection {
     /// The heading and the JSON key of each column.
     pub columns: &'static [(&'static str, &'static str)],
-    /// The cells of each host, one per column. A cell is a string, or a Boolean for whether the
+    /// The table cells of each host, one per column. A cell is a string, or a boolean that shows whether the
     /// host holds something such as a VIP.
     pub cells: BTreeMap<String, Vec<Value>>,
     /// Additional JSON fields of each host, which have no column.

@@ -24,7 +24,7 @@ impl ServiceStatus {
     /// Returns one line per component, which names the hosts on which its service is not healthy.
     pub(super) fn summary_lines(all: &[Self]) -> Vec<String> {
         let longest = all.iter().map(|service| service.component.len()).max().unwrap_or(0);
-        // Align with the titles of the summary lines above.
+        // Use at least 15 columns, to align with the titles of the other summary lines in `status`.
         let width = longest.max(15);
         let mut lines = Vec::new();
         for same in all.chunk_by(|one, next| one.component == next.component) {

@@ -1,5 +1,5 @@
-//! The source code that miette sees: only the lines to display, sanitized and cut to the width of
-//! the report, with their original line and column numbers.
+//! Prepares the source lines that miette shows in an error report. The lines are sanitized and cut to the
+//! width of the report, and keep their original line and column numbers.
 
 use std::ops::Range;
 
@@ -11,20 +11,22 @@ use super::sanitize::{sanitize_line, sanitize_preserving_offsets};
 use crate::problem::Problem;
 use crate::span::Source;
 
-/// The columns that miette needs beside a line number, plus one for a mark at the end of the line.
+/// The width of miette's left margin without the line number, plus one column for a mark at the end of the
+/// line.
 const GUTTER_WIDTH: usize = 5;
 /// The width of the `╰── ` in front of a label's text.
 const POINTER_WIDTH: usize = 4;
-/// The least space for a label's text. A source line is cut shorter to provide it.
+/// The minimum width of a label's text. The source line is shortened if the label would get less space.
 const MIN_LABEL_WIDTH: usize = 12;
-/// The most columns of a snippet's header that are not part of the file name or line number.
+/// The maximum width of a snippet's header, not counting the file name and the line number.
 const HEADER_WIDTH: usize = 9;
 
 /// The displayed lines of one problem.
 #[derive(Debug, Default)]
 pub(super) struct Snippets {
     name: String,
-    /// The excerpts of all lines, each with a newline. The ranges and spans below point into it.
+    /// The excerpts of all displayed lines, each ending in a newline. `lines` and `labels` hold offsets into
+    /// this text.
     text: String,
     /// The lines in order, each with its number in the file.
     lines: Vec<(usize, Range<usize>)>,
@@ -38,7 +40,7 @@ impl Snippets {
         let source = &*problem.source;
         let mut labels: Vec<_> = problem.labels.iter().enumerate().collect();
         labels.sort_by_key(|(_, (span, _))| span.start);
-        // The source of an unreadable file is empty.
+        // There may be no line to show, because an unreadable file has an empty source text.
         let Some((_, (last, _))) = labels.last().filter(|_| !source.text.is_empty()) else {
             return Self::default();
         };
@@ -91,7 +93,7 @@ impl Snippets {
         self.labels.push((label, position));
     }
 
-    /// Appends a line unless it repeats the last one, and returns the line's offset.
+    /// Appends a source line unless it repeats the previous line, and returns the line's offset in `text`.
     fn add_line(&mut self, number: usize, excerpt: &str) -> usize {
         let line = format!("{excerpt}\n");
         if let Some((last, range)) = self.lines.last()
@@ -108,8 +110,8 @@ impl Snippets {
 }
 
 impl SourceCode for Snippets {
-    /// Returns the run of consecutive lines that contains `span`. miette draws one box per run,
-    /// because a span across two runs is an error.
+    /// Returns the block of consecutive lines that contains `span`. A span across two blocks is an error,
+    /// which makes miette draw a separate box for each block.
     fn read_span<'a>(
         &'a self,
         span: &SourceSpan,
@@ -121,7 +123,7 @@ impl SourceCode for Snippets {
             .filter_map(|run| Some((run.first()?.0, run.first()?.1.start..run.last()?.1.end, run.len())))
             .find(|(_, range, _)| range.contains(&span.offset()) && span.offset() + span.len() < range.end)
             .ok_or(MietteError::OutOfBounds)?;
-        // miette reads a label without context only to print its position in the header.
+        // miette requests a label without context lines only to print the label's position in the header.
         let label = self.labels.iter().find(|(label, _)| lines_before == 0 && label.inner() == span);
         let (line, column) = label.map_or((number, 1), |(_, position)| *position);
         let (name, data) = (self.name.clone(), &self.text.as_bytes()[range.clone()]);

@@ -26,8 +26,8 @@ pub struct HostStatus {
     pub health: Health,
     /// The host that reported this host's health, if this host could not be queried directly.
     pub by: Option<String>,
-    /// The components' cells by column key. A cell is an empty string if the component does not run
-    /// on the host.
+    /// The host's cells in the status table, by column key. A cell is an empty string if its component does
+    /// not run on the host.
     #[serde(flatten)]
     pub cells: BTreeMap<&'static str, Value>,
 }

@@ -1,8 +1,9 @@
-//! Translates terms that ledgers, saved plans and JSON fields must keep into the terms that users see.
+//! Translates older terms for display. Ledgers, saved plans and JSON fields keep the older terms for
+//! compatibility.
 
 use crate::resource::{EFFECTIVE_SETTINGS_FIELD, FILES_READ_FIELD};
 
-/// The stored prefix of a pending restart or reload.
+/// The prefix with which stored data marks a pending restart or reload.
 const PENDING_PREFIX: &str = "owes a ";
 
 /// Returns the display name of a resource's field.
@@ -24,7 +25,7 @@ pub(super) fn display_field_value(value: &str) -> String {
     }
 }
 
-/// Returns the display text of a drift clause, such as `configuration is owes a restart`.
+/// Returns the display text of a drift description, with stored terms such as `owes a restart` translated.
 pub(super) fn display_clause(clause: &str) -> String {
     // The spaces make each term match only as whole words.
     let terms = [

@@ -63,7 +63,7 @@ pub(super) fn wrap_lines(text: &str, width: usize, can_split_words: bool) -> Str
 
 fn protect_commands(line: &str) -> String {
     let mut parts: Vec<String> = line.split('`').map(str::to_owned).collect();
-    // The last part is outside backticks, or follows a backtick that is never closed.
+    // Skip the last part, because it is outside backticks or follows a backtick that is never closed.
     for command in parts.iter_mut().rev().skip(1).rev().skip(1).step_by(2) {
         *command = command.replace(' ', PROTECTED_SPACE);
     }

@@ -1,5 +1,6 @@
-//! The reporter for terminals. It shows one spinner per host with the current activity and elapsed
-//! time, one spinner for the current wait, and permanent log lines above them.
+//! The progress reporter for terminals. It shows one spinner per host with the current activity and elapsed
+//! time, and one spinner for the condition that the run is waiting for. Log lines are printed above the
+//! spinners.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -120,7 +121,8 @@ impl TtyReporter {
         }
     }
 
-    /// Shows the current wait. Its subject goes in the spinner's prefix, which is truncated last.
+    /// Shows the condition that the run is waiting for. `what` goes in the spinner's prefix, which is
+    /// truncated last.
     fn show_wait(&self, what: &str, seen: &str) {
         let mut state = self.state();
         let prefix = format!("waiting for {what}:");
@@ -139,7 +141,7 @@ impl TtyReporter {
         }
     }
 
-    /// Shortens a prefix to the terminal, because indicatif shortens only the message.
+    /// Shortens a spinner's prefix to the terminal width, because indicatif shortens only the message.
     fn fit_prefix(&self, prefix: &str) -> String {
         truncate_line(&sanitize_line(prefix), self.paint.progress_width().saturating_sub(DECORATION_WIDTH))
     }

@@ -52,7 +52,7 @@ impl Ui {
                 columns: terminal_width(&Term::stderr()),
             },
             options,
-            // Redrawing would overwrite the lines of the debug log.
+            // `--debug` also turns off the progress display, because redrawing would overwrite the debug log.
             progress: err && !options.json && !options.quiet && !super::debug_log::is_enabled(),
             has_written_version: Arc::default(),
         }

@@ -11,7 +11,7 @@ use crate::render::Renderer;
 use crate::resource::Kind;
 use crate::span::Source;
 
-/// Gives the file contents to each step that stores a copy on a host.
+/// Attaches the inventory and the user's files to each step that stores a copy of them on a host.
 pub(crate) fn attach_cluster_files(
     resources: &mut [Resource],
     file: &Path,

@@ -1,7 +1,7 @@
 //! Deprecation warnings for the user's files and selectors.
 //!
-//! They are single lines on standard error, also with `--json`, so that the output that scripts
-//! read stays the same.
+//! Each warning is one line on standard error, even with `--json`, so that the output that scripts read stays
+//! the same.
 
 use std::sync::Arc;
 
@@ -53,7 +53,8 @@ pub(crate) fn print_for_files(ui: &Ui, workspace: &Workspace) {
     }
 }
 
-/// A table that the translation disabled can explain an error, so the warnings are printed with it.
+/// Prints the inventory's deprecation warnings after a failure. Translating an old inventory can disable a
+/// table, which may explain the error.
 pub(crate) fn print_on_error(ui: &Ui, workspace: &Workspace) {
     for warning in workspace.inventory.deprecations() {
         print(ui, &warning.to_string());

@@ -37,8 +37,8 @@ pub(crate) fn changed_values(before: &FlatInventory, now: &FlatInventory) -> Vec
     found
 }
 
-/// Compares two lists of named items, and returns the added items, the removed items and the
-/// changed keys of the rest. Returns `None` for other values.
+/// Compares two lists of named items, and returns the added items, the removed items and the changed keys of
+/// the rest. Returns `None` if the values are not such lists.
 fn changed_list_items(path: &str, old: Option<&Json>, new: Option<&Json>) -> Option<Vec<ChangedValue>> {
     let (old, new) = (old?.as_array()?, new?.as_array()?);
     let has_names = |items: &[Json]| items.iter().all(|item| item["name"].is_string());

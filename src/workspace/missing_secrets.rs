@@ -88,8 +88,8 @@ impl Workspace {
         Ok(())
     }
 
-    /// Generates the values that the secrets file lacks. Fails if a host was already set up with
-    /// such a value, because another operator's copy of the file must then have it.
+    /// Generates the secrets that the secrets file lacks. Fails if a host was already set up with a missing
+    /// secret, because another operator's copy of the file must then contain that secret.
     fn generate_missing_secrets(&mut self, observed: &ObservedState, ui: &Ui) -> Result<(), Failure> {
         let Some(secrets) = &self.secrets else { return Ok(()) };
         let given = self.inventory.secrets_given();
@@ -152,8 +152,8 @@ impl Workspace {
 
     /// Returns a problem for each secret that the inventory refers to and that does not exist.
     ///
-    /// An encrypted file is not decrypted, so in that case only near misses of built-in names are
-    /// reported.
+    /// An encrypted file is not decrypted, so in that case only likely misspellings of built-in secret names
+    /// are reported.
     pub(crate) fn undefined_secret_problems(&self) -> Vec<Problem> {
         let referred = self.inventory.secrets_referred();
         let names = referred.iter().map(|one| one.name.as_str());
@@ -176,7 +176,7 @@ impl Workspace {
         }
     }
 
-    /// Fails if the hosts have received newer secrets, because applying the older ones would revert
+    /// Fails if the hosts have received newer secrets than the local file holds, because `apply` would revert
     /// them.
     pub(crate) fn check_secrets_current(&self, observed: &ObservedState) -> Result<(), Failure> {
         let outdated = self.secrets.as_ref().and_then(|secrets| observed.find_outdated_secrets(secrets));
@@ -207,14 +207,14 @@ impl Workspace {
         written.filter_map(problem).collect()
     }
 
-    /// Discards the previous values and advances a CA rotation to its next stage. Call this once
-    /// every host has the new secrets.
+    /// Discards the previous values of rotated secrets, and advances a CA rotation to its next phase. Call
+    /// this once every host has the new secrets.
     pub(crate) fn advance_secrets_rotation(&self, ui: &Ui) -> Result<(), Failure> {
         if self.secrets.as_ref().is_none_or(|secrets| secrets.after_rollout().is_none()) {
             return Ok(());
         }
         let _lock = self.store.lock()?;
-        // If the file changed during the run, its new values have not reached any host yet.
+        // If the secrets file changed during the run, its new values have not reached any host yet.
         if let Some(now) = self.store.load()?.filter(|now| Some(now) == self.secrets.as_deref())
             && let Some(settled) = now.after_rollout()
         {

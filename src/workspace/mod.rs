@@ -59,7 +59,7 @@ pub(crate) struct Workspace {
     /// The reason why existing secrets were not loaded.
     pub(crate) secrets_unavailable: Option<String>,
     pub(crate) file: PathBuf,
-    /// True during `destroy`.
+    /// Whether the workspace was prepared for the `destroy` command.
     pub(crate) is_destroying: bool,
     templates: Option<PathBuf>,
 }
@@ -184,7 +184,7 @@ impl Workspace {
         }
     }
 
-    /// Returns the compatibility check for the systems of the reachable nodes.
+    /// Returns the check of whether the operating systems of the reachable nodes are supported.
     pub(crate) fn systems<'a>(&'a self, observed: &'a ObservedState) -> SystemCompatibility<'a> {
         SystemCompatibility { inventory: &self.inventory, hosts: &self.hosts, facts: &observed.facts }
     }

@@ -15,7 +15,8 @@ use crate::problem::{Problem, Problems};
 use crate::resource::Kind;
 use crate::span::Source;
 
-/// Returns a warning for each copy of a built-in file that has changed since.
+/// Returns a warning for each user's copy of a built-in file, if the built-in file has changed since the copy
+/// was made.
 pub(crate) fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
     let playbooks = workspace.playbooks.iter().filter(|playbook| !playbook.source.is_built_in);
     let playbooks = playbooks.map(|playbook| (format!("playbooks/{}.toml", playbook.name), &playbook.source));
@@ -25,10 +26,10 @@ pub(crate) fn outdated_copies(workspace: &Workspace) -> Vec<Problem> {
     playbooks.chain(templates).filter_map(warning).collect()
 }
 
-/// Refuses to go on if a rendered file needs a file that an override no longer installs.
+/// Fails if a rendered file needs another file that the user's version of a playbook no longer installs.
 ///
-/// Only commands that roll out configuration call this, so that `status`, `switchover` and
-/// `restore` work during an outage.
+/// Only commands that roll out configuration call this, so that `status`, `switchover` and `restore` work
+/// during an outage.
 pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
     let mut problems = missing_files(workspace);
     if !problems.is_empty() {
@@ -38,8 +39,8 @@ pub(crate) fn check(workspace: &Workspace) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Returns an error for each file that a rendered file refers to, that the built-in playbook would
-/// install on that host, and that no step installs there.
+/// Returns an error for each file that is missing because of an override. A file is missing if a rendered
+/// file refers to it and the built-in playbook would install it, but no step installs it on that host.
 pub(crate) fn missing_files(workspace: &Workspace) -> Vec<Problem> {
     let originals = original_resources(workspace);
     let dropped = dropped_files(workspace, &originals);
@@ -78,20 +79,21 @@ fn original_resources(workspace: &Workspace) -> Vec<Resource> {
     let context = secrets_access::template_context(&workspace.inventory, None);
     let built_in = playbook::built_in().unwrap_or_default();
     let overridden = built_in.iter().filter(|playbook| is_overridden(&playbook.name));
-    // A built-in playbook cannot be expanded if the copy gave its settings other types. Such a
-    // copy is a component of its own.
+    // Expanding a built-in playbook fails if the user's copy changed the types of its settings. Such a copy
+    // counts as a separate component, so the error is ignored.
     let expanded =
         |playbook: &Playbook| expand(std::slice::from_ref(playbook), &context, &workspace.renderer);
     overridden.flat_map(|playbook| expanded(playbook).unwrap_or_default()).collect()
 }
 
-/// Returns, by host, the paths that only the original resources install, each with its resource.
+/// Returns, by host, the paths that the built-in playbooks would install and the user's versions do not. Each
+/// path is given with its built-in resource.
 fn dropped_files<'a>(
     workspace: &Workspace,
     originals: &'a [Resource],
 ) -> BTreeMap<&'a str, BTreeMap<&'a str, &'a Resource>> {
     let mut dropped: BTreeMap<&str, BTreeMap<&str, &Resource>> = BTreeMap::new();
-    // The path of a command is usually a marker, which no other file depends on.
+    // Skip command steps: their path is usually a marker file, which no other file depends on.
     for original in originals.iter().filter(|original| !matches!(original.kind, Kind::Command(_))) {
         let Some(host) = original.host() else { continue };
         dropped.entry(host).or_default().extend(installed(original).into_iter().map(|path| (path, original)));

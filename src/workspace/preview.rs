@@ -39,7 +39,7 @@ impl<'w> Preview<'w> {
         self.host(resource).map(placeholder_facts).unwrap_or_default()
     }
 
-    /// Turns an error into a warning if the real facts of the host may avoid it.
+    /// Downgrades a rendering error to a warning if the template might render with the host's real facts.
     fn assess(&self, resource: &Resource, template: &str, problem: Problem) -> Problem {
         let SourceLocation { source, span } = problem.location();
         let failing = self.renderer.sources().find(|(_, one)| one.name == source.name);

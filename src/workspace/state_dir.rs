@@ -26,7 +26,7 @@ pub(crate) fn recorded_runs(inventory: &Path, cluster: &str) -> Result<Vec<PastR
     let state = inventory_state_dir(inventory);
     check_journal_formats(&state, cluster)?;
     let mut runs = history(&state, cluster);
-    // The first release filed its journals under the cluster's name alone.
+    // The first release stored its journals in a directory named only after the cluster.
     runs.extend(history(&state_dir(), cluster));
     runs.sort_by(|one, other| one.run.cmp(&other.run));
     runs.dedup_by(|one, other| one.run == other.run);

@@ -10,8 +10,8 @@ use crate::inventory::Inventory;
 use crate::registry::sections::LOSSES;
 use crate::report::ui::Ui;
 
-/// Prints a warning for each component that tolerates less than it did in the last apply from this
-/// machine.
+/// Prints a warning for each component that tolerates fewer host failures than it did in the last apply from
+/// this machine.
 pub(crate) fn warn_if_reduced(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
     let state = inventory_state_dir(&workspace.file);
     check_journal_formats(&state, workspace.name())?;
@@ -26,8 +26,8 @@ pub(crate) fn warn_if_reduced(ui: &Ui, workspace: &Workspace) -> Result<(), Fail
     Ok(())
 }
 
-/// Returns each component that tolerates less than with the inventory text `before`, with the
-/// losses that it tolerates now and tolerated before.
+/// Returns each component that tolerates fewer host failures than with the inventory text `before`. Each
+/// entry also lists the failures that are tolerated now and those that were tolerated before.
 fn reduced_components(now: &Inventory, before: &str) -> Vec<(&'static str, Vec<String>, Vec<String>)> {
     let changed = before != now.source().text;
     let before = changed.then(|| now.edited(before).ok()).flatten();

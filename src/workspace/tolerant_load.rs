@@ -36,8 +36,8 @@ pub(crate) fn inventory(ui: &Ui, globals: &Globals) -> Result<Inventory, Failure
     loaded.map_or_else(|| user_files::inventory(globals), Ok)
 }
 
-/// Calls `examine` with more and more settings skipped until no error is left. Returns `None` if an
-/// error is left that skipping cannot avoid.
+/// Calls `examine` repeatedly, skipping the invalid settings that it reports, until no error is left. Returns
+/// `None` if an error cannot be avoided by skipping a setting.
 fn load<T>(
     ui: &Ui,
     globals: &Globals,

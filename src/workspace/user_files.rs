@@ -45,8 +45,8 @@ pub(crate) fn attach_local_files(
     cluster_files::attach_cluster_files(resources, file, playbooks, templates);
 }
 
-/// Returns the `named` directory, which must exist, or else the directory `default` next to `file` if
-/// there is one.
+/// Returns the `named` directory, which must exist. If no directory is named, returns the directory `default`
+/// next to `file` if that exists.
 pub(crate) fn resolve_dir(
     named: Option<&Path>,
     file: &Path,

@@ -28,8 +28,10 @@ use crate::secrets::Secrets;
 use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 
-/// The resources that conflict with the old Patroni or affect its etcd, and so wait until it is gone.
-/// A copy of the playbook from an earlier release has the assertion under its former name.
+/// The resources that are applied only after the old Patroni has stopped, because they conflict with it or
+/// affect its etcd.
+///
+/// The assertion is listed twice, because a playbook copied from an earlier release uses its former name.
 const DEFERRED_RESOURCES: [&str; 3] =
     ["assert:no-unmanaged-patroni", "assert:no other Patroni", "unit:etcd.service"];
 /// The step that overwrites the old Patroni's configuration.
@@ -56,7 +58,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, confirm: Option<&str>) -> Result<E
     }
     let mut workspace = Workspace::load(globals, SecretsAccess::Required)?;
     block_on(replace_patroni(ui, &workspace, &existing))??;
-    // Reload, because the superuser password may have been added to the secrets.
+    // Reload the workspace, because the superuser password may have been added to the secrets.
     workspace = Workspace::load(globals, SecretsAccess::Required)?;
     let exit = apply_selected(
         ui,
@@ -110,14 +112,14 @@ async fn replace_patroni(ui: &Ui, workspace: &Workspace, existing: &ExistingClus
     existing.stop_patroni(&hosts, port).await
 }
 
-/// Connects to all hosts. The connections only last as long as the async runtime that opened them.
+/// Connects to all hosts. The connections close when the async runtime that opened them ends.
 async fn connect_for_adoption(ui: &Ui, workspace: &Workspace) -> Result<UnlockedHosts, Failure> {
     let (reached, _) =
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;
     Ok(UnlockedHosts { links: reached.ok, command: "adopt" })
 }
 
-/// Resumes automatic failover.
+/// Resumes Patroni's automatic failover at the end of the adoption.
 async fn resume_failover(ui: &Ui, workspace: &Workspace, leader: &str) -> Result<(), Failure> {
     let resume = "patronictl -c /etc/patroni/config.yml resume --wait";
     connect_for_adoption(ui, workspace).await?.run(leader, resume, COMMAND_TIMEOUT).await.map(drop)

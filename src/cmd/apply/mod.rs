@@ -29,7 +29,8 @@ use crate::workspace::state_dir::inventory_state_dir;
 use crate::workspace::{bundle_dir, limits};
 use nas_machine::MissingNasMachine;
 
-/// Asks for confirmation before any change. The argument describes the data that would be destroyed.
+/// A callback that asks the user for confirmation before any change. Its argument describes the data that
+/// would be destroyed.
 pub(super) type Consent<'a> = &'a dyn Fn(&str) -> Result<(), Failure>;
 
 pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, Failure> {
@@ -50,7 +51,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &ApplyArgs) -> Result<Exit, 
     ownership::mark_adopted(&mut workspace, &allowed.adopt)?;
     let options = SnapshotOptions { diff: !args.no_diff, allowed, selection };
     let is_full_apply = options.selection.is_everything();
-    // A saved plan has already been reviewed.
+    // A saved plan needs no confirmation, because the user has already reviewed it.
     let approved = args.auto_approve || saved.is_some();
     let confirm: Consent<'_> = &|lost| {
         let question = format!("{lost}\nDo you want to perform these actions?");
@@ -119,8 +120,8 @@ pub(super) async fn plan_and_apply(
     Ok(exit(&summary).max(partial))
 }
 
-/// Returns the sink for the run's events, which summarizes by component unless the output is verbose
-/// or JSON.
+/// Returns the receiver of the run's progress events. It prints one line per component, unless the output is
+/// verbose or JSON.
 fn progress_sink(
     ui: &Ui,
     workspace: &Workspace,

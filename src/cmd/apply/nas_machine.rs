@@ -1,5 +1,7 @@
-//! Detects whether the NAS machine that TrueNAS hosts has yet to be created, and trusts its host
-//! key afterwards. A playbook creates the machine.
+//! Support for a NAS that is a virtual machine on TrueNAS.
+//!
+//! This module detects that the machine does not exist yet, and trusts its host key after a playbook has
+//! created it.
 
 use std::time::Duration;
 
@@ -15,7 +17,7 @@ use crate::workspace::Workspace;
 
 const FINGERPRINT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A NAS machine that is unreachable while its TrueNAS host is reachable, and so may not exist yet.
+/// A NAS virtual machine that may not exist yet: it is unreachable, but its TrueNAS host is reachable.
 pub(crate) struct MissingNasMachine {
     truenas: String,
     machine: String,
@@ -36,12 +38,12 @@ impl MissingNasMachine {
         Ok((is_missing && reached.ok.contains_key(&truenas)).then_some(Self { truenas, machine }))
     }
 
-    /// Returns the selection of the steps that create the machine: those on the TrueNAS host.
+    /// Selects the steps that create the NAS machine, which are all steps on the TrueNAS host.
     pub(crate) fn creation_steps(&self, workspace: &Workspace) -> Result<Selection, UnmatchedPattern> {
         Selection::new(Selector { on: vec![self.truenas.clone()], ..Selector::default() }, &workspace.hosts)
     }
 
-    /// Trusts the machine's host key, verified against the public key that is stored on TrueNAS.
+    /// Trusts the NAS machine's SSH host key, after comparing it with the public key stored on TrueNAS.
     pub(crate) fn trust(self, ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
         let fingerprint = vec![block_on(self.fingerprint(workspace))??];
         let args = TrustArgs { nodes: vec![self.machine], fingerprint, accept_new: false };

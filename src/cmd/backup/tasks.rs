@@ -100,7 +100,8 @@ async fn run_maintenance(
         let task = BackupTask { host, label: &format!("backup {verb}") };
         let output = task.run(ui, link, &maintenance_script(verb)).await?;
         let host_results = MaintenanceResult::parse(&output.stdout_text());
-        // `verify` also exits with an error if it finds a corrupt backup, which is a result.
+        // `verify` also exits with an error if it finds a corrupt backup. That is a finding to report, not a
+        // failure of the command.
         if !output.success() && (verb != VERIFY || host_results.is_empty()) {
             return Err(task.failure(&output.redacted_error_text()));
         }

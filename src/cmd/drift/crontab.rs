@@ -3,7 +3,7 @@
 use crate::error::{Failure, Reason};
 use crate::shell::quote;
 
-/// Debian's cron rejects a longer command.
+/// The maximum length of a crontab command. Debian's cron rejects a longer command.
 const MAX_COMMAND_BYTES: usize = 998;
 
 /// Quotes a shell word without a literal newline, which a crontab cannot contain.
@@ -29,10 +29,11 @@ pub(crate) fn entry(minutes: u32, command: &str) -> Result<String, Failure> {
     Ok(format!("{schedule} {command}"))
 }
 
-/// Returns the five time fields, and a shell guard if they fire more often than `minutes`.
+/// Returns the five time fields of a crontab entry, and a shell condition if cron alone would run the entry
+/// more often than every `minutes` minutes.
 ///
-/// A step restarts every hour or day: `*/45` fires at :00 and :45. For such intervals the entry
-/// fires at a common divisor, and the guard lets one start in each interval through.
+/// Cron restarts its count every hour or day: `*/45` fires at :00 and :45. For such an interval the entry
+/// fires more often, at a common divisor, and the condition allows one run per interval.
 fn schedule(minutes: u32) -> (String, String) {
     let step =
         (1..=60).rfind(|step| 60_u32.is_multiple_of(*step) && minutes.is_multiple_of(*step)).unwrap_or(1);
@@ -47,10 +48,11 @@ fn schedule(minutes: u32) -> (String, String) {
     (fields, if step == minutes { String::new() } else { guard })
 }
 
-/// Escapes `%`, at which cron ends the command.
+/// Escapes `%` in a crontab command, because cron ends the command at that character.
 ///
-/// Debian's cron also turns two backslashes into one, and cronie does not. An empty pair of quotes
-/// separates them for both. `quote` leaves such a backslash only inside single quotes.
+/// Debian's cron also turns two backslashes into one, and cronie does not. Putting an empty pair of quotes
+/// between the backslashes works with both programs. This is safe because `quote` leaves such a backslash
+/// only inside single quotes.
 fn escape(command: &str) -> String {
     let mut escaped = String::new();
     for character in command.chars() {
@@ -96,7 +98,7 @@ mod tests {
         for (minutes, step, fields) in [(7, 1, "*/1"), (45, 15, "*/15"), (90, 30, "*/30"), (300, 60, "0")] {
             let (schedule, guard) = schedule(minutes);
             assert_eq!(schedule, format!("{fields} * * * *"));
-            // The offset of 345 minutes is a time zone that is not a whole hour from UTC.
+            // The offset of 345 minutes simulates a time zone that is not a whole number of hours from UTC.
             let starts = sh(&format!(
                 "date() {{ echo $((t * 60 + 1)); }}; for t in $(seq 345 {step} {}); do ({guard}echo $t); done",
                 345 + 10 * minutes

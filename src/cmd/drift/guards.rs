@@ -1,7 +1,7 @@
 //! Runs playbook guards for `drift-check`.
 //!
-//! A guard is arbitrary shell code, so most guards run in a sandbox in which they cannot change the
-//! node.
+//! A guard is a shell command that tests whether a step has to run. It can contain any code, so most guards
+//! run in a sandbox in which they cannot change the node.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -42,8 +42,8 @@ pub(crate) async fn observe(
     Ok(observed)
 }
 
-/// Returns the live queries of custom playbooks. They are not trusted to be read-only, and in the
-/// sandbox they could not reach their service.
+/// Returns the commands with which custom playbooks query running services. These commands are not trusted to
+/// be read-only, and in the sandbox they could not reach their service.
 fn custom_queries(workspace: &Workspace) -> BTreeSet<&str> {
     let mut queries = BTreeSet::new();
     for resource in workspace.resources.iter().filter(|resource| !resource.location.source.is_built_in) {

@@ -8,7 +8,7 @@ use crate::report::drift::{DriftFinding, DriftReport};
 use crate::report::problems::format_location;
 use crate::wildcard::matches;
 
-/// Moves drift that an entry accepts on `today` from `report.drift` to `report.known`.
+/// Moves the drift that a `[[drift.known]]` entry accepts on `today` from `report.drift` to `report.known`.
 ///
 /// If `is_complete` is set, every resource was checked, so entries that match nothing are reported.
 pub(crate) fn separate_known_drift(
@@ -39,7 +39,7 @@ pub(crate) fn separate_known_drift(
     let remarks: Vec<String> = unused.filter(|_| is_complete).map(remark).collect();
     report.remarks.extend(remarks);
     for mut drift in take(&mut report.drift) {
-        // If several entries match, the one that expires last applies.
+        // If several `[[drift.known]]` entries match, the entry that expires last applies.
         let entry = known
             .iter()
             .filter(|known_drift| entry_matches(known_drift, &drift))

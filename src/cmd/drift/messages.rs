@@ -1,4 +1,4 @@
-//! The clauses that `drift-check` prints about one resource.
+//! Builds the phrases with which `drift-check` describes the differences of one resource.
 
 use crate::ledger::Ledger;
 use crate::pipeline::redacted_fields::redact_field;
@@ -29,7 +29,7 @@ pub(crate) fn describe_drift(
         (name, to) => format!("{name} is {to}, but was applied as {}", field.from),
     };
     let drifted_fields = ledger.map(|ledger| drifted_fields(assessment, ledger)).unwrap_or_default();
-    // Fields that exist on the host but were never applied.
+    // Also report the fields that exist on the host but that hacluster never set.
     let last = ledger.and_then(|ledger| ledger.resources.get(&*assessment.id));
     let was_applied = |field: &&FieldChange| last.is_some_and(|last| last.contains_key(&field.name));
     let added = assessment.change.fields().iter().filter(|field| field.to.is_empty() && !was_applied(field));

@@ -28,7 +28,7 @@ pub(crate) fn write(report: &DriftReport, errors: usize, file: &Path) -> Result<
     ];
     let mut text = counts.map(|(name, help, count)| gauge(name, help, count.to_string())).concat();
     text.push_str(&gauge("drift_check_time_seconds", "Unix time of the last check", now().to_string()));
-    // The exporter runs as another user.
+    // The metrics file must be readable by `node_exporter`, which runs as another user.
     let written =
         replace_file(file, &text).and_then(|()| fs::set_permissions(file, fs::Permissions::from_mode(0o644)));
     written.map_err(|error| unwritable(file, &error))

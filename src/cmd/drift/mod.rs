@@ -71,7 +71,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<E
     conclude(ui, globals, args, report.as_deref(), failures)
 }
 
-/// Ends a check that could not start, and notifies of the failure.
+/// Ends a drift check that could not start, and sends a notification about the failure.
 pub(super) fn fail(
     ui: &Ui,
     globals: &Globals,
@@ -85,7 +85,8 @@ fn notifier<'a>(globals: &'a Globals, args: &'a DriftCheckArgs) -> Option<Notifi
     args.notify.as_deref().map(|command| Notifier::new(command, &globals.file))
 }
 
-/// Prints the result, writes the metrics and notifies. A failure in one does not prevent the others.
+/// Prints the result, writes the metrics and sends the notification. Each of the three is attempted even if
+/// another fails.
 fn conclude(
     ui: &Ui,
     globals: &Globals,
@@ -119,14 +120,16 @@ fn print(ui: &Ui, report: &DriftReport) -> Result<Exit, Failure> {
 
 enum DriftCheckOutcome {
     Report(Box<DriftReport>),
-    /// Another run holds the lock, and its changes would look like drift.
+    /// The check was skipped because another run holds the lock, and that run's changes would look like
+    /// drift.
     Skipped {
         run: String,
         exit: Exit,
     },
 }
 
-/// A component that was never planned has no secrets yet, which must not stop the check.
+/// Loads the workspace for a drift check. A component that was never planned has no secrets yet, and the
+/// check must run without them.
 fn load(ui: &Ui, globals: &Globals, secrets_access: SecretsAccess) -> Result<Workspace, Failure> {
     let mut workspace = tolerant_load::workspace(ui, globals, secrets_access)?;
     if let Some(name) = workspace.missing_component_secret() {
@@ -173,8 +176,8 @@ fn check(
     Ok(DriftCheckOutcome::Report(Box::new(report)))
 }
 
-/// Returns the exit status for the findings. An unreadable resource makes the result incomplete, so
-/// it counts like an unreachable host.
+/// Returns the exit status for the findings. An unreadable resource gives the same status as an unreachable
+/// host, because both make the result incomplete.
 pub(super) fn exit_status(report: &DriftReport) -> Exit {
     let if_any = |list: &[DriftFinding], exit: Exit| if list.is_empty() { Exit::Clean } else { exit };
     let unhealthy = if report.unhealthy.is_empty() { Exit::Clean } else { Exit::Differs };

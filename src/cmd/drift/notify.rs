@@ -1,8 +1,8 @@
 //! Notifications of `drift-check --notify`.
 //!
-//! The user's command runs when the set of problems differs from the one last delivered. A failure
-//! of the check counts as a problem. A message that the command did not accept is kept and sent
-//! with the next one.
+//! The user's command runs when the problems differ from those in the last delivered notification. A failure
+//! of the check counts as a problem. A message that the command did not accept is kept and sent with the next
+//! one.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -24,11 +24,12 @@ use crate::resource::sha256;
 use crate::workspace::state_dir::inventory_state_dir_by_name;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_mins(2);
-/// Checks that produce no result are reported after this many seconds.
+/// The number of seconds after which a notification reports that drift checks produce no result.
 const STALLED_AFTER: u64 = 30 * 60;
 const MAX_UNDELIVERED: usize = 10;
 
-/// State files: the fingerprint last delivered, a list of `Message`, and `Unfinished`.
+/// The names of the state files. They hold the fingerprint of the last delivered notification, the
+/// undelivered messages, and the record of unfinished checks.
 const DELIVERED: &str = "drift-told";
 const UNDELIVERED: &str = "drift-undelivered.json";
 const UNFINISHED: &str = "drift-unfinished.json";
@@ -40,7 +41,7 @@ struct Message {
     text: String,
 }
 
-/// The checks that have started since the last one that produced a result.
+/// A record of the drift checks that have started since the last completed check.
 #[derive(Debug, Serialize, Deserialize)]
 struct Unfinished {
     since: u64,
@@ -61,10 +62,10 @@ impl<'a> Notifier<'a> {
 
     /// Records the start of a check, and reports earlier checks that never produced a result.
     ///
-    /// A check that crashes, hangs or is killed cannot report itself, so a later one does.
+    /// A check that crashes, hangs or is killed cannot report itself, so a later check reports it.
     pub(crate) fn check_started(&self) -> Result<(), Failure> {
         let earlier = self.load(UNFINISHED).unwrap_or(Unfinished { since: now(), count: 0 });
-        // `check_finished` reports a state directory that cannot be written.
+        // A write error is ignored here, because `check_finished` reports an unwritable state directory.
         let _ = self.store(UNFINISHED, &Unfinished { count: earlier.count.saturating_add(1), ..earlier });
         let seconds = now().saturating_sub(earlier.since);
         if earlier.count < 2 || seconds < STALLED_AFTER {
@@ -88,7 +89,8 @@ impl<'a> Notifier<'a> {
     }
 
     fn notify(&self, report: Option<&DriftReport>, failures: &[Failure]) -> Result<(), Failure> {
-        // Overlapping checks take turns. Without the lock, a duplicate is better than no message.
+        // The lock keeps overlapping checks from sending the same notification. If locking fails, the check
+        // continues, because a duplicate is better than no notification.
         let _lock = self.lock();
         let current = Message {
             fingerprint: fingerprint(report, failures),
@@ -151,7 +153,7 @@ fn with_undelivered(current: &Message, undelivered: &[Message]) -> String {
     })
 }
 
-/// Identifies a set of problems, regardless of their order and of measurements in their text.
+/// Returns a fingerprint of a set of problems. It ignores their order and the measurements in their text.
 fn fingerprint(report: Option<&DriftReport>, failures: &[Failure]) -> String {
     let mut lines = Vec::new();
     if let Some(report) = report {
@@ -184,8 +186,8 @@ pub(crate) fn shell(command: &str) -> Command {
     shell
 }
 
-/// Runs a notification command with `text` on its standard input. The error continues a sentence
-/// that starts with the command.
+/// Runs a notification command with `text` on its standard input. The error text has no subject, because the
+/// caller puts the command in front of it.
 pub(crate) fn run(command: Command, text: &str) -> Result<(), String> {
     run_within(command, text, COMMAND_TIMEOUT)
 }
@@ -195,7 +197,7 @@ fn run_within(mut command: Command, text: &str, timeout: Duration) -> Result<(),
     let mut child = child.map_err(|error| format!("could not be started: {error}"))?;
     if let Some(mut input) = child.stdin.take() {
         let text = text.to_owned();
-        // The command need not read its input, and a full pipe must not outlast the timeout.
+        // Write from another thread, so that the timeout still applies if the command never reads its input.
         thread::spawn(move || input.write_all(text.as_bytes()));
     }
     let deadline = Instant::now() + timeout;

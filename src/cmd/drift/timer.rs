@@ -1,7 +1,8 @@
 //! `drift-check timer`: schedules the check on the control machine.
 //!
-//! Root on a systemd machine gets a timer; other users get a crontab entry to install. Both run the
-//! same shell command, in the directory and with the variables of the test message.
+//! Root on a systemd machine gets a timer; other users get a crontab entry to install. Both run the same
+//! shell command, with the working directory and the environment variables that were used to send the test
+//! notification.
 
 use std::env;
 use std::fs;
@@ -41,8 +42,8 @@ pub(crate) fn install(ui: &Ui, globals: &Globals, args: &TimerArgs) -> Result<Ex
     Ok(Exit::Clean)
 }
 
-/// A check as the scheduler starts it. Schedulers provide a minimal environment, so the job carries
-/// the directory and the variables that locate keys and programs.
+/// A scheduled drift check. Schedulers provide a minimal environment, so the job includes the working
+/// directory and the environment variables that locate keys and programs.
 #[derive(Debug)]
 struct Job {
     directory: String,
@@ -76,7 +77,8 @@ impl Job {
         Ok(Self { directory: absolute(Path::new("."))?, variables, arguments })
     }
 
-    /// The job as one line of shell. It continues if `cd` fails, so that the check still reports.
+    /// Returns the job as one line of shell. The line continues if `cd` fails, so that the drift check can
+    /// still report the problem.
     fn script(&self) -> String {
         let quote = crontab::quote_on_one_line;
         let variables: Vec<String> =
@@ -105,7 +107,7 @@ impl Job {
     }
 }
 
-/// Returns `path` without relative or duplicate directories, or a default if none remain.
+/// Returns the search path `path` without relative or duplicate directories, or a default if none remain.
 fn search_path(path: &str) -> String {
     let mut directories: Vec<&str> = Vec::new();
     for directory in path.split(':').filter(|directory| directory.starts_with('/')) {
@@ -130,7 +132,7 @@ fn is_root() -> bool {
 }
 
 fn print_crontab_entry(ui: &Ui, cluster: &str, job: &Job, args: &TimerArgs) -> Result<(), Failure> {
-    // Cron mails all output, which would repeat every alert on every run.
+    // With `--notify`, the output goes to syslog, because cron would mail every alert again on every run.
     let log = args.notify.as_ref().map(|_| format!(" 2>&1 | logger -t hacluster-drift-{cluster}"));
     let entry = crontab::entry(args.every, &(job.script() + &log.unwrap_or_default()))?;
     ui.json(&json!({ "type": "crontab_entry", "entry": entry }))?;
@@ -147,7 +149,7 @@ fn install_units(ui: &Ui, cluster: &str, job: &Job, every: u32) -> Result<(), Fa
         let path = PathBuf::from(UNITS).join(name);
         fs::write(&path, text).map_err(|error| path_error(&path, &error))?;
     }
-    // The interval counts from the last start of the service, so the first check starts now.
+    // The timer's interval counts from the last start of the service, so start the first check now.
     for call in [&["daemon-reload"][..], &["enable", "--now", &timer], &["start", "--no-block", &service]] {
         if !Command::new("systemctl").args(call).status().is_ok_and(|status| status.success()) {
             return Err(Failure::new(Reason::Internal, format!("`systemctl {}` failed", call.join(" "))));
@@ -160,8 +162,10 @@ fn install_units(ui: &Ui, cluster: &str, job: &Job, every: u32) -> Result<(), Fa
     ))?)
 }
 
-/// The unit has no sandbox, because mail programs need setuid and a writable spool. They also
-/// deliver from a background process, which the default `KillMode` would end with the check.
+/// Returns the systemd service that runs the drift check.
+///
+/// The unit has no sandbox, because mail programs need setuid and a writable spool. They also deliver from a
+/// background process, which the default `KillMode` would kill when the check ends.
 fn service_unit(cluster: &str, job: &Job) -> String {
     format!(
         "# Written by `hacluster drift-check timer`.\n\

@@ -54,7 +54,7 @@ async fn test_corruption_detection(
 }
 
 fn assess_detection(backup: &str, found: &[MaintenanceResult]) -> DrillCheck {
-    let problem = found.iter().flat_map(|result| &result.messages).find(|told| told.contains(backup));
+    let problem = found.iter().flat_map(|result| &result.messages).find(|line| line.contains(backup));
     let summary = match problem {
         Some(problem) => format!("Backup verification detected the corruption: {problem}."),
         None => format!("Backup verification did not detect that {backup} is corrupt."),

@@ -71,7 +71,7 @@ async fn run_drill(
     ui.print(&scenario.describe())?;
     consent::confirm_cluster_name(ui, workspace.name(), confirm)?;
     let hosts = UnlockedHosts { links: reached.ok, command: "drill" };
-    // Do not hold the lock during the drill: the service that repairs the etcd quorum waits while a
+    // Do not hold the lock during the drill, because the service that repairs the etcd quorum waits while a
     // host is locked.
     hosts.check_unlocked().await?;
     hosts
@@ -104,7 +104,7 @@ async fn run_drill(
 
 /// The result of injecting a fault and waiting for recovery.
 struct FaultOutcome {
-    /// The time of the fault, in seconds on the listener's clock.
+    /// The time of the fault, in seconds since the drill started to monitor the hosts.
     injected_at: f64,
     /// Whether all members became healthy again.
     has_recovered: bool,
@@ -165,7 +165,7 @@ async fn wait_until_stable(listener: &Listener, within: f64) -> bool {
     false
 }
 
-/// Returns the numbers of the drill's rows that exist on the current primary.
+/// Returns the sequence numbers of the drill's test rows that exist on the current primary.
 async fn surviving_rows(ui: &Ui, workspace: &Workspace) -> Result<HashSet<u64>, Failure> {
     let (reached, observed) =
         connect::connect_and_observe_all(ui, workspace, &status::group_needs(workspace)).await?;

@@ -13,8 +13,8 @@ use crate::workspace::Workspace;
 
 /// The write downtime, in seconds, that is allowed for a fault that causes no failover.
 const NO_FAILOVER_DOWNTIME_SECONDS: u32 = 5;
-/// The seconds between hosts that are isolated in turn. The etcd vote keeper waits for one minute,
-/// and a failover must then complete.
+/// The delay in seconds between hosts that are isolated one after another. It covers the minute for which the
+/// service that repairs the etcd quorum waits, and the failover that follows.
 const STAGGER_SECONDS: u32 = 120;
 
 #[derive(Debug)]
@@ -57,7 +57,7 @@ impl<'w> DrillScenario<'w> {
             | Fault::CorruptBackup
             | Fault::RestorePitr => Some(NO_FAILOVER_DOWNTIME_SECONDS),
             Fault::IsolateSequentially => workspace.inventory.etcd.last_man_standing.then_some(worst),
-            // PostgreSQL stops only when it needs a new WAL segment.
+            // A full disk allows more time, because PostgreSQL stops only when it needs a new WAL segment.
             Fault::FillDisk => Some(2 * worst),
             _ => stays_writable(workspace, leader, &targets).then_some(worst),
         };

@@ -78,8 +78,7 @@ mod tests {
     use super::*;
     use crate::cmd::tests::load_workspace;
 
-    /// Compares the outcome for every subset of hosts with an independent count of the remaining
-    /// votes.
+    /// Checks the outcome of losing each subset of hosts against an independent count of the remaining votes.
     #[test]
     fn outcome_of_every_host_loss_follows_the_quorum() {
         let dir = tempfile::tempdir().unwrap();

@@ -73,7 +73,7 @@ fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -
             .get(&machine.name)
             .and_then(|facts| facts.query_outputs.get(NETWORK_PROBE))
             .and_then(Fact::present);
-        let network = output.and_then(|said| HostInfo::parse(said, machine.address)).ok_or_else(|| {
+        let network = output.and_then(|text| HostInfo::parse(text, machine.address)).ok_or_else(|| {
             let message = format!(
                 "no interface on {0} has the address {0}: the inventory was not written",
                 machine.address
@@ -105,7 +105,7 @@ fn find_existing_primary(facts: &BTreeMap<String, Facts>) -> Result<Option<Exist
     for (host, facts) in facts {
         let parsed = match facts.query_outputs.get(&query) {
             Some(Fact::Unreadable(why)) => Err(why.clone()),
-            fact => fact.and_then(Fact::present).map_or(Ok(None), |said| discovery::parse_output(said)),
+            fact => fact.and_then(Fact::present).map_or(Ok(None), |text| discovery::parse_output(text)),
         };
         members.extend(parsed.map_err(|why| {
             let message = format!("cannot inspect Patroni on {host}: the inventory was not written");
@@ -157,8 +157,8 @@ fn vip_candidates(draft: &InventoryDraft, facts: &BTreeMap<String, Facts>) -> Ve
     preferred.chain(below).filter(is_available).take(MAX_CANDIDATES).collect()
 }
 
-/// Returns the first candidate that no machine answers for and whose last octet is not in use as a
-/// VRRP router ID. Without a LAN scan, returns the first candidate.
+/// Returns the first candidate VIP that is free: no machine on the LAN has the address, and no VRRP router
+/// uses its last octet as an ID. Without a LAN scan, returns the first candidate.
 fn first_unused_address(candidates: &[Ipv4Addr], scan: Option<Fact<LanFact>>) -> Option<Ipv4Addr> {
     let Some(Fact::Present(lan)) = scan else { return candidates.first().copied() };
     let is_in_use = |address: &Ipv4Addr| lan.owners.iter().any(|(owned, _)| *owned == address.to_string());

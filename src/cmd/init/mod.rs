@@ -72,7 +72,7 @@ fn next_step(draft: &InventoryDraft) -> String {
     }
 }
 
-/// A recovery recipient must be a second key, in addition to the user's own.
+/// Checks that the recovery recipient is a second key, in addition to the user's own key.
 fn check_recovery_recipient(draft: &InventoryDraft) -> Result<(), Failure> {
     let Some(recovery) = &draft.recovery_recipient else { return Ok(()) };
     let Some(own) = &draft.recipient else {
@@ -230,7 +230,7 @@ fn write_inventory(file: &Path, text: &str) -> Result<(), Failure> {
         return Ok(());
     }
     let newline = if existing.is_empty() || existing.ends_with('\n') { "" } else { "\n" };
-    // Appending keeps the existing bytes, whatever their encoding.
+    // Append to `.gitignore` instead of rewriting it, so that the existing text is kept in any encoding.
     let opened = OpenOptions::new().append(true).create(true).open(&ignore);
     opened
         .and_then(|mut opened| writeln!(opened, "{newline}{GITIGNORE_ENTRY}*.toml.old"))

@@ -61,8 +61,8 @@ fn read_server_kubeconfigs(
     observed?
 }
 
-/// Returns the kubeconfig for this machine. Any server's file will do, because all servers share
-/// one CA.
+/// Returns the kubeconfig for the control machine. It can be built from any K3s server's kubeconfig, because
+/// all servers share one CA.
 fn build_kubeconfig(
     workspace: &Workspace,
     servers: &[&Host],

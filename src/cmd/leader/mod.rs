@@ -20,7 +20,7 @@ use crate::workspace::Workspace;
 use crate::workspace::secrets_access::SecretsAccess;
 use crate::workspace::tolerant_load;
 
-/// The timeout of a request. A switchover takes seconds, but `reinit` copies all the data.
+/// The timeout of a Patroni request. It is long because `reinit` copies all the data.
 const REQUEST_TIMEOUT: Duration = Duration::from_hours(48);
 
 /// An operation that the user requests from Patroni.
@@ -60,14 +60,15 @@ async fn send_request(
     let needs = status::group_needs(workspace);
     let (reached, observed) = connect::connect_and_observe_all(ui, workspace, &needs).await?;
     let leader = GroupId::PATRONI.leader_host(&observed.view);
-    // Maintenance mode must work without a leader, because the user may have stopped it manually.
+    // Maintenance mode must work without a primary, because the user may have stopped the primary manually.
     let member =
         || workspace.hosts.iter().find(|host| host.has("patroni") && reached.ok.contains_key(&host.name));
     let fallback =
         matches!(action, LeaderAction::Maintenance(..)).then(member).flatten().map(|host| host.name.clone());
     let leader = leader.or(fallback).ok_or_else(|| unsafe_state_error("PostgreSQL has no primary"))?;
     let request = action.to_request(workspace, &observed, &leader)?;
-    // Patroni rejects the request if the roles change while the question is open.
+    // Prompting before the hosts are locked is safe: Patroni rejects the request if the roles change in the
+    // meantime.
     if let Some(question) = request.question.as_deref().filter(|_| !is_approved) {
         consent::confirm_if_interactive(ui, question)?;
     }
@@ -122,7 +123,7 @@ struct PatroniRequest {
     /// The text that the output contains if the request succeeded.
     success_marker: &'static str,
     success_message: String,
-    /// The confirmation to ask for on a terminal.
+    /// The confirmation question that is shown if the command runs on a terminal.
     question: Option<String>,
 }
 

@@ -32,8 +32,7 @@ pub(crate) struct LeavingNode<'a> {
     pub(crate) observed: ObservedState,
 }
 
-/// The interval and the number of polls while waiting for a new leader. A switchover takes about 3
-/// s.
+/// The interval between polls while waiting for a new leader. A switchover takes about 3 s.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const MAX_POLLS: u32 = 120;
 
@@ -79,8 +78,8 @@ pub(crate) fn member_needs(members: &[Resource]) -> Needs {
     needs(members).into_values().next().unwrap_or_default().only_group_health()
 }
 
-/// Returns the script that transfers the leadership of `group`, taken from the first of the
-/// leader's `members` that provides one.
+/// Returns the script that transfers the leadership of `group`. The script comes from the first of the
+/// leader's `members` that defines such a script.
 pub(crate) fn handover_script(
     workspace: &Workspace,
     members: &[Resource],
@@ -104,7 +103,7 @@ pub(crate) fn handover_script(
 }
 
 impl LeavingNode<'_> {
-    /// Returns the groups that are formed, each before the groups that it depends on.
+    /// Returns the groups that have already formed a cluster, each before the groups that it depends on.
     ///
     /// In this order, etcd can choose a leader that is not also the PostgreSQL primary.
     pub(crate) fn formed_groups(&self) -> Vec<GroupId> {

@@ -40,7 +40,7 @@ pub(crate) fn run(ui: &Ui, globals: &Globals, args: &RemoveArgs) -> Result<Exit,
 
 /// Asks for confirmation, hands over the node's leader roles and stops its services.
 ///
-/// All of this is one future because a connection cannot outlive the runtime that opened it.
+/// These actions share one async function because a connection cannot outlive the runtime that opened it.
 async fn retire_node(ui: &Ui, workspace: &mut Workspace, args: &RemoveArgs) -> Result<(), Failure> {
     let reporter = Reporter::for_read_only(ui);
     let leaving = inspect_leaving_node(workspace, &args.name, &reporter).await;
@@ -186,7 +186,7 @@ impl LeavingNode<'_> {
         let name = self.name;
         if !self.is_reachable() {
             let error =
-                self.reached.failed.get(name).map(|away| (away.kind.singular_phrase(), away.why.as_str()));
+                self.reached.failed.get(name).map(|error| (error.kind.singular_phrase(), error.why.as_str()));
             let (state, why) = error.unwrap_or(("was not contacted", ""));
             let why = why.lines().map(|line| format!("  {line}\n")).collect::<String>();
             return format!(

@@ -47,7 +47,7 @@ async fn pending_changes_exclude_the_removed_node() {
     );
 }
 
-/// If only two of three servers are healthy, removing one of them would cost K3s its quorum.
+/// If only two of three servers are healthy, K3s would lose its quorum when a healthy server is removed.
 #[test]
 fn server_needed_for_k3s_quorum_cannot_be_removed() {
     let row =

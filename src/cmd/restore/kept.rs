@@ -1,4 +1,5 @@
-//! `restore --undo` and `restore --discard`: the data directories that restores have kept.
+//! `restore --undo` and `restore --discard`, which reinstate or delete the previous data directories that a
+//! restore has kept.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +11,8 @@ use crate::component::pgbackrest::operations::session::Session;
 use crate::component::pgbackrest::operations::switch::Switch;
 use crate::error::{Exit, Failure, Reason};
 
-/// Returns each kept directory as its slot and its member, oldest first.
+/// Returns the data directories that restores have kept, oldest first. Each is given by its slot name and by
+/// the index of the member that holds it.
 fn kept_directories(session: &Session<'_>) -> Vec<(String, usize)> {
     let states = session.members.states.iter().enumerate();
     let mut all: Vec<_> =
@@ -56,7 +58,7 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
         return Ok(Exit::Interrupted);
     }
     session.report("the kept data starts and answers queries");
-    // The members have the history files, so an undo works without the repository.
+    // The members already have the timeline history files, so an undo works without the backup repository.
     Switch { member, history_files: BTreeMap::new(), highest_timeline: 1 }.run(session, &mut stops).await
 }
 

@@ -17,7 +17,8 @@ use crate::error::{Exit, Failure};
 /// The state of the paused recovery server.
 #[derive(Deserialize)]
 pub(super) struct Recovered {
-    /// False if the archive has no commit after the target time.
+    /// Whether recovery reached the target. It is false if the WAL archive has no commit after the target
+    /// time.
     is_reached: bool,
     databases: u32,
     lsn: String,

@@ -1,4 +1,4 @@
-//! `restore TARGET --clone`: a temporary instance with the data of the target.
+//! `restore TARGET --clone`: starts a temporary PostgreSQL instance with the data as it was at the target.
 
 use serde_json::json;
 

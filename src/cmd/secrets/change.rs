@@ -89,7 +89,7 @@ const APPLY_HINT: &str = "Run `hacluster apply` to roll out the change.";
 const CA_ROTATION_STEPS: &str = "The rotation takes three runs of `hacluster apply`: first the hosts trust both CAs, \
      then the certificates are reissued, and finally the hosts trust only the new CA.";
 
-/// Rejects the CA's name. The CA cannot be set like a value, because every certificate depends on
+/// Fails if `name` is the CA. The CA cannot be set like other secrets, because every certificate depends on
 /// it.
 fn reject_ca_name(name: &str) -> Result<(), Failure> {
     if name != CA_SECRET_NAME {

@@ -77,8 +77,8 @@ fn validate_edit(after: &Secrets, names: &[String]) -> Result<(), Failure> {
 /// The name prefix of scratch directories.
 const SCRATCH_PREFIX: &str = "hacluster-edit.";
 
-/// A private, memory-backed directory that is deleted on drop. It stays locked while its process is
-/// alive.
+/// A private, memory-backed directory that is deleted on drop. The process that created the directory holds a
+/// lock on it until the process exits.
 struct ScratchDir {
     path: PathBuf,
     file: PathBuf,
@@ -125,14 +125,14 @@ impl Drop for ScratchDir {
     }
 }
 
-/// Deletes the scratch directories of killed edits, which are recognized by not being locked.
+/// Deletes the scratch directories that a killed `secrets edit` left behind. Such a directory is not locked.
 fn remove_stale_scratch_dirs(memory: &Path) {
     let uid = fs::metadata("/proc/self").map(|own| own.uid()).ok();
     for path in memory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()) {
         let has_prefix = path
             .file_name()
             .is_some_and(|name| name.as_encoded_bytes().starts_with(SCRATCH_PREFIX.as_bytes()));
-        // `/dev/shm` is world-writable, so check the type and the owner.
+        // `/dev/shm` is world-writable, so check that each entry is a directory that this user owns.
         let is_own_dir = |found: fs::Metadata| found.is_dir() && Some(found.uid()) == uid;
         if has_prefix
             && fs::symlink_metadata(&path).is_ok_and(is_own_dir)
@@ -148,7 +148,8 @@ fn remove_stale_scratch_dirs(memory: &Path) {
 fn is_memory_backed(mounts: &str, path: &Path) -> bool {
     let mount = |line: &str| {
         let (mount, system) = line.split_once(" - ")?;
-        // Octal escapes, such as for spaces, are not decoded: the directories used here have none.
+        // Octal escapes in the mount point, such as for spaces, are not decoded, because the scratch
+        // locations contain no such characters.
         let point = PathBuf::from(mount.split(' ').nth(4)?);
         path.starts_with(&point).then(|| {
             (
@@ -183,7 +184,8 @@ fn run_editor(file: &Path) -> Result<(), Failure> {
             [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup(), SignalKind::quit()];
         let _handlers: Vec<_> = kinds.into_iter().map(signal).collect();
         let mut command = tokio::process::Command::new("sh");
-        // Use a shell, as git does, because the variable may contain arguments and quotes.
+        // Run the editor through a shell, as git does, because the editor setting may contain arguments and
+        // quotes.
         command.args(["-c", &format!("{editor} \"$1\""), "sh"]).arg(file);
         command.stdin(stdio()).stdout(stdio()).stderr(stdio()).status().await
     })?;

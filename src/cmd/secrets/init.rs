@@ -54,8 +54,8 @@ fn recipients_hint() -> String {
     format!("add to the inventory:\n[secrets]\nrecipients = [\"{key}\"]")
 }
 
-/// Creates the secrets as the first `plan` does: only if no host has been set up with other
-/// secrets.
+/// Creates the secrets, unless a host has already been set up with other secrets. The first `plan` applies
+/// the same rule.
 fn create_secrets(ui: &Ui, mut workspace: Workspace) -> Result<Exit, Failure> {
     let reporter = Reporter::for_read_only(ui);
     let observed = block_on(async {

@@ -1,7 +1,6 @@
-//! `status`: combines the facts of all hosts into a report of component health and pending
-//! restarts.
+//! `status`: combines the facts of all hosts into a report of component health and pending restarts.
 //!
-//! The command uses only probers, so it cannot change a host.
+//! The command uses only read-only connections (probers), so it cannot change a host.
 
 pub(crate) mod disks;
 pub(crate) mod services;

@@ -41,7 +41,7 @@ fn manifests(workspace: &Workspace) -> impl Iterator<Item = (&str, &[String], &M
 /// The label shown instead of a node name for components that run in pods.
 const KUBERNETES: &str = "Kubernetes";
 
-/// Returns each component with its nodes and the effect of losing one of them.
+/// Returns each component with the nodes that run it and the effect of losing one of those nodes.
 pub(crate) fn placements(workspace: &Workspace) -> Vec<ServicePlacement> {
     let pods = manifests(workspace).map(|(component, ..)| (component, KUBERNETES));
     let mut placements = BTreeMap::<_, Vec<_>>::new();

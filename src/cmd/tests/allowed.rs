@@ -23,7 +23,8 @@ fn ledger_with_orphan(workspace: &Workspace) -> String {
 
 const PATHS_WITH_ORPHAN: &str = "regular file|0640|root|root|/etc/route\ndirectory|0755|root|root|/srv/data";
 
-/// Permissions cannot be added after the plan is saved, and an edited plan file is rejected.
+/// `--adopt` and `--allow-destroy` cannot be added after the plan is saved, and an edited plan file is
+/// rejected.
 #[tokio::test]
 async fn saved_plan_keeps_its_permissions() {
     let case = SavedPlanFixture::new();
@@ -51,8 +52,8 @@ async fn saved_plan_keeps_its_permissions() {
     assert_eq!(case.apply(&hosts).await.unwrap(), ["n1/file:/etc/route", "n1/unit:router"]);
 }
 
-/// An orphan is selected with the same patterns as any resource, so a typo can only be detected
-/// after the ledgers are read.
+/// `--target` also matches orphaned resources, so a typo in a pattern can only be detected after the ledgers
+/// are read.
 #[tokio::test]
 async fn orphaned_resource_can_be_targeted() {
     let case = SavedPlanFixture::new();

@@ -117,7 +117,7 @@ async fn check_neither_needs_nor_generates_secrets() {
     assert!(!path.exists());
 }
 
-/// Guards are arbitrary shell commands, so they only run on hosts that can prevent writes.
+/// Guards are arbitrary shell commands, so they only run on hosts that can block the commands' writes.
 #[tokio::test]
 async fn guards_run_only_where_a_probe_cannot_write() {
     let project = TestProject::new().with_secrets();
@@ -134,8 +134,7 @@ async fn guards_run_only_where_a_probe_cannot_write() {
     assert_eq!(exit_status(&trusted), Exit::Clean);
 }
 
-/// A confined guard cannot reach any service, so its failure is inconclusive. Its success is still
-/// reliable.
+/// A sandboxed guard cannot reach any service, so a failure proves nothing. A success is still reliable.
 #[tokio::test]
 async fn failure_of_a_confined_guard_is_inconclusive() {
     let project = TestProject::new().with_secrets();
@@ -169,7 +168,8 @@ async fn failure_of_a_confined_guard_is_inconclusive() {
     assert_eq!(findings_for("NONCE item 0\nready\nNONCE done 0", "").await, "");
 }
 
-/// This also holds if the ledger is from an older release that did not record runtime settings.
+/// Changed runtime settings count as drift even if the ledger is from an older release that did not record
+/// them.
 #[tokio::test]
 async fn unit_running_with_other_settings_is_drift() {
     let project = TestProject::new().with_secrets();

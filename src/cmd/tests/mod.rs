@@ -166,7 +166,7 @@ pub(super) fn quiet_ui() -> Ui {
     Ui::new(UiOptions { color: Some(false), quiet: true, ..UiOptions::default() })
 }
 
-/// The sections that a fake host includes in every probe response, requested or not.
+/// The output sections that a fake host includes in every probe response, even if they were not requested.
 const STANDARD_SECTIONS: [&str; 12] = [
     "identity", "debts", "ledger", "packages", "units", "sysctls", "users", "groups", "paths", "contents",
     "entries", "hashes",

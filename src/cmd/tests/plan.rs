@@ -238,7 +238,7 @@ fn a_ledger_of_a_later_release_is_refused() {
     assert_eq!(failure.reason, Reason::NewerFormat);
 }
 
-/// In a split brain, any change would lose the data of one side.
+/// A plan is refused during a split brain, because any change would lose the data of one side.
 #[test]
 fn split_brain_is_refused() {
     let member = |id: &str| EtcdFact { cluster_id: Some(id.to_owned()), ..EtcdFact::default() };

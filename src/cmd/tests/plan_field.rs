@@ -4,8 +4,8 @@ use super::TestProject;
 use crate::pipeline::describe::field_diff;
 use crate::resource::FieldChange;
 
-/// Fields are redacted like files: current secrets, earlier secrets and values that look like
-/// secrets are all hidden.
+/// Changed fields are redacted like files: current secrets, earlier secrets and values that look like secrets
+/// are all hidden.
 #[test]
 fn a_changed_field_shows_no_secret() {
     let workspace = TestProject::new().with_secrets().workspace();

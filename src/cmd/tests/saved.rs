@@ -15,7 +15,7 @@ use crate::secrets::Secrets;
 use crate::transport::fake::FakeConnection;
 use crate::workspace::Workspace;
 
-/// Two host names, each with the probe sections that differ from a converged host.
+/// Two host names, each with the probe output that differs from that of an up-to-date host.
 pub(super) type HostOverrides<'a> = [(&'a str, &'a [(&'a str, &'a str)]); 2];
 
 pub(super) const PACKAGE_GONE: &[(&str, &str)] = &[("packages", "")];
@@ -30,7 +30,7 @@ const FILE_EDITED_AGAIN: &[(&str, &str)] = &[
 
 pub(super) struct SavedPlanFixture {
     project: TestProject,
-    /// The workspace before any edit, from which the hosts' converged state is derived.
+    /// The workspace before any edit. The fake hosts start in the state that this workspace describes.
     pub(super) original: Workspace,
 }
 
@@ -167,7 +167,7 @@ async fn different_secrets_make_the_plan_stale() {
     );
 }
 
-/// The integrity check also covers the plan's permissions.
+/// The integrity check of a plan file also covers its `--adopt` and `--allow-destroy` permissions.
 #[tokio::test]
 async fn modified_plan_file_is_rejected() {
     let case = SavedPlanFixture::new();
@@ -177,7 +177,7 @@ async fn modified_plan_file_is_rejected() {
         fs::write(case.path(), text).unwrap();
         saved::read_plan(&case.path()).and_then(|saved| saved::check_inputs_unchanged(&workspace, &saved))
     };
-    // Testing every byte would take a minute.
+    // Only every 17th byte of the plan file is tested, because testing all bytes would take a minute.
     for at in (0..right.len()).step_by(17) {
         let mut wrong = right.clone();
         wrong[at] ^= 1;
@@ -199,7 +199,8 @@ async fn plan_file_is_private_and_reveals_no_content() {
     for content in ["10.0.0.1", "0000000000", "by hand", "password older"] {
         assert!(!text.contains(content), "{content}: {text}");
     }
-    // An unkeyed hash would let a reader confirm a guess at the content.
+    // The plan file must not contain a plain hash of a file, because a reader could use the hash to confirm a
+    // guess at the content.
     let sections = converged_sections(&case.original, "n1");
     let (_, hash) = sections.iter().find(|(name, _)| *name == "hashes").unwrap();
     assert!(!text.contains(hash.split(' ').next().unwrap()), "{text}");

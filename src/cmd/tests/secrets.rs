@@ -99,7 +99,8 @@ fn newly_declared_password_is_added_and_others_are_kept() {
     assert_eq!(Some(after), project.store().load().unwrap());
 }
 
-/// Another operator has declared and applied the user, and has the password.
+/// Another operator has already created the database user and has its password, so no new password may be
+/// generated.
 #[test]
 fn password_in_use_is_not_regenerated() {
     let project = TestProject::new().with_secrets();
@@ -135,8 +136,8 @@ fn secret_is_generated_if_an_existing_component_starts_using_it() {
     assert!(project.workspace().secrets.unwrap().get("redis").is_some());
 }
 
-/// The generation in a host's ledger shows that another operator has rotated a secret and applied
-/// it.
+/// A host's ledger records the version (generation) of the secrets, which shows that another operator has
+/// rotated a secret and applied it.
 #[test]
 fn stale_secrets_are_rejected_after_any_rotation() {
     let project = TestProject::new().with_secrets();
@@ -158,7 +159,7 @@ fn stale_secrets_are_rejected_after_any_rotation() {
     hint: if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts
     ");
     assert_eq!(std::fs::read(project.store().path()).unwrap(), before);
-    // The newer file and its successors are accepted.
+    // The rotated secrets file and all later versions of it are accepted.
     for newer in [
         rotated_secrets.clone(),
         rotated_secrets.after_rollout().unwrap(),
@@ -169,7 +170,8 @@ fn stale_secrets_are_rejected_after_any_rotation() {
     }
 }
 
-/// A secrets file from an earlier stage of the rotation would restore trust in the old CA.
+/// A secrets file from before the end of a CA rotation is rejected, because it would restore trust in the old
+/// CA.
 #[test]
 fn retired_ca_is_not_trusted_again() {
     let project = TestProject::new().with_secrets();

@@ -132,7 +132,7 @@ fn healthy_cluster_is_reported_as_healthy() {
     assert_eq!(status.json()["votes"]["margin"], 1);
 }
 
-/// A NAS can run two etcd members. They are only listed by name if their states differ.
+/// A NAS can run two etcd members. `status` lists them by name only if their states differ.
 #[test]
 fn members_of_one_host_in_the_same_state_are_counted() {
     let workspace = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab.toml").into());
@@ -205,7 +205,7 @@ fn each_problem_is_reported() {
     );
 }
 
-/// Covers the services of a component that has no group.
+/// Tests the health of a standalone service, whose component has no group of members.
 #[test]
 fn service_is_healthy_if_it_runs_and_passes_its_check() {
     let dir = tempfile::tempdir().unwrap();

@@ -16,7 +16,7 @@ use crate::report::status::ClusterStatus;
 use crate::report::ui::OutputStyle;
 
 const DAY: u64 = 86_400;
-/// 2026-12-21
+/// The current time in these tests: 2026-12-21, as a Unix timestamp.
 const NOW: u64 = 1_797_811_200;
 const FILE: &str = "/etc/hacluster/ingress/tls.crt";
 
@@ -107,7 +107,7 @@ fn healthy_cluster_shows_nodes_vip_and_certificate() {
     assert_eq!(status.json()["ingress_certificate"]["days_left"], 60);
 }
 
-/// Returns the problems and the unknowns of a status, each joined into one string.
+/// Returns the problems and the undetermined states that a status lists, each joined into one string.
 fn problems_and_unknowns(status: &ClusterStatus) -> [String; 2] {
     [status.troubles.join("; "), status.unknown.join("; ")]
 }

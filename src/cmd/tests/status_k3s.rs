@@ -8,7 +8,7 @@ use crate::plan::ObservedState;
 use crate::registry::services::ServiceFacts;
 use crate::report::ui::OutputStyle;
 
-/// Returns the status text for the lab's three servers, after `change` has modified each.
+/// Returns the status text for three K3s servers, after `change` has modified the facts of each server.
 fn status_text(change: impl Fn(&str, &mut EtcdFact)) -> String {
     let workspace = load_workspace(concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/lab-k3s.toml").into());
     let row = |name: &str| EtcdRow { id: name.into(), name: name.into(), ..EtcdRow::default() };

@@ -6,7 +6,7 @@ use super::status::{observed, three_node_workspace};
 use crate::cmd::status::build_status;
 use crate::facts::Fact;
 
-/// Returns the problem about synchronous standbys for a cluster with exactly these members.
+/// Returns the problem that `status` reports about synchronous standbys, for members with the given `roles`.
 fn synchronous_problem(config: &Value, roles: &[&str]) -> Option<String> {
     let found = observed(|all, _| {
         for facts in all.values_mut() {

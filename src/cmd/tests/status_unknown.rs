@@ -15,8 +15,8 @@ use crate::inventory::Host;
 use crate::plan::ObservedState;
 use crate::report::ui::OutputStyle;
 
-/// Returns an observation in which the leader, n1, is unreachable. The arguments are n2's peer
-/// probes of n1, of the VIP and of the leader lock.
+/// Returns an observation in which the leader, n1, is unreachable. The arguments are the results that n2 gets
+/// when it probes n1, the VIP and the leader lock.
 fn with_unreachable_leader(
     leader_probe: Option<&PeerFact>,
     vip_probe: Option<&PeerFact>,
@@ -124,7 +124,7 @@ fn leader_that_peers_cannot_reach_is_unhealthy() {
     assert!(status.json()["members"][0]["timeline_id"].is_null());
 }
 
-/// The two reachable hosts probe the third host, the VIP and the leader lock.
+/// The two reachable hosts probe the unreachable host, the VIP and Patroni's leader lock.
 #[test]
 fn reachable_hosts_probe_the_unreachable_one() {
     let workspace = three_node_workspace();

@@ -82,8 +82,8 @@ async fn upgrade_data(ui: &Ui, workspace: &Workspace, args: &UpgradeArgs) -> Res
     Upgrade { workspace, members, from_to, context: workspace.inventory.context() }.run(args).await
 }
 
-/// Returns an error if the standalone instance does not pin its version. Its data is not upgraded, so it
-/// must not follow `postgres.version`.
+/// Returns an error if the standalone TimescaleDB instance does not pin its PostgreSQL version. That
+/// instance's data is not upgraded, so its version must not change with `postgres.version`.
 fn unpinned_standalone_error(workspace: &Workspace, current: u32) -> Option<Failure> {
     let host = workspace.hosts.iter().find(|host| host.has(STANDALONE_COMPONENT))?;
     if workspace.inventory.written(&format!("{STANDALONE_COMPONENT}.version")).is_some() {
@@ -103,7 +103,7 @@ struct Upgrade<'a> {
     workspace: &'a Workspace,
     members: PostgresMembers<'a>,
     from_to: String,
-    /// The template context.
+    /// The variables with which the upgrade's templates are rendered.
     context: Value,
 }
 

@@ -1,11 +1,11 @@
 //! Evaluates a drill and reports the result as text, JSON or an HTML page.
 //!
-//! A [`DrillTimeline`] reconstructs the members' states and the acknowledged writes from the hosts'
-//! output. A [`DrillReport`] combines the timeline with the injected fault and the rows that
-//! survived, and derives the downtime, the lost rows and the duration of any split brain. `page`
-//! draws the timeline as a chart.
+//! A [`DrillTimeline`] reconstructs the members' states and the acknowledged writes from the hosts' output. A
+//! [`DrillReport`] combines the timeline with the injected fault and the rows that survived, and derives the
+//! downtime, the lost rows and the duration of any split brain. `page` draws the timeline as a chart.
 //!
-//! All times are in seconds on the listener's clock. The output shows them relative to the fault.
+//! All times are in seconds since the drill started to monitor the hosts. The output shows them relative to
+//! the fault.
 
 mod timeline;
 mod page;
@@ -39,12 +39,12 @@ pub struct DrillReport {
     pub fault: String,
     /// The hosts on which the fault was injected.
     pub affected_hosts: Vec<String>,
-    /// The time of the fault, in seconds on the timeline.
+    /// The time of the fault, in seconds since the start of the drill's timeline.
     pub fault_time: f64,
     /// Whether all members were healthy again at the end.
     pub has_recovered: bool,
     pub timeline: DrillTimeline,
-    /// The numbers of the rows that exist at the end.
+    /// The sequence numbers of the test rows that exist at the end of the drill.
     pub rows: HashSet<u64>,
     /// The maximum expected downtime in seconds, or `None` if it cannot be predicted.
     pub expected_downtime: Option<u32>,
@@ -75,7 +75,7 @@ impl DrillReport {
         self.timeline.lost_count(&self.rows)
     }
 
-    /// Returns whether the cluster behaved as its inventory promises.
+    /// Returns whether the drill passed: the cluster tolerated the fault as its configuration should.
     pub fn has_passed(&self) -> bool {
         let is_within_limit =
             |gap: f64| self.expected_downtime.is_none_or(|expected| gap <= f64::from(expected));

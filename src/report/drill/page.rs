@@ -11,7 +11,7 @@ use crate::report::markup::{csp_hash, render_markup};
 const TEMPLATE: &str = include_str!("../markup/drill.html");
 const STYLE: &str = concat!(include_str!("../markup/page.css"), include_str!("../markup/drill.css"));
 
-/// The width of the chart in SVG units, which the next two constants also use.
+/// The width of the chart in SVG units. `LABEL_WIDTH` and `ROW_HEIGHT` use the same units.
 const CHART_WIDTH: f64 = 1000.0;
 const LABEL_WIDTH: f64 = 110.0;
 const ROW_HEIGHT: usize = 34;

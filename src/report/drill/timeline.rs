@@ -7,9 +7,9 @@ use serde::Serialize;
 
 use crate::exec::ReceivedLine;
 
-/// The longest interval between two lines of a host, in seconds, that counts as continuous.
+/// The longest gap, in seconds, between two monitor lines from a host before the host counts as unreachable.
 const MAX_SAMPLE_GAP_SECONDS: f64 = 1.0;
-/// The minimum duration of a reported state, in seconds. Shorter states are noise.
+/// The minimum duration, in seconds, of a member state that is reported. Shorter states are ignored as noise.
 const MIN_STATE_SECONDS: f64 = 0.5;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
@@ -73,7 +73,7 @@ pub struct DrillTimeline {
 }
 
 impl DrillTimeline {
-    /// Builds the timeline up to `now`, which is in seconds on the listener's clock.
+    /// Builds the timeline up to `now`, which is in seconds since the drill started to monitor the hosts.
     pub fn from_lines(lines: &[ReceivedLine], now: f64) -> Self {
         let mut timeline = Self::default();
         for output in lines {
@@ -182,7 +182,7 @@ fn record_state(spans: &mut Vec<StateInterval>, at: f64, state: DrillState) {
     match spans.last_mut() {
         Some(last) if last.state == state => last.to = at,
         last => {
-            // Assume that the previous state lasted until this line.
+            // Assume that the member stayed in its previous state until this monitor line arrived.
             if let Some(last) = last {
                 last.to = at;
             }

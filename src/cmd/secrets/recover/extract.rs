@@ -8,7 +8,7 @@ use data_encoding::HEXUPPER;
 const START: &str = "HACSECRET";
 const END: &str = "X";
 
-/// Returns text that no quoting changes and that stands for the secret `name`.
+/// Returns the placeholder for the secret `name`. No kind of quoting changes the placeholder's text.
 pub(super) fn placeholder(name: &str) -> String {
     format!("{START}{}{END}", HEXUPPER.encode(name.as_bytes()))
 }
@@ -22,7 +22,7 @@ pub(super) fn candidates(pattern: &str, name: &str, file: &str) -> Vec<Candidate
     let mut found = Vec::new();
     for (index, line) in pattern_lines.iter().enumerate() {
         let Some((before, after)) = line.split_once(&marker) else { continue };
-        // A value that starts its line may span several lines, so only the whole file delimits it.
+        // A value at the start of a line may span several lines, so match it against the whole file.
         let located = if before.trim().is_empty() {
             pattern
                 .split_once(&marker)
@@ -41,7 +41,7 @@ pub(super) fn candidates(pattern: &str, name: &str, file: &str) -> Vec<Candidate
 
 pub(super) struct Candidate {
     pub(super) value: String,
-    /// The text that the template must produce if the value is right.
+    /// The text that the template must produce if the candidate value is correct.
     context: String,
 }
 
@@ -55,8 +55,8 @@ fn between<'t>(text: &'t str, before: &str, after: &str) -> Option<&'t str> {
     text.strip_prefix(before)?.strip_suffix(after)
 }
 
-/// Returns the file's only line that corresponds to `pattern[index]`. Lines that look alike are
-/// told apart by as many preceding lines as the pattern itself needs.
+/// Returns the only line of the file that matches `pattern[index]`. Similar lines are distinguished by the
+/// lines before them, using as many lines as are needed to make the pattern's line unique.
 fn find_line<'f>(pattern: &[&str], index: usize, file: &[&'f str]) -> Option<&'f str> {
     let mut windows = (0..=index).rev().map(|start| &pattern[start..=index]);
     let window = windows.find(|window| matches(window, pattern).len() == 1)?;
@@ -66,7 +66,7 @@ fn find_line<'f>(pattern: &[&str], index: usize, file: &[&'f str]) -> Option<&'f
     }
 }
 
-/// Returns the last line of each run of `lines` that fits `window`.
+/// Returns the last line of each sequence of consecutive `lines` that matches the patterns in `window`.
 fn matches<'l>(window: &[&str], lines: &[&'l str]) -> Vec<&'l str> {
     let is_match = |run: &&[&str]| window.iter().zip(*run).all(|(pattern, line)| fits(pattern, line));
     lines.windows(window.len()).filter(is_match).filter_map(|run| run.last().copied()).collect()

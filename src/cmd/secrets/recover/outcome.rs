@@ -7,14 +7,14 @@ use crate::secrets::Secrets;
 /// Where a secret's value in the new file comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// The files that hold the value, and those that hold a different one.
+    /// The value was read from `files` on the hosts. The `conflicting` files hold a different value.
     ReadBack {
         files: Vec<String>,
         conflicting: Vec<String>,
     },
-    /// Taken from the existing secrets file.
+    /// The value was taken from the existing secrets file.
     Kept,
-    /// A new value replaces one that hosts store only as a hash, or do not use.
+    /// A new value was generated, because the hosts store the old value only as a hash or do not use it.
     Reissued {
         is_used: bool,
     },

@@ -21,7 +21,7 @@ pub(super) struct Report<'a> {
     pub(super) observed: &'a ObservedState,
     pub(super) recovery: &'a Recovery,
     pub(super) existing: Option<&'a Secrets>,
-    /// Where the replaced file was saved.
+    /// The path of the backup copy of the secrets file that was replaced.
     pub(super) copy: Option<PathBuf>,
 }
 
@@ -51,7 +51,7 @@ impl Outcome {
     }
 }
 
-/// Whether only the cluster itself logs in with this secret.
+/// Returns whether only the cluster's own services log in with the secret `name`.
 fn is_internal(name: &str) -> bool {
     BUILTIN_SECRETS.contains(&name) && name != "postgres.superuser"
 }

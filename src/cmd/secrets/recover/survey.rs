@@ -86,7 +86,7 @@ impl<'w> Survey<'w> {
     }
 
     fn add(&mut self, resource: &'w Resource, template: &'w str) {
-        // `plan` reports a template that fails. Here its secrets are simply not found.
+        // Skip a template that fails to render: its secrets are not recovered, and `plan` reports the error.
         let Ok(pattern) = resource.render(&self.renderer, template, &Facts::default()) else { return };
         let path = match &resource.kind {
             Kind::File(file) if !file.absent => &file.path,
@@ -154,8 +154,8 @@ impl<'w> Survey<'w> {
         self.locations.iter().filter(is_unread).map(Location::label).collect()
     }
 
-    /// Returns the CA certificates that are in every bundle. A CA that only some hosts trust has
-    /// issued no certificate in use, and must not spread to the others.
+    /// Returns the CA certificates that every host trusts. A CA that only some hosts trust has issued no
+    /// certificate that is in use, so it must not be added to the other hosts.
     pub(super) fn common_authorities(&self, observed: &ObservedState) -> Result<Vec<String>, Failure> {
         let mut common: Option<Vec<String>> = None;
         let bundles =

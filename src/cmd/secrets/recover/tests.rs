@@ -1,4 +1,4 @@
-//! Tests recovery against the files that the built-in templates produce for the lab's inventory.
+//! Tests `secrets recover` against the files that the built-in templates produce for the test inventory.
 
 use clap::Parser as _;
 use tempfile::TempDir;
@@ -127,7 +127,7 @@ fn never_reissues_the_backup_passphrase() {
     let partial = cluster.recover(None, true).unwrap();
     assert_eq!(partial.outcomes["backup-cipher"], Outcome::Missing);
     assert_eq!(partial.secrets.get("backup-cipher"), None);
-    // A second run adds the passphrase when the host is back, and changes nothing else.
+    // Once the NAS is reachable again, a second recovery adds the backup passphrase and changes nothing else.
     cluster.facts.insert("nas".to_owned(), nas);
     let complete = cluster.recover(Some(&partial.secrets), false).unwrap().secrets;
     assert_eq!(
