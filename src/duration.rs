@@ -35,7 +35,7 @@ pub fn parse(text: &str) -> Option<Duration> {
 }
 
 impl Unit {
-    /// Returns `length` in this unit, or `None` if that would require rounding.
+    /// Returns `length` as a whole number of this unit, or `None` if the conversion would require rounding.
     pub fn count(self, length: Duration) -> Option<u64> {
         let millis = u64::try_from(length.as_millis()).ok()?;
         millis.is_multiple_of(self.millis).then_some(millis / self.millis)

@@ -5,7 +5,8 @@
 
 use crate::{shell, sql};
 
-/// Escapes a value, or returns the reason why it cannot be written. The reason follows "the value".
+/// A filter that escapes a value, or returns the reason why the value cannot be written. The reason completes
+/// a message that starts with "the value".
 pub type Filter = fn(&str) -> Result<String, &'static str>;
 
 /// The filters by the name that templates use. docs/reference/template-variables.md lists them.

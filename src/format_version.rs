@@ -2,7 +2,7 @@
 //!
 //! Such data is refused and never treated as missing, because the next write would destroy it.
 
-/// The next action for every [`NewerFormat`].
+/// The hint that is shown with every [`NewerFormat`] error.
 pub const UPGRADE_HINT: &str = "upgrade hacluster on this machine; nothing was changed";
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -11,7 +11,7 @@ pub const UPGRADE_HINT: &str = "upgrade hacluster on this machine; nothing was c
     program = env!("CARGO_PKG_VERSION")
 )]
 pub struct NewerFormat {
-    /// The file, or a description of it.
+    /// The name or a description of the file that has the newer format.
     pub subject: String,
     pub found: u32,
     pub supported: u32,

@@ -36,11 +36,13 @@ pub struct Ledger {
     pub secrets: Option<String>,
 }
 
-/// The ledger fields that every command needs. Parsing only these takes a tenth of the time.
+/// The ledger fields that every command needs. Parsing only these fields takes a tenth of the time of parsing
+/// the whole ledger.
 #[derive(Debug, Deserialize)]
 pub struct LedgerHeader {
     pub version: u32,
-    /// Optional, so that the version of any later format can be read.
+    /// The cluster's name. It may be absent, so that the version of any later ledger format can still be
+    /// read.
     #[serde(default)]
     pub cluster: String,
     #[serde(default)]
@@ -161,9 +163,9 @@ impl OwnedResource {
 
 /// Returns whether the resource counts as having existed before hacluster managed it.
 ///
-/// A resource that needs no change or only an update does, except for sysctls and units. A unit
-/// with an update counts only if it merely has to reload its configuration, like an sshd that was
-/// already running.
+/// A resource existed if it needs no change or only an update, with two exceptions. A sysctl that needs an
+/// update never counts. A unit that needs an update counts only if it merely has to reload its configuration,
+/// like an sshd that was already running.
 fn is_preexisting(kind: &Kind, change: &Change) -> bool {
     match (change, kind) {
         (Change::None | Change::Unreadable(_), _) => true,
@@ -271,7 +273,7 @@ mod tests {
         let text = serde_json::to_string(&ledger).unwrap();
         assert!(!text.contains("5a17") && !text.contains("salt"), "{text}");
         assert_eq!(Ledger::parse(Some(&format!("{text}\n5a17\n"))), Some(ledger.clone()));
-        // Up to version 2, the key was a field of the ledger.
+        // Up to ledger version 2, the HMAC key was a field of the ledger itself.
         let old = text.replacen('{', "{\"salt\":\"5a17\",", 1);
         assert_eq!(Ledger::parse(Some(&old)), Some(ledger));
         let lost = Ledger::parse(Some(&text)).unwrap();

@@ -29,7 +29,7 @@ pub enum Severity {
 /// An error or warning in a file. The first label is the primary location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Problem {
-    /// Stable code, such as `HAC-E021`.
+    /// The stable code that identifies the kind of problem, such as `HAC-E021`.
     pub code: &'static str,
     pub severity: Severity,
     /// The description, including the offending value, without a final period.
@@ -99,7 +99,7 @@ impl Problem {
 }
 
 impl fmt::Display for Problem {
-    /// `cluster.toml:31:12: error[HAC-E021]: message`
+    /// Formats the problem as `cluster.toml:31:12: error[HAC-E021]: message`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let severity = match self.severity {
             Severity::Error => "error",
@@ -126,7 +126,8 @@ impl Problems {
         let start = |p: &Problem| p.labels.first().map_or(0, |(span, _)| span.start);
         problems.sort_by(|a, b| (&a.source.name, start(a), a.code).cmp(&(&b.source.name, start(b), b.code)));
         if problems.iter().any(|p| p.severity == Severity::Error) {
-            // Drop the warnings first, so that they do not displace errors.
+            // If there are too many problems to report, drop the warnings first, so that they do not displace
+            // errors.
             if problems.len() > MAX_PROBLEMS {
                 problems.retain(|p| p.severity == Severity::Error);
             }

@@ -42,7 +42,7 @@ pub struct PatroniFeature {
     /// `host.facts.services.patroni.NAME`.
     pub name: &'static str,
     pub since: Version,
-    /// The consequence of running without the feature.
+    /// A description of what happens if Patroni lacks the feature.
     pub consequence: &'static str,
     /// Returns whether the feature makes a difference for the given hosts.
     pub is_relevant: fn(&[Host]) -> bool,

@@ -22,7 +22,8 @@ const PREFIX: &str = "SCRAM-SHA-256$";
 pub enum PasswordError {
     #[error("is empty")]
     Empty,
-    /// Other characters would have to be normalized with `SASLprep` exactly as each client does.
+    /// The password has non-ASCII characters, which hacluster would have to normalize with `SASLprep` exactly
+    /// as each client does.
     #[error("contains characters other than printable ASCII")]
     NotAscii,
 }

@@ -9,8 +9,8 @@ pub struct Source {
     /// The path as the user typed it, or a name such as `built-in playbooks/etcd.toml`.
     pub name: String,
     pub text: String,
-    /// Whether the file is embedded in the binary. This flag is reliable, while a user's file could
-    /// imitate the name.
+    /// Whether the file is embedded in the binary. Test this flag and not `name`, because a user's file could
+    /// imitate a built-in name.
     pub is_built_in: bool,
 }
 

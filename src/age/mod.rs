@@ -37,7 +37,8 @@ pub enum AgeError {
     Locked { key: String },
     #[error("the encrypted file is corrupt or truncated; restore it from git or a backup")]
     Corrupt,
-    /// Any other failure, with age's own message. age never includes the plaintext in a message.
+    /// age failed for a reason that has no variant of its own. Holds age's message, which never includes the
+    /// plaintext.
     #[error("age failed: {0}")]
     Failed(String),
 }

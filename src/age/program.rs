@@ -19,7 +19,7 @@ impl Age {
     /// Searches the absolute directories in `path`, a value of `PATH`, for the executable.
     pub fn find(path: Option<&std::ffi::OsStr>) -> Result<Self, AgeError> {
         let dirs = path.map(std::env::split_paths).into_iter().flatten();
-        let mut programs = dirs.filter(|folder| folder.is_absolute()).map(|folder| folder.join("age"));
+        let mut programs = dirs.filter(|dir| dir.is_absolute()).map(|dir| dir.join("age"));
         programs.find(|program| program.is_file()).map(Self).ok_or(AgeError::NoProgram)
     }
 
@@ -88,7 +88,7 @@ fn decrypt_with(age: &Age, identity: &Identity, file: &Path) -> Result<Secret, A
     };
     let output = age.run(&["--decrypt", "--identity", from, file.as_ref()], input)?;
     if output.status.success() {
-        // hacluster encrypts only UTF-8 text, so anything else is corrupt.
+        // hacluster encrypts only UTF-8 text, so decrypted output that is not UTF-8 means a corrupt file.
         return String::from_utf8(output.stdout).map(Secret::new).map_err(|_| AgeError::Corrupt);
     }
     Err(classify_error(&first_error_line(&output), &identity.display_path()))

@@ -5,7 +5,8 @@
 
 use super::Scope::{self, Argument, InventoryKey, InventoryValue, Variable};
 
-/// Scope, deprecated name and replacement. [`Scope`] documents the form of each line.
+/// The deprecated names, each as its scope, the old name and the replacement. [`Scope`] documents the form of
+/// each entry.
 pub(super) const ALIASES: &[(Scope, &str, &str)] = &[
     (Argument, "drift-check --tell", "--notify"),
     (Argument, "drift-check timer --tell", "--notify"),

@@ -124,7 +124,7 @@ impl Aliases {
     }
 }
 
-/// Returns the message that every deprecated name gets.
+/// Returns the warning that `old` is deprecated in favor of `new`.
 pub fn deprecation_message(old: &str, new: &str) -> String {
     format!("`{old}` is deprecated; use `{new}`")
 }

@@ -9,13 +9,14 @@ use crate::span::Source;
 
 const CODE: &str = "HAC-W125";
 
-/// Keys whose values name playbooks.
+/// The playbook keys whose values are names of playbooks.
 const PLAYBOOK_REFERENCES: [&str; 4] =
     ["playbook.name", "playbook.needs", "playbook.after", "patch.playbook"];
-/// Keys whose values name steps of the same playbook.
+/// The playbook keys whose values are names of steps in the same playbook.
 const STEP_REFERENCES: [&str; 3] = ["step.after", "step.needs", "step.notify"];
 
-/// Returns a pattern and, for a key of a step, the same key in the `[[replace]]` of a patch.
+/// Returns `pattern` and, if it matches a key of a step, also the pattern for that key in a patch's
+/// `[[replace]]` table.
 fn with_replace_table(pattern: &str) -> impl Iterator<Item = String> + use<> {
     let in_replace = pattern.strip_prefix("step.").map(|rest| format!("replace.{rest}"));
     std::iter::once(pattern.to_owned()).chain(in_replace)
@@ -23,7 +24,7 @@ fn with_replace_table(pattern: &str) -> impl Iterator<Item = String> + use<> {
 
 /// Translates the deprecated keys, kinds, values and references in a parsed playbook.
 pub fn upgrade_playbook(document: &mut DeTable<'_>, source: &Arc<Source>, aliases: &Aliases) -> Upgrade {
-    // The catalog reports a malformed `[aliases]` table.
+    // Errors are ignored here, because the inventory catalog reports a malformed `[aliases]` table.
     let declared = declared_aliases(document).unwrap_or_default();
     Rewriter::run(document, source, |rewriter| {
         for alias in aliases.in_scope(Scope::Kind) {

@@ -40,7 +40,7 @@ fn apply(parent: &mut Item, last: &Segment, action: &Action) -> Option<()> {
     Some(())
 }
 
-/// Rebuilds the table, because a key cannot be renamed in its position.
+/// Renames a key by rebuilding its table, because `toml_edit` cannot rename a key and keep its position.
 fn rename(table: &mut dyn TableLike, old: &str, new: &str) {
     let entries = table.iter().filter_map(|(name, _)| table.get_key_value(name));
     let entries: Vec<(Key, Item)> = entries.map(|(key, item)| (key.clone(), item.clone())).collect();

@@ -40,7 +40,8 @@ pub struct Rewrite {
 /// The result of translating a document.
 #[derive(Debug, Clone, Default)]
 pub struct Upgrade {
-    /// In order: each path refers to the document as the previous rewrites left it.
+    /// The rewrites in the order in which they were made. Each path refers to the document as the previous
+    /// rewrites left it.
     pub rewrites: Vec<Rewrite>,
     pub deprecations: Vec<Problem>,
     pub errors: Vec<Problem>,

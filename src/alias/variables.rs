@@ -11,7 +11,7 @@ use super::{Aliases, Scope};
 pub struct VariableUse {
     pub span: Range<usize>,
     pub old: String,
-    /// `None` if the variable has no direct replacement.
+    /// The current name of the variable, or `None` if it has no direct replacement.
     pub new: Option<String>,
 }
 

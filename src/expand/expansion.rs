@@ -25,16 +25,17 @@ pub(super) struct Expansion<'a> {
     context: Value,
     pub(super) renderer: &'a Renderer,
     pub(super) resources: Vec<Resource>,
-    /// Whether another playbook creates the members of the current playbook's group.
+    /// Whether another playbook creates the members of the current playbook's group, as Patroni's playbook
+    /// does for keepalived's.
     pub(super) guest: bool,
     /// The index in `resources` of each id.
     index_by_id: HashMap<ArcStr, usize>,
-    /// The current playbook's kinds, by step name and rendered table. A step without template expressions
-    /// is stored under `Json::Null`.
+    /// A cache of the current playbook's resource kinds, by step name and rendered table. A step without
+    /// template expressions is stored under `Json::Null`.
     pub(super) kind_cache: HashMap<(ArcStr, Json), Kind>,
 }
 
-/// One step on one node, for one item.
+/// One evaluation of a playbook step: for one node and, if the step has `each`, for one item.
 pub(super) struct StepInstance<'a> {
     pub(super) playbook: &'a Playbook,
     pub(super) step: &'a Step,

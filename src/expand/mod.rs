@@ -33,7 +33,8 @@ use crate::span::{Source, SourceLocation};
 #[derive(Debug, Clone)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Resource {
-    /// For example `node1/file:/etc/hosts`, or `cluster/wait:...` for a step that runs once per cluster.
+    /// The resource id, such as `node1/file:/etc/hosts`, or `cluster/wait:...` for a step that runs once per
+    /// cluster.
     pub id: ArcStr,
     /// The node that the resource is on, or all candidate nodes if the step runs once per cluster.
     pub hosts: Shared<Vec<String>>,
@@ -44,13 +45,14 @@ pub struct Resource {
     pub item: Option<String>,
     pub phase: Phase,
     pub rolling: bool,
-    /// The change can lock hacluster out, so a new connection must confirm it. Also set on the units that
-    /// such a resource notifies.
+    /// Whether the change can lock hacluster out, so that a new SSH connection must confirm it. The flag is
+    /// also set on the units that such a resource notifies.
     pub confirm: bool,
-    /// Apply to one node at a time, and stop after the first failure.
+    /// Whether the resource is applied to one node at a time, stopping after the first failure.
     pub serial: bool,
     pub group: Option<GroupId>,
-    /// The resource follows its group's rolling order, but another playbook creates the members.
+    /// Whether the resource follows its group's rolling order although another playbook creates the group's
+    /// members.
     pub guest: bool,
     pub limit: Option<ArcStr>,
     /// The units to restart or reload when this resource changes.
@@ -84,7 +86,8 @@ impl Resource {
         }
     }
 
-    /// Returns true if this resource creates a member of its group, so that the group's gate follows it.
+    /// Returns true if this resource creates a member of its group. The group's health gate waits for such
+    /// resources.
     pub fn makes_member(&self) -> bool {
         !self.guest && self.kind.manage().creates_member()
     }
@@ -137,7 +140,7 @@ impl Resource {
         let known = context! { ..Value::from(Serde(&programs)), ..Value::from(Serde(&facts.identity)) };
         let host = context! { facts => known, ..host };
         let context = context! { host => host, ..Value::clone(&self.context) };
-        // A user's component may be named `step`.
+        // If the user has a component named `step`, its table takes precedence over the `step` variable.
         if context.get_attr("step").is_ok_and(|table| !table.is_undefined()) {
             return context;
         }

@@ -100,9 +100,9 @@ impl<'a> GraphBuilder<'a> {
 
     /// Adds a health gate for each group that has members.
     ///
-    /// The gate waits until every member has been attempted. Rolling steps that are not members
-    /// wait for the gate. So do run-once steps of the group's playbook, unless a member depends on
-    /// them.
+    /// The gate waits until every member has been attempted. Rolling steps that do not create members wait
+    /// for the gate. Run-once steps of the group's playbook also wait for the gate, unless a member depends
+    /// on them.
     fn add_gate_edges(&mut self) {
         for (index, resource) in self.desired_resources() {
             let Some(group) = resource.group.filter(|group| self.groups.contains(group)) else { continue };
@@ -183,7 +183,8 @@ impl<'a> GraphBuilder<'a> {
             if other.once.is_some() {
                 edges.push((self.nodes[index], Edge { why: "playbook dependency", is_soft: false }));
             } else if needed.barrier {
-                // The edge is soft so that an unreachable host does not block the others.
+                // The edge is soft (it does not require success), so that an unreachable host does not block
+                // the other hosts.
                 for host in other.hosts.iter().filter(|host| hosts.insert(*host)) {
                     let done =
                         self.get_or_add_node(GraphNode::PlaybookDone(host.into(), needed.name.clone()));

@@ -14,7 +14,8 @@ pub struct ComponentSummary {
     pub title: String,
     pub hosts: Vec<String>,
     pub steps: usize,
-    /// The direct dependencies. A dependency that another one already implies is omitted.
+    /// The playbooks that this playbook depends on directly. A dependency is omitted if another dependency
+    /// already implies it.
     pub needs: Vec<String>,
 }
 

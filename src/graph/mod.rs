@@ -43,8 +43,8 @@ pub enum GraphNode {
     PlaybookDone(ArcStr, ArcStr),
     /// The point at which a group is healthy.
     Gate(GroupId),
-    /// The point at which a host's orphaned resources up to this rank have been removed. At rank 0,
-    /// all desired resources of the host have been applied.
+    /// The point at which a host's orphaned resources up to this removal rank have been removed. Lower ranks
+    /// are removed first. At rank 0, all desired resources of the host have been applied.
     RemovalBarrier(ArcStr, u8),
 }
 
@@ -120,8 +120,9 @@ impl Graph {
         self.dag.edges_directed(node, Direction::Incoming).map(|e| (e.source(), **e.weight()))
     }
 
-    /// Returns whether `node` only orders its neighbours. Removals run after a host's desired
-    /// resources, but selecting or excluding one does not affect the other.
+    /// Returns whether `node` only orders its neighbours and creates no dependency between them. For example,
+    /// removals run after a host's desired resources, but either can be selected or excluded without the
+    /// other.
     pub fn is_order_only(&self, node: NodeIndex) -> bool {
         matches!(self.dag[node], GraphNode::RemovalBarrier(..))
     }

@@ -16,7 +16,7 @@ const BEGIN: u8 = 0;
 const SERVICES: u8 = RemovalStage::Services as u8;
 const LAST: u8 = RemovalStage::Masks as u8;
 
-/// Returns the removal stage of `kind`. Lower ranks are removed first.
+/// Returns the position of `kind` in the order of removals. Lower ranks are removed first.
 fn removal_rank(kind: &Kind) -> u8 {
     match kind.manage().removal_policy() {
         RemovalPolicy::InStage(turn) | RemovalPolicy::WithData { stage: turn, .. } => turn as u8,
@@ -82,8 +82,8 @@ impl<'a> GraphBuilder<'a> {
         self.add_reversed_edges(orphans);
     }
 
-    /// Makes each host's removals depend on its desired resources, so that a failed step keeps the
-    /// resource that it may have been meant to replace.
+    /// Makes each host's removals depend on its desired resources. If a step fails, the old resource that the
+    /// step may have been meant to replace is then kept.
     fn add_start_barriers(&mut self) {
         let desired: Vec<(usize, String)> =
             self.desired_resources().filter_map(|(index, r)| Some((index, r.host()?.to_owned()))).collect();
@@ -114,7 +114,7 @@ impl<'a> GraphBuilder<'a> {
             self.add_edge(self.nodes[index], node, "member leaves the quorum first", false);
         }
         if resource.rolling {
-            // The other hosts must first be reconfigured to stop contacting this member.
+            // Before a member is removed, the other hosts must be reconfigured to stop contacting it.
             let hosts: Vec<String> =
                 self.desired_resources().filter_map(|(_, other)| other.host().map(str::to_owned)).collect();
             for other in hosts {

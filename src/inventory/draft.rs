@@ -37,13 +37,13 @@ pub struct InventoryDraft {
     pub postgres: u32,
     /// The public key to which the secrets are encrypted. Without one, they are not encrypted.
     pub recipient: Option<String>,
-    /// A second public key, whose private key is stored away from this machine.
+    /// A second public key for the secrets, for recovery. Its private key is not stored on this machine.
     pub recovery_recipient: Option<String>,
-    /// The existing installation on the nodes, if there is one.
+    /// The settings of the installation that already runs on the nodes, if there is one.
     pub found: Option<ExistingSettings>,
 }
 
-/// The role changes that make a node a witness.
+/// The role changes that make a node a witness, which has an etcd vote but stores no data.
 const WITNESS_ROLES: [&str; 3] = ["-postgres", "-patroni", "-keepalived"];
 
 fn quoted(text: &str) -> String {

@@ -129,7 +129,7 @@ database = \"192.168.15.200\"
             parse("c", text.as_bytes()).unwrap().without_node("node4").unwrap(),
             read(FILE).source().text
         );
-        // The node is the last table, and the file has no final newline.
+        // In this inventory, the node is the last table and the file has no final newline.
         let plain = "[network]\nsubnet = \"10.0.0.0/24\"\n[cluster]\nname = \"a\"\nha = false\n[[node]]\nname = \"n1\"\naddress = \"10.0.0.1\"";
         let one = parse("c", plain.as_bytes()).unwrap();
         let two = one.with_node(&node_block("n2", "10.0.0.2".parse().unwrap(), &[])).unwrap();

@@ -96,8 +96,8 @@ impl<'a, 't> Fields<'a, 't> {
         self.table.iter().map(|(key, _)| key.get_ref().as_ref()).filter(move |key| !known(key))
     }
 
-    /// Returns a sentence about the type of the suggested key if that key rejects `value`, or an empty
-    /// string.
+    /// If the key suggested for a misspelling would reject `value`, returns a sentence that names the type it
+    /// expects. Otherwise returns an empty string.
     fn type_note(&self, intended: Option<&str>, value: &Spanned<DeValue<'_>>) -> String {
         let raw = self.reader.source.text.get(value.span()).unwrap_or_default();
         let intended = self.keys.iter().find(|key| Some(key.name) == intended);
@@ -138,7 +138,8 @@ impl<'a, 't> Fields<'a, 't> {
             if self.keys.iter().any(|known| known.name == key.get_ref()) {
                 continue;
             }
-            // Skip validation, which would report follow-on errors about the intended table.
+            // A table name is misspelled, so skip validation. It would report follow-on errors about the
+            // table that the user meant.
             self.reader.misnamed |= !self.path.is_empty() && self.reader.schema.is_table(key.get_ref());
             let hint = self.hint(key.get_ref(), value);
             let word = key.get_ref().escape_debug();

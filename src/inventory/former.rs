@@ -11,7 +11,7 @@ impl Inventory {
     /// Returns a copy of the inventory with the values at the given paths (`vip.database`, `node[0].address`)
     /// replaced. A value of `None` removes the key. Returns `None` if a path cannot be resolved.
     pub fn with<'v>(&self, values: impl IntoIterator<Item = (&'v str, Option<&'v Json>)>) -> Option<Self> {
-        // The paths use current names, which the file may not.
+        // The paths use current key names, so first translate any deprecated names in the file.
         let mut table: Table = replay(&self.source.text, self.rewrites())?.parse().ok()?;
         for (path, value) in values {
             let value = value.filter(|value| !value.is_null());

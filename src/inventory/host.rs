@@ -42,7 +42,7 @@ pub struct Host {
     pub failover_priority: u8,
     /// True if Patroni must not choose the node as a synchronous standby.
     pub nosync: bool,
-    /// Position in the inventory, from 0; the NAS comes last.
+    /// The node's position in the inventory, counted from 0. The NAS comes last.
     pub index: usize,
     pub ssh_user: String,
     pub ssh_port: u16,
@@ -170,7 +170,8 @@ fn interface(tables: &Tables, address: Ipv4Addr, own: Option<&str>) -> Option<St
     own.or_else(|| tables.lan_of(address)?.interface).map(str::to_owned)
 }
 
-/// The name suffixes of etcd members that share a node, which limits them to 26.
+/// The letters that distinguish the names of etcd members on one node. A node can therefore have at most 26
+/// members.
 const MEMBER_SUFFIXES: std::ops::RangeInclusive<char> = 'a'..='z';
 
 /// Returns the etcd members of a node. With `lettered`, even a single member gets a suffix, so that it keeps

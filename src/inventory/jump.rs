@@ -129,7 +129,7 @@ mod tests {
 
     #[test]
     fn parses_all_forms() {
-        // (input, user, host, port)
+        // Each case is the input, followed by the expected user, host and port.
         let cases = [
             ("bastion", None, "bastion", 22),
             ("ops@bastion.example:2222", Some("ops"), "bastion.example", 2222),

@@ -25,16 +25,16 @@ use crate::span::Source;
 const FORMERLY_IGNORED_TABLES: [&str; 8] =
     ["timescaledb", "redis", "backup", "k3s", "metallb", "ingress", "cloudflare", "dns"];
 
-/// The first release accepted any text for this key and ignored it.
+/// The time zone key, for which the first release accepted any text and then ignored it.
 const TIMEZONE: &str = "cluster.timezone";
 
-/// Codes of values that the first release did not check in the settings that it ignored.
+/// The error codes of checks that the first release did not run on the settings that it ignored.
 const NEWER_CHECKS: [&str; 12] = [
     "HAC-E012", "HAC-E017", "HAC-E018", "HAC-E019", "HAC-E030", "HAC-E034", "HAC-E035", "HAC-E043",
     "HAC-E046", "HAC-E049", "HAC-E098", "HAC-E099",
 ];
 
-/// Keys that never had an effect, each with advice.
+/// The inventory keys that never had an effect, each with advice for the user.
 const IGNORED_KEYS: [(&str, &str); 6] = [
     ("network.search", "set search domains in DHCP or /etc/resolv.conf"),
     ("truenas.api_key", "hacluster uses SSH"),
@@ -130,7 +130,8 @@ impl Legacy {
     fn translate_platform(&mut self, rewriter: &mut Rewriter<'_, '_>) -> bool {
         const KEY: &str = "truenas.platform";
         let enabled = rewriter.get(&key_path("truenas.enabled")).and_then(|on| on.get_ref().as_bool());
-        // With `runs_on`, `address` is the Debian machine that runs on TrueNAS.
+        // If `truenas.runs_on` is set, `truenas.address` belongs to a Debian machine on TrueNAS and not to
+        // TrueNAS itself.
         let may_be_truenas = enabled != Some(false) && !has_key(rewriter, "truenas.runs_on");
         match rewriter.string(&key_path(KEY)) {
             Some("scale") if may_be_truenas => {
@@ -155,7 +156,8 @@ impl Legacy {
         true
     }
 
-    /// `mode = "cluster"` installed and preloaded the extension on every PostgreSQL member.
+    /// Translates the former `timescaledb.mode` key. Its value `"cluster"` installed and preloaded the
+    /// extension on every PostgreSQL member.
     fn translate_timescaledb_mode(&mut self, rewriter: &mut Rewriter<'_, '_>) {
         const KEY: &str = "timescaledb.mode";
         let enabled = rewriter.get(&key_path("timescaledb.enabled")).and_then(|on| on.get_ref().as_bool());

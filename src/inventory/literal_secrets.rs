@@ -1,4 +1,4 @@
-//! Applies `redact::toml_text` to an inventory, and gives the hint for a secret that is written in it.
+//! Redacts secrets that are written directly in an inventory, and provides the hint for that mistake.
 
 use super::catalog::Catalog;
 use super::schema::Schema;

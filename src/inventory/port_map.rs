@@ -10,28 +10,29 @@ use crate::registry::tables::BuiltIn;
 pub enum AllowedClients {
     /// Nodes with this role.
     Role(&'static str),
-    /// `firewall.ssh_from`
+    /// The networks in `firewall.ssh_from`, from which operators connect.
     Operators,
-    /// `postgres.allow`, and the addresses that `[[postgres.hba]]` admits.
+    /// The database clients: `postgres.allow`, and the addresses that `[[postgres.hba]]` admits.
     Clients,
-    /// `network.subnet` and the subnet of each site.
+    /// The LANs: `network.subnet` and the subnet of each site.
     Lan,
-    /// `k3s.pod_cidr`
+    /// The Kubernetes pods, whose network is `k3s.pod_cidr`.
     Pods,
 }
 
-/// The source of a row's port number.
+/// The source of the port number in a [`PortRule`].
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Number {
-    /// Not configurable.
+    /// A port number that the inventory cannot change.
     Fixed(u16),
     /// The SSH port, which can differ between nodes.
     Ssh,
-    /// An inventory key. The function returns `None` if the port is disabled.
+    /// The port is set by this inventory key. The function returns `None` if the port is disabled.
     Key(&'static str, fn(&BuiltIn) -> Option<u16>),
-    /// An inventory key for the node's first etcd member. Each further member adds 10.
+    /// This inventory key sets the port of the node's first etcd member. The port of each further member is
+    /// 10 higher.
     Member(&'static str, fn(&BuiltIn) -> u16),
-    /// A key in a component's table.
+    /// The port is set by this key in the table that a playbook declares.
     Setting(&'static str),
 }
 
@@ -42,7 +43,7 @@ pub struct PortRule {
     pub service: &'static str,
     /// The role of the nodes that listen on the port.
     pub on: &'static str,
-    /// `tcp`, `udp` or `vrrp`. VRRP has no ports, so its number is the IP protocol number.
+    /// The protocol: `tcp`, `udp` or `vrrp`. VRRP has no ports, so its number is the IP protocol number.
     pub protocol: &'static str,
     pub(super) number: Number,
     /// The allowed clients. Empty if the service listens on 127.0.0.1 or needs no remote access.

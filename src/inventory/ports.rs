@@ -13,10 +13,10 @@ use super::value::address::Cidr;
 /// A port on which a service of a node listens.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Port {
-    /// The name of the row in the port map.
+    /// The name of the port's rule in the port map (`port_map.rs`).
     pub name: &'static str,
     pub number: u16,
-    /// `tcp`, `udp` or `vrrp`. VRRP has no ports, so `number` is the IP protocol number.
+    /// The protocol: `tcp`, `udp` or `vrrp`. VRRP has no ports, so `number` is the IP protocol number.
     pub protocol: &'static str,
     /// The display name of the service.
     pub service: String,
@@ -26,7 +26,7 @@ pub struct Port {
     /// The role of the nodes that listen on the port.
     #[serde(skip)]
     pub on: &'static str,
-    /// True if the port can be changed through `path`.
+    /// Whether the inventory can change the port by setting the key at `path`.
     #[serde(skip)]
     pub settable: bool,
 }
@@ -62,7 +62,8 @@ fn ports_of_row(tables: &Tables, host: &Host, row: &PortRule) -> Vec<Port> {
     }
 }
 
-/// Returns the networks that may connect to each port, by row name. The list is empty for local ports.
+/// Returns the networks that may connect to each port, by the name of the port's rule. The list is empty for
+/// a port that is only used locally.
 pub(super) fn reach(tables: &Tables, hosts: &[Host]) -> BTreeMap<&'static str, Vec<String>> {
     let of = |row: &PortRule| -> Vec<String> {
         let mut all: Vec<String> = row.from.iter().flat_map(|who| networks(tables, hosts, *who)).collect();

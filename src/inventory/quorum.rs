@@ -74,21 +74,22 @@ impl Votes {
         shown.chain(more).collect::<Vec<_>>().join(",")
     }
 
-    /// Describes the largest tolerated losses, such as `any 2 nodes` and `nas`.
+    /// Describes the largest sets of nodes that can fail without losing quorum, such as `any 2 nodes` and
+    /// `nas`.
     pub fn tolerated(&self) -> Vec<String> {
         let survived = self.losses(true);
         let largest = survived.iter().filter(|loss| !survived.iter().any(|other| loss.is_subset_of(*other)));
         largest.filter(|loss| loss.nodes > 0 || loss.nas).map(|loss| self.describe_loss(*loss)).collect()
     }
 
-    /// Returns true if `others` tolerates a loss that `self` does not.
+    /// Returns true if some node failure breaks quorum with these votes but not with the votes in `others`.
     pub fn tolerates_less_than(&self, others: &Self) -> bool {
         let own = self.losses(true);
         let possible = |loss: &&Loss| !loss.nas || self.nas().is_some();
         others.losses(true).iter().filter(possible).any(|loss| !own.contains(loss))
     }
 
-    /// Describes the smallest losses that break quorum.
+    /// Describes the smallest sets of nodes whose failure breaks quorum.
     pub fn fatal(&self) -> Vec<String> {
         let fatal = self.losses(false);
         let smallest = fatal.iter().filter(|loss| !fatal.iter().any(|other| other.is_subset_of(**loss)));
@@ -103,15 +104,15 @@ impl Votes {
         self.hosts.iter().find(|host| host.is_nas)
     }
 
-    /// Returns every possible loss. Only the NAS can have several votes, so the other nodes are
-    /// interchangeable.
+    /// Returns every possible combination of failed nodes. Only the NAS can have several votes, so the other
+    /// nodes are interchangeable.
     fn all_losses(&self) -> impl Iterator<Item = Loss> {
         let nas: &[bool] = if self.nas().is_some() { &[false, true] } else { &[false] };
         let nodes = self.nodes().count();
         nas.iter().flat_map(move |nas| (0..=nodes).map(|nodes| Loss { nodes, nas: *nas }))
     }
 
-    /// Returns the losses that remove some votes, but not all.
+    /// Returns the combinations of failed nodes that remove some votes, but not all.
     pub fn partial_losses(&self) -> Vec<Loss> {
         self.all_losses().filter(|loss| (1..self.total()).contains(&self.left(*loss))).collect()
     }
@@ -192,7 +193,8 @@ mod tests {
     #[test]
     fn quorum_and_tolerance_by_nas_votes() {
         let rows: [(u32, u32, u32, [bool; 5]); 4] = [
-            // NAS votes, quorum, margin, survived: n1 | n1 n2 | n1 n2 n3 | nas | nas n1
+            // Each row has the NAS's votes, the quorum, the number of spare votes, and whether quorum
+            // survives the loss of: n1; n1 and n2; n1 to n3; the NAS; the NAS and n1.
             (0, 2, 1, [true, false, false, true, true]),
             (1, 3, 1, [true, false, false, true, false]),
             (2, 3, 2, [true, true, false, true, false]),

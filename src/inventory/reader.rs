@@ -64,7 +64,8 @@ impl Reader {
         self.spans.insert(path.to_owned(), span);
     }
 
-    /// Records the spans of the single table `path` under `path[0]` as well.
+    /// Records the spans of the table `path` under `path[0]` as well, so that a single table can be treated
+    /// as the first item of a list.
     pub(super) fn first_of_a_list(&mut self, path: &str) {
         let inside = |(key, span): (&String, &Range<usize>)| {
             let rest = key.strip_prefix(path).filter(|rest| rest.is_empty() || rest.starts_with('.'))?;

@@ -14,7 +14,7 @@ pub(super) struct NodeAttributes<'a> {
     pub(super) name: &'a Name,
     pub(super) tags: &'a [Name],
     pub(super) address: Ipv4Addr,
-    /// Position in the file, from 0.
+    /// The node's position in the inventory file, counted from 0.
     pub(super) index: usize,
     pub(super) is_nas: bool,
 }

@@ -18,7 +18,8 @@ pub(super) fn roles(tables: &Tables, node: &NodeAttributes<'_>, changes: &[RoleC
         explicit(role).unwrap_or_else(|| is_default(tables, node) || is_dependency(role))
     });
     let mut roles: Vec<&'static str> = built_in.map(|(role, _)| *role).collect();
-    // An agent is not a K3s server, so it runs keepalived only if it also hosts the database.
+    // A K3s agent never holds the Kubernetes API VIP, so it runs keepalived only if it also hosts the
+    // database.
     let (agent, data) = (roles.contains(&"k3s_agent"), roles.contains(&"patroni"));
     let is_server_role = |role: &str| role == "k3s" || (role == "keepalived" && !data);
     roles.retain(|role| !agent || !is_server_role(role));

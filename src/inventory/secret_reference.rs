@@ -13,7 +13,7 @@ pub struct SecretReference {
     pub name: String,
     /// The key that holds the reference, such as `postgres.user[0].password`.
     pub path: String,
-    /// True if the file sets the reference explicitly, to a name other than the default.
+    /// True if the inventory sets the reference explicitly, to a secret name other than the default.
     pub written: bool,
 }
 

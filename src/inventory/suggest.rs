@@ -31,7 +31,8 @@ const SYNONYMS: &[(&str, &str)] = &[
     ("priority", "failover_priority"),
 ];
 
-/// Removed keys and tables, as the parent table, the key and advice.
+/// The keys and tables that hacluster no longer accepts. Each entry is the parent table, the key and advice
+/// for the user.
 const REMOVED_KEYS: &[(&str, &str, &str)] = &[
     ("backup", "schedule", "set `full` and `differential` instead, for example full = \"Sun 02:00 UTC\""),
     ("timescaledb", "mode", "remove the line: [timescaledb] is always a separate server"),

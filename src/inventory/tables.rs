@@ -88,7 +88,8 @@ impl Tables {
         self.enabled_components().any(|component| component.needs.contains(&name))
     }
 
-    /// Returns the port number of `row`. For etcd, this is the port of a node's first member.
+    /// Returns the port number that the rule `row` has in this inventory. For etcd, this is the port of a
+    /// node's first member.
     pub fn number(&self, row: &PortRule) -> Option<u16> {
         match row.number {
             Number::Fixed(number) => Some(number),

@@ -10,7 +10,8 @@ use super::value::Value;
 use super::value::invalid::InvalidValue;
 use crate::duration::{self, Unit};
 
-/// The text by which the description of a type in this module can be recognised.
+/// A phrase that occurs in the description of every type in this module. Other code searches for the phrase
+/// to recognise these types.
 pub(super) const OR_A_DURATION: &str = ", or a duration such as";
 
 macro_rules! time_counts {

@@ -24,7 +24,7 @@ impl Config {
         };
         let mut config = Self::default();
         config.collect("", &tree);
-        // A top-level scalar or list has no names.
+        // A file that consists of a single scalar or a list has no named settings to compare.
         Some(config).filter(|_| matches!(tree.value, Value::Table(_)))
     }
 

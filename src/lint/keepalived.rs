@@ -4,8 +4,8 @@
 use super::Finding;
 use super::blocks::{Block, parse};
 
-/// A block keyword, a check and a hint. The check receives the block and the root of the file, and returns
-/// a message if the block is invalid.
+/// A lint rule: the keyword of the blocks that it applies to, a check and a hint. The check receives the
+/// block and the root of the file, and returns a message if the block is invalid.
 type Rule = (&'static str, fn(&Block, &Block) -> Option<String>, &'static str);
 
 const RULES: [Rule; 13] = [

@@ -53,7 +53,7 @@ const CHOICES: [(&str, &[&str]); 4] = [
     ("etcd3.protocol", &["http", "https"]),
     ("bootstrap.dcs.synchronous_mode", &["true", "false", "quorum"]),
 ];
-/// Pairs in which the first setting requires the second.
+/// Pairs of Patroni settings in which the first setting requires the second.
 const PAIRS: [(&str, &str); 4] = [
     ("restapi.certfile", "restapi.keyfile"),
     ("ctl.certfile", "ctl.keyfile"),

@@ -72,7 +72,8 @@ fn matches(pattern: &str, user: &str) -> bool {
     wildcard::matches(name, user)
 }
 
-/// Checks the cumulative keywords, for which at least one value must admit hacluster.
+/// Checks the sshd keywords whose values accumulate over several lines. At least one value of each must let
+/// hacluster connect.
 fn check_cumulative(global: &[&Setting], target: &SshTarget) -> Vec<Finding> {
     let with_key = |key: &'static str| global.iter().filter(move |s| s.key == key);
     let mut findings = Vec::new();

@@ -17,12 +17,13 @@ use crate::alias::{Aliases, Scope};
 use crate::problem::Problem;
 use crate::span::Source;
 
-/// One line per release and file: the release, the path and the hashes.
+/// The fingerprints of the built-in files of all releases. Each line has a release, a file's path and its
+/// hashes.
 const RELEASED: &str = include_str!("released.txt");
 const MARKER: &str = "based_on";
 /// Playbook keys that have no effect on a host, under their original names.
 const IGNORED_KEYS: [&str; 8] = [MARKER, "title", "doc", "says", "help", "why", "cause", "by_hand"];
-/// The number of changed parts that a warning names.
+/// The maximum number of changed steps or tables that the warning about an outdated copy names.
 const MAX_NAMED: usize = 4;
 
 type Fingerprint = BTreeSet<String>;

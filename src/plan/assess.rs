@@ -35,9 +35,9 @@ pub enum ForeignStatus {
     /// Nothing is overwritten, or the object is managed by hacluster or was installed by a package.
     #[default]
     NotForeign,
-    /// The object is foreign, but the step or the user allows hacluster to take it over.
+    /// hacluster does not manage the object, but the step or the user allows hacluster to take it over.
     Adopted,
-    /// The object is foreign and must not be overwritten.
+    /// hacluster does not manage the object and must not overwrite it.
     Conflict,
 }
 
@@ -55,7 +55,7 @@ pub struct Assessment {
     pub have: Option<Fields>,
     /// Whether the content could not be resolved because the secrets are unavailable.
     pub lacks_secrets: bool,
-    /// Whether the change would overwrite a foreign object.
+    /// Whether the change would overwrite an object that hacluster does not manage.
     pub foreign: ForeignStatus,
     /// The reason why the resource is kept although it is orphaned.
     pub retention_reason: Option<ArcStr>,

@@ -29,7 +29,8 @@ pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeC
     if matches!(assessment.kind, Kind::Gone(_)) {
         return ChangeCause::Pending;
     }
-    // This kind detects objects that no configuration can declare.
+    // Some resource kinds only detect objects that no configuration can declare, so their changes are always
+    // drift.
     if assessment.kind.manage().is_always_drift() {
         return ChangeCause::Drift;
     }
@@ -49,8 +50,8 @@ pub fn change_cause(assessment: &Assessment, ledger: Option<&Ledger>) -> ChangeC
     }
 }
 
-/// Returns whether `other` differs from the last applied fields, or has a sealed field that they
-/// lack. A pending restart or reload is not a difference.
+/// Returns whether `other` differs from the last applied fields, or has a sensitive field (such as a content
+/// hash) that was never recorded. A pending restart or reload is not a difference.
 fn differs_from_applied(last: &Fields, other: &Fields) -> bool {
     let is_pending_action = |name: &String| {
         name == Unit::CONFIGURATION && other.get(name).is_some_and(|value| value.starts_with("owes a "))

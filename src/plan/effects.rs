@@ -61,7 +61,7 @@ fn describe_group_steps(
     let name = group.name();
     let count = assessed.len();
     let steps = if count == 1 { "step" } else { "steps" };
-    // Restarting a member that is already down does not lose another vote.
+    // Restarting a member that is already down does not cost the group another vote.
     let lost_votes = isize::from(assessed.iter().any(|a| group.is_member_healthy(&a.host, None, view)));
     if !group.is_formed(view) {
         let how = match group.formation() {

@@ -9,7 +9,7 @@ use super::{Assessment, Plan, Planner, Selection, describe_effects};
 use crate::facts::View;
 use crate::graph::GraphNode;
 
-/// The reason for excluding each excluded change, by resource index.
+/// Maps the resource index of each excluded change to the reason for its exclusion.
 pub type ExcludedChanges = BTreeMap<usize, String>;
 
 impl Planner<'_> {
@@ -36,8 +36,8 @@ impl Planner<'_> {
         excluded
     }
 
-    /// Returns the nodes that the selection forbids and all nodes that require them, each with the
-    /// reason.
+    /// Returns the graph nodes that the selection forbids and all graph nodes that require them, each with
+    /// the reason.
     fn blocked_nodes(
         &self,
         selection: &Selection,
@@ -83,8 +83,8 @@ impl Planner<'_> {
         }
     }
 
-    /// Returns the selected nodes and their transitive dependencies. A gate depends on its members
-    /// only until the group is formed; after that, those edges only define an order.
+    /// Returns the selected graph nodes and their transitive dependencies. A group's health gate depends on
+    /// the members only until the group is formed. After that, those edges only define an order.
     fn needed_nodes(
         &self,
         selection: &Selection,

@@ -142,7 +142,8 @@ mod tests {
         assert_eq!(describe(&[(patroni, "nas", true, file)]), "", "its member stays");
     }
 
-    /// The hosts of these members are no longer in the inventory.
+    /// Members whose hosts are no longer in the inventory are removed by the remaining members, and still
+    /// count as removals.
     #[test]
     fn counts_members_removed_by_the_remaining_members() {
         let fields =

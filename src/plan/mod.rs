@@ -74,8 +74,8 @@ impl Plan {
         self.assessments.iter().filter(|a| a.foreign == ForeignStatus::Conflict)
     }
 
-    /// Returns, by host, the probes that determine whether the foreign files in this plan were
-    /// installed by a package, in which case they may be overwritten.
+    /// Returns, by host, the probes that determine whether a package installed the unmanaged files that this
+    /// plan would overwrite. Files from a package may be overwritten.
     pub fn package_ownership_needs(&self) -> BTreeMap<String, Needs> {
         let mut needs: BTreeMap<String, Needs> = BTreeMap::new();
         for assessment in self.assessments.iter().filter(|a| a.foreign != ForeignStatus::NotForeign) {
@@ -117,8 +117,8 @@ impl Plan {
         old.keys().chain(new.keys()).filter(is_reachable).find(|id| old.get(*id) != new.get(*id)).cloned()
     }
 
-    /// Returns the number of resources to add, to change and to remove, followed by the number
-    /// whose change is known only later.
+    /// Returns four counts: the resources to add, to change and to remove, and the resources whose change is
+    /// known only during the apply.
     pub fn counts(&self) -> [usize; 4] {
         let mut counts = [0; 4];
         for assessment in self.changes() {

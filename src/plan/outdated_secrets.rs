@@ -5,8 +5,8 @@ use super::ObservedState;
 use crate::ledger::LedgerHeader;
 use crate::secrets::{Secrets, generation_number};
 
-/// The error for a host that has a generation of the secrets from which the local secrets do not
-/// descend.
+/// The error for local secrets that are older than, or have diverged from, the secrets that a host last
+/// received.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.text())]
 pub struct OutdatedSecrets {

@@ -27,7 +27,7 @@ pub type ConfigParts = BTreeMap<String, String>;
 pub struct PlanPermissions {
     /// Whether orphaned resources that hold data may be removed.
     pub destroy: bool,
-    /// The foreign paths that may be taken over, or `all` for every path.
+    /// The paths of unmanaged files that hacluster may take over, or `all` for every path.
     pub adopt: Vec<String>,
 }
 
@@ -175,7 +175,8 @@ impl SavedPlan {
         let is_stale = |change: &&SavedChange| match now.get(&*change.id) {
             None => !plan.deferred.contains_key(&change.id),
             Some(a) if a.change.is_none() => false,
-            // The change was still unknown when the plan was reviewed.
+            // The change could not be determined when the plan was reviewed, so there is nothing to compare
+            // it with.
             Some(_) if change.action == "later" => false,
             Some(a) => change.digest != key.digest(&a.id, &digest_input(a)),
         };

@@ -116,11 +116,11 @@ fn changing_the_owner_of_a_foreign_data_directory_is_a_conflict() {
 #[test]
 fn unmodified_package_file_is_not_foreign() {
     let status = |is_from_package: bool| {
-        let shipped = [("/a".to_owned(), Fact::Present(is_from_package))].into();
+        let defaults = [("/a".to_owned(), Fact::Present(is_from_package))].into();
         foreign::foreign_status(
             &assessment(file(), update("content")),
             || None,
-            &Facts { package_defaults: shipped, ..Facts::default() },
+            &Facts { package_defaults: defaults, ..Facts::default() },
         )
     };
     assert_eq!((status(true), status(false)), (ForeignStatus::NotForeign, ForeignStatus::Conflict));

@@ -97,8 +97,8 @@ impl PlanWalk<'_> {
         pending_predecessors: &[NodeIndex],
     ) {
         let graph = self.planner.graph;
-        // Changes in another playbook run earlier but do not produce this resource's facts.
-        // Likewise, an earlier phase does not remove the path that a command has already created.
+        // An earlier playbook only runs first and does not affect this resource's facts. An earlier phase
+        // does not affect a command whose `creates` path already exists.
         let has_created = assessment.change.is_none()
             && matches!(&assessment.kind, Kind::Command(command) if command.creates.is_some());
         let makes_facts = |from: &&NodeIndex| match graph.dag[**from] {
@@ -170,8 +170,8 @@ impl PlanWalk<'_> {
         // A restart also covers a reload, so it takes precedence.
         let Some((action, from)) = notifiers.min_by_key(|(action, _)| *action as u8) else { return };
         let Some(action_name) = action.action_name() else { return };
-        // Which of several configuration files takes effect is known only after the managed file is
-        // written, so the refusal is premature.
+        // A refusal is premature if the unit's configuration is about to change. Which of several
+        // configuration files takes effect is known only after the managed file is written.
         if matches!(assessment.change, Change::Refused(_)) {
             assessment.change = Change::None;
         }

@@ -65,7 +65,7 @@ fn too_many_steps(step: &Step) -> Problem {
 pub(super) fn check_roles(playbooks: &[Playbook]) -> Vec<Problem> {
     let declared = playbooks.iter().filter(|playbook| playbook.on == playbook.name);
     let declared = declared.map(|playbook| playbook.on.as_str());
-    // Avoid loading the catalog if possible, because that takes a millisecond.
+    // Check the roles that are already known first, because loading the built-in catalog takes a millisecond.
     let is_known = |role: &str| Catalog::is_fixed_role(role) || declared.clone().any(|name| name == role);
     if playbooks.iter().all(|playbook| is_known(&playbook.on)) {
         return Vec::new();

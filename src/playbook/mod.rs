@@ -76,7 +76,8 @@ pub fn read(files: &SourceFiles) -> Result<Vec<Playbook>, Problems> {
             Err(Problems(mut more)) => problems.append(&mut more),
         }
     }
-    // A patch of a playbook that could not be read would only add a misleading error.
+    // Apply patches only if all playbooks were read. Patching an unreadable playbook would add a misleading
+    // error.
     if problems.is_empty() {
         let failed = patches.into_iter().filter_map(|source| patch::apply(source, &mut playbooks).err());
         problems.extend(failed.flat_map(|Problems(more)| more));

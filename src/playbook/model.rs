@@ -55,8 +55,8 @@ impl Playbook {
         &self.body.steps
     }
 
-    /// Returns the first names that this playbook and one of its steps ever had. A path that is
-    /// derived from these names does not change in a rename.
+    /// Returns the names that this playbook and `step` had before any rename. A path that is derived from the
+    /// original names therefore never changes.
     pub fn original_names<'a>(&'a self, step: &'a str) -> (&'a str, &'a str) {
         let playbooks = Aliases::built_in().former_names(Scope::Playbook, "", &self.name);
         let steps = self.body.aliases.former_names(Scope::Step, &format!("{}/", self.name), step);
@@ -83,9 +83,11 @@ pub struct Diagnosis {
 pub struct Step {
     pub name: ArcStr,
     pub phase: Phase,
-    /// The steps that run first. A run-once step of a group proceeds even if they failed on some members.
+    /// The steps that run before this step. A run-once step of a group proceeds even if they failed on some
+    /// members.
     pub after: Vec<(String, Range<usize>)>,
-    /// The steps that must succeed first. A run-once step requires their success on every node.
+    /// The steps that must succeed before this step runs. A run-once step requires their success on every
+    /// node.
     pub needs: Vec<(String, Range<usize>)>,
     pub notify: Vec<(String, Range<usize>)>,
     pub when: Option<(String, Range<usize>)>,
@@ -118,11 +120,11 @@ pub enum Phase {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Once {
-    /// On the group's leader.
+    /// The step runs on the group's leader.
     Leader,
-    /// On any reachable node.
+    /// The step runs on any reachable node.
     Any,
-    /// On the first reachable node of the role, which is also the node that `Any` selects.
+    /// The step runs on the first reachable node of the role, which is also the node that `Any` selects.
     First,
 }
 

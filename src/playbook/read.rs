@@ -34,7 +34,7 @@ struct Document {
     step: Vec<Spanned<RawStep>>,
     #[serde(default)]
     diagnosis: Vec<Spanned<Diagnosis>>,
-    // The inventory's catalog reads the following tables.
+    // The following tables are ignored here, because `inventory::declaration` reads them.
     #[serde(default, rename = "settings")]
     _settings: IgnoredAny,
     #[serde(default, rename = "port")]
@@ -67,7 +67,8 @@ struct Header {
     group: Option<GroupId>,
     each: Option<Text>,
     manual_steps: Option<Text>,
-    /// The digest of the built-in playbook that a copy follows. `origin` reads it.
+    /// The digest of the built-in playbook from which this file was copied. Only the `origin` module reads
+    /// it.
     #[serde(default, rename = "based_on")]
     _based_on: Option<String>,
 }
@@ -141,7 +142,8 @@ fn parse_document(source: &Arc<Source>) -> Result<(Spanned<Header>, Body), Probl
     if let Some(problem) = language(source, EXPECTED_FILE) {
         return Err(problem.into());
     }
-    // `cause` and `refuse` are deprecated names, which are translated only after the syntax check.
+    // The list includes the deprecated table names `cause` and `refuse`, because names are translated only
+    // after the syntax check.
     let mut document = document(source, &["step", "diagnosis", "port", "validation", "cause", "refuse"])?;
     let aliases = step_aliases::translate(document.get_mut(), source)?;
     let document = Document::deserialize(document.into_deserializer())

@@ -10,13 +10,13 @@ use crate::span::Source;
 
 /// Translates `document` in place, and returns the aliases that it declares.
 pub(super) fn translate(document: &mut DeTable<'_>, source: &Arc<Source>) -> Result<Aliases, Problems> {
-    // A test ensures that built-in playbooks use only current names.
+    // Built-in playbooks need no translation, because a test ensures that they use only current names.
     let mut problems = if source.is_built_in {
         Vec::new()
     } else {
         upgrade_playbook(document, source, Aliases::built_in()).errors
     };
-    // The catalog reports a malformed `[aliases]` table.
+    // Errors are ignored here, because the inventory catalog reports a malformed `[aliases]` table.
     let declared = declared_aliases(document).unwrap_or_default();
     let steps = document.get("step").and_then(|steps| steps.get_ref().as_array()).into_iter().flatten();
     let names: Vec<&str> = steps.filter_map(|step| step.get_ref().get("name")?.get_ref().as_str()).collect();

@@ -18,7 +18,7 @@ use std::sync::LazyLock;
 static ALL: LazyLock<Vec<PostgresSetting>> =
     LazyLock::new(|| include_str!("settings.tsv").lines().filter_map(PostgresSetting::parse).collect());
 
-/// Returns the rows of a setting, one for each distinct definition across major versions.
+/// Returns the rows of `settings.tsv` for a setting, one for each distinct definition across major versions.
 pub fn rows(name: &str) -> impl Iterator<Item = &'static PostgresSetting> {
     ALL.iter().filter(move |setting| setting.name.eq_ignore_ascii_case(name))
 }

@@ -11,7 +11,7 @@ pub(super) struct Quantity<'t> {
 /// case-sensitive.
 const MEMORY_UNITS: &[(&str, f64)] =
     &[("B", 1.0), ("kB", KB), ("MB", KB * KB), ("GB", KB * KB * KB), ("TB", KB * KB * KB * KB)];
-/// The time units with their sizes in milliseconds, from the same source.
+/// The time units with their sizes in milliseconds, from PostgreSQL's `guc.c`.
 const TIME_UNITS: &[(&str, f64)] =
     &[("us", 0.001), ("ms", 1.0), ("s", 1000.0), ("min", 60_000.0), ("h", 3_600_000.0), ("d", 86_400_000.0)];
 const KB: f64 = 1024.0;

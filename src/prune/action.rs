@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::{DesiredState, OrphanEntry};
 use crate::resource::{Kind, OrphanAction, RemovalPolicy};
 
-/// Returns the hint that names the command that also removes data.
+/// Returns a hint with the command that removes the kept data as well.
 fn destroy_hint(desired: &DesiredState<'_>) -> &'static str {
     if desired.is_destroying_cluster {
         "`destroy --data` removes it"
@@ -46,7 +46,7 @@ pub(super) fn orphan_actions(
     entries.iter().zip(initial).map(add_cascade).collect()
 }
 
-/// The objects that must be kept as long as data is kept.
+/// The objects that must not be removed while the data that depends on them is kept.
 #[derive(Default)]
 struct DataRetention<'a> {
     /// The playbooks of groups that are removed entirely, and the playbooks that they need.

@@ -18,11 +18,11 @@ pub(super) fn member_hosts(desired: &DesiredState<'_>, group: GroupId) -> Vec<St
     members.flat_map(|r| &r.hosts).filter(|host| seen.insert(*host)).cloned().collect()
 }
 
-/// Returns the shared entries of `group` that are no longer declared.
+/// Returns the ledger entries that the members of `group` share and that are no longer declared.
 ///
-/// A shared entry is written to the ledger of every member host, whichever was the leader. A
-/// majority of the ledgers must contain the entry, so that a host that was unreachable during the
-/// removal does not bring the entry back.
+/// A shared entry is written to the ledger of every member host, regardless of which host was the leader. A
+/// majority of the ledgers must contain the entry, so that a host that was unreachable during the removal
+/// does not bring the entry back.
 pub(super) fn shared_orphan_entries<'a>(
     desired: &DesiredState<'_>,
     group: GroupId,

@@ -4,7 +4,7 @@ use data_encoding::{BASE64, BASE64URL, HEXLOWER, HEXUPPER};
 
 use crate::escape::FILTERS;
 
-/// The minimum length of a derived form. Shorter strings would match unrelated text.
+/// The minimum length of an escaped or encoded form of a secret. Shorter strings would match unrelated text.
 const MIN_FORM_CHARS: usize = 6;
 
 /// Returns the distinct, non-empty forms of `value`, longest first.
@@ -25,8 +25,9 @@ pub(super) fn forms(value: &str) -> Vec<String> {
         HEXLOWER.encode(value.as_bytes()),
         HEXUPPER.encode(value.as_bytes()),
     ];
-    // The characters that common URL encoders leave unescaped: none, the `url` filter, RFC 3986, path
-    // encoding, JavaScript, and everything that is valid in a URL.
+    // Each string lists the characters that one common URL encoder leaves unescaped. In order: a strict
+    // encoder, the `url` filter, RFC 3986, path encoding, JavaScript, and an encoder that keeps everything
+    // that is valid in a URL.
     for safe in ["", "-._", "-._~", "-._~/", "-._~!'()*", "-._~!$&'()*+,;=:@/?"] {
         let upper = percent_encode(value, safe);
         forms.extend([lowercase_escapes(&upper), upper]);

@@ -60,7 +60,8 @@ fn find_space_separated(line: &str) -> Option<(usize, usize)> {
     let start = line.len() - line.trim_start_matches(['#', ';', '/', ' ', '\t', '-', '+']).len();
     let (name, value) = line[start..].trim_end().split_once([' ', '\t'])?;
     let value = value.trim_start();
-    // Quotes and a colon would hide a harmless suffix, as in `"password_encryption":`.
+    // Test the name without its quotes and colon too. Otherwise the harmless suffix of a name such as
+    // `"password_encryption":` would not be recognized.
     let is_secret_pair = is_secret_name(name)
         && is_secret_name(name.trim_end_matches([':', '"', '\'']))
         && !value.contains([' ', '\t'])

@@ -8,7 +8,8 @@ use std::ops::Range;
 use super::toml_literal::{string_literals, value_span};
 use super::{Redactor, is_secret_name};
 
-/// Returns true if the schema has a table with the first name, and a key in it with the second.
+/// A predicate that takes a table name and a key name, and returns true if the schema has that key in that
+/// table.
 pub(crate) type KnownKey = fn(&str, &str) -> bool;
 
 /// A literal secret, with its key and the span that was redacted.
@@ -190,12 +191,13 @@ fn find_inside_strings(text: &str, line: Range<usize>, found: &mut Vec<LiteralSe
     }
 }
 
-/// The number of secrets at each end of the list that are searched for an enclosing span.
+/// How many secrets at each end of the list of found secrets are checked for one that already encloses a new
+/// match.
 const SEARCH_WINDOW: usize = 64;
 
 fn push(found: &mut Vec<LiteralSecret>, key: &str, span: Range<usize>) {
-    // An enclosing secret is either on the same line, and so at the end of the list, or a multi-line
-    // private key, and so at its start.
+    // A secret that encloses `span` is near one end of `found`: at the end if it is on the same line, and at
+    // the start if it is a multi-line private key.
     let near = found.iter().rev().take(SEARCH_WINDOW).chain(found.iter().take(SEARCH_WINDOW));
     let known = near.into_iter().any(|other| other.span.start <= span.start && span.end <= other.span.end);
     if !span.is_empty() && !known {

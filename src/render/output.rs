@@ -9,8 +9,9 @@ use minijinja::{Error, ErrorKind, Template};
 const MAX_BYTES: usize = 16 << 20;
 
 thread_local! {
-    /// The bytes that `{{ }}` has printed during the current rendering. Macros and `{% set %}`
-    /// blocks print into buffers of their own, which the writer below never sees.
+    /// The number of bytes that `{{ }}` has printed during the current rendering. It is counted separately
+    /// because macros and `{% set %}` blocks print into their own buffers, which bypass the size-limited
+    /// writer.
     static PRINTED: Cell<usize> = const { Cell::new(0) };
 }
 

@@ -15,8 +15,8 @@ use crate::pki::CertificateAuthority;
 pub enum CaRotationStage {
     /// Hosts also trust the new CA, while the old CA still issues certificates.
     Trust,
-    /// Takes the place of `Trust` if the former CA's key is lost. Valid certificates stay, and
-    /// the new CA issues any that cannot wait for the next stage.
+    /// Replaces the `Trust` stage if the old CA's key is lost. Valid certificates stay in use, and the new CA
+    /// issues only the certificates that cannot wait for the next stage.
     Recover,
     /// The new CA issues all certificates, and hosts still trust the old CA.
     Issue,
@@ -164,7 +164,8 @@ mod tests {
         }
         let (first, last) = (&steps[0], &steps[4]);
         assert!(!trusts(first, last) && !trusts(last, first));
-        // Reordering the bundle would restart services for no reason.
+        // The order of CAs in the trust bundle must not change, because that would restart services for no
+        // reason.
         assert_eq!(steps[1].trust_bundle(), steps[2].trust_bundle());
     }
 

@@ -15,7 +15,7 @@ const FILE_HEADER: &str = "# The cluster's secrets. Keep this file safe and out 
 /// The newest format of the file that this program reads, and the one it writes.
 pub(super) const VERSION: u32 = 1;
 
-/// The only field that every future format must keep.
+/// The version field of the secrets file, which is the only field that every future format must keep.
 #[derive(Deserialize)]
 struct Header {
     version: u32,

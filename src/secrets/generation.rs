@@ -9,7 +9,8 @@ use super::{BUILTIN_SECRETS, Secrets, file_format, generate_values};
 use crate::scram::hmac_hex;
 use crate::secret::Secret;
 
-/// The number of previous values kept per secret, and so how often it may change between applies.
+/// The number of previous values that are kept per secret. This limits how often a secret may change between
+/// two applies.
 const MAX_PREVIOUS_VALUES: usize = 5;
 /// The length of the digest in a generation's name. It distinguishes different changes to the same
 /// parent.
@@ -22,8 +23,8 @@ impl Secrets {
         self.generations.last().map(String::as_str)
     }
 
-    /// Whether these secrets are that generation or descend from it. The history of recovered
-    /// secrets starts above 1, and they descend from every generation before its start.
+    /// Returns whether these secrets are `generation` or descend from it. Recovered secrets have a history
+    /// that starts above 1, and count as descending from every generation before that start.
     pub fn descends_from(&self, generation: &str) -> bool {
         let first = generation_number(self.generations.first().map(String::as_str));
         (1..first).contains(&generation_number(Some(generation)))

@@ -116,7 +116,7 @@ impl SecretsError {
     }
 }
 
-/// The last resort for every error about a missing, unreadable or outdated secrets file.
+/// The hint that is offered last for every error about a missing, unreadable or outdated secrets file.
 pub const RECOVER_HINT: &str =
     "if the file or its key is lost, `hacluster secrets recover` rebuilds the secrets from the hosts";
 
@@ -140,7 +140,7 @@ pub struct Secrets {
     ca_rotation: Option<CaRotation>,
     /// The names of all generations up to the current one, oldest first.
     generations: Vec<String>,
-    /// Set from `secrets recover` until an `apply` has completed on every host.
+    /// True from the time `secrets recover` rebuilds the file until an `apply` has completed on every host.
     recovered: bool,
 }
 

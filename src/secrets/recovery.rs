@@ -29,10 +29,10 @@ impl Salvage {
         split_bundle(&authority.cert_pem) == self.trusted
     }
 
-    /// Builds secrets that supersede every generation the hosts have received.
+    /// Builds secrets that supersede every generation that the hosts have received.
     ///
-    /// A value from the hosts wins over one in the `outdated` file. Names in `reissue` get new
-    /// values. Without the key of the trusted CA, a replacement of the CA begins.
+    /// A value from the hosts takes precedence over a value in the `outdated` file. The secrets named in
+    /// `reissue` get new values. If the key of the trusted CA is lost, a CA rotation begins.
     pub fn rebuild(
         &self,
         cluster: &str,

@@ -28,9 +28,9 @@ pub struct DecryptionPaths {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SecretsFileForm {
-    /// `secrets.toml`
+    /// The secrets are stored unencrypted, in `secrets.toml`.
     Plain,
-    /// `secrets.age`
+    /// The secrets are encrypted with age, in `secrets.age`.
     Encrypted,
 }
 
@@ -57,8 +57,8 @@ impl SecretsStore {
         Self { plain: file("toml"), encrypted: file("age"), recipients, keys }
     }
 
-    /// Returns the form of the existing file, or `None` if there is no file. Fails if both forms
-    /// exist.
+    /// Returns whether the existing secrets file is plain or encrypted, or `None` if there is no file. Fails
+    /// if both files exist.
     pub fn form(&self) -> Result<Option<SecretsFileForm>, SecretsError> {
         let is_present = |path: &Path| fs::exists(path).map_err(|error| io_error(path, error));
         match (is_present(&self.plain)?, is_present(&self.encrypted)?) {
@@ -144,7 +144,7 @@ impl SecretsStore {
         }
     }
 
-    /// Overwrites the file, keeping its current form.
+    /// Overwrites the secrets file. A plain file stays plain, and an encrypted file stays encrypted.
     pub fn replace(&self, secrets: &Secrets) -> Result<(), SecretsError> {
         let form = self.form()?.unwrap_or_else(|| self.preferred_form());
         self.write(form, secrets)

@@ -71,7 +71,7 @@ fn covers(first: &FirewallAllow, rule: &FirewallAllow) -> bool {
     from && hosts && (first.port, first.protocol) == (rule.port, rule.protocol)
 }
 
-/// Rejects `hosts = []`, which selects no node. Omitting the key selects every node.
+/// Rejects a firewall rule with `hosts = []`, which selects no node. Omitting `hosts` selects every node.
 pub(crate) fn empty_host_lists(inventory: &Inventory) -> Vec<Problem> {
     let path = |index: usize| format!("firewall.allow[{index}].hosts");
     let empty = inventory.firewall.allow.iter().enumerate().filter(|(_, rule)| rule.hosts.is_empty());

@@ -54,7 +54,8 @@ const MAX_CANDIDATES: usize = 4096;
 /// Suggests unused addresses. No address is suggested for two different keys.
 pub(crate) struct FreeAddresses<'i> {
     inventory: &'i Inventory,
-    /// Addresses of machines, VIPs and gateways, and the first, second and last address of each subnet.
+    /// The addresses that are never suggested: those of machines, VIPs and gateways, and the first, second
+    /// and last address of each subnet.
     taken: BTreeSet<Ipv4Addr>,
     /// Source lines that may contain an address. An address counts as used even if its line has an
     /// error.
@@ -78,8 +79,8 @@ impl<'i> FreeAddresses<'i> {
         Self { inventory, taken, written, offered: RefCell::default() }
     }
 
-    /// Returns a hint with the first free address from `near` on, wrapping around within the subnet.
-    /// After `MOST` suggestions the hint is generic, because further problems are not shown.
+    /// Returns a hint with the first free address from `near` on, wrapping around within the subnet. After
+    /// `MAX_PROBLEMS` suggestions the hint is generic, because further problems are not shown.
     pub(crate) fn hint(&self, key: &str, near: Ipv4Addr) -> String {
         let mut offered = self.offered.borrow_mut();
         if offered.len() >= MAX_PROBLEMS {

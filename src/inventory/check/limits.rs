@@ -3,7 +3,7 @@
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-/// Rejects a limit of 0.
+/// Rejects a concurrency limit of 0 in `[limits]`.
 pub(crate) fn zero_limits(inventory: &Inventory) -> Vec<Problem> {
     let zero = inventory.limits.iter().filter(|(_, limit)| **limit == 0);
     let problem = |(name, _): (&String, &u32)| {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-/// Reserved names, each with the reason.
+/// The names that a node cannot have, each with the reason.
 const RESERVED: &[(&str, &str)] = &[
     ("localhost", "it refers to the local machine"),
     ("all", "it selects every node on the command line"),

@@ -31,14 +31,14 @@ pub(crate) fn conflicts(inventory: &Inventory) -> Vec<Problem> {
 }
 
 fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> Option<Problem> {
-    // Blame the key that the inventory sets, or the later key if it sets both.
+    // Report the port conflict at the key that the inventory sets, or at the later key if it sets both.
     let rank =
         |port: &Port| (port.settable, inventory.is_written(&port.path), inventory.span(&port.path).start);
     let (blamed, kept) = if rank(&one) > rank(&other) { (one, other) } else { (other, one) };
     if blamed.number < FIRST_UNPRIVILEGED_PORT
         && inventory.catalog.ports().any(|row| row.name == blamed.name && is_unprivileged(row))
     {
-        // `below_1024` already rejects this port.
+        // The `below_1024` rule already rejects this privileged port, so the conflict is not reported too.
         return None;
     }
     let Port { number, service, path, .. } = &blamed;
@@ -54,7 +54,7 @@ fn problem(inventory: &Inventory, one: Port, other: Port, hosts: &[String]) -> O
     })
 }
 
-/// Lists the first three nodes and counts the rest.
+/// Formats node names for a message: the first three by name, and the rest as a count.
 fn format_nodes(hosts: &[String]) -> String {
     let shown = hosts.iter().take(3).map(String::as_str).collect::<Vec<_>>().join(", ");
     match hosts.len().saturating_sub(3) {

@@ -9,7 +9,8 @@ use crate::problem::Problem;
 pub(crate) fn unknown_nodes(inventory: &Inventory) -> Vec<Problem> {
     let hosts = inventory.hosts();
     if hosts.iter().any(|host| host.name.is_empty()) {
-        // A node name is missing or invalid, which the reader has already reported.
+        // A node's name is missing or invalid and has been reported already. References to that node would
+        // only cause follow-on errors.
         return Vec::new();
     }
     let mut named: Vec<(String, &str)> = Vec::new();
@@ -65,7 +66,8 @@ pub(crate) fn unknown_roles(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// A role, another role that it requires on the same node, and the reason.
+/// The dependencies between roles. Each entry is a role, a role that it requires on the same node, and the
+/// reason.
 const ROLE_DEPENDENCIES: &[(&str, &str, &str)] = &[
     ("etcd", "pki", "pki provides its certificates"),
     ("postgres", "pki", "pki provides its certificates"),
@@ -89,7 +91,8 @@ pub(crate) fn missing_roles(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
-/// A component, another component that it requires, and the reason.
+/// The dependencies between components. Each entry is a component, a component that it requires, and the
+/// reason.
 const COMPONENT_DEPENDENCIES: &[(&str, &str, &str)] = &[
     ("postgres", "etcd", "Patroni stores its leader lock in etcd"),
     ("etcd", "postgres", "only Patroni uses this etcd cluster"),

@@ -3,7 +3,8 @@
 use crate::inventory::Inventory;
 use crate::problem::Problem;
 
-/// Key, warning code, the condition under which the key has no effect, message and hint.
+/// A rule for a key that can be without effect: the key, the warning code, the condition under which the key
+/// has no effect, the message and the hint.
 type UnusedKey = (&'static str, &'static str, fn(&Inventory) -> bool, &'static str, &'static str);
 
 const UNUSED_KEYS: &[UnusedKey] = &[

@@ -20,7 +20,7 @@ pub(in crate::inventory) fn read_aliases(
     if !source.text.contains("aliases") {
         return Ok(Aliases::default());
     }
-    // The playbook reader reports syntax errors.
+    // Syntax errors are ignored here, because the `playbook` module reports them.
     let (document, _) = DeTable::parse_recoverable(if source.is_built_in {
         before_steps(&source.text)
     } else {

@@ -41,11 +41,11 @@ pub(super) use self::validation::Validation;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Placement {
     All,
-    /// All nodes except the NAS.
+    /// The component runs on all nodes except the NAS.
     Nodes,
-    /// The given number of nodes, in inventory order and without the NAS.
+    /// The component runs on this many nodes, chosen in inventory order and without the NAS.
     First(usize),
-    /// The nodes with this role or tag.
+    /// The component runs on the nodes that have this role or tag.
     With(&'static str),
 }
 
@@ -157,7 +157,8 @@ impl Declaration {
         when.holds(&Tables::new(&context), &context[self.name]).unwrap_or(true)
     }
 
-    /// Returns whether any entry of the table's `hosts` matches, or `None` if `hosts` is empty.
+    /// Returns whether `is_match` accepts any entry of the table's `hosts` list, or `None` if the list is
+    /// empty.
     pub(crate) fn names(config: &Json, is_match: impl Fn(&str) -> bool) -> Option<bool> {
         let named = config[HOSTS].as_array().filter(|hosts| !hosts.is_empty())?;
         Some(named.iter().filter_map(Json::as_str).any(is_match))

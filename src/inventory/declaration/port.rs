@@ -7,7 +7,7 @@ use super::read::{DeclarationParser, leak};
 use super::setting::Setting;
 use crate::inventory::port_map::{AllowedClients, Number, PortRule};
 
-/// The sources that `from` accepts in addition to `@role`.
+/// The names of client groups that a port's `from` key accepts in addition to `@role`.
 const SOURCES: [(&str, AllowedClients); 4] = [
     ("lan", AllowedClients::Lan),
     ("operators", AllowedClients::Operators),

@@ -41,7 +41,7 @@ pub(super) struct Body {
 #[serde(deny_unknown_fields)]
 pub(super) struct RawSetting {
     pub(super) r#type: Option<Spanned<TypeName>>,
-    /// The allowed values, as an alternative to `type`. The first is the default.
+    /// The values that the setting allows, as an alternative to `type`. The first value is the default.
     pub(super) choices: Option<Spanned<Vec<String>>>,
     /// The type of the keys, if the setting is a table.
     pub(super) keys: Option<Text>,

@@ -153,7 +153,8 @@ impl DeclarationParser<'_> {
         let mut written: Vec<_> = body.settings.into_iter().collect();
         written.sort_by_key(|(_, setting)| setting.span().start);
         settings.extend(written.into_iter().filter_map(|(name, setting)| self.setting(&name, setting)));
-        // After an error, skip the ports and rules: a reference to an invalid setting would be reported too.
+        // After an error in the settings, skip the ports and validation rules. Their references to an invalid
+        // setting would cause follow-on errors.
         let (ports, validations) =
             if self.problems.is_empty() { (body.port, body.validation) } else { (Vec::new(), Vec::new()) };
         let ports = ports.into_iter().filter_map(|port| self.port(port, &settings)).collect::<Vec<_>>();

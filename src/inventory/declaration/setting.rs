@@ -44,7 +44,7 @@ impl Setting {
     pub(super) fn read(&self, value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Json> {
         let read = (self.form.read)(value, path, reader)?;
         if let (Some(check), DeValue::Table(table)) = (self.key_check, value.get_ref()) {
-            // Keys that are missing from `read` have an error already.
+            // Skip the keys that are missing from `read`, because their values have already been rejected.
             for key in table.keys().filter(|key| read.get(key.get_ref().as_ref()).is_some()) {
                 if let Err(mut invalid) = check(key.get_ref()) {
                     invalid.message.insert_str(0, "has a key that ");
@@ -84,7 +84,8 @@ impl Setting {
         self.kind == GIVEN_SECRET
     }
 
-    /// Returns whether declaring the setting has no effect of its own, unlike a secret or `hosts`.
+    /// Returns whether the setting is an ordinary value. Secrets, `enabled` and `hosts` are not, because
+    /// hacluster itself acts on them.
     pub(in crate::inventory) fn is_plain_value(&self) -> bool {
         !["", SECRET, GIVEN_SECRET].contains(&self.kind)
     }

@@ -11,7 +11,7 @@ use crate::alias::Aliases;
 use crate::inventory::key::Key;
 use crate::inventory::value::text::Word;
 
-/// The name of a type, its parser, and the default of a setting that declares none.
+/// A setting type: its name, its parser, and the default for a setting that declares no default.
 type SettingType = (&'static str, Form, Json);
 
 impl DeclarationParser<'_> {

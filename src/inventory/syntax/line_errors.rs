@@ -57,7 +57,8 @@ fn markdown_fence(parse_error: &ParseError<'_>) -> Option<Problem> {
     is_code_fence(parse_error.text).then(|| code_fence(parse_error.source, parse_error.whole()))
 }
 
-/// `1,5` has a decimal comma, `1,000,000` has thousands separators, and `1,200` could be either.
+/// Detects a comma in a number: `1,5` has a decimal comma, `1,000,000` has thousands separators, and `1,200`
+/// could be either.
 fn comma_in_number(parse_error: &ParseError<'_>) -> Option<Problem> {
     let Line { key, value, value_span } = &parse_error.line;
     let groups: Vec<&str> = value.trim_start_matches(['-', '+']).split(',').collect();
@@ -92,7 +93,7 @@ fn typographic_quote(parse_error: &ParseError<'_>) -> Option<Problem> {
 fn look_alike(parse_error: &ParseError<'_>) -> Option<Problem> {
     let (offset, found) = bare_chars(parse_error.text).find(|(_, c)| !c.is_ascii())?;
     let value = parse_error.text.find('=').is_some_and(|equals| equals < offset);
-    // In an unquoted value, the missing quotes are the real mistake.
+    // If the character is in an unquoted value, the missing quotes are the mistake to report.
     if value && plain(found).is_none() && script(found) != "invisible" {
         return None;
     }

@@ -76,7 +76,7 @@ pub(super) fn diagnose(
         let header = looks_like_header(&source.text[line.clone()]);
         let is_duplicate = message.starts_with("duplicate key");
         if header && report.structure && is_duplicate {
-            // This duplicate is a consequence of an earlier malformed header.
+            // This duplicate-key error is only a consequence of an earlier malformed header.
             continue;
         }
         let problem = if is_duplicate {
@@ -105,7 +105,7 @@ fn multi_line_errors(source: &Arc<Source>, lists: &[&'static str]) -> SyntaxRepo
         let whole = |header: &Range<usize>| {
             header.start..next_header(&source.text, line_of(&source.text, header.start).end)
         };
-        // Beyond the problem limit, skip the rest of the file.
+        // Skip the rest of the file once the maximum number of reported problems is reached.
         let rest = headers.get(MAX_PROBLEMS).map(|header| header.start..source.text.len() + 1);
         report.unreliable.extend(headers.iter().take(MAX_PROBLEMS).map(whole).chain(rest));
         report.structure = true;
@@ -194,7 +194,8 @@ fn duplicate_error(source: &Arc<Source>, document: &DeTable<'_>, span: Range<usi
     let mut candidates = Vec::new();
     find_key_spans(document, key.trim_matches(['"', '\'']), &mut candidates);
     if table {
-        // A later header replaces the span of the first one: look for it in the text.
+        // For a duplicate table, the parser keeps only the span of the later header, so search the text for
+        // the first header.
         candidates = find_headers(&source.text[..span.start], line);
     }
     let first = candidates

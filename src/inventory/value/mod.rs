@@ -191,8 +191,8 @@ impl<T: Value> Value for Vec<T> {
     fn read(value: Node<'_, '_>, path: &str, reader: &mut Reader) -> Option<Self> {
         let DeValue::Array(items) = value.get_ref() else {
             reader.no_list(value, path, T::EXPECTS, accepts::<Self>);
-            // For `[table]` instead of `[[table]]`, read it as the only item so that its keys are
-            // checked.
+            // If the user wrote `[table]` instead of `[[table]]`, read the table as the list's only item, so
+            // that its keys are still checked.
             let table = T::EXPECTS == "a table" && matches!(value.get_ref(), DeValue::Table(_));
             let item = Some(format!("{path}[0]")).filter(|_| table && !reader.is_full())?;
             reader.record_span(&item, value.span());

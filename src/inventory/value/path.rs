@@ -42,7 +42,7 @@ const SYSTEM_DIRS: [&str; 21] = [
     "/var",
 ];
 
-/// Directories in /var that the system uses. Any other name there, such as /var/pgdata, is free.
+/// The directories in /var that the system uses. A service may use any other name there, such as /var/pgdata.
 const SYSTEM_VAR_DIRS: [&str; 10] =
     ["backups", "cache", "crash", "lock", "log", "mail", "run", "spool", "tmp", "www"];
 

@@ -28,10 +28,11 @@ pub(crate) fn user(text: &str) -> Result<(), InvalidValue> {
     Ok(())
 }
 
-/// Checks a name. PostgreSQL accepts any character, but these need no quoting in `pg_hba.conf`.
+/// Checks the name of a PostgreSQL object. PostgreSQL accepts any character, but hacluster allows only
+/// characters that need no quoting in `pg_hba.conf`.
 pub(crate) fn postgres_name(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_.$".contains(c), "letters, digits and - _ . $")?;
-    // NAMEDATALEN is 64, including the final NUL. Longer names are truncated.
+    // PostgreSQL truncates names to 63 bytes (NAMEDATALEN is 64, including the final NUL).
     at_most(text, 63, "a name in PostgreSQL")
 }
 
@@ -56,6 +57,6 @@ pub(crate) fn interface(text: &str) -> Result<(), InvalidValue> {
         return Err(InvalidValue::new("HAC-E030", message).help(format!("write \"{name}\"")));
     }
     only(text, |c| c.is_ascii_alphanumeric() || "-_.:".contains(c), "letters, digits, -, _, . and :")?;
-    // IFNAMSIZ is 16 with the final NUL.
+    // Linux limits interface names to 15 bytes (IFNAMSIZ is 16, including the final NUL).
     at_most(text, 15, "an interface name")
 }

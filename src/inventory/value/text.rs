@@ -92,7 +92,7 @@ text! {
     PackageVersion, "a version in quotes, such as \"17.6-0+deb13u1\"", package_version;
     /// A release of K3s.
     K3sRelease, "a release in quotes, such as \"v1.36.3+k3s1\"", k3s;
-    /// A release of another program.
+    /// The release version of a program other than K3s, such as `v0.16.1`.
     Release, "a release in quotes, such as \"v0.16.1\"", release;
     /// A size in Redis syntax.
     Size, "a size in quotes, such as \"256mb\"", size;

@@ -13,7 +13,8 @@ fn count_version_parts(text: &str) -> Option<usize> {
     parts.iter().all(number).then_some(parts.len())
 }
 
-/// Checks a K3s release such as `v1.33.4+k3s1`. Channels are rejected, because their target changes.
+/// Checks a K3s release such as `v1.33.4+k3s1`. Release channels such as `stable` are rejected, because the
+/// version that they refer to changes.
 pub(crate) fn k3s(text: &str) -> Result<(), InvalidValue> {
     let bare = text.trim_start_matches('v');
     let (version, build) = bare.split_once('+').map_or((bare, None), |(v, build)| (v, Some(build)));
