@@ -1,4 +1,4 @@
-//! Aliases and warning codes of a user's own component, through the command line.
+//! Tests of the aliases and warning codes of a user's own component, through the command line.
 
 use std::fs;
 

@@ -127,7 +127,7 @@ fn explain_describes_error_codes_without_an_inventory() {
     assert!(wrong.code == 1 && wrong.err.contains("a known error code"), "{}", wrong.err);
 }
 
-/// The list contains every error code that appears in the sources, and no other.
+/// The list of error codes contains every error code that appears in the sources, and no other.
 #[test]
 fn the_list_of_error_codes_is_complete() {
     fn append_sources(dir: &std::path::Path, text: &mut String) {

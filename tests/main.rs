@@ -1,4 +1,4 @@
-//! The one integration crate: a module per subject.
+//! The crate that holds all integration tests, with one module per subject.
 
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on panics, in helpers too")]
 

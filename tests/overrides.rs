@@ -1,4 +1,5 @@
-//! Patches, copies of built-in files, and the template checks of `validate`. No test contacts a host.
+//! Tests of patches, copies of built-in files, and the template checks of `validate`. No test
+//! contacts a host.
 
 use std::fs;
 

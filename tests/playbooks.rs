@@ -189,7 +189,8 @@ fn every_example_inventory_expands_and_renders() {
     assert!(count > 0);
 }
 
-/// K3s sets these parameters itself and depends on its own values.
+/// hacluster must not set the sysctl parameters that K3s manages, because K3s depends on its own
+/// values.
 #[test]
 fn no_sysctl_that_k3s_manages_is_set() {
     let k3s_keys = ["vm.overcommit_memory", "ip_forward", "rp_filter", "tcp_syncookies"];
@@ -211,7 +212,7 @@ fn included_templates(text: &str) -> impl Iterator<Item = &str> {
 
 #[test]
 fn every_template_is_used() {
-    // Users' copies of a released playbook still refer to these templates.
+    // Users' copies of a released playbook still refer to the retired templates listed here.
     let retired = ["backup/restore.sh.j2", "backup/restore-timescaledb.sh.j2", "patroni/nodelay.py.j2"];
     let (cluster, playbooks) = (Cluster::lab(), hacluster::builtin::playbooks());
     let steps = cluster.playbooks.iter().flat_map(Playbook::steps);

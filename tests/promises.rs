@@ -120,7 +120,7 @@ fn rust_files_below(dir: &Path) -> Vec<PathBuf> {
     files.into_iter().filter(|path| path.extension().is_some_and(|end| end == "rs")).chain(below).collect()
 }
 
-/// A row that names an unknown measurement could never be filled in.
+/// A row of `guarantees.md` that names an unknown measurement could never be filled in.
 #[test]
 fn every_promised_measurement_is_taken_by_a_drill() {
     let drills: String = crate::architecture::rust_files("tests").into_iter().map(|(_, text)| text).collect();

@@ -135,7 +135,8 @@ fn a_release_that_hosts_cannot_fetch_is_told_at_once() {
     insta::assert_snapshot!(problem_lines(&project).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.3+k3s1: step "airgap-images" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
 }
 
-/// The component of docs/guides/writing-playbooks.md, with an inventory that enables it.
+/// Validates the example component of `docs/guides/writing-playbooks.md`, with an inventory that
+/// enables it.
 #[test]
 fn a_component_of_the_users_own_has_a_table_like_any_other() {
     let page = include_str!("../docs/guides/writing-playbooks.md");

@@ -162,7 +162,7 @@ fn login_falls_back_to_the_old_password_and_the_new_one_is_set_once() {
     let arguments = fs::read_to_string(dir.path().join("arguments")).unwrap();
     assert_eq!(arguments.matches("/v3/auth/user/changepw").count(), 1);
     assert!(!arguments.contains("fresh"), "{arguments}");
-    // The user already has the new password.
+    // In this run, the etcd user already has the new password.
     let again = run(dir.path(), &[FOLLOWER_STATUS, AUTH_REQUIRED, token, token], script);
     assert!(again.status.success(), "{}", String::from_utf8_lossy(&again.stderr));
     // etcd reports success, but the new password does not work.

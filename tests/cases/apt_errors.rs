@@ -98,7 +98,8 @@ fn apt_uses_the_configured_proxy() {
     );
 }
 
-/// The source's older package lists would otherwise still offer packages.
+/// An untrusted apt source blocks all packages, because its older package lists would otherwise
+/// still offer packages.
 #[test]
 fn an_untrusted_source_blocks_all_packages() {
     for message in [
@@ -107,7 +108,7 @@ fn an_untrusted_source_blocks_all_packages() {
     ] {
         let dir = tempfile::tempdir().unwrap();
         let dir_path = dir.path().display();
-        // A different source fails first.
+        // In this case, a different apt source fails before the untrusted one.
         let first = "Failed to fetch http://b.example/debian/dists/trixie/InRelease";
         let update =
             format!("case \"$*\" in *update) echo 'E: {first}'; echo \"E: {message}\"; exit 100 ;; esac");

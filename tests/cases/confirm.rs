@@ -52,7 +52,8 @@ fn a_confirmed_change_is_kept() {
     for shell in SHELLS {
         let temp_dir = dir_with_prelude();
         let dir = temp_dir.path();
-        // A busy machine needs more than one second for these steps.
+        // Extend the rollback timer, because a busy machine needs more than one second for the
+        // steps below.
         let arm = ARM.replace("id1 1 ", "id1 3 ");
         assert!(run_with_unit(shell, dir, &format!("{SKIP_SYNC} {arm}put a.conf new")).1);
         assert_eq!(run_with_unit(shell, dir, "hac_confirm id2").0, "nothing\n");

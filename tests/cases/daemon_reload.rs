@@ -20,8 +20,8 @@ fn a_written_unit_file_causes_one_reload_even_if_systemd_reports_no_need() {
     }
 }
 
-/// Otherwise the unit would still differ after the run, and its step would appear not to be
-/// idempotent.
+/// A pending `daemon-reload` must run at the end of the batch. Otherwise the unit would still
+/// differ after the run, and its step would appear not to be idempotent.
 #[test]
 fn a_pending_reload_runs_at_the_end_of_the_batch() {
     for shell in SHELLS {

@@ -212,7 +212,8 @@ fn render_host(group: GroupId, host: &str, view: &View) -> String {
         Err(refusal) => Some(format!("{:?}: {refusal}", refusal.reason)),
     };
     let disruption = group.blocks_disruption(host, None, view);
-    // The two results differ only for a host with several votes.
+    // Whether a member may be disrupted and whether its whole host may go down differ only for a
+    // host with several votes.
     let outage = group.blocks_host_outage(host, view).filter(|_| disruption.is_none());
     let [disruption, outage] =
         [disruption, outage].map(|refusal| refusal.map(|refusal| format!("{:?}: {refusal}", refusal.reason)));

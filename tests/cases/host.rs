@@ -77,7 +77,8 @@ fn a_failing_or_hanging_program_makes_only_its_section_unreadable() {
     }
 }
 
-/// Guards against quadratic run time, which would take over a minute instead of about 0.4 s.
+/// The probe must hash files in linear time. Quadratic time would take over a minute instead of
+/// about 0.4 s.
 #[test]
 fn hashing_thousands_of_files_takes_linear_time() {
     let dir = tempfile::tempdir().unwrap();

@@ -34,7 +34,8 @@ fn installed_and_unknown_packages_are_distinguished() {
     assert_eq!(facts["nobody-made-this"], Fact::Absent);
 }
 
-/// Runs in its own network namespace, with a labelled address, a peer address and an IPv6 address.
+/// This test runs in its own network namespace, with a labelled address, a peer address and an IPv6
+/// address.
 #[test]
 fn addresses_match_ip_addr() {
     let needs = Needs::default();

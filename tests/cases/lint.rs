@@ -71,7 +71,8 @@ fn a_truncated_file_is_rejected() {
         let input: LintCaseInput = case.parse_input();
         assert_eq!(findings(linter_for(case), &input.text, &input.holds), []);
         let ends: Vec<usize> = input.text.match_indices('\n').map(|(at, _)| at).collect();
-        // Truncating only trailing whitespace leaves a complete file.
+        // A file that loses only trailing whitespace is still complete, so truncate before that
+        // whitespace.
         let last = input.text.trim_end().len();
         for at in ends.into_iter().filter(|at| *at < last) {
             for cut in [&input.text[..at], &input.text[..=at]] {

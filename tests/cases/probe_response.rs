@@ -60,7 +60,7 @@ fn write_section(out: &mut String, name: &str, value: &Value, needs: &Needs) {
 fn render_items(keys: &BTreeSet<String>, value: &Value) -> String {
     let mut body = String::new();
     for (index, key) in keys.iter().enumerate() {
-        // A single string answers every key, because a key can be a whole script.
+        // A single string is the response for every key, because a key can be a whole script.
         let response = if value.is_str() { Some(value) } else { value.get(key) };
         let (text, status) = response.map_or((String::new(), 66), text_and_status);
         let _ = write!(body, "{NONCE} item {index}\n{text}\n{NONCE} done {status}\n");

@@ -24,10 +24,10 @@ struct ResourceCaseInput {
     #[serde(default = "default_host")]
     host: String,
     resource: Table,
-    /// For a unit, the related files that hacluster manages.
+    /// The files of the unit that hacluster manages. Only unit cases use this field.
     #[serde(default)]
     ours: Vec<String>,
-    /// For a unit, the unmanaged files that may be removed.
+    /// The unmanaged files of the unit that may be removed. Only unit cases use this field.
     #[serde(default)]
     adopt: Vec<String>,
     /// Marks the resource as orphaned.
@@ -38,7 +38,7 @@ struct ResourceCaseInput {
     /// Whether secrets are available. `drift-check` runs without them.
     #[serde(default = "default_true")]
     secrets: bool,
-    /// Secret values that override the planted ones.
+    /// Secret values that replace the predictable defaults which every case has.
     #[serde(default)]
     secret_values: BTreeMap<String, String>,
     #[serde(default)]

@@ -49,14 +49,16 @@ impl SharedDirFixture {
         assert!(succeeded, "{shell}: {script}: {stderr}");
     }
 
-    /// Asserts that a script fails with the `expected` message and leaves the victim untouched.
+    /// Asserts that a script fails with the `expected` message and leaves the `victim` directory
+    /// untouched.
     fn assert_refused(&self, shell: &str, script: &str, expected: &str) {
         let (succeeded, stderr) = self.run(shell, script);
         assert!(!succeeded && stderr.contains(expected), "{shell}: {script}: {stderr}");
         self.assert_untouched(script);
     }
 
-    /// Asserts that the victim is unchanged and that no scratch directory is left in `open`.
+    /// Asserts that the `victim` directory is unchanged and that no scratch directory is left in
+    /// `open`.
     fn assert_untouched(&self, script: &str) {
         assert_eq!(mode(&self.victim), VICTIM_DIR_MODE, "{script}");
         assert_eq!(mode(&self.file), VICTIM_FILE_MODE, "{script}");
@@ -196,7 +198,7 @@ impl Drop for NameSwapper {
 }
 
 /// Runs `step` repeatedly while `name` is being swapped. Each attempt may fail or succeed, but the
-/// victim must stay untouched.
+/// `victim` directory must stay untouched.
 fn race_with_swapper(create_command: &str, name: &str, to_file: bool, step: &str) {
     let fixture = SharedDirFixture::new();
     let swapper = NameSwapper::new(

@@ -1,4 +1,4 @@
-//! The inventories of earlier releases load, and keep their meaning.
+//! Tests that the inventories of earlier releases still load and keep their meaning.
 //!
 //! `RELEASE/inventories` holds the examples and valid test cases of that release, unchanged, and
 //! the TOML blocks of its documentation, each merged into its quick start.

@@ -9,7 +9,8 @@ use serde_json::Value;
 /// The commits of the earlier releases, oldest first. Each has a directory in `tests/compat`.
 pub(crate) const RELEASES: [&str; 2] = ["d008000", "112e3be"];
 
-/// Fields of d008000 to which 112e3be gave another type. `docs/upgrading.md` lists them.
+/// The JSON fields whose type changed between the releases d008000 and 112e3be. `docs/upgrading.md`
+/// lists them.
 const REDEFINED: [&str; 2] = ["status.patroni_leader", "status.vip"];
 
 /// The JSON types seen at each path, such as `status.members[].host`.

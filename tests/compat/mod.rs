@@ -1,4 +1,5 @@
-//! Input, output and stored data of the earlier releases, which have a directory each.
+//! Compatibility tests with the input, output and stored data of earlier releases. Each release has
+//! its own directory.
 
 mod json_fields;
 mod stored;

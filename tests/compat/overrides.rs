@@ -1,4 +1,4 @@
-//! Users' copies of the playbooks and templates of earlier releases.
+//! Tests of users' copies of the playbooks and templates of earlier releases.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -54,7 +54,8 @@ fn copies_keep_working() {
     assert!(releases().len() >= 2);
     for release in releases() {
         for prefix in ["playbooks/", "templates/", ""] {
-            // With the current config.yml.j2, this playbook is refused: see below.
+            // The old Patroni playbook is rejected with the current config.yml.j2. A separate test
+            // covers that.
             let is_refused = |path: &str| (&*release, prefix, path) == ("d008000", "playbooks/", PATRONI);
             let project =
                 with_copies(&inventory, &release, |path| path.starts_with(prefix) && !is_refused(path));
@@ -87,7 +88,8 @@ fn a_copy_under_a_former_name_replaces_the_built_in_playbook() {
     }
 }
 
-/// The missing key stops each command after it has loaded the playbooks, and before it connects.
+/// Returns a project with an old copy of the Patroni playbook. Its SSH key is missing, which stops
+/// each command after it has loaded the playbooks and before it connects.
 fn with_old_patroni_playbook() -> TestProject {
     let inventory = format!("{VALID_INVENTORY}[ssh]\nkey = \"missing-key\"\nagent = false\n");
     with_copies(&inventory, "d008000", |path| path == PATRONI)
@@ -146,7 +148,7 @@ fn the_hosts_file_keeps_localhost_where_a_copy_replaces_the_whole_file() {
     assert_eq!(block, render(&with_copies(VALID_INVENTORY, "112e3be", |path| path.contains("/base"))));
 }
 
-/// `HACLUSTER_CASES=update` rewrites the file.
+/// `HACLUSTER_CASES=update` rewrites the list of fingerprints that this test checks.
 #[test]
 fn the_program_has_the_fingerprints_of_every_release() {
     let lines = |release: String| {

@@ -1,4 +1,5 @@
-//! Files that the earlier releases stored still open, and their JSON fields still exist.
+//! Tests that files stored by earlier releases can still be read, and that their JSON fields still
+//! exist.
 //!
 //! The upgrade drills recorded these files on lab hosts. The `json-fields` drill checks the
 //! commands that need hosts.

@@ -62,7 +62,8 @@ fn replace_name(text: &str, span: Range<usize>, rest: &str) -> Option<Edit> {
     }
     let bare = word.trim_matches('`');
     let quoted = text[span.clone()].starts_with('"') && !bare.starts_with('"');
-    // Of a header such as [[postgres.user]], the span covers only the last part.
+    // In a header such as [[postgres.user]], the error's span covers only the last part of the
+    // name.
     let bare = if bare.starts_with('[') { bare.trim_matches(['[', ']']).rsplit('.').next()? } else { bare };
     Some((span, if quoted { format!("\"{bare}\"") } else { bare.to_owned() }))
 }

@@ -1,4 +1,4 @@
-//! Following the hints of an invalid inventory leads to a valid one.
+//! Tests that following the hints of an invalid inventory leads to a valid inventory.
 
 use std::fs;
 
@@ -9,7 +9,8 @@ use super::cases;
 use super::fix::{apply, edits};
 use crate::cli::VALID_INVENTORY;
 
-/// More rounds than any case needs. Hints that undo each other never finish.
+/// The limit on rounds of applying hints, which is more than any case needs. Without a limit, hints
+/// that undo each other would loop forever.
 const ROUNDS: usize = 6;
 
 fn errors(bytes: &[u8]) -> Vec<Problem> {

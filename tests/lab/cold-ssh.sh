@@ -1,6 +1,6 @@
-# Four parallel cold `ssh HOST sh -s`, each with a probe of its own: what the
-# product's plan is measured against. Runs in the lab's network.
-# usage: bash cold-ssh.sh CACHE FOLDER; FOLDER/ADDRESS is the script for ADDRESS
+# Runs `ssh HOST sh -s` over new connections to the hosts in parallel, each with its own probe
+# script. This is the baseline for the speed of `hacluster plan`. It runs in the lab's network.
+# usage: bash cold-ssh.sh CACHE DIR, where DIR/ADDRESS is the script for ADDRESS
 # shellcheck shell=bash
 cache=$1 status=0 jobs=()
 for script in "$2"/192.168.15.*; do
@@ -11,5 +11,6 @@ for script in "$2"/192.168.15.*; do
     jobs+=($!)
 done
 for job in "${jobs[@]}"; do wait "$job" || status=$?; done
-# a probe may end with the status of its last question; 255 is ssh's own
+# A probe may exit with the status of its last query, so only 255, an error of ssh itself, is a
+# failure.
 ((status != 255))

@@ -237,10 +237,10 @@ pub fn wait_for<T>(
 
 /// Returns a formatted error from the enclosing function if the condition is false.
 macro_rules! ensure {
-    ($holds:expr, $($said:tt)*) => {
+    ($holds:expr, $($message:tt)*) => {
         let holds: bool = $holds;
         if !holds {
-            return Err(format!($($said)*));
+            return Err(format!($($message)*));
         }
     };
 }

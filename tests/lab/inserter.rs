@@ -117,8 +117,8 @@ impl Inserter {
     }
 
     fn start_workload(stage: &Stage, sql: SqlClient, workload: Workload) -> Result<Self> {
-        // Retry because the VIP may be moving to a new leader, or writes may be waiting for a
-        // standby that has just gone down.
+        // Retry the first write, because the VIP may be moving to a new leader, or writes may be
+        // waiting for a standby that has just gone down.
         let first_write = "create table if not exists drill (id bigint primary key);
             insert into drill select coalesce(max(id), 0) + 1 from drill";
         wait_for("a first write through the address", seconds(45), seconds(1), || {

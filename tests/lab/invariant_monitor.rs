@@ -21,11 +21,11 @@ const MIN_COVERAGE: f64 = 50.0;
 /// The time in seconds within which a host that was frozen must notice that another host is the
 /// primary.
 const STEP_DOWN_SECONDS: f64 = 5.0;
-/// The timeout of the samplers in seconds, which exceeds the duration of a drill even on a busy
-/// machine.
+/// The timeout of the sampling processes in seconds, which exceeds the duration of a drill even on
+/// a busy machine.
 const TIMEOUT_SECONDS: u64 = 700;
 
-/// The running samplers, one for each host.
+/// The processes that sample the cluster state, one for each host.
 #[derive(Debug)]
 pub struct InvariantMonitor {
     samplers: Vec<(&'static str, RunningCommand)>,
@@ -51,7 +51,8 @@ fn etcd_ports(host: &str) -> &'static [&'static str] {
 }
 
 impl InvariantMonitor {
-    /// Starts a sampler on every host. While a host is powered off, its sampler keeps retrying.
+    /// Starts a process that samples the cluster state on every host. While a host is powered off,
+    /// its sampler keeps retrying.
     pub fn start(stage: &Stage) -> Result<Self> {
         let (lab, program) =
             (repository_root().join("tests/lab/lab"), repository_root().join("tests/lab/watch.py"));
@@ -161,8 +162,8 @@ fn check_invariants(samples: &SamplesByHost, allowed_down: &[&str]) -> Result<f6
     Ok(lowest)
 }
 
-/// Returns whether one of `hosts` was stopped by the drill and is still within its time to notice
-/// that another host took over.
+/// Returns whether the drill stopped one of `hosts`, and that host still has time to notice that
+/// another host took over.
 fn is_stepping_down(hosts: &[&str], allowed_down: &[&str], since: f64, at: f64) -> bool {
     at - since < STEP_DOWN_SECONDS && hosts.iter().any(|host| allowed_down.contains(host))
 }

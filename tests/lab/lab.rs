@@ -42,7 +42,7 @@ pub enum HostOs {
 pub struct Lab {
     script: PathBuf,
     pub cache: PathBuf,
-    /// The directory of the host images, which all lanes share.
+    /// The directory of the host images, which all parallel labs share.
     images: PathBuf,
     /// The name of the lab's network namespace.
     namespace: String,
@@ -51,8 +51,8 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// Returns the lab of a lane. Lane 0 uses the machine's default lab; every other lane has its
-    /// own network namespace and disks.
+    /// Returns the lab with the number `lane`. Lab 0 is the machine's default lab, and every other
+    /// lab has its own network namespace and disks.
     pub fn new(lane: usize) -> Self {
         let home = env::var_os("HOME").map_or_else(|| PathBuf::from("/root"), PathBuf::from);
         let base_cache = env::var_os("HACLUSTER_LAB_CACHE")

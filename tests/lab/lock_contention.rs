@@ -14,10 +14,10 @@ use hacluster::transport::{Connection, Keyring, SshTarget};
 
 use crate::lab::{HOSTS, address};
 
-/// The timeout of the whole test.
+/// The timeout of the whole lock contention test.
 const TIMEOUT: Duration = Duration::from_mins(6);
 
-/// Counters that all contenders share.
+/// Counters that all tasks competing for the lock share.
 #[derive(Debug, Default)]
 struct LockStats {
     holders: AtomicU64,

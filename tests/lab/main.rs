@@ -3,8 +3,8 @@
 //! A `Drill` is one scenario. It declares a `StartState`, and the runner brings the hosts into that
 //! state before it passes the drill a `Stage`: the lab, an operator's working directory, and a
 //! scanner for leaked secrets. A drill returns a one-line summary if it passes and an error message
-//! if it fails. Drills run in sequence within a lane, and each lane has its own lab. A run of the
-//! whole full tier uses two lanes in parallel, unless the lab is to be kept.
+//! if it fails. A lane is a sequence of drills with its own lab. A run of all drills uses two lanes
+//! in parallel, unless the lab is to be kept.
 //!
 //! Drills that cover cases of the fault matrix (`matrix`) also run under the checks of `observed`.
 //! A drill must either leave the hosts as it found them or declare that it modifies them; the next
@@ -104,7 +104,7 @@ fn main() {
 
 /// Runs the drills that match `names` by drill name or case ID, or all drills if `names` is empty.
 fn run_selected_drills(names: &[String]) {
-    // If every argument is a complete drill name, substring matches are not wanted.
+    // If every argument is a complete drill name, match names exactly instead of by substring.
     let is_drill_name = |name: &String| drills::lanes().concat().iter().any(|drill| drill.name == *name);
     let is_exact = names.iter().all(is_drill_name);
     let is_match = |text: &str, name: &str| if is_exact { text == name } else { text.contains(name) };

@@ -12,7 +12,7 @@ pub enum Coverage {
     Drill,
     /// The unit or integration test with this name covers the case.
     Test(&'static str),
-    /// Nothing covers the case yet. The text names the feature that it depends on.
+    /// Nothing covers the case yet. The text names the missing feature that the case depends on.
     Later(&'static str),
 }
 
@@ -34,7 +34,7 @@ const fn case(id: &'static str, expected: &'static str, coverage: Coverage) -> F
     FaultCase { id, is_release_blocker: false, expected, coverage }
 }
 
-/// All cases, sorted by ID.
+/// All cases of the fault matrix, sorted by ID.
 pub const MATRIX: [FaultCase; 58] = [
     blocker("F01", "control killed at every boundary: resumes to the same result", Drill),
     blocker("F02", "Ctrl-C: no new steps, exit 5, lock free, resumable", Drill),

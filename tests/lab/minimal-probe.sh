@@ -27,14 +27,14 @@ systemctl show -p Id,LoadState,ActiveState,UnitFileState,NeedDaemonReload \
 sysctl net.core.somaxconn net.ipv4.tcp_keepalive_time net.ipv4.tcp_keepalive_intvl \
     net.ipv4.tcp_keepalive_probes vm.swappiness vm.dirty_background_bytes vm.dirty_bytes
 getent passwd keepalived_script
-# The host's identity and free space.
+# Print the host's identity and free space.
 cat /etc/os-release /proc/meminfo
 df / /var/lib
 date
-# The holder of the database VIP, and whether the primary responds on it.
+# Print the holder of the database VIP, and whether the primary responds on it.
 ip -o addr | grep 192.168.15.200
 curl -s -o /dev/null -w '%{http_code}' --cacert /etc/patroni/tls/ca.crt https://192.168.15.200:8008/primary
-# Whether etcd runs with the settings in its file.
+# Check whether etcd runs with the settings in its file.
 etcd=$(systemctl show -P MainPID 'etcd-patroni@*')
 [ ! -e "/proc/$etcd/environ" ] || tr '\0' '\n' <"/proc/$etcd/environ"
 curl -s --cacert /etc/patroni/tls/ca.crt https://127.0.0.1:8008/patroni \
@@ -43,8 +43,8 @@ curl -s --cacert /etc/patroni/tls/ca.crt https://127.0.0.1:8008/patroni \
     --next -s http://127.0.0.1:2481/health \
     --next -s --cacert /etc/hacluster/pki/ca.crt --cert /etc/hacluster/pki/client.crt \
     --key /etc/hacluster/pki/client.key -d '{}' https://127.0.0.1:2479/v3/cluster/member/list
-# The lab's components other than PostgreSQL: SSH hardening, the firewall, DNS,
-# Redis and TimescaleDB.
+# Check the lab's components other than PostgreSQL: SSH hardening, the firewall, DNS, Redis and
+# TimescaleDB.
 more=$(ls -d /etc/ssh/sshd_config.d/*.conf /etc/hacluster-firewall.nft /etc/dnsmasq.d/hacluster.conf \
     /etc/redis/* /etc/timescaledb/* /etc/hacluster/ingress/* /etc/sysctl.d/60-hacluster-* 2>/dev/null)
 # shellcheck disable=SC2086 # a list of paths
@@ -73,6 +73,6 @@ curl -s --cacert etcd/server-ca.crt --cert etcd/client.crt --key etcd/client.key
     https://127.0.0.1:2382/v3/cluster/member/list
 curl -s --cacert server-ca.crt --cert client-admin.crt --key client-admin.key https://127.0.0.1:6443/readyz
 curl -s http://127.0.0.1:2381/metrics | grep -qx 'etcd_server_is_leader 1' || exit 0
-# The applied manifests and the state of their objects.
+# Print the applied manifests and the state of their objects.
 kubectl -n kube-system get configmap -l app.kubernetes.io/managed-by=hacluster -o yaml
 kubectl get -A --show-managed-fields -o json deployments,daemonsets,services,ingresses,configmaps,secrets

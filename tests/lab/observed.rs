@@ -35,9 +35,9 @@ impl Stage {
 /// The reduced checks for a drill that cannot run under the standard ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Monitoring {
-    /// The monitor runs as usual, but the drill starts its own inserter.
+    /// The invariant monitor runs as usual, but the drill starts its own writing client.
     WithoutInserter,
-    /// The monitor checks only for two primaries and for two holders of the VIP.
+    /// The invariant monitor checks only for two primaries and for two holders of the VIP.
     SplitBrainOnly,
     Disabled,
 }
@@ -61,8 +61,9 @@ fn exception_for(name: &str) -> Option<Monitoring> {
     EXCEPTIONS.iter().find(|(drill, ..)| *drill == name).map(|(_, monitoring, _)| *monitoring)
 }
 
-/// Returns a message for each exception that names no drill with cases, and for each drill that
-/// covers cases without the synchronous replication that its checks require.
+/// Returns a message for each inconsistency. An entry of `EXCEPTIONS` must name a drill that covers
+/// cases of the fault matrix. A drill that covers cases must use the synchronous replication that
+/// its checks require.
 pub fn find_problems(drills: &[Drill]) -> Vec<String> {
     let covers_cases = |drill: &&Drill| !drill.cases.is_empty();
     let unknown = EXCEPTIONS

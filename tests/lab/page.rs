@@ -67,7 +67,8 @@ impl DocPage {
         })
     }
 
-    /// Runs the following commands as root on a lab host, in `~/cold`, or on this machine again.
+    /// Selects where later commands run: as root in `~/cold` on the lab host `host`, or on this
+    /// machine if `host` is `None`.
     pub fn use_host(&mut self, host: Option<&str>) {
         self.host = host.map(str::to_owned);
     }
@@ -116,7 +117,7 @@ impl DocPage {
         Ok(output)
     }
 
-    /// Accounts for a command that the drill does not run. The drill's result shows the reason.
+    /// Marks a command of the page as skipped. The drill's result shows the reason.
     #[allow(dead_code, reason = "needed only while a page has a command that the lab cannot run")]
     pub fn skip(&mut self, start: &str, reason: &str) -> Result {
         let command = self.take(start)?;
@@ -124,7 +125,7 @@ impl DocPage {
         Ok(())
     }
 
-    /// Fails if a command is still pending, and returns a summary otherwise.
+    /// Fails if a command of the page was neither run nor skipped, and returns a summary otherwise.
     pub fn finish(self) -> Result<String> {
         let Self { path, pending, ran, skipped, .. } = self;
         ensure!(pending.is_empty(), "{path} has commands that the drill did not run: {pending:#?}");

@@ -1,4 +1,5 @@
-//! Runs drills in order, one thread per lane, and collects and reports their results.
+//! Runs drills in order, with one thread for each parallel lab, and collects and reports their
+//! results.
 
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::thread;
@@ -14,11 +15,11 @@ use crate::table::{self, verdict_label};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tier {
-    /// Runs in every CI run.
+    /// The drill runs in every CI run.
     Quick,
-    /// Runs only if the full tier is selected, because the drill is slow.
+    /// The drill is slow, so it runs only if the full tier is selected.
     Full,
-    /// Runs only if `HACLUSTER_LAB_ARTIFACTS` provides the required programs.
+    /// The drill runs only if `HACLUSTER_LAB_ARTIFACTS` provides the required programs.
     Artifacts,
 }
 
@@ -71,8 +72,8 @@ pub fn coverage_problems(drills: &[Drill]) -> Vec<String> {
     problems
 }
 
-/// Runs each lane's drills in a separate lab, skips those outside the tier, and prints the results.
-/// Returns whether no drill failed.
+/// Runs each list of drills in a separate lab, skips the drills outside `tier`, and prints the
+/// results. Returns whether no drill failed.
 pub fn run_suite(lanes: &[Vec<Drill>], tier: Tier, is_full_run: bool) -> bool {
     let start = Instant::now();
     let stages: Result<Vec<_>> = (0..lanes.len()).map(Stage::new).collect();
@@ -103,7 +104,7 @@ fn run_lanes_in_parallel(stages: Vec<Stage>, lanes: &[Vec<Drill>], tier: Tier) -
     })
 }
 
-/// Runs the drills of one lane in sequence, and then shuts down its lab unless it is to be kept.
+/// Runs drills in sequence in one lab, and then shuts the lab down unless it is to be kept.
 fn run_lane(mut stage: Stage, drills: &[Drill], tier: Tier) -> Vec<DrillResult> {
     let results = drills.iter().map(|drill| run_drill(&mut stage, *drill, tier)).collect();
     if should_keep_lab() {

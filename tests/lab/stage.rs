@@ -33,7 +33,7 @@ enum HostState {
     Unknown,
     Fresh,
     Applied,
-    /// The hosts must be restored or reset before the next drill.
+    /// A drill has changed the hosts, so they must be restored or reset before the next drill.
     Modified,
 }
 
@@ -45,7 +45,8 @@ const SYNCHRONOUS_SETTINGS: [(&str, &str); 2] =
 /// spent installing packages on four hosts.
 pub const APPLY_TIMEOUT: Duration = Duration::from_mins(7);
 
-/// The lab, operator directory and secret scanner that the drills of one lane share.
+/// The environment that consecutive drills share: a lab, an operator's directory and a secret
+/// scanner.
 #[derive(Debug)]
 pub struct Stage {
     pub lab: Lab,
@@ -67,7 +68,7 @@ pub struct Stage {
 }
 
 impl Stage {
-    /// Prepares this machine for the lab and creates the stage of a lane.
+    /// Prepares this machine and creates the drill environment for the lab with the number `lane`.
     pub fn new(lane: usize) -> Result<Self> {
         let lab = Lab::new(lane);
         lab.run(seconds(900), &["prepare"])?;
@@ -123,8 +124,8 @@ impl Stage {
                 self.apply().inspect_err(|error| self.setup_error = Some(summarize_setup_error(error)))?;
             }
         }
-        // A drill that covers cases normally undoes its changes, but needs a snapshot in case it
-        // fails.
+        // A drill that covers cases of the fault matrix normally undoes its changes, but needs a
+        // snapshot in case it fails.
         let needs_snapshot = modifies_hosts || state == StartState::Synchronous;
         if needs_snapshot && self.snapshots.is_empty() {
             self.switch_replication(StartState::Applied)?;

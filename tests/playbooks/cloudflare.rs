@@ -69,7 +69,7 @@ fn the_tunnel_and_its_record_are_created_once() {
     assert_eq!(api.server.read_line(), "record CNAME app.ailakshya.in t1.cfargotunnel.com");
     assert_eq!(api.run("check", "right"), (true, String::new()));
     assert_eq!((api.run("make", "right").0, api.kubectl_log().as_str()), (true, "kept\n"));
-    // The check passes while the API is unreachable.
+    // The script's check must pass while the Cloudflare API is unreachable.
     api.server.stop();
     assert!(api.run("check", "right").0);
     fs::remove_file(api.dir.path().join("kept")).unwrap();

@@ -1,8 +1,9 @@
-//! A string of the inventory, or a secret, is either refused or arrives unchanged.
+//! Tests that each inventory string and secret is either rejected or reaches the rendered files
+//! unchanged.
 //!
 //! The keys come from the schema, so new keys are covered. Each value contains a unique tag such as
-//! `zq017`, followed by special characters. Every rendered file is parsed, and each parsed value that
-//! contains the tag must also contain those characters.
+//! `zq017`, followed by special characters. Every rendered file is parsed, and each parsed value
+//! that contains the tag must also contain those characters.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,7 +43,7 @@ const SAMPLES: [&str; 11] = [
     "x.{}",
 ];
 
-/// The places that a string can have in the value of a key.
+/// Functions that build each TOML structure in which a string can appear as the value of a key.
 const SHAPES: [fn(&str) -> Value; 7] = [
     |text| text.into(),
     |text| vec![text].into(),
@@ -76,7 +77,7 @@ fn shuffled(random: &mut StdRng) -> Vec<&'static str> {
     special
 }
 
-/// Returns each key that is not a table of keys itself, with the check of its type.
+/// Returns each inventory key that is not a table, with a function that checks the key's type.
 fn leaf_keys() -> Vec<(String, Accepts)> {
     let schema = Catalog::built_in().schema();
     let keys = schema.tables().flat_map(|(table, keys)| keys.iter().map(move |key| (table, key)));
@@ -152,7 +153,8 @@ fn render_all(cluster: &Cluster) -> (BTreeSet<(String, String)>, Vec<Problem>) {
     (texts, refusals)
 }
 
-/// Checks all tagged values in `texts`. Returns the names of those that arrived, each with its template.
+/// Checks that all tagged test values in `texts` are unchanged. Returns the name and template of
+/// each value that was found.
 fn read_back(
     texts: &BTreeSet<(String, String)>,
     sent: &BTreeMap<String, (String, String)>,
@@ -207,7 +209,8 @@ fn accepted_value(
     Some((accepts(&tagged)?, tagged))
 }
 
-/// Puts a tagged value into each key that takes one. Returns the key and the value by tag.
+/// Puts a test value with a unique tag into each key that accepts one. Returns the key and the
+/// value for each tag.
 fn fill_keys(document: &mut Table, random: &mut StdRng) -> BTreeMap<String, (String, String)> {
     let (mut sent, mut misplaced) = (BTreeMap::new(), Vec::new());
     for (path, accepts) in leaf_keys() {
@@ -245,7 +248,7 @@ fn fill_keys(document: &mut Table, random: &mut StdRng) -> BTreeMap<String, (Str
     sent
 }
 
-/// Adds the entries that a table has already to `value`.
+/// Adds the existing entries of the table at `path` to `value`.
 fn merged(document: &Table, path: &str, mut value: Value) -> Value {
     let old = path.split('.').try_fold(document, |table, key| table.get(key)?.as_table());
     if let (Some(table), Some(old)) = (value.as_table_mut(), old) {
@@ -291,7 +294,8 @@ fn a_string_that_a_key_does_not_accept_is_refused_at_its_line() {
             }
             let errors = errors(&document);
             for (index, (path, _)) in keys.iter().enumerate() {
-                // A literal in the place of a secret is redacted, so its line has no tag.
+                // A literal value where a secret belongs is redacted in the error, so the error
+                // does not show the test value's tag.
                 let is_secret = |error: &Problem| error.code == "HAC-E060";
                 let name = path.rsplit('.').next().unwrap();
                 let is_refused = |error: &Problem| {

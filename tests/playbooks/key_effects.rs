@@ -207,7 +207,7 @@ fn every_key_has_an_effect() {
         let mut changed = base.clone();
         set_value(&mut changed, &path, other);
         if path == "cluster.ha" {
-            // This key has an effect only on a cluster with a single host.
+            // `cluster.ha` has an effect only on a cluster with a single host.
             changed.remove("truenas");
             changed["node"].as_array_mut().unwrap().truncate(1);
         }

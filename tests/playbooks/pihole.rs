@@ -70,7 +70,8 @@ fn inventory_names_are_added_next_to_the_piholes_own() {
     assert!(!node.run("check", one, "right").0, "these names were never applied");
 }
 
-/// Otherwise a cluster that uses this Pi-hole could never see the public ACME challenge record.
+/// The Pi-hole must forward ACME challenge queries. Otherwise a cluster that uses the Pi-hole could
+/// never see the public challenge record.
 #[test]
 fn acme_challenge_queries_are_forwarded_upstream() {
     let mut node = PiholeFixture::new(&[]);

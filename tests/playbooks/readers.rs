@@ -2,7 +2,7 @@
 
 use saphyr_parser::{Event, Parser, ScalarStyle};
 
-/// Stands for text that the reader would interpret, such as a shell variable.
+/// A placeholder for text that a service would interpret, such as a shell variable.
 const INTERPRETED: char = '\0';
 
 /// Returns the values in the text of a template. `"sh"` names a shell command of a playbook.

@@ -55,7 +55,8 @@ fn patroni_gets_its_new_password_before_etcd_does() {
     assert_eq!(settles, [("root".into(), String::new()), ("patroni".into(), "10".into())]);
 }
 
-/// Otherwise every plan would read the password markers and query PostgreSQL.
+/// The password steps must exist only during a rotation. Otherwise every plan would read the
+/// password markers and query PostgreSQL.
 #[test]
 fn password_steps_exist_only_during_a_rotation() {
     let cluster = Cluster::lab();

@@ -19,8 +19,8 @@ const POLICIES: [((&str, &str, &str), &str, &str); 3] = [
         "mlkem768x25519-sha256,sntrup761x25519-sha512,sntrup761x25519-sha512@openssh.com",
         "hmac-sha2-512-etm@openssh.com,hmac-sha2-256-etm@openssh.com,umac-128-etm@openssh.com",
     ),
-    // This policy also accepts a subset. Leaving out the group exchange avoids maintaining a moduli
-    // file.
+    // This ssh-audit policy also accepts a subset of its algorithms. Leaving out the group exchange
+    // avoids maintaining a moduli file.
     (
         UBUNTU_2404,
         "sntrup761x25519-sha512@openssh.com,curve25519-sha256,curve25519-sha256@libssh.org,\

@@ -65,9 +65,9 @@ proptest! {
     #[test]
     fn an_unknown_secret_is_redacted_if_its_key_looks_secret(value in "[a-zA-Z0-9+/]{8,24}", context in prop::sample::select(CONTEXTS)) {
         let text = format!("port: 1\n{}\nhost: a\n", context.replace('X', &value));
-        let veiled = redact_text(&text);
-        prop_assert!(!veiled.contains(&value), "{veiled}");
-        prop_assert!(veiled.starts_with("port: 1\n"));
+        let redacted = redact_text(&text);
+        prop_assert!(!redacted.contains(&value), "{redacted}");
+        prop_assert!(redacted.starts_with("port: 1\n"));
     }
 
     #[test]

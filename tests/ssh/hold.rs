@@ -1,11 +1,12 @@
-//! Tests of held processes: heartbeats, missed heartbeats and disconnects.
+//! Tests of long-running remote processes that hold a lock: heartbeats, missed heartbeats and
+//! disconnects.
 
 use hacluster::transport::HeldProcess;
 
 use super::sshd::{TestSshd, eventually};
 
-/// Returns a script that holds a lock as the executor does, with a heartbeat timeout of 1 s instead
-/// of 30 s.
+/// Returns a script that holds a lock as `apply` does, with a heartbeat timeout of 1 s instead of
+/// 30 s.
 fn lock_script(daemon: &TestSshd) -> String {
     format!(
         "exec 9>{dir}/lock; flock -n 9 || {{ echo busy; exit 1; }}; echo locked\n\

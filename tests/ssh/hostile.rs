@@ -86,7 +86,8 @@ async fn what_is_just_below_the_limit_costs_little_too() {
     if !alone(module_path!(), "what_is_just_below_the_limit_costs_little_too") {
         return;
     }
-    // Each of these bytes expands to three in a lossy UTF-8 conversion, and none is a newline.
+    // Each byte that the host prints expands to three bytes in a lossy UTF-8 conversion, and none
+    // is a newline.
     let daemon = sshd_with_forced_command(
         "tr '\\0' '\\377' </dev/zero | head -c 8000000; tr '\\0' '\\377' </dev/zero | head -c 8000000 >&2",
     );
@@ -104,7 +105,8 @@ async fn escape_sequences_and_binary_output_are_not_parsed_as_facts() {
     assert!(errors.iter().all(|why| why.contains("no identity section")), "{errors:?}");
 }
 
-/// The held process prints endlessly, either one unterminated line or many lines.
+/// The remote process that holds the lock prints endlessly, either one unterminated line or many
+/// lines.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_holder_that_never_stops_talking_is_given_up() {
     if !alone(module_path!(), "a_holder_that_never_stops_talking_is_given_up") {

@@ -16,18 +16,18 @@ on_all() { inside bash "$ROOT/tests/lab/cold-ssh.sh" "$LAB_CACHE" "$1"; }
 
 # on_each SCRIPT COUNT: runs the same script on the first COUNT hosts.
 on_each() {
-    local folder=$OUT/each host
-    rm -rf "$folder"
-    mkdir -p "$folder"
-    for host in $(hosts_named "$2"); do cp "$1" "$folder/$(address_of "$host")"; done
-    on_all "$folder"
+    local dir=$OUT/each host
+    rm -rf "$dir"
+    mkdir -p "$dir"
+    for host in $(hosts_named "$2"); do cp "$1" "$dir/$(address_of "$host")"; done
+    on_all "$dir"
 }
 
 COLD=(-F none -i "$LAB_CACHE/id_ed25519" -o IdentitiesOnly=yes -o BatchMode=yes -o LogLevel=ERROR
     -o UserKnownHostsFile="$LAB_CACHE/known_hosts" -o GlobalKnownHostsFile=none
     -o ControlMaster=no -o ControlPath=none)
 one_ssh() { inside ssh "${COLD[@]}" "root@$1" "${@:2}"; }
-# one_scp FILE ADDRESS:PATH
+# one_scp FILE ADDRESS:PATH: copies a file to one host over a new SSH connection.
 one_scp() { inside scp "${COLD[@]}" "$1" "root@$2"; }
 
 allow_many_hosts() {
@@ -35,7 +35,7 @@ allow_many_hosts() {
     ((INOTIFY_WAS >= 2048)) || say 2048 >$INOTIFY
 }
 
-# start_hosts COUNT: starts those of bench1 to benchCOUNT that are not running yet.
+# start_hosts COUNT: starts each host from bench1 to benchCOUNT that is not running yet.
 start_hosts() {
     local -a names slice
     local from

@@ -12,9 +12,9 @@ MANY=(256 1000)
 BINARY=${HACLUSTER_BENCH_BINARY:-$ROOT/target/release/hacluster}
 # hac DIR COMMAND...: runs hacluster on the inventory in DIR, inside the lab's network.
 hac() {
-    local folder=$1
+    local dir=$1
     shift
-    inside env -u HACLUSTER_FILE "$BINARY" "$1" -f "$folder/cluster.toml" "${@:2}"
+    inside env -u HACLUSTER_FILE "$BINARY" "$1" -f "$dir/cluster.toml" "${@:2}"
 }
 
 # Measures the binary size, the startup time and validation, none of which needs a host.
@@ -57,7 +57,8 @@ ready_four() {
     keep_secrets "$work"
 }
 
-# Runs the other tools on the hosts that hacluster has converged. They must find nothing to change.
+# Runs the tools that hacluster is compared with on hosts that hacluster has converged. Those tools
+# must find nothing to change.
 part_rivals() {
     local work=$OUT/work-4-44
     install_rivals
@@ -86,14 +87,14 @@ with_mitogen() {
     in_rivals env ANSIBLE_STRATEGY=mitogen_linear ANSIBLE_STRATEGY_PLUGINS="$plugins" "$@"
 }
 
-# Checks that the other tools reported no changes.
+# Checks that the tools that hacluster is compared with reported no changes.
 agree() {
     local tool
     for tool in ansible mitogen; do
         [[ $(grep -c 'changed=0 .*unreachable=0 .*failed=0' "$OUT/log/$tool") == 4 ]] ||
             stop "$tool does not find its work done: see $OUT/log/$tool"
     done
-    # The columns are hosts, success, error and no change.
+    # The columns of pyinfra's summary are hosts, success, error and no change.
     grep -qE 'Grand total +176 +- +- +176' "$OUT/log/pyinfra" ||
         stop "pyinfra does not find its work done: see $OUT/log/pyinfra"
 }

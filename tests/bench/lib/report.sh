@@ -14,7 +14,8 @@ report() {
     cat "$OUT/targets"
 }
 
-# Print a table cell with a time or a ratio. The cell is empty if nothing was measured.
+# These functions print a table cell with a time or a ratio. The cell is empty if nothing was
+# measured.
 cell() { if have "$1"; then seconds "$(median "$1")"; else printf ''; fi; }
 cell_ratio() { if have "$1" && have "$2"; then times "$(ratio "$1" "$2")"; else printf ''; fi; }
 

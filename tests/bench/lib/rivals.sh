@@ -31,15 +31,15 @@ install_rivals() {
 
 version_of() { "$VENV/bin/pip" show --disable-pip-version-check "$1" 2>/dev/null | sed -n 's/^Version: //p'; }
 
-# Writes the workload for the other tools. Call make_work for the same directory first.
+# Writes the workload for Ansible and pyinfra. Call make_work for the same directory first.
 make_rivals_work() {
-    local folder=$1
-    mkdir -p "$folder/rivals"
-    write_ansible_config >"$folder/rivals/ansible.cfg"
-    write_ansible_inventory >"$folder/rivals/hosts.ini"
-    write_ansible_playbook >"$folder/rivals/site.yml"
-    write_pyinfra_inventory >"$folder/rivals/hosts.py"
-    write_pyinfra_deploy >"$folder/rivals/deploy.py"
+    local dir=$1
+    mkdir -p "$dir/rivals"
+    write_ansible_config >"$dir/rivals/ansible.cfg"
+    write_ansible_inventory >"$dir/rivals/hosts.ini"
+    write_ansible_playbook >"$dir/rivals/site.yml"
+    write_pyinfra_inventory >"$dir/rivals/hosts.py"
+    write_pyinfra_deploy >"$dir/rivals/deploy.py"
 }
 
 # Uses the performance settings that Ansible's guides recommend.

@@ -29,18 +29,18 @@ count_steps() {
 
 # make_work DIR STEPS HOSTS: writes the inventory, playbook, templates and manual scripts to DIR.
 make_work() {
-    local folder=$1 steps=$2 count=$3
-    rm -rf "$folder"
-    mkdir -p "$folder"/{playbooks,templates,probe,first}
+    local dir=$1 steps=$2 count=$3
+    rm -rf "$dir"
+    mkdir -p "$dir"/{playbooks,templates,probe,first}
     count_steps "$steps"
     mapfile -t HOSTS < <(hosts_named "$count")
-    write_templates "$folder/templates"
-    write_inventory >"$folder/cluster.toml"
-    # This file replaces the built-in playbook of the same name. Every host has the role "base", so
-    # the workload runs everywhere and nothing else does.
-    write_playbook >"$folder/playbooks/base.toml"
-    write_by_hand "$folder"
-    [[ ! -e $OUT/secrets.toml ]] || cp -p "$OUT/secrets.toml" "$folder/"
+    write_templates "$dir/templates"
+    write_inventory >"$dir/cluster.toml"
+    # The generated base.toml replaces the built-in playbook of the same name. Every host has the
+    # role "base", so the workload runs everywhere and nothing else does.
+    write_playbook >"$dir/playbooks/base.toml"
+    write_by_hand "$dir"
+    [[ ! -e $OUT/secrets.toml ]] || cp -p "$OUT/secrets.toml" "$dir/"
 }
 
 # All inventories describe the same cluster and must share one secrets file, because hosts that were
@@ -126,13 +126,13 @@ END
 
 # Writes the baseline probe for each host. For up to four hosts, also writes the manual first apply.
 write_by_hand() {
-    local folder=$1 host address
-    [[ ${#HOSTS[@]} -gt 4 ]] || write_first >"$folder/first.sh"
+    local dir=$1 host address
+    [[ ${#HOSTS[@]} -gt 4 ]] || write_first >"$dir/first.sh"
     for host in "${HOSTS[@]}"; do
         address=$(address_of "$host")
-        cp "$BENCH/work/probe.sh" "$folder/probe/$address"
-        [[ ! -e $folder/first.sh ]] ||
-            sed -e "s/{{ host.name }}/$host/g" -e "s/{{ host.address }}/$address/g" "$folder/first.sh" >"$folder/first/$address"
+        cp "$BENCH/work/probe.sh" "$dir/probe/$address"
+        [[ ! -e $dir/first.sh ]] ||
+            sed -e "s/{{ host.name }}/$host/g" -e "s/{{ host.address }}/$address/g" "$dir/first.sh" >"$dir/first/$address"
     done
 }
 
@@ -142,7 +142,7 @@ write_first() {
     say "install -d -m 0750 -o root -g hac ${DIRECTORIES[*]}"
     for path in "${FILES[@]}"; do
         say "put $path <<'END'"
-        cat "$folder/templates/$(template_name "$path").j2"
+        cat "$dir/templates/$(template_name "$path").j2"
         say END
     done
     say "systemctl --quiet enable ${WORK_UNITS[*]:0:4}"

@@ -1,4 +1,4 @@
-//! Any bytes are an inventory, or problems that can be drawn.
+//! Fuzzes the inventory parser: any input must produce an inventory or errors that can be rendered.
 #![no_main]
 
 use hacluster::inventory;

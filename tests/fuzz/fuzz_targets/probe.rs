@@ -1,4 +1,4 @@
-//! Any bytes a host answers give facts or an error.
+//! Fuzzes the probe parser: any response from a host must produce facts or an error.
 #![no_main]
 
 #[path = "../../cases/everything.rs"]

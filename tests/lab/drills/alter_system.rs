@@ -1,4 +1,4 @@
-//! `apply` reverts `ALTER SYSTEM` and waits until the reload is in effect.
+//! Tests that `apply` reverts `ALTER SYSTEM` and waits until the reload has taken effect.
 
 use crate::command::{Result, ensure};
 use crate::lab::{HOSTS, seconds};
@@ -16,7 +16,7 @@ pub const DRILLS: &[Drill] = &[Drill {
 }];
 
 const PSQL: &str = "runuser -u postgres -- psql -AtX";
-/// Delays every reload of Patroni by 5 s, as a busy host does.
+/// A script that delays every reload of Patroni by 5 s, as a busy host does.
 const SLOW_RELOAD: &str = r#"cat >/usr/sbin/systemctl <<'END' && chmod 755 /usr/sbin/systemctl
 #!/bin/sh
 [ "$1" != reload ] || exec systemd-run -q --on-active=5 --timer-property=AccuracySec=100ms /usr/bin/systemctl "$@"

@@ -66,7 +66,7 @@ fn apply_waits_for_apt_lock(stage: &mut Stage) -> Result<String> {
     }
     ensure!(took < 60.0, "done only after {took:.0} s");
 
-    // Shorten the timeout from its default of 300 s.
+    // Shorten the timeout for the APT lock from its default of 300 s.
     stage.lab.sh(HOST, "systemctl set-environment HAC_APT_SECONDS=6")?;
     require_package(stage, "lsof")?;
     let (holder, held_by) = hold_apt_lock(stage, 60)?;

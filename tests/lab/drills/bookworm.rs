@@ -40,8 +40,8 @@ fn database_works_on_debian_12(stage: &mut Stage) -> Result<String> {
     for host in HOSTS {
         ensure!(passes_ssh_audit(&stage.lab, host, DEBIAN_12)?, "{host} does not pass '{DEBIAN_12}'");
     }
-    // Scan before any file is replaced, because the old content of a replaced file is kept,
-    // readable only by root.
+    // Scan for leaked secrets before any file is replaced, because the old content of a replaced
+    // file is kept, readable only by root.
     let found = stage.scanner.finish(&stage.lab, &stage.workdir)?;
     ensure!(found.is_empty(), "secrets were seen: {}", found.join(", "));
     // New settings must pass the old Patroni's configuration check while the cluster is running.

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# A Patroni cluster as people make it by hand, with Debian's packages and Debian's etcd.
+# Builds a Patroni cluster as an administrator would by hand, with Debian's packages, including
+# etcd.
 set -e
 name=$(hostname)
 address=$(ip -4 -o addr show scope global | sed 's/.* inet \([0-9.]*\).*/\1/' | head -n 1)

@@ -96,8 +96,8 @@ fn skew_host_clock(stage: &Stage, host: &str, offset: &str) -> Result {
     Ok(())
 }
 
-/// Skews two hosts' clocks while a run holds the lock, and starts contenders with a skewed clock of
-/// their own. Returns how often they found the lock held and how often they acquired it.
+/// Skews two hosts' clocks while a run holds the lock, and starts competing runs with a skewed
+/// clock of their own. Returns how often they found the lock held and how often they acquired it.
 fn skew_during_run(stage: &mut Stage) -> Result<(u64, u64)> {
     let holder =
         stage.workdir.hacluster(&stage.lab, APPLY_TIMEOUT, &["apply", "--auto-approve", "-v"]).start()?;

@@ -1,4 +1,4 @@
-//! `switchover` and `reinit` ask for confirmation on a terminal, and only there.
+//! Tests that `switchover` and `reinit` prompt for confirmation only on a terminal.
 
 use crate::command::{Output, Result, ensure};
 use crate::lab::{HOSTS, seconds};

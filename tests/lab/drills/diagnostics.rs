@@ -47,7 +47,8 @@ fn check_diagnostics(stage: &mut Stage) -> Result<String> {
 /// Runs each command during a fault and returns the ways in which its output is wrong.
 fn find_output_problems(stage: &Stage, fault: &DiagnosedFault, host: &str) -> Result<Vec<String>> {
     let mut problems = Vec::new();
-    // Poll until etcd and Patroni notice the fault. Some messages are wrong even before that.
+    // Poll until etcd and Patroni notice the fault. Forbidden messages must not appear while
+    // polling either.
     let poll_result = wait_for("its words", seconds(12), seconds(1), || {
         let output = stage.workdir.hacluster(&stage.lab, seconds(60), &["status"]).run()?;
         problems.extend(fault.find_forbidden_messages(host, &output));
@@ -119,6 +120,6 @@ fn apply_motd_example(stage: &mut Stage) -> Result {
         applied.describe()
     );
     let motd = stage.lab.on_all(&HOSTS, "cat /etc/motd")?;
-    ensure!(HOSTS.iter().zip(&motd).all(|(host, said)| *said == format!("{host} of cold\n")), "{motd:?}");
+    ensure!(HOSTS.iter().zip(&motd).all(|(host, text)| *text == format!("{host} of cold\n")), "{motd:?}");
     stage.expect_converged().map(drop)
 }

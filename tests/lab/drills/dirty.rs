@@ -27,7 +27,8 @@ struct HostQuirk {
     name: String,
     host: String,
     make: String,
-    /// A script that must still succeed after the applies, to show that the quirk was preserved.
+    /// A script that must still succeed after the applies, to show that the manual customization
+    /// was preserved.
     still: Option<String>,
 }
 
@@ -36,7 +37,7 @@ struct QuirkTable {
     oddity: Vec<HostQuirk>,
 }
 
-/// The minimum number of quirks for the hosts to count as dirty.
+/// The minimum number of quirks (manual customizations) that `dirty.toml` must list.
 const MIN_QUIRKS: usize = 25;
 const APPLY: [&str; 2] = ["apply", "--auto-approve"];
 
@@ -65,14 +66,16 @@ fn apply_to_dirty_hosts(stage: &mut Stage) -> Result<String> {
     Ok(format!("{} oddities; applied, changed, replaced in {} s", quirks.len(), took.join(", ")))
 }
 
-/// Waits until `status` succeeds. The quirks would also break the harness's own health queries.
+/// Waits until `status` succeeds. The hosts' manual customizations would break the lab's own health
+/// queries.
 fn wait_until_healthy(stage: &Stage) -> Result {
     wait_for("all members are healthy", seconds(60), seconds(1), || {
         stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?.ok().map(drop)
     })
 }
 
-/// Runs `script` for each quirk, in one shell session per host. A failure names the quirk.
+/// Runs `script` for each quirk (manual customization), in one shell session per host. A failure
+/// names the quirk.
 fn run_quirk_scripts<'o>(
     stage: &Stage,
     quirks: &'o [HostQuirk],

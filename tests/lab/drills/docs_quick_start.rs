@@ -19,7 +19,8 @@ pub const DRILLS: &[Drill] = &[Drill {
     expected: "every command works as printed; the recovery key alone decrypts the secrets",
     run: |stage| {
         let result = quick_start(stage);
-        // The timer must not check the clusters of later drills.
+        // Power off the control machine, so that its drift-check timer does not run during later
+        // drills.
         let stopped = stage.lab.control(&["kill", LAPTOP]);
         result.and_then(|seen| stopped.map(|_| seen))
     },
@@ -63,7 +64,8 @@ fn prepare_laptop(stage: &Stage) -> Result {
     stage.lab.try_sh(LAPTOP, seconds(180), INSTALL)?.ok().map(drop)
 }
 
-/// Step 4: the files to commit hold no private key, and the warning ends when the key is moved.
+/// Checks step 4 of the quick start: the files to commit hold no private key, and the warning stops
+/// once the recovery key is moved.
 fn store_recovery_key(stage: &Stage, key: &str) -> Result {
     let files = stage.lab.sh(LAPTOP, "cd cold && ! grep -r AGE-SECRET-KEY . && ls")?;
     ensure!(files == "cluster.toml\nsecrets.age\n", "the inventory's directory holds:\n{files}");
@@ -74,7 +76,8 @@ fn store_recovery_key(stage: &Stage, key: &str) -> Result {
     Ok(())
 }
 
-/// With `--recovery-recipient`, `init` lists that key and creates none. It must be a second key.
+/// Checks that `init --recovery-recipient` lists the given key and creates no recovery key. The
+/// given key must differ from the operator's key.
 fn init_with_own_recipient(stage: &Stage) -> Result {
     let init = |key: &str| {
         let script =

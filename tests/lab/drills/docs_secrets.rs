@@ -49,7 +49,7 @@ fn generate_ssh_key(stage: &Stage) -> Result {
         .map(drop)
 }
 
-/// Returns the operator's public key.
+/// Encrypts the secrets as the guide describes, and returns the operator's public key.
 fn encrypt(stage: &mut Stage, page: &mut DocPage) -> Result<String> {
     generate_ssh_key(stage)?;
     let recovery = printed_word(&page.run(stage, "age-keygen")?, "age1")?;
@@ -80,7 +80,8 @@ fn change_passwords(stage: &mut Stage, page: &mut DocPage) -> Result {
     stage.expect_converged().map(drop)
 }
 
-/// Runs the three applies. The application must then connect with the `ca.crt` of the first.
+/// Runs the three applies that replace the CA. The application must then connect with the `ca.crt`
+/// from the first apply.
 fn replace_ca(stage: &mut Stage, page: &mut DocPage, password: &str) -> Result {
     page.run_typing(stage, "hacluster apply", &["yes"])?;
     page.run(stage, "hacluster exec")?;
@@ -93,7 +94,7 @@ fn replace_ca(stage: &mut Stage, page: &mut DocPage, password: &str) -> Result {
         .map(drop)
 }
 
-/// Returns the operator's new public key.
+/// Recovers access with the recovery key, and returns the operator's new public key.
 fn use_recovery_key(stage: &mut Stage, page: &mut DocPage, lost_key: &str) -> Result<String> {
     generate_ssh_key(stage)?;
     let known_hosts = stage.lab.cache.join("known_hosts");
@@ -114,7 +115,8 @@ fn recover_from_hosts(stage: &mut Stage, page: &mut DocPage, lost_key: &str, pas
     let unreadable = read(&stage.workdir.path("secrets.age"))?;
     let refused = stage.expect(1, &["plan"])?;
     ensure!(refused.stderr.contains("hacluster secrets recover"), "{}", refused.describe());
-    // The error for a key that is not a recipient yet prints the key to add.
+    // If the operator's key is not a recipient yet, the error message includes the public key to
+    // add.
     let own = printed_word(&stage.expect(1, &["secrets", "recover"])?, "AAAA")?;
     stage.workdir.edit(lost_key, &own)?;
     let recovered = page.run(stage, "hacluster secrets recover")?;

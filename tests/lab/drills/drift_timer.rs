@@ -1,4 +1,4 @@
-//! Scheduled drift checks on a control machine, with alerts delivered by a real mail server.
+//! Tests scheduled drift checks on a control machine, with alerts delivered by a real mail server.
 
 use std::fs;
 use std::path::Path;
@@ -110,7 +110,7 @@ fn install_timer(stage: &Stage) -> Result {
     install(&format!("--every 90 --metrics metrics/hacluster.prom {NOTIFY}"))?.ok()?;
     wait_for_mail(stage, "This is a test message", 30)?;
     stage.lab.sh(CONTROL_MACHINE, "systemctl is-enabled hacluster-drift-cold.timer")?;
-    // A member may still be catching up.
+    // Retry the drift check, because a member may still be catching up.
     wait_for("a clean check", seconds(120), seconds(2), || {
         let status = stage.lab.sh(CONTROL_MACHINE, CHECK)?;
         ensure!(status == "0\n", "exit {status}");

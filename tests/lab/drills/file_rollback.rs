@@ -64,7 +64,8 @@ const ETCD_ISOLATED: BadTemplateEdit = BadTemplateEdit {
     to: "ETCD_PEER_TRUSTED_CA_FILE=/etc/ssl/certs/ca-certificates.crt\n",
     check_error: "",
     failure_message: "is unhealthy after its restart",
-    // The apply keeps waiting for the member, because it might only be slow.
+    // The limit is high because `apply` keeps waiting for the etcd member, which might only be
+    // slow.
     max_outage_secs: 60.0,
     ..ETCD
 };

@@ -1,4 +1,5 @@
-//! Drills for `init`: it turns a list of addresses into an inventory that yields a healthy cluster.
+//! Drills for `init`: the command turns a list of addresses into an inventory that yields a healthy
+//! cluster.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -34,7 +34,7 @@ fn kill_repeatedly(stage: &mut Stage) -> Result<String> {
     let mut random: u64 = seed;
     let (mut kills, mut final_states) = (0, Vec::new());
     while kills < KILLS {
-        // Knuth's MMIX constants.
+        // This linear congruential generator uses Knuth's MMIX constants.
         random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         let extra_lines = 1 + usize::try_from((random >> 33) % 3).unwrap_or_default();
         if kill_after(stage, extra_lines)? {
@@ -120,11 +120,11 @@ fn collect_host_state(stage: &Stage) -> Result<HostStateDigest> {
             names.join(" ")
         };
         let script = format!(
-            "for f in {files} {folders}; do stat -c '%n %F %a %U %G' $f; done; sha256sum {files}\n\
+            "for f in {files} {directories}; do stat -c '%n %F %a %U %G' $f; done; sha256sum {files}\n\
              for c in {certificates}; do echo $c $(openssl x509 -noout -issuer -subject -ext subjectAltName,extendedKeyUsage -in $c); done\n\
              dpkg-query -W; systemctl show -p Id,ActiveState,UnitFileState {units}; grep -v '^#' /etc/passwd | cut -d: -f1,6,7",
             files = names_of("file"),
-            folders = names_of("directory"),
+            directories = names_of("directory"),
             certificates = names_of("certificate"),
             units = names_of("unit"),
         );

@@ -5,8 +5,8 @@
 //! (`disturbs`). The runner prepares that state and calls the drill with a `Stage`. The drill
 //! returns a one-line summary, or an error that explains the failure.
 //!
-//! The drills are divided into two lanes, which a full run executes in parallel, each in its own
-//! lab. `LAST` runs at the end of each lane.
+//! The drills are divided into two lanes. A lane is a sequence of drills with its own lab, and a
+//! full run executes both lanes in parallel. `LAST` runs at the end of each lane.
 //!
 //! No drill may depend on what another drill left behind, because any drill can be run alone. The
 //! order only reduces how often the cluster has to be rebuilt.
@@ -103,15 +103,17 @@ mod invalid_inventory;
 
 use crate::runner::Drill;
 
-/// Returns the drills of the two lanes, which are balanced to take about the same time.
+/// Returns the two lanes (sequences of drills that run in parallel), which take about the same
+/// time.
 pub fn lanes() -> [Vec<Drill>; 2] {
     [[FIRST_LANE.concat(), faults::drills()].concat(), SECOND_LANE.concat()]
 }
 
-/// The drills that run at the end of each lane, because they inspect the output of all the others.
+/// The drills that run last in each lab, because they inspect the output of all earlier drills.
 pub const LAST: &[Drill] = secret_leaks::DRILLS;
 
-/// The first lane. The K3s drill and the first apply both need fresh hosts, so they come first.
+/// The drills of the first of the two parallel labs. The K3s drill and the first apply both need
+/// fresh hosts, so they come first.
 const FIRST_LANE: &[&[Drill]] = &[
     k3s_objects::DRILLS,
     database::DRILLS,
@@ -148,8 +150,8 @@ const FIRST_LANE: &[&[Drill]] = &[
     rejoin::DRILLS,
 ];
 
-/// The second lane. Drills that need fresh hosts come first, because any drill after one of them
-/// has to rebuild the cluster.
+/// The drills of the second of the two parallel labs. Drills that need fresh hosts come first,
+/// because any drill after one of them has to rebuild the cluster.
 const SECOND_LANE: &[&[Drill]] = &[
     reset::DRILLS,
     init::FRESH,

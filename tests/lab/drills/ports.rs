@@ -213,7 +213,8 @@ fn parse_scan(output: &str) -> BTreeMap<String, Ports> {
     found
 }
 
-/// Returns the number of open ports, and appends any difference from the map to `mismatches`.
+/// Returns the number of open ports, and appends any difference from the inventory's port map to
+/// `mismatches`.
 fn compare_with_map(
     mismatches: &mut String,
     map: &ExpectedPortMap,

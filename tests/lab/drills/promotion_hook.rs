@@ -1,4 +1,4 @@
-//! `status` names a promotion hook that prevents failover.
+//! Tests that `status` reports a promotion hook that prevents failover.
 
 use crate::command::{Result, ensure, wait_for};
 use crate::lab::{HOSTS, seconds};

@@ -36,8 +36,8 @@ grep -slx OnUnitActiveSec=60 *.timer | sed s/timer$/service/ | xargs -r systemct
 systemctl list-timers -o json | grep -o '\"next\":[0-9][0-9]*' |
     awk -F: -v now=$(date +%s) '$2 / 1e6 < now + 50 { due++ } END { print NR ? due + 0 : \"none listed\" }'";
 
-/// A script with deliberate changes that the comparison must detect and the control period must not
-/// mask.
+/// A script that makes deliberate changes, to prove that the comparison of file listings detects
+/// them.
 const MAKE_TEST_CHANGES: &str =
     "touch /etc/drill /tmp/drill && rm /etc/drill /tmp/drill && chmod 0644 /etc/hostname";
 const TEST_CHANGE_PATHS: [&str; 3] = ["node1 /etc", "node1 /tmp", "node1 /etc/hostname"];
@@ -80,7 +80,7 @@ fn paths_changed_during(
 }
 
 pub(super) fn ensure_nothing_written(stage: &mut Stage) -> Result<String> {
-    // A control period with a similar wait and logins shows what changes without hacluster.
+    // For comparison, wait and log in without hacluster, to find the paths that change anyway.
     let control = paths_changed_during(stage, |stage| {
         sleep(seconds(8));
         stage.lab.on_all(&HOSTS, "true").map(drop)

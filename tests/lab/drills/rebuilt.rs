@@ -45,7 +45,7 @@ fn rebuild_host(
     let (old_ids, cluster_ids) = (voter_ids(stage, others[0], host)?, cluster.identifiers(others[0])?);
     stage.allow_outage(host);
     stage.lab.control(&[reset_args, &[host]].concat())?;
-    // If the host was the primary, the others have to fail over first.
+    // If the host was the primary, the other members have to fail over first.
     crate::command::wait_for("a leader among the others", seconds(60), seconds(1), || {
         let leader = cluster.leader(others[0])?;
         if leader == host { Err(format!("still {leader}")) } else { Ok(()) }

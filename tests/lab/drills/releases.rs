@@ -1,4 +1,5 @@
-//! Upgrades from earlier releases, and the JSON output that their users' scripts read.
+//! Drills for upgrades from earlier releases, and for the JSON output that their users' scripts
+//! read.
 //!
 //! With `HACLUSTER_LAB_RECORD=1`, an upgrade drill saves the earlier release's JSON output and
 //! stored files in `tests/compat`.
@@ -56,7 +57,7 @@ const CONVERGED: [(&str, &[&str], i32); 6] = [
     ("apply", APPLY, 0),
 ];
 
-/// The same after `PLAYBOOK` has been added.
+/// The name, command and exit status of each JSON sample that is taken after `PLAYBOOK` is added.
 const PENDING: [(&str, &[&str], i32); 3] = [
     ("plan-changes", &["plan", "--detailed-exitcode"], 2),
     ("drift-check-pending", &["drift-check"], 3),
@@ -73,7 +74,8 @@ name      = "directory"
 directory = { path = "/srv/sample" }
 "#;
 
-/// Records, each time that the VIP is added to the host, whether PostgreSQL there is in recovery.
+/// A script that records whether PostgreSQL on the host is in recovery each time the host gets the
+/// VIP.
 const WATCH_VIP: &str = r"cat >/run/watch-vip <<'END'
 ip -o monitor address | while read -r event; do
     case $event in
@@ -101,7 +103,7 @@ fn json_fields(stage: &mut Stage) -> Result<String> {
     Ok(format!("{} commands against {} releases", outputs.len(), RELEASES.len()))
 }
 
-/// Runs every sampled command, and leaves the cluster as it was.
+/// Runs the command of every JSON sample, and leaves the cluster unchanged.
 fn json_outputs(stage: &mut Stage) -> Result<Vec<(&'static str, String)>> {
     let run = |stage: &mut Stage, (name, arguments, status): (&'static str, &[&str], i32)| {
         stage.expect(status, &[&["--json"], arguments].concat()).map(|output| (name, output.stdout))
@@ -133,7 +135,7 @@ fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
     ensure!(refusal.stderr.contains("0.1.0"), "the plan's release is not named: {}", refusal.describe());
     let (rows, gap) = upgrade_under_load(stage)?;
     stage.expect_converged()?;
-    // The upgrade removes the Python hook and the hash cache that 112e3be installed.
+    // The upgrade removes the Python hook and the hash cache that release 112e3be installed.
     stage.lab.on_all(&HOSTS, "test ! -e /etc/patroni/python && test ! -e /run/hacluster/sums")?;
     stage.expect(0, &["drift-check"])?;
     stage.expect(0, &["status"])?;
@@ -149,7 +151,8 @@ fn upgrade(stage: &mut Stage, release: &str) -> Result<String> {
     Ok(summary)
 }
 
-/// Builds the cluster. If the release makes backups, returns a time that they can restore.
+/// Builds the cluster with the earlier release. If that release makes backups, returns a time to
+/// which they can be restored.
 fn apply_earlier_release(stage: &mut Stage, release: &str) -> Result<Option<String>> {
     let inventory = read(&fixtures(release).join("cluster.toml"))?;
     let cache = stage.lab.cache.to_string_lossy();
@@ -198,7 +201,7 @@ fn record(stage: &mut Stage, directory: &Path) -> Result {
     })
 }
 
-/// Returns the number of acknowledged rows and the longest time without a write.
+/// Upgrades under write load. Returns the number of acknowledged rows and the longest downtime.
 fn upgrade_under_load(stage: &mut Stage) -> Result<(usize, f64)> {
     stage.lab.on_all(&HOSTS, WATCH_VIP)?;
     let inserter = Inserter::start(stage)?;

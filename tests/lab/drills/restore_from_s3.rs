@@ -42,7 +42,8 @@ fn restores_after_losing_all_hosts(stage: &mut Stage) -> Result<String> {
     stage.workdir.hacluster(&stage.lab, seconds(600), &full_backup).run()?.ok()?;
 
     let inserter = Inserter::start(stage)?;
-    // The exact moment of the failure does not matter.
+    // A fixed delay is enough, because the exact moment at which the hosts are lost does not
+    // matter.
     sleep(seconds(100));
     let failed_at = unix_time();
     stage.lab.control(&[&["reset"][..], &HOSTS].concat())?;

@@ -28,7 +28,8 @@ fn roll_back_run(stage: &mut Stage) -> Result<String> {
         limits.push((text, stage.lab.sh("node1", READ_MAXMEMORY)?));
         stage.workdir.edit(&format!("\nmaxmemory = \"{limit}\""), "")?;
     }
-    // An edit since the last apply does not change which run is undone, and it is saved.
+    // An inventory edit made since the last apply must be saved, and must not change which run is
+    // rolled back.
     let edited = format!("{}# never applied\n", limits[1].0);
     stage.workdir.write("cluster.toml", &edited)?;
     let rollback = stage.expect(0, &["rollback", "--auto-approve"])?;

@@ -89,7 +89,8 @@ fn first_finished_etcd_step(stage: &Stage) -> Result<String> {
 
 /// Kills an etcd member that has just been restarted, while the next member restarts.
 ///
-/// The victim must have had its turn: otherwise its own step would simply start it again.
+/// The killed member must already have been restarted, because otherwise its own step would simply
+/// start it again.
 fn member_dies_during_roll(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;
@@ -118,7 +119,7 @@ fn member_dies_during_roll(stage: &mut Stage) -> Result<String> {
         .filter(|(unit, at)| before.get(*unit) != Some(*at))
         .map(|(unit, _)| unit.as_str())
         .collect();
-    // A restart that was in progress when the victim died is allowed to finish.
+    // A restart that was in progress when the etcd member was killed is allowed to finish.
     ensure!(
         restarted.len() <= 2 && restarted.iter().all(|unit| begun.contains(unit)),
         "restarted: {restarted:?}, begun when {victim} died: {begun:?}"

@@ -30,8 +30,8 @@ const PHASES: [(&str, &str); 3] = [
     ("stage 2 of 3: the new CA reissues", "The next `apply` makes the hosts stop trusting the old CA"),
     ("stage 3 of 3: hosts stop", "No host trusts the old CA"),
 ];
-/// The directory of node1's current certificates. The next two constants are the paths, also on
-/// node1, of a copy from before the rotation and of the new CA certificate alone.
+/// The directory of node1's current certificates. The next two constants are also paths on node1: a
+/// copy of this directory from before the rotation, and a file with only the new CA certificate.
 const PKI_DIR: &str = "/etc/hacluster/pki";
 const OLD_PKI_DIR: &str = "/run/former";
 const NEW_CA_FILE: &str = "/run/next.crt";
@@ -95,7 +95,7 @@ fn check_phase_pending(stage: &mut Stage, expected: &str) -> Result {
 /// Runs `apply` under write load and returns the write downtime and the duration of `apply`, both
 /// in seconds.
 fn apply_under_load(stage: &mut Stage, expected: &str) -> Result<(f64, f64)> {
-    // The application trusts both CAs for as long as there are two.
+    // The application trusts both the old and the new CA during the rotation.
     let ca = stage.workdir.write("clients.crt", &stage.secrets()?.ca_pem)?;
     let inserter = Inserter::start_as(stage, stage.sql()?.trusting(ca))?;
     let started_at = unix_time();

@@ -14,7 +14,7 @@ use crate::secret_patterns::SecretPatterns;
 use crate::secret_scanner::SecretScanner;
 use crate::stage::{Stage, StartState};
 
-// CA rotation is left to the `rotate-ca` drill, because its three applies take minutes.
+// This drill leaves CA rotation to the `rotate-ca` drill, because its three applies take minutes.
 pub const DRILLS: &[Drill] = &[Drill {
     name: "canary-sweep",
     cases: &[],
@@ -135,7 +135,7 @@ fn host_key_secrets(lab: &Lab) -> Result<Vec<(String, String)>> {
         &HOSTS,
         "for key in /etc/hacluster/pki/*.key /etc/patroni/tls/*.key; do sed -n 2p $key; done",
     )?;
-    let lines = HOSTS.iter().zip(&output).flat_map(|(host, said)| said.lines().map(move |line| (host, line)));
+    let lines = HOSTS.iter().zip(&output).flat_map(|(host, text)| text.lines().map(move |line| (host, line)));
     let lines = lines.filter(|(_, line)| !line.starts_with("---") && line.len() > 40);
     let keys: Vec<_> = lines.map(|(host, line)| (format!("a key of {host}"), line.to_owned())).collect();
     ensure!(keys.len() >= 4 * HOSTS.len(), "only {} keys", keys.len());

@@ -1,4 +1,5 @@
-//! Loses the secrets file of a cluster with backups, and recovers it while a client writes.
+//! Drill that deletes the secrets file of a cluster with backups, and recovers the file while a
+//! client writes.
 
 use std::fs;
 
@@ -70,7 +71,8 @@ fn remove_secrets(stage: &Stage) -> Result {
     fs::remove_file(stage.workdir.path("secrets.toml")).map_err(|error| error.to_string())
 }
 
-/// Only the backup host has the passphrase, and no command may invent a new one.
+/// Checks recovery without the backup host, which alone has the backup passphrase. No command may
+/// generate a new passphrase.
 fn without_backup_host(stage: &mut Stage) -> Result {
     stage.lab.sh("nas", "systemctl stop ssh.socket ssh.service || systemctl stop ssh.service")?;
     let refused = stage.expect(4, &RECOVER)?;
@@ -90,7 +92,7 @@ fn compare(lost: &Secrets, recovered: &Secrets) -> Result {
     READ_BACK.iter().try_for_each(|name| lost.value(name).map(drop))
 }
 
-/// Returns the longest time without a write, in seconds.
+/// Runs `apply` under write load and returns the longest downtime, in seconds.
 fn apply_while_writing(stage: &mut Stage) -> Result<f64> {
     // As documented, the client trusts the CA file that the hosts had before this run.
     let ca = stage.workdir.write("clients.crt", &stage.lab.sh("node1", "cat /etc/hacluster/pki/ca.crt")?)?;
@@ -113,7 +115,8 @@ fn restore_old_backup(stage: &mut Stage) -> Result {
     Ok(())
 }
 
-/// An outdated copy still has the CA key, so one `apply` resets etcd's root password and is done.
+/// Checks recovery from an outdated secrets file. That file still has the CA key, so a single
+/// `apply` is enough to reset etcd's root password.
 fn from_outdated_file(stage: &mut Stage) -> Result<f64> {
     let (before, outdated) = (stage.secrets()?, read(&stage.workdir.path("secrets.toml"))?);
     stage.expect(0, &["secrets", "rotate", "etcd.root", "postgres.replication"])?;

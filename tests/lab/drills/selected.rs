@@ -63,7 +63,7 @@ fn add_drift(stage: &Stage, host: &str) -> Result {
     stage.lab.sh(host, &format!("echo '# drill' >>{FILE}")).map(drop)
 }
 
-/// Returns those of `hosts` on which `FILE` has drifted.
+/// Returns the hosts among `hosts` on which `FILE` has drifted.
 fn drifted_hosts(stage: &Stage, hosts: &[&'static str]) -> Result<Vec<&'static str>> {
     let found = stage.lab.on_all(hosts, &format!("grep -c drill {FILE} || :"))?;
     let pairs = hosts.iter().zip(found);

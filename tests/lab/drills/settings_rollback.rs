@@ -48,7 +48,7 @@ struct FatalSetting {
     restarted_members: usize,
 }
 
-/// A setting that the check before the restart rejects.
+/// A setting that hacluster rejects before it restarts any member.
 const FAILS_CHECK: FatalSetting = FatalSetting {
     lines: "parameters = { shared_preload_libraries = \"pg_cron\" }",
     error_message: "FATAL:  could not access file \"pg_cron\"",
@@ -64,8 +64,8 @@ const FAILS_TO_START: FatalSetting = FatalSetting {
     restarted_members: 1,
 };
 
-/// A fatal setting combined with a lower `max_connections`. The primary has to lower that limit
-/// first, so it would be the first member to fail.
+/// A setting that stops PostgreSQL from running, combined with a lower `max_connections`. The
+/// primary has to lower that limit first, so it would be the first member to fail.
 const FAILS_WITH_LOWER_LIMIT: FatalSetting = FatalSetting {
     lines: "max_connections = 50\nparameters = { huge_pages = \"on\" }",
     error_message: SHARED_MEMORY_ERROR,
@@ -112,8 +112,8 @@ fn remove_setting(stage: &Stage, setting: &FatalSetting) -> Result {
     stage.workdir.edit(&format!("\n{}", setting.lines), "")
 }
 
-/// Applies a fatal setting and checks its rollback. Returns the seconds from the first restart
-/// until the cluster was healthy.
+/// Applies a setting with which PostgreSQL cannot run, and checks its rollback. Returns the seconds
+/// from the first restart until the cluster was healthy.
 fn check_rollback(stage: &mut Stage, setting: &FatalSetting) -> Result<f64> {
     add_setting(stage, setting)?;
     let applied = stage.expect(1, &APPLY)?;
@@ -204,8 +204,8 @@ fn recover_from_power_cut(stage: &mut Stage, keeps_setting: bool) -> Result<f64>
     Ok(took)
 }
 
-/// Makes a fatal setting with `patronictl` and restarts a replica, which fails. The replica can
-/// start only after `apply` has removed the setting.
+/// Uses `patronictl` to set a value with which PostgreSQL cannot run, and restarts a replica, which
+/// fails. The replica can start only after `apply` has removed the setting.
 fn repair_manual_setting(stage: &mut Stage) -> Result<String> {
     let cluster = stage.cluster()?;
     cluster.wait_healthy(&HOSTS, seconds(90))?;

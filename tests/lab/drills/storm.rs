@@ -63,8 +63,8 @@ fn inject_random_fault(stage: &mut Stage, rng: &mut XorshiftRng) -> Result {
         .map_err(|why| format!("after {fault_name} on {host}: {why}"))?;
     BackgroundRedisWriter::wait_for_replicas(stage)
         .map_err(|why| format!("after {fault_name} on {host}: {why}"))?;
-    // A fault can also stop members on other hosts, so excuse all hosts. Only the checks for two
-    // primaries and two VIP holders remain.
+    // A fault can also stop members on other hosts, so allow outages on all hosts. The monitor then
+    // checks only for two primaries and two VIP holders.
     watch.finish(&HOSTS).map_err(|why| format!("{fault_name} on {host}: {why}")).map(drop)
 }
 

@@ -1,4 +1,4 @@
-//! The single-host faults from which the storm drill picks at random.
+//! The single-host faults from which the `storm` endurance drill picks at random.
 
 use super::clock_skew::install_faketime;
 use super::data_disk::{FILL_DISK, FREE_DISK, MOVE_TO_HOST_DISK, MOVE_TO_SMALL_DISK, SWITCH_WAL};

@@ -32,11 +32,11 @@ pub const DRILLS: &[Drill] = &[
     }),
 ];
 
-/// The longest acceptable median downtime, in seconds. It catches etcd requests that wait for
-/// acknowledgements, which add 0.3, and Patroni's sleep, which adds 1.
+/// The longest acceptable median downtime, in seconds. The limit detects two regressions: etcd
+/// requests that wait for acknowledgements add 0.3 s, and Patroni's sleep adds 1 s.
 const MAX_DOWNTIME_SECS: f64 = 1.0;
-/// The longest acceptable wait for a pooled client, in seconds. About 2 is typical, and 2.9 while a
-/// second lab is running.
+/// The longest acceptable wait for a pooled client, in seconds. A client typically waits 2 s, or
+/// 2.9 s while a second lab is running.
 const MAX_POOL_WAIT_SECS: f64 = 3.0;
 const APPLY: &[&str] = &["apply", "--auto-approve"];
 

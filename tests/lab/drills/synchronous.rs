@@ -65,7 +65,7 @@ fn strict(stage: &mut Stage) -> Result<String> {
     stage.expect(0, &APPLY)?;
     let inserter = Inserter::start(stage)?;
     switch_over_and_restart(stage, "sync_standby")?;
-    // Its blocked retries would use up all connections.
+    // Stop the writing client now, because its blocked retries would use up all connections.
     let summary = finish(inserter)?;
 
     let leader = stage.cluster()?.leader("nas")?;
@@ -77,7 +77,7 @@ fn strict(stage: &mut Stage) -> Result<String> {
     stage.lab.sh(standbys[0], "systemctl start patroni")?;
     ensure!(commits_within(stage, &leader, 60)?, "commits stay blocked with a standby");
 
-    // The documented way to accept writes without a standby, which `apply` undoes.
+    // Allow writes without a standby in the documented way. The next `apply` reverts this change.
     stage.lab.sh(standbys[0], "systemctl stop patroni")?;
     let relax = "patronictl -c /etc/patroni/config.yml edit-config --force -s synchronous_mode_strict=false";
     stage.lab.sh(&leader, relax)?;
@@ -88,7 +88,7 @@ fn strict(stage: &mut Stage) -> Result<String> {
     Ok(format!("{summary}; commits blocked without a standby"))
 }
 
-/// Whether one commit on `host` returns within `limit` seconds.
+/// Returns whether one commit on `host` returns within `limit` seconds.
 fn commits_within(stage: &Stage, host: &str, limit: u64) -> Result<bool> {
     let insert = "insert into drill values (-txid_current())";
     let script = format!("cd / && timeout {limit} runuser -u postgres -- psql -Xqc '{insert}'");

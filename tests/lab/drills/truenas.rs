@@ -67,7 +67,7 @@ fn check_truenas_member(stage: &mut Stage) -> Result<String> {
 
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     let primary_cut = cut_power(stage, &[&leader])?;
-    // Without two nodes, the quorum depends on the NAS's two etcd members.
+    // When two nodes are down, the etcd quorum depends on the NAS's two etcd members.
     let two_node_cut = cut_power(stage, &["node1", "node2"])?;
     ensure!(
         primary_cut.gap <= 30.0 && two_node_cut.gap <= 45.0,

@@ -16,7 +16,7 @@ DEFAULT_HOSTS=(node1 node2 node3 nas)
 declare -A ADDRESS=(
     [node1]=192.168.15.101 [node2]=192.168.15.102 [node3]=192.168.15.103
     [nas]=192.168.15.50
-    # Spare hosts, for growing a cluster and for a witness.
+    # node4 and the hosts after it are spares, for growing a cluster and for a witness.
     [node4]=192.168.15.104 [node5]=192.168.15.105 [witness]=192.168.15.51
 )
 # The hosts for tests/bench use .121 to .184, which avoids the other hosts and the VIPs.
@@ -59,7 +59,7 @@ lock() {
 known() { [[ -n ${ADDRESS[$1]:-} ]] || die "no host '$1'; hosts: $(names "${!ADDRESS[@]}" | sed 's/bench[0-9]* //g')and bench1 to bench$BENCH_HOSTS"; }
 names() { printf '%s\n' "$@" | sort | tr '\n' ' '; }
 
-# Prints the hosts that have an overlay.
+# Prints the hosts that have an overlay file system, and have therefore been created.
 made_hosts() {
     local dir
     for dir in "$RUN"/hosts/*/; do

@@ -7,25 +7,25 @@ containers_of() { say "$STORE/hosts/$1/containers"; }
 carries_containers() { [[ -d $(containers_of "$1") ]]; }
 
 make_carrier() {
-    local root folder
+    local root dir
     root=$(root_of "$1")
-    folder=$(containers_of "$1")
+    dir=$(containers_of "$1")
     [[ -d /sys/fs/cgroup/memory ]] || die "hosts carry containers only where this machine has control groups of version 1"
-    mkdir -p "$folder"/{kubelet,rancher/k3s/agent/etc/containerd/config-v3.toml.d}
+    mkdir -p "$dir"/{kubelet,rancher/k3s/agent/etc/containerd/config-v3.toml.d}
     install -m 0755 "$LAB/lib/carry-containers" "$root/usr/local/sbin/"
     install -m 0644 "$LAB/lib/carry-containers.service" "$root/etc/systemd/system/"
     systemctl --root="$root" --quiet enable carry-containers.service
     # containerd lowers the OOM score of some processes, which the machine may not permit.
     printf '[plugins."io.containerd.cri.v1.runtime"]\nrestrict_oom_score_adj = true\n' \
-        >"$folder/rancher/k3s/agent/etc/containerd/config-v3.toml.d/lab.toml"
+        >"$dir/rancher/k3s/agent/etc/containerd/config-v3.toml.d/lab.toml"
 }
 
 # Prints the extra arguments for systemd-nspawn. The last one is passed to the host's systemd.
 carrier_options() {
-    local folder
-    folder=$(containers_of "$1")
+    local dir
+    dir=$(containers_of "$1")
     printf '%s\n' --system-call-filter='@keyring bpf' --bind=/dev/kmsg \
-        --bind="$folder/rancher:/var/lib/rancher" --bind="$folder/kubelet:/var/lib/kubelet" \
+        --bind="$dir/rancher:/var/lib/rancher" --bind="$dir/kubelet:/var/lib/kubelet" \
         SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1
 }
 
@@ -41,8 +41,8 @@ enter_legacy_cgroups() {
         path=/sys/fs/cgroup/${controllers#name=}${path%/}
         ours=$path/$NS
         mkdir -p "$ours"
-        # A process cannot enter a cpuset without CPUs and memory nodes. Child cgroups inherit these
-        # values.
+        # A process cannot enter a cpuset without CPUs and memory nodes. Child cgroups inherit the
+        # CPUs and memory nodes set here.
         for file in cpuset.cpus cpuset.mems; do
             [[ ! -e $ours/$file ]] || cat "$path/$file" >"$ours/$file"
         done

@@ -10,7 +10,7 @@ IMAGE_MASKED=(
     systemd-resolved.service systemd-timesyncd.service
 )
 
-# A name with a [release] after it is for that release only.
+# Prints the image's packages. A name followed by [release] applies only to that Debian release.
 image_packages() {
     sed -e 's/#.*//' -e "s/\[$SUITE\]//" -e '/\[/d' -e 's/[[:space:]]//g' -e '/^$/d' "$LAB/packages"
     # shellcheck disable=SC2086 # a list of names
@@ -29,7 +29,7 @@ image_path() { say "$IMAGES/image-$(image_recipe | sha256sum | cut -c1-16)"; }
 # Prints the Debian mirror that this machine is configured to use.
 mirror() {
     local found
-    # apt expands these variables, not the shell.
+    # apt expands the variables in the next command, so the shell must not.
     # shellcheck disable=SC2016
     found=${HACLUSTER_LAB_MIRROR:-$(apt-get indextargets \
         --format '$(LABEL) $(COMPONENT) $(REPO_URI)' 'Created-By: Packages' |
@@ -55,8 +55,8 @@ bootstrap() {
         "$SUITE" "$root" "deb $(mirror) $SUITE main" </dev/null >&2
 }
 
-# store_plain DEB: the same package without compression. Hosts share two cores,
-# and unpacking xz is most of an installation's work.
+# store_plain DEB: repacks a package without compression. Hosts share two cores, and unpacking xz
+# takes most of an installation's time.
 store_plain() {
     local parts=$1.parts
     mkdir "$parts"

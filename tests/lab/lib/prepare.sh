@@ -43,7 +43,7 @@ prepare_machine() {
         machine_apt install --only-upgrade debian-archive-keyring
         keyring_knows_suite || die "$KEYRING has no key of $SUITE: upgrade debian-archive-keyring"
     fi
-    # nspawn derives the hosts' MAC addresses from it
+    # systemd-nspawn derives the hosts' MAC addresses from the machine ID.
     [[ -s /etc/machine-id ]] || systemd-machine-id-setup >&2
     say "machine is ready"
 }

@@ -136,7 +136,7 @@ network_exists() { [[ -d $RUN/hosts ]]; }
 enter_host() { cannot "way in beside their network"; }
 root_of() { cannot "disk that can be read while they are on"; }
 
-# These steps apply only to containers.
+# The functions below do nothing under Vagrant, because only containers need them.
 ensure_store() { :; }
 ensure_network() { :; }
 clear_host() { :; }

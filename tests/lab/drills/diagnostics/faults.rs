@@ -78,7 +78,7 @@ impl ExpectedDiagnostics {
     }
 }
 
-/// Returns those of `messages` that occur in `text`, with `HOST` replaced by `host`.
+/// Returns the entries of `messages` that occur in `text`, with `HOST` replaced by `host`.
 fn messages_in(messages: &[&str], host: &str, text: &str) -> Vec<String> {
     messages.iter().map(|message| message.replace("HOST", host)).filter(|word| text.contains(word)).collect()
 }

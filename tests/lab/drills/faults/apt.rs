@@ -79,8 +79,8 @@ fn mirror_outage_skips_service(stage: &mut Stage) -> Result<String> {
     Ok(format!("exit 1 after {:.1} s, nothing of the service there; then {:.1} s", times.0, times.1))
 }
 
-/// The APT sources file for a second, faulty repository. The next two constants are its possible
-/// contents.
+/// The APT sources file for a second, faulty repository. The next two constants hold the possible
+/// contents of this file.
 const SOURCES_FILE: &str = "/etc/apt/sources.list.d/drill.sources";
 const UNSIGNED: &str = "Types: deb\\nURIs: file:/srv/drill-repo\\nSuites: ./\\nSigned-By: /usr/share/keyrings/debian-archive-keyring.gpg\\n";
 const TRUSTED: &str = "Types: deb\\nURIs: file:/srv/drill-repo\\nSuites: ./\\nTrusted: yes\\n";

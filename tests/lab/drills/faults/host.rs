@@ -101,8 +101,8 @@ fn full_disk_keeps_old_file(stage: &mut Stage) -> Result<String> {
     ensure_contains(&refused?, &["node1: /etc has 0 MiB free, but 64 MiB are required"])?;
     ensure!(drifted_hosts(stage)? == ["node1", "node2"], "something was changed before the refusal");
     stage.expect(0, &APPLY)?;
-    // The remaining cases fail during the write, because the preflight check covers only standard
-    // file systems such as that of `/etc`.
+    // The remaining disk faults make `apply` fail during the write, because the preflight check
+    // covers only standard file systems such as that of `/etc`.
     write_file_playbook(stage, &format!("{}\\n", "x".repeat(300_000)))?;
     let blocks = check_failed_write(stage, "size=128k", "full (")?;
     let inodes = check_failed_write(stage, "size=8m,nr_inodes=4", "has no free inodes")?;

@@ -33,7 +33,7 @@ pub const DRILLS: &[Drill] = &[
 /// The duration of the network outage in seconds, which is longer than hacluster needs to detect
 /// it.
 const OUTAGE_SECONDS: u64 = 20;
-/// The duration of the step itself, in seconds.
+/// The duration of the step during which the network fails, in seconds.
 const STEP_SECONDS: u64 = 12;
 /// The time in seconds that the run may take in addition to the outage and the step.
 const MAX_OVERHEAD_SECONDS: f64 = 30.0;

@@ -1,4 +1,4 @@
-//! The commands of the backup and restore pages.
+//! Runs the commands of the backup and restore guides as printed.
 
 use std::thread::sleep;
 
@@ -45,7 +45,8 @@ fn backups(stage: &mut Stage) -> Result<String> {
     page.finish()
 }
 
-/// Gives root on `host` what the page's reader has: the key, the two files, and an empty database.
+/// Gives root on `host` the prerequisites of the guide: the key, the two files and an empty
+/// database.
 fn bring_dumps(stage: &Stage, host: &str) -> Result {
     stage.lab.sh("node3", "systemctl start dump-databases; systemctl start dump-databases")?;
     let key = read(&stage.workdir.path("dumps.key"))?;

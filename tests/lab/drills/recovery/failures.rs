@@ -1,4 +1,4 @@
-//! Restores that fail, are interrupted, or have no room.
+//! Drills for restores that fail, are interrupted or run out of disk space.
 
 use super::{archive_wal, enable_backups, insert, now, query, restore, rows, wait_for_cleanup, wait_healthy};
 use crate::command::{Output, Result, ensure, signal};
@@ -50,7 +50,8 @@ fn fails(stage: &mut Stage, target: &str, cause: &str) -> Result {
     wait_for_cleanup(stage)
 }
 
-/// Signals `restore` while it recovers. The repository is frozen, so the switch cannot come first.
+/// Sends a signal to `restore` during recovery. The backup repository is frozen, so `restore`
+/// cannot switch to the restored data before the signal arrives.
 fn interrupt(stage: &Stage, time: &str, name: &str) -> Result<Output> {
     let leader = stage.cluster()?.leader("node1")?;
     let running = stage
@@ -70,7 +71,8 @@ fn interrupt(stage: &Stage, time: &str, name: &str) -> Result<Output> {
     cleaned.and(output)
 }
 
-/// Moves every member's data to a disk that has no room for a second copy.
+/// Checks an in-place restore, with every member's data on a disk that is too small for a second
+/// copy.
 fn in_place(stage: &mut Stage, time: &str) -> Result {
     let shrink = "set -e; systemctl stop patroni; ! systemctl -q is-active timescaledb || systemctl stop timescaledb
         cd /var/lib/postgresql; mv 17 17.old; mkdir 17; mount -t tmpfs -o size=2g,uid=postgres,mode=755 none 17

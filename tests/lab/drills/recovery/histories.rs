@@ -1,4 +1,5 @@
-//! Restores in sequence: across timelines, a password rotation, tablespaces and a missing node.
+//! Drills for consecutive restores across timelines, a password rotation, tablespaces and a missing
+//! node.
 
 use std::thread::sleep;
 
@@ -37,7 +38,8 @@ fn second_restore_to_a_later_time(stage: &mut Stage) -> Result {
     restore(stage, &[&after_the_last_commit], "B C D").map(drop)
 }
 
-/// A restore point that is older than the newest backup, and that exists in two histories.
+/// Checks restoring to a restore point that is older than the newest backup and exists on two
+/// timelines.
 fn restore_points(stage: &mut Stage) -> Result {
     let point = "select pg_create_restore_point('it''s time')";
     let before = now();
@@ -54,7 +56,8 @@ fn restore_points(stage: &mut Stage) -> Result {
     restore(stage, &["it's time", "--timeline", timeline], "B C D E").map(drop)
 }
 
-/// The tablespace is younger than every backup, so replay creates it.
+/// Checks a restore with a tablespace that is newer than every backup, so WAL replay must create
+/// it.
 fn tablespaces(stage: &mut Stage) -> Result {
     stage.lab.on_all(&HOSTS, &format!("install -d -o postgres -g postgres -m 700 {TABLESPACE}"))?;
     query(stage, &format!("create tablespace fast location '{TABLESPACE}'"))?;
@@ -83,7 +86,7 @@ fn tablespaces(stage: &mut Stage) -> Result {
     restore(stage, &[&time], "B C D E").map(drop)
 }
 
-/// The newest backup contains the tablespace now, and the primary is switched off.
+/// Checks a restore while the primary is powered off and the newest backup contains a tablespace.
 fn with_a_node_off(stage: &mut Stage) -> Result {
     insert(stage, "H")?;
     sleep(seconds(1));

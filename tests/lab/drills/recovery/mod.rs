@@ -1,4 +1,4 @@
-//! Point-in-time recovery and the backup repository, used as the manual describes them.
+//! Drills for point-in-time recovery and the backup repository, used as the manual describes.
 
 mod docs;
 mod failures;
@@ -51,7 +51,8 @@ pub const DRILLS: &[Drill] = &[
     },
 ];
 
-/// Runs a drill that rotates passwords. The next drill starts from a snapshot with the old ones.
+/// Runs a drill that rotates passwords and then restores `secrets.toml`, because the next drill
+/// starts from a snapshot with the old passwords.
 fn keeping_secrets(stage: &mut Stage, drill: fn(&mut Stage) -> Result<String>) -> Result<String> {
     let secrets = read(&stage.workdir.path("secrets.toml"))?;
     let result = drill(stage);
@@ -69,7 +70,7 @@ fn listed_time(stage: &mut Stage) -> Result<String> {
     Ok(format!("restored to {time} in {:.0} s", restored.took.as_secs_f64()))
 }
 
-/// Turns backups on, waits for the first ones, and creates the table that `insert` fills.
+/// Enables backups, waits for the first backups, and creates the table that `insert` fills.
 fn enable_backups(stage: &mut Stage) -> Result {
     stage.workdir.edit("[backup]\nenabled = false", "[backup]\nhost = \"nas\"")?;
     stage.expect(0, &["apply", "--auto-approve"])?;
@@ -80,7 +81,7 @@ fn enable_backups(stage: &mut Stage) -> Result {
         Ok(())
     })?;
     query(stage, "create table letters (id serial, letter text)")?;
-    // A backup can be restored to from the second after its end.
+    // The earliest valid recovery target is one second after the end of the backup.
     sleep(seconds(1));
     Ok(())
 }
@@ -104,7 +105,8 @@ fn now() -> String {
     jiff::Timestamp::now().to_string()
 }
 
-/// Archives the current WAL, and returns the end of the current range that `list` prints.
+/// Archives the current WAL, and returns the end of the current restorable time range that `list`
+/// prints.
 fn archived_time(stage: &mut Stage, mut list: impl FnMut(&mut Stage) -> Result<Output>) -> Result<String> {
     // The listed time is in whole seconds, and must lie after the last commit.
     sleep(seconds(1));
@@ -124,7 +126,7 @@ fn archive_wal(stage: &Stage) -> Result<String> {
     Ok(segment)
 }
 
-/// Restores the cluster, and requires these rows and a healthy cluster.
+/// Restores the cluster, and checks that it is healthy and has the expected rows.
 fn restore(stage: &mut Stage, arguments: &[&str], expected: &str) -> Result<Output> {
     let output = stage.expect(0, &[&["restore"], arguments, &["--confirm", "cold"]].concat())?;
     let found = rows(stage)?;
@@ -134,7 +136,8 @@ fn restore(stage: &mut Stage, arguments: &[&str], expected: &str) -> Result<Outp
     Ok(output)
 }
 
-/// Requires a healthy cluster, and that `status` agrees and finds the timeline restorable.
+/// Checks that the cluster is healthy, and that `status` reports it as healthy and its timeline as
+/// restorable.
 fn wait_healthy(stage: &mut Stage) -> Result {
     stage.cluster()?.wait_healthy(&HOSTS, seconds(120))?;
     wait_for("a healthy status", seconds(90), seconds(2), || {
@@ -144,7 +147,7 @@ fn wait_healthy(stage: &mut Stage) -> Result {
     })
 }
 
-/// Requires that no agent, recovery server or unfinished copy is left on any host.
+/// Checks that no agent, recovery server or unfinished copy is left on any host.
 fn wait_for_cleanup(stage: &Stage) -> Result {
     let leftovers = "pgrep -a python3 | grep -o 'python3 -IB -c.*patroni'
         systemctl list-units --no-legend 'hacluster-recovery*'

@@ -1,4 +1,5 @@
-//! A seeded sequence of random operations, checked against a model of the rows over time.
+//! Runs a seeded sequence of random operations and checks the result against a model of the rows
+//! over time.
 
 use std::thread::sleep;
 use std::time::Duration;
@@ -24,7 +25,7 @@ enum Step {
     Interrupt,
 }
 
-/// The 30 steps, which the seed shuffles.
+/// The 30 operations of the drill, each kind with its count. The seed determines their order.
 const STEPS: [(Step, usize); 7] = [
     (Step::Write, 12),
     (Step::Backup, 2),
@@ -35,7 +36,7 @@ const STEPS: [(Step, usize); 7] = [
     (Step::Interrupt, 3),
 ];
 
-/// A time span in which the table had these rows.
+/// A time span during which the rows of the test table did not change.
 struct Period {
     from: Timestamp,
     to: Timestamp,
@@ -61,7 +62,8 @@ pub fn run(stage: &mut Stage, seed: u64) -> Result<String> {
         model.perform(stage, *step, number).map_err(failed)?;
         let found = rows(stage).map_err(failed)?;
         ensure!(found == model.rows, "{}", failed(format!("rows are {found:?} instead of {:?}", model.rows)));
-        // Any time during a step that keeps the rows is a target, too.
+        // If a step does not change the rows, any time during that step is also a valid recovery
+        // target.
         let keeps_rows = !matches!(step, Step::Write | Step::Restore | Step::Interrupt);
         model.remember(if keeps_rows { began } else { Timestamp::now() });
         println!("seed {seed}, step {number}: {step:?}, rows {:?}", model.rows);
@@ -108,7 +110,8 @@ impl Model {
     }
 
     fn kill(&mut self, stage: &mut Stage) -> Result {
-        // Replication is asynchronous, and the model has no lost commits.
+        // Wait for the replicas, because replication is asynchronous and the model assumes that no
+        // commit is lost.
         wait_for("the replicas to catch up", seconds(60), Duration::from_millis(200), || {
             ensure!(query(stage, REPLICAS_HAVE_ALL)? == "3", "some are behind");
             Ok(())
@@ -123,7 +126,7 @@ impl Model {
         wait_healthy(stage)
     }
 
-    /// Presses Ctrl-C at a random time. The restore is then either complete or without any effect.
+    /// Presses Ctrl-C at a random time. The restore must then either complete or change nothing.
     fn interrupt(&mut self, stage: &mut Stage) -> Result {
         let (time, restored) = self.earlier_time();
         let command =

@@ -1,4 +1,5 @@
-//! A rebuilt TimescaleDB host, an emptied repository, and a switchover during a repository outage.
+//! Backup drills for a rebuilt TimescaleDB host, an emptied repository, and a switchover during a
+//! repository outage.
 
 use std::time::Instant;
 

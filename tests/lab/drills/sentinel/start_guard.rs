@@ -75,7 +75,7 @@ fn power_cut(stage: &Stage) -> Result {
 
 fn empty_primary(stage: &mut Stage) -> Result<String> {
     enable_sentinel(stage)?;
-    // An unused Redis has no keys to wait for.
+    // A Redis that has never stored keys must start after a power cut without waiting for data.
     power_cut(stage)?;
     let first = write_keys(stage)?;
     stage.lab.sh(first, &format!("rm -r {AOF}; {CRASH}"))?;
@@ -100,7 +100,7 @@ fn empty_primary(stage: &mut Stage) -> Result<String> {
     Ok("the keys survived lost files, a power cut and a crash of a cache; an empty cache starts".to_owned())
 }
 
-/// Leaves the host's Redis and Sentinel as on a reinstalled machine.
+/// A script that erases the host's Redis and Sentinel state, as a reinstallation would.
 const ERASE: &str = "systemctl kill -s STOP redis-server redis-sentinel
 find /var/lib/redis -mindepth 1 -delete
 systemctl stop --no-block redis-server redis-sentinel
@@ -121,7 +121,7 @@ fn rebuilt_hosts(stage: &mut Stage) -> Result<String> {
     stage.lab.sh("node3", "touch /run/redis-skip-guard\nsystemctl restart redis-server")?;
     stage.lab.sh("node1", "systemctl start --no-block redis-server")?;
     wait_for_log(stage, "node1", "started empty")?;
-    // The documented recovery.
+    // Recover Redis with the documented procedure.
     stage.lab.sh("node3", "systemctl stop redis-server")?;
     stage.lab.sh("node1", "systemctl start redis-server redis-sentinel")?;
     stage.lab.sh("node3", "systemctl start redis-server")?;
@@ -138,7 +138,8 @@ fn corrupt_aof(stage: &mut Stage) -> Result<String> {
     wait_for_keys(stage, 3)?;
     stage.lab.sh(replica, &format!("grep -qai mset {AOF}.corrupt-*/*.incr.aof"))?;
 
-    // With every copy corrupt, none is moved until one has been repaired.
+    // If the append-only file is corrupt on every host, no host moves its file aside until one copy
+    // has been repaired.
     stage.lab.on_all(&NODES, &format!("rm -rf {AOF}.corrupt-*; {CORRUPT}"))?;
     power_cut(stage)?;
     for host in NODES {
