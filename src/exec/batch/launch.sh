@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# shellcheck disable=SC2154 # launch_script in batch.rs sets the variables and defines hac_body
+# shellcheck disable=SC2154 # launch_script in batch/mod.rs sets the variables and defines hac_body
 # Starts a batch as the detached unit $hac_unit and streams its output. hac_body prints the batch,
 # which is stopped after $hac_seconds. The output must have room for $hac_reserve bytes.
 hac=/run/hacluster/$hac_unit
