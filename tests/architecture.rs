@@ -118,7 +118,7 @@ fn modules_use_only_earlier_layers() {
             match index_of(&other) {
                 Some(above) if above <= at => {}
                 Some(_) => {
-                    violations.push(format!("{name} uses {other}, which comes after {layer} in lib.rs"))
+                    violations.push(format!("{name} uses {other}, which comes after {layer} in lib.rs"));
                 }
                 None => {}
             }
