@@ -93,13 +93,22 @@ fn fixtures(release: &str) -> PathBuf {
 
 fn json_fields(stage: &mut Stage) -> Result<String> {
     let outputs = json_outputs(stage)?;
+    // Whether a command prints problems and remarks depends on the inventory, so every comparison gets
+    // an example of each.
+    stage.workdir.write("invalid.toml", "[cluster]\nnmae = \"cold\"\n")?;
+    let problems = stage.expect(1, &["--json", "--file", "invalid.toml", "validate"])?.stdout;
+    let lines = outputs.iter().flat_map(|(_, output)| output.lines());
+    let remarks: Vec<&str> = lines.filter(|line| line.contains(r#""type":"remark""#)).collect();
+    let mut broken = Vec::new();
     for release in RELEASES {
         for (name, output) in &outputs {
             let sample = read(&fixtures(release).join(format!("json/{name}.jsonl")))?;
-            let broken = broken_fields(release, &sample, output);
-            ensure!(broken.is_empty(), "{name} of {release}: {}\n{output}", broken.join(", "));
+            let output = format!("{output}{problems}{}", remarks.join("\n"));
+            let fields = broken_fields(release, &sample, &output).into_iter();
+            broken.extend(fields.map(|field| format!("{name} of {release}: {field}")));
         }
     }
+    ensure!(broken.is_empty(), "{}", broken.join("\n"));
     Ok(format!("{} commands against {} releases", outputs.len(), RELEASES.len()))
 }
 
