@@ -209,7 +209,7 @@ fn postgres_objects_are_applied_on_the_current_leader() {
             steps.iter().map(|step| cluster.id(*step)).filter(|id| id.starts_with("cluster/postgres_"));
         done.extend(steps.map(|id| (host.as_str(), id)));
     }
-    let order = ["user:app", "database:shop", "powers:role-audit", "extension:shop/pg_trgm"];
+    let order = ["user:app", "database:shop", "role_audit:role-audit", "extension:shop/pg_trgm"];
     let expected: Vec<String> = order.iter().map(|what| format!("cluster/postgres_{what}")).collect();
     assert_eq!(done, expected.iter().map(|id| ("node3", id.as_str())).collect::<Vec<_>>());
 }
