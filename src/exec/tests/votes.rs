@@ -232,7 +232,7 @@ fn run_never_loses_quorum_or_disrupts_two_hosts() {
     let (mut rolled, mut refused) = (0, 0);
     for more in EXTRA_NODES {
         let cluster = model_with_extra_nodes(more);
-        for seed in 1..52 {
+        for seed in 1..65 {
             let rng = &mut SeededRng(seed);
             let mut tasks = all_changing_tasks(&cluster);
             for (index, task) in &mut tasks {
