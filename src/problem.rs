@@ -61,7 +61,7 @@ impl Problem {
     pub fn unread(name: String, why: &std::io::Error) -> Self {
         let message = format!("cannot read {name}: {why}");
         Self::error(&Source::new(name, ""), "HAC-E004", 0..0, message)
-            .help("make it a regular file that the current user can read, or remove it")
+            .help("replace the path with a regular file that the current user can read, or remove it")
     }
 
     #[must_use]

@@ -59,7 +59,7 @@ fn backups_depend_on_the_repository_host() {
     insta::assert_snapshot!(outcomes.join("\n"), @"
     no backups, WAL archiving or restores until nas returns
     backups and WAL archiving continue to nas
-    no new backups of PostgreSQL without a primary; existing backups remain in the repository (nas)
+    no new backups are taken because PostgreSQL has no primary; existing backups remain in the repository (nas)
     ");
     let bucket = "[backup]\nrepository = \"s3\"\n[s3]\nendpoint = \"s3.example.org\"\nbucket = \"cold\"\n";
     let project = TestProject::new(&format!("{VALID_INVENTORY}{NAS}{bucket}"));

@@ -63,7 +63,8 @@ pub fn encrypt(age: &Age, recipients: &[&str], text: &Secret) -> Result<String, 
     if !output.status.success() {
         return Err(AgeError::Failed(first_error_line(&output)));
     }
-    String::from_utf8(output.stdout).map_err(|_| AgeError::Failed("its output is not valid UTF-8".to_owned()))
+    String::from_utf8(output.stdout)
+        .map_err(|_| AgeError::Failed("the output of age is not valid UTF-8".to_owned()))
 }
 
 /// Decrypts `file` with the first identity that matches one of its recipients.

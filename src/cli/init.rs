@@ -47,7 +47,8 @@ pub struct InitArgs {
 }
 
 fn recipient(text: &str) -> Result<String, String> {
-    let checked = check_recipient(text).map_err(|wrong| format!("it is {}; {}", wrong.why, wrong.fix));
+    let checked =
+        check_recipient(text).map_err(|wrong| format!("the recipient is {}; {}", wrong.why, wrong.fix));
     checked.map(|()| text.trim().to_owned())
 }
 

@@ -137,7 +137,8 @@ fn pull_image(image: &str, arch: &str, destination: &Path) -> Result<(), Failure
     if !output.status.success() {
         let _ = fs::remove_file(&part);
         let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-        return Err(failure(why).hint("to bundle only one architecture, pass it, as in `--arch x86_64`"));
+        return Err(failure(why)
+            .hint("to bundle only one architecture, name that architecture, as in `--arch x86_64`"));
     }
     fs::rename(&part, destination).map_err(|error| failure(error.to_string()))
 }

@@ -40,7 +40,7 @@ fn declined(why: &str) -> Failure {
 
 fn cannot_prompt(flag: &str) -> Failure {
     declined("cannot prompt for confirmation in a non-interactive session")
-        .hint(format!("run the command in a terminal, or pass {flag}"))
+        .hint(format!("run the command in a terminal, or pass {flag} to skip the prompt"))
 }
 
 #[cfg(test)]

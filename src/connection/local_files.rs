@@ -50,7 +50,7 @@ type FileProblem = (String, String);
 
 fn private_key_problem(path: &Path) -> Option<FileProblem> {
     let file_name = path.display();
-    let default_fix = || "use a private key that the nodes accept".to_owned();
+    let default_fix = || "use a private SSH key that the nodes accept".to_owned();
     match check_readable_file(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => {
             let fix = format!(
@@ -64,7 +64,7 @@ fn private_key_problem(path: &Path) -> Option<FileProblem> {
     let mode = path.metadata().ok()?.permissions().mode() & 0o7777;
     if mode & 0o077 != 0 {
         return Some((
-            format!("the file is accessible by other users (mode {mode:04o})"),
+            format!("the key file is accessible by other users (mode {mode:04o})"),
             format!("run `chmod 600 {file_name}`"),
         ));
     }

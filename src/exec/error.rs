@@ -20,7 +20,7 @@ pub enum ApplyError {
     #[error(transparent)]
     Locked(Box<LockConflict>),
     /// The lock could not be acquired, for example because the host has become unreachable.
-    #[error("{host}: cannot acquire the lock: {why}")]
+    #[error("{host}: cannot acquire the cluster lock: {why}")]
     NoLock { host: String, why: String },
     #[error("{host}: cannot stop the units: {why}")]
     NotRetired { host: String, why: String },

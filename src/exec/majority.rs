@@ -21,7 +21,7 @@ pub(super) fn no_majority_reason(resources: &[Resource], is_locked: impl Fn(&str
     let total: usize = votes.values().sum();
     let locked: usize = votes.iter().filter(|(host, _)| is_locked(host)).map(|(_, votes)| votes).sum();
     (total > 0 && locked < majority(total)).then(|| {
-        format!("no quorum: the locked nodes hold only {locked} of {total} votes, so {voting} and dependent services are not changed")
+        format!("no quorum: the nodes that this run could lock hold only {locked} of {total} votes, so {voting} and dependent services are not changed")
     })
 }
 
@@ -38,7 +38,10 @@ mod tests {
         assert_eq!(reason(&["node1", "node2", "node3"]), None);
         assert_eq!(reason(&["node3", "nas"]), None);
         let why = reason(&["node1", "node2"]).unwrap();
-        assert!(why.starts_with("no quorum: the locked nodes hold only 2 of 5 votes"), "{why}");
+        assert!(
+            why.starts_with("no quorum: the nodes that this run could lock hold only 2 of 5 votes"),
+            "{why}"
+        );
         let tiny =
             TestModel::tiny("[[step]]\nname = \"a\"\nfile = { path = \"/a\", content = \"b\" }\n", None);
         assert_eq!(super::no_majority_reason(&tiny.resources, |_| false), None);

@@ -163,7 +163,9 @@ fn report_unfinished(worker: &Worker<'_>, schedule: &Schedule<'_>, summary: &mut
         let why = match (schedule.state(node), &schedule.halted_by) {
             (NodeState::Waiting, Some(first)) => format!("not started because {first} failed (--fail-fast)"),
             (NodeState::Waiting, None) => STOPPED.to_owned(),
-            (NodeState::Running, _) => "left running on its node: the outcome is unknown".to_owned(),
+            (NodeState::Running, _) => {
+                "the step was left running on its node: the outcome is unknown".to_owned()
+            }
             (NodeState::Ended(_), _) => continue,
         };
         if worker.assessment(index).is_some_and(|a| !a.change.is_none()) {

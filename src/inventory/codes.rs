@@ -180,7 +180,7 @@ const CODES: &[(&str, &str)] = &[
     ),
     (
         "HAC-W124",
-        "The file has `truenas.platform`, so the tables that the release with this key ignored are not installed unless they set `enabled = true`.",
+        "The file has `truenas.platform`, a key of an earlier release that ignored some tables. Those tables are not installed unless they set `enabled = true`.",
     ),
     ("HAC-W125", "A playbook uses a deprecated key, kind, value or step name. The old name still works."),
     ("HAC-W126", "A template or playbook uses a deprecated variable. The old name still works."),

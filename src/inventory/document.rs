@@ -60,7 +60,7 @@ pub(super) fn read(
     if source.text.starts_with('\u{feff}') {
         let message = "the file starts with a byte order mark, which TOML does not need";
         let problem = Problem::error(&source, "HAC-W007", 0..3, message).warning();
-        early.push(problem.help("save it as UTF-8 without BOM"));
+        early.push(problem.help("save the file as UTF-8 without BOM"));
     }
     if let Some(problem) = encoding::language(&source, INVENTORY).or_else(|| check_line_lengths(&source)) {
         return (None, vec![problem]);
@@ -104,7 +104,7 @@ fn fatal_problem(source: &Arc<Source>, document: &Spanned<DeTable<'_>>, valid: b
         && let Some(node) = nodes.get(MAX_NODES)
     {
         let problem = too_many(node.span(), format!("the file exceeds the limit of {MAX_NODES} nodes"));
-        return Some(problem.help("split it into several clusters"));
+        return Some(problem.help("split the inventory into several clusters"));
     }
     let (name, location) = find_oversized(document.get_ref(), "the file", 0)?;
     let problem = too_many(location, format!("{name} exceeds the limit of {MAX_ENTRIES} entries"));

@@ -37,7 +37,7 @@ const NEWER_CHECKS: [&str; 12] = [
 /// The inventory keys that never had an effect, each with advice for the user.
 const IGNORED_KEYS: [(&str, &str); 6] = [
     ("network.search", "set search domains in DHCP or /etc/resolv.conf"),
-    ("truenas.api_key", "hacluster uses SSH"),
+    ("truenas.api_key", "hacluster connects to TrueNAS over SSH"),
     ("backup.archive_timeout", "use `backup.rpo`"),
     ("cloudflare.tunnel", "for an existing tunnel, use `cloudflare.credentials`"),
     ("cloudflare.account", "the account is found through `cloudflare.api_token`"),

@@ -50,8 +50,7 @@ const REMOVED_KEYS: &[(&str, &str, &str)] = &[
     ("", "ingress_nginx", NGINX_ADVICE),
 ];
 
-const TIMESCALEDB_ADVICE: &str =
-    "declare them in [[postgres.user]] and [[postgres.database]], with instance = \"timescaledb\"";
+const TIMESCALEDB_ADVICE: &str = "declare users and databases in [[postgres.user]] and [[postgres.database]], with instance = \"timescaledb\"";
 
 const NGINX_ADVICE: &str = "remove this setting: [ingress] installs Traefik, because ingress-nginx was retired in March 2026; set nginx = true in [ingress] to serve ingress-nginx resources";
 

@@ -17,8 +17,8 @@ const BOOLEANS: [&str; 4] =
     ["ETCD_PRE_VOTE", "ETCD_CLIENT_CERT_AUTH", "ETCD_PEER_CLIENT_CERT_AUTH", "ETCD_STRICT_RECONFIG_CHECK"];
 /// Settings that break cluster membership or durability, with the hint for each.
 const FORBIDDEN: [(&str, &str); 2] = [
-    ("ETCD_FORCE_NEW_CLUSTER", "remove it; it turns the member into a separate one-member cluster"),
-    ("ETCD_UNSAFE_NO_FSYNC", "remove it; a power failure would lose acknowledged writes"),
+    ("ETCD_FORCE_NEW_CLUSTER", "remove this setting; it turns the member into a separate one-member cluster"),
+    ("ETCD_UNSAFE_NO_FSYNC", "remove this setting; a power failure would lose acknowledged writes"),
 ];
 const REQUIRED: [&str; 4] =
     ["ETCD_NAME", "ETCD_DATA_DIR", "ETCD_LISTEN_PEER_URLS", "ETCD_ADVERTISE_CLIENT_URLS"];
@@ -31,7 +31,7 @@ pub(super) fn check(text: &str) -> Vec<Finding> {
         findings.push(Finding::new(
             0,
             format!("{name} is missing"),
-            "set it; etcd's default does not work in a cluster",
+            "set this variable; etcd's default does not work in a cluster",
         ));
     }
     let number = |key: &str| get(key).and_then(|s| Some((s.line, s.value.parse::<u64>().ok()?)));
@@ -45,7 +45,7 @@ pub(super) fn check(text: &str) -> Vec<Finding> {
         findings.push(Finding::new(
             line,
             message,
-            "raise it to 10 times the heartbeat interval; etcd would not start",
+            "raise the election timeout to 10 times the heartbeat interval; etcd would not start",
         ));
     }
     findings
@@ -54,7 +54,7 @@ pub(super) fn check(text: &str) -> Vec<Finding> {
 fn check_setting(setting: &Setting) -> Option<Finding> {
     let Setting { line, key, value, .. } = setting;
     if let Some((_, hint)) = FORBIDDEN.iter().find(|(name, _)| name == key).filter(|_| value != "false") {
-        return Some(Finding::new(*line, format!("{key} is set"), *hint));
+        return Some(Finding::new(*line, format!("{key} must not be set"), *hint));
     }
     if let Some((_, min)) = INTEGERS.iter().find(|(name, _)| name == key)
         && value.parse::<u64>().ok().is_none_or(|number| number < *min)

@@ -26,7 +26,7 @@ pub(super) fn check(text: &str) -> Vec<Finding> {
     let has_proxy = settings.iter().any(|s| ["frontend", "listen", "backend"].contains(&s.key.as_str()));
     let has_timeout = |name: &&str| settings.iter().any(|s| s.key == "timeout" && s.value.starts_with(name));
     for name in TIMEOUTS.iter().filter(|name| has_proxy && !has_timeout(name)) {
-        let hint = "set it in `defaults`; otherwise connections to dead peers are never closed";
+        let hint = "set the timeout in `defaults`; otherwise connections to dead peers are never closed";
         findings.push(Finding::new(0, format!("timeout {name} is not set"), hint));
     }
     findings

@@ -34,7 +34,9 @@ const RULES: [Rule; 13] = [
     (
         "vrrp_instance",
         |i, _| {
-            i.get("state").filter(|s| !["MASTER", "BACKUP"].contains(s)).map(|s| format!("state is {s:?}"))
+            i.get("state")
+                .filter(|s| !["MASTER", "BACKUP"].contains(s))
+                .map(|s| format!("{s:?} is not a valid VRRP state"))
         },
         "use MASTER or BACKUP",
     ),

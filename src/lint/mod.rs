@@ -107,7 +107,7 @@ impl Lint {
             let message = match actual {
                 Some(actual) if actual == value => return None,
                 Some(_) => format!("{name} would be read with a different value than intended"),
-                None => format!("{name} would not be read"),
+                None => format!("{name} would be missing when the service reads the file"),
             };
             Some(Finding::new(
                 0,

@@ -88,16 +88,14 @@ fn check_sections(tree: &Node) -> Vec<Finding> {
             Finding::new(
                 node.line,
                 format!("unknown Patroni section {key:?}"),
-                "check its spelling and indentation; Patroni would silently ignore it",
+                "check the section's spelling and indentation; Patroni would silently ignore it",
             )
         })
         .collect();
     let is_missing = |path: &&&str| tree.text(path).is_none_or(|(_, text)| text.is_empty());
-    findings.extend(
-        REQUIRED.iter().filter(is_missing).map(|path| {
-            Finding::new(0, format!("{path} is missing"), "set it; Patroni requires it to start")
-        }),
-    );
+    findings.extend(REQUIRED.iter().filter(is_missing).map(|path| {
+        Finding::new(0, format!("{path} is missing"), "add the setting; Patroni requires it to start")
+    }));
     if !DCS_SECTIONS.iter().any(|store| tree.get(store).is_some()) {
         findings.push(Finding::new(0, "no DCS is configured", "add an etcd3 section with hosts"));
     }
@@ -133,7 +131,7 @@ fn check_timeouts(tree: &Node) -> Option<Finding> {
         Finding::new(
             line,
             message,
-            "raise ttl or lower the other two; the leader lock could expire during a retry",
+            "raise ttl or lower loop_wait and retry_timeout; the leader lock could expire during a retry",
         )
     })
 }
@@ -154,13 +152,13 @@ fn check_values(tree: &Node) -> Vec<Finding> {
             findings.push(Finding::new(
                 node.line,
                 format!("{one} is set but {other} is not"),
-                "set both or neither",
+                "set both keys or neither",
             ));
         }
     }
     for (path, line, text, _) in tree.scalars() {
         if path.ends_with(".password") && text.is_empty() {
-            findings.push(Finding::new(line, format!("{path} is empty"), "set it to a secret"));
+            findings.push(Finding::new(line, format!("{path} is empty"), "set the value to a secret"));
         }
     }
     let priority = tree.text("tags.failover_priority").filter(|(_, text)| *text != "0");

@@ -56,7 +56,7 @@ fn check_key(setting: &Setting) -> Option<Finding> {
         return Some(Finding::new(
             *line,
             format!("{key} is outside any section"),
-            "move it to [Unit], [Service] or [Install]; systemd would ignore it here",
+            "move the setting to [Unit], [Service] or [Install]; systemd would ignore it here",
         ));
     }
     if known.is_empty() || known.contains(&key.as_str()) || key.starts_with("X-") {
@@ -65,7 +65,7 @@ fn check_key(setting: &Setting) -> Option<Finding> {
     let elsewhere =
         ["Unit", "Service", "Install"].into_iter().find(|other| known_keys(other).contains(&key.as_str()));
     let hint = match (elsewhere, nearest(key, known.iter().copied())) {
-        (Some(other), _) => format!("move it to [{other}]; systemd would ignore it here"),
+        (Some(other), _) => format!("move the setting to [{other}]; systemd would ignore it here"),
         (None, Some(near)) => format!("did you mean {near}? systemd ignores unknown settings"),
         (None, None) => return None,
     };

@@ -92,7 +92,13 @@ fn parse_node(events: &mut Events<'_>, depth: usize) -> Result<Node, Finding> {
             events.next();
             Value::Table(table)
         }
-        _ => return Err(Finding::new(line, "YAML aliases are not supported", "use the value itself")),
+        _ => {
+            return Err(Finding::new(
+                line,
+                "YAML aliases are not supported",
+                "replace the alias with the value that it refers to",
+            ));
+        }
     };
     Ok(Node { line, value })
 }

@@ -146,7 +146,7 @@ impl<'a> PlanReportBuilder<'a> {
             return pending_restart.to.strip_prefix(CURRENT_AFTER_PREFIX).map_or_else(
                 || {
                     parse_pending_reason(&pending_restart.from)
-                        .unwrap_or("its configuration changed after it started")
+                        .unwrap_or("the configuration changed after the service started")
                         .to_owned()
                 },
                 |from| format!("because {} changes", from.split_once('/').map_or(from, |(_, label)| label)),

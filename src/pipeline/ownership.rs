@@ -140,7 +140,7 @@ pub(crate) fn describe_adoption(assessment: &Assessment, diff: Option<String>) -
         |line: &&str| line.starts_with(['+', '-']) || (!line.starts_with(' ') && line.contains(" -> "));
     let lines = diff.map(|diff| diff.lines().filter(is_changed_line).count()).filter(|count| *count > 0);
     let differs = match lines {
-        None => "it differs".to_owned(),
+        None => "the content differs".to_owned(),
         Some(1) => "1 line differs".to_owned(),
         Some(count) => format!("{count} lines differ"),
     };

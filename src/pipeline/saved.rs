@@ -94,7 +94,7 @@ pub(crate) fn check_hosts_unchanged(
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
     changed.truncate(MAX_LISTED);
     Err(stale_plan_error(&format!(
-        "these resources have changed since it was saved: {}{more}",
+        "these resources have changed since the plan was saved: {}{more}",
         changed.join(", ")
     )))
 }

@@ -62,16 +62,16 @@ pub struct SavedChange {
 /// The reason why a saved plan cannot be applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SavedPlanError {
-    #[error("it was created for cluster {0}")]
+    #[error("the plan was created for cluster {0}")]
     Cluster(String),
-    #[error("it was created by hacluster {0}, but this is version {this}", this = env!("CARGO_PKG_VERSION"))]
+    #[error("the plan was created by hacluster {0}, but this is version {this}", this = env!("CARGO_PKG_VERSION"))]
     Program(String),
-    #[error("it was created with different secrets")]
+    #[error("the plan was created with different secrets")]
     Secrets,
     #[error("the file was modified or corrupted after it was saved")]
     Tampered,
     /// The configuration inputs with these names have changed.
-    #[error("the configuration has changed since it was created: {}", .0.join(", "))]
+    #[error("the configuration has changed since the plan was created: {}", .0.join(", "))]
     Configuration(Vec<String>),
 }
 

@@ -57,7 +57,7 @@ pub(super) fn check_steps(steps: &[Step]) -> Vec<Problem> {
 fn too_many_steps(step: &Step) -> Problem {
     let message = format!("the playbook exceeds the limit of {MAX_STEPS} steps");
     let problem = Problem::error(&step.location.source, "HAC-E005", step.location.span.clone(), message);
-    problem.help("split it into several playbooks")
+    problem.help("split the steps into several playbooks")
 }
 
 /// Checks that each playbook runs on a known role, because its steps would otherwise never run. A

@@ -163,6 +163,6 @@ impl Editor<'_> {
 fn suggest(name: &str, known: &[&str]) -> String {
     match nearest(name, known.iter().copied()) {
         Some(near) => format!("did you mean \"{near}\"?"),
-        None => format!("the names are: {}", known.join(", ")),
+        None => format!("available names: {}", known.join(", ")),
     }
 }

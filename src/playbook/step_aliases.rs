@@ -30,8 +30,9 @@ pub(super) fn translate(document: &mut DeTable<'_>, source: &Arc<Source>) -> Res
             format!("the alias refers to {:?}, which is not a step of this playbook", alias.new)
         };
         let problem = Problem::error(source, "HAC-E097", span.clone(), message);
-        problems
-            .push(problem.help("an alias has the form OLD = \"NEW\", and only NEW exists in this playbook"));
+        problems.push(problem.help(
+            "an alias has the form OLD = \"NEW\", where NEW is a step of this playbook and OLD is not",
+        ));
     }
     Problems::check(problems)?;
     Ok(declared.into_iter().map(|(alias, _)| alias).collect())

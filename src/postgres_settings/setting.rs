@@ -28,7 +28,7 @@ pub struct PostgresSetting {
     pub default: &'static str,
 }
 
-/// The error for an invalid value. `expected` describes the valid values and follows "it needs" in
+/// The error for an invalid value. `expected` describes the valid values and follows "must be" in
 /// a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvalidSettingValue {

@@ -88,12 +88,12 @@ fn orphan_action(
     kept: &DataRetention<'_>,
 ) -> OrphanAction {
     let Some(owned) = entry.owned else {
-        let why = "the ledger does not record how it was created or how to remove it";
+        let why = "the ledger does not record how the resource was created or how to remove it";
         return OrphanAction::Forget(why.to_owned());
     };
     if kept.playbooks.contains(entry.playbook()) {
         return OrphanAction::Keep(format!(
-            "the data of a removed group depends on it; {}",
+            "the data of a removed group depends on this resource; {}",
             destroy_hint(desired)
         ));
     }
@@ -102,10 +102,10 @@ fn orphan_action(
     // servers remain.
     let is_inside_server = entry.kind.manage().shared_store().is_some() && !entry.is_shared();
     if is_inside_server && !desired.resources_on(host).any(|resource| resource.playbook == entry.playbook()) {
-        return OrphanAction::Forget("the server that contains it is also being removed".to_owned());
+        return OrphanAction::Forget("the server that contains this object is also being removed".to_owned());
     }
     if owned.before {
-        return OrphanAction::Forget("it existed before hacluster managed it".to_owned());
+        return OrphanAction::Forget("the resource existed before hacluster managed it".to_owned());
     }
     match entry.kind.manage().removal_policy() {
         RemovalPolicy::WithData { why, .. } if kept.keeps_data => {
@@ -115,12 +115,12 @@ fn orphan_action(
     }
     match &entry.kind {
         Kind::Directory(d) if desired.resources_on(host).any(|r| is_under_directory(&r.kind, &d.path)) => {
-            OrphanAction::Forget("other steps still use it".to_owned())
+            OrphanAction::Forget("other steps still use this resource".to_owned())
         }
         Kind::User(user) if kept.owners.contains(user.name.as_str()) => keep_data_owner(desired),
         Kind::Group(group) if kept.owners.contains(group.name.as_str()) => keep_data_owner(desired),
         Kind::Sysctl(_) if owned.was.is_none() => {
-            OrphanAction::Forget("its value stays in effect until the next reboot".to_owned())
+            OrphanAction::Forget("the current value stays in effect until the next reboot".to_owned())
         }
         _ => OrphanAction::Remove { also_removed: BTreeSet::new() },
     }

@@ -99,10 +99,16 @@ impl ServicesView {
         let leaders = (leaders.len() > 1 && identifiers.len() < 2)
             .then(|| format!("{} PostgreSQL primaries are running: {}", leaders.len(), leaders.join(", ")));
         [
-            describe_split_brain("separate etcd clusters are running, by cluster ID", &self.etcd.clusters),
-            describe_split_brain("separate K3s clusters are running, by cluster ID", &self.k3s.clusters),
             describe_split_brain(
-                "separate PostgreSQL clusters are running, by system identifier",
+                "separate etcd clusters are running (listed by cluster ID)",
+                &self.etcd.clusters,
+            ),
+            describe_split_brain(
+                "separate K3s clusters are running (listed by cluster ID)",
+                &self.k3s.clusters,
+            ),
+            describe_split_brain(
+                "separate PostgreSQL clusters are running (listed by system identifier)",
                 &identifiers,
             ),
             leaders,

@@ -10,15 +10,15 @@ use crate::plan::UnreachableKind;
 /// `failure`.
 pub fn text(host: &str, identity: Option<&HostIdentity>, failure: UnreachableKind) -> String {
     let state = match identity {
-        None => format!("lock state unknown: the node {}", failure.singular_phrase()),
-        Some(HostIdentity { holder: Some(holder), .. }) => format!("held by {holder}"),
+        None => format!("the lock state is unknown because the node {}", failure.singular_phrase()),
+        Some(HostIdentity { holder: Some(holder), .. }) => format!("the lock is held by {holder}"),
         Some(HostIdentity { running: Some(left), .. }) => {
             format!(
-                "free, but interrupted run {} left {left} running; the next run will wait for it",
+                "the lock is free, but interrupted run {} left {left} running; the next run will wait for that work to finish",
                 left.run
             )
         }
-        Some(_) => "free".to_owned(),
+        Some(_) => "the lock is free".to_owned(),
     };
     format!("{}\n", sanitize_line(&format!("{host}: {state}")))
 }
@@ -56,10 +56,10 @@ mod tests {
         let lines = [None, Some(&held), Some(&left), Some(&HostIdentity::default())]
             .map(|who| text("n1", who, UnreachableKind::Untrusted));
         insta::assert_snapshot!(lines.concat(), @"
-        n1: lock state unknown: the node presents an untrusted host key
-        n1: held by eve on laptop, hacluster apply, for 4 s, currently applying n1/package:a
-        n1: free, but interrupted run r1 left n1/package:a running; the next run will wait for it
-        n1: free
+        n1: the lock state is unknown because the node presents an untrusted host key
+        n1: the lock is held by eve on laptop, hacluster apply, for 4 s, currently applying n1/package:a
+        n1: the lock is free, but interrupted run r1 left n1/package:a running; the next run will wait for that work to finish
+        n1: the lock is free
         ");
         assert_eq!(json("n1", Some(&held), UnreachableKind::Silent)["held_seconds"], 4);
     }

@@ -98,7 +98,11 @@ impl HeldProcess {
             Ok(output) => TransportError::Io {
                 node,
                 what: "start a long-running script".into(),
-                why: format!("it exited with status {}: {}", output.status, output.redacted_error_text()),
+                why: format!(
+                    "the script exited with status {}: {}",
+                    output.status,
+                    output.redacted_error_text()
+                ),
             },
         }
     }

@@ -90,8 +90,8 @@ pub fn read_key_file(path: &Path) -> Result<KeyFile, KeyError> {
     let text = Secret::new(plain_file::read_text(path, MAX_FILE_BYTES).map_err(cannot_read)?);
     let text = Secret::new(plain_file::normalized(text.expose()));
     if text.expose().trim_start().starts_with("PuTTY-User-Key-File") {
-        let fix = "convert it to OpenSSH format with `puttygen FILE -O private-openssh -o NEW`";
-        return Err(unusable("it is in PuTTY format".into(), fix));
+        let fix = "convert the key to OpenSSH format with `puttygen FILE -O private-openssh -o NEW`";
+        return Err(unusable("the key is in PuTTY format".into(), fix));
     }
     match keys::decode_secret_key(text.expose(), None) {
         Ok(key) => SshIdentity::new(path, key).map(KeyFile::Open),
@@ -101,7 +101,7 @@ pub fn read_key_file(path: &Path) -> Result<KeyFile, KeyError> {
             Ok(KeyFile::Locked(LockedKey { path: path.to_owned(), public, text }))
         }
         Err(error) => Err(unusable(
-            format!("it is not a private key in a supported format ({error})"),
+            format!("the file is not a private key in a supported format ({error})"),
             "specify the private key, not the .pub file, or create a key with `ssh-keygen -t ed25519`",
         )),
     }
@@ -128,7 +128,7 @@ impl SshIdentity {
         if key.algorithm().as_str().starts_with("sk-") {
             return Err(KeyError::Unusable {
                 path: path.to_owned(),
-                why: "it is stored on a hardware security key, which requires an SSH agent".into(),
+                why: "the key is stored on a hardware security key, which requires an SSH agent".into(),
                 fix: format!("start an agent (`eval $(ssh-agent)`), then run `ssh-add {}`", path.display()),
             });
         }

@@ -79,8 +79,8 @@ impl Workspace {
         let secrets = Secrets::generate(self.name(), now())?;
         self.store.create(&secrets)?;
         let advice = match self.store.form()? {
-            Some(SecretsFileForm::Encrypted) => "It is encrypted, so keep it with the inventory",
-            _ => "Keep it safe and out of git",
+            Some(SecretsFileForm::Encrypted) => "The file is encrypted, so keep it with the inventory",
+            _ => "Keep the file safe and out of git",
         };
         ui.note(&format!("Created {file_name} with the cluster's secrets. {advice}."));
         recovery_key::warn_if_single_recipient(ui, &self.inventory);
@@ -146,7 +146,7 @@ impl Workspace {
             (self.inventory.location_of(&reference.path)?, self.secrets_path(), &reference.name);
         let message =
             format!("`{}` cannot be generated and is missing from {}", reference.path, path.display());
-        let help = format!("enter its value with `hacluster secrets set {name}`");
+        let help = format!("enter the secret's value with `hacluster secrets set {name}`");
         Some(Problem::error(&location.source, "HAC-E063", location.span, message).help(help))
     }
 

@@ -168,7 +168,7 @@ impl Workspace {
             let location = &resource.location;
             let message = format!("template {name} does not exist");
             let problem = Problem::error(&location.source, "HAC-E089", location.span.clone(), message);
-            Some(problem.help("create it in templates/ next to the inventory, or correct the name"))
+            Some(problem.help("create the template in templates/ next to the inventory, or correct the name"))
         });
         let mut problems: Vec<Problem> = missing.collect();
         problems.dedup();
@@ -254,7 +254,7 @@ impl Workspace {
         selection.check(&self.resources).map_err(|unknown| match &*unreachable {
             "" => Failure::from(unknown),
             unreachable => Failure::from(unknown).hint(format!(
-                "the pattern may match an orphaned resource on an unreachable node: {unreachable}"
+                "the --target or --exclude pattern may match an orphaned resource on an unreachable node: {unreachable}"
             )),
         })
     }

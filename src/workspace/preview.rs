@@ -57,8 +57,10 @@ impl<'w> Preview<'w> {
             return problem;
         }
         let message = format!("cannot render {template} with placeholder facts: {}", problem.message);
-        let hint =
-            format!("check it with real facts: `hacluster render {template} --host {}`", resource.hosts[0]);
+        let hint = format!(
+            "check the template with real facts: `hacluster render {template} --host {}`",
+            resource.hosts[0]
+        );
         Problem::error(&source, "HAC-W153", span, message).warning().help(hint)
     }
 }

@@ -121,6 +121,6 @@ fn messages_name_the_cause() {
     cluster.toml:2:26: error[HAC-E017]: "w101" is not the code of a warning
       write "HAC-W101"
     cluster.toml:2:26: error[HAC-E017]: "HAC-E010" is not the code of a warning
-      remove it from the list; an error must be corrected
+      remove the code from `acknowledged_warnings`; errors cannot be acknowledged and must be corrected
     "#);
 }

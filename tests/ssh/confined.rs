@@ -104,6 +104,6 @@ async fn confined_guard_times_out_or_is_unreadable_without_sandbox_tools() {
         let response = prober.probe(&text, SECONDS(60)).await.unwrap();
         let facts = parse_facts(&response.output.stdout_text(), &needs, NONCE).unwrap();
         let Fact::Unreadable(why) = &facts.checks["sleep 60"] else { panic!("{tool}: {:?}", facts.checks) };
-        assert!(why.contains("cannot run the guard in a sandbox"), "{why}");
+        assert!(why.contains("cannot run the step's guard"), "{why}");
     }
 }

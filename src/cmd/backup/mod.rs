@@ -135,7 +135,7 @@ async fn list_backups(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<
         match output.and_then(|text| Backups::parse(&text, workspace.name()).map_err(failed)) {
             Ok(backups) => return Ok(backups),
             Err(failure) if failure.reason == Reason::Unreachable => {
-                causes.push(Failure::new(failure.reason, format!("{name} is unreachable")));
+                causes.push(Failure::new(failure.reason, format!("node {name} is unreachable")));
             }
             Err(failure) => causes.push(failure),
         }

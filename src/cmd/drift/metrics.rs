@@ -18,16 +18,32 @@ pub(crate) fn write(report: &DriftReport, errors: usize, file: &Path) -> Result<
         format!("# HELP {name} {help}.\n# TYPE {name} gauge\n{name}{{cluster=\"{cluster}\"}} {value}\n")
     };
     let counts = [
-        ("drift", "Resources that changed since the last apply", report.drift.len()),
-        ("drift_known", "Resources whose drift is listed in drift.known", report.known.len()),
-        ("pending", "Resources with configuration that was not applied", report.pending.len()),
-        ("unreadable", "Resources that could not be read", report.unreadable.len()),
-        ("unhealthy", "Health problems in the running cluster", report.unhealthy.len()),
-        ("hosts_unreachable", "Hosts that are unreachable", report.unreachable.len()),
-        ("drift_check_errors", "Errors that limited the last check, such as stale secrets", errors),
+        (
+            "drift",
+            "Number of resources that were changed outside hacluster since the last apply",
+            report.drift.len(),
+        ),
+        ("drift_known", "Number of resources whose drift is listed in drift.known", report.known.len()),
+        (
+            "pending",
+            "Number of resources with configuration changes that are not applied yet",
+            report.pending.len(),
+        ),
+        ("unreadable", "Number of resources whose current state could not be read", report.unreadable.len()),
+        ("unhealthy", "Number of health problems in the running cluster", report.unhealthy.len()),
+        (
+            "hosts_unreachable",
+            "Number of hosts that hacluster cannot reach over SSH",
+            report.unreachable.len(),
+        ),
+        (
+            "drift_check_errors",
+            "Number of errors that made the last drift check incomplete, such as stale secrets",
+            errors,
+        ),
     ];
     let mut text = counts.map(|(name, help, count)| gauge(name, help, count.to_string())).concat();
-    text.push_str(&gauge("drift_check_time_seconds", "Unix time of the last check", now().to_string()));
+    text.push_str(&gauge("drift_check_time_seconds", "Unix time of the last drift check", now().to_string()));
     // The metrics file must be readable by `node_exporter`, which runs as another user.
     let written =
         replace_file(file, &text).and_then(|()| fs::set_permissions(file, fs::Permissions::from_mode(0o644)));

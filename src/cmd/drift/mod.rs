@@ -58,7 +58,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &DriftCheckArgs) -> Result<E
         Ok(DriftCheckOutcome::Report(report)) => Some(report),
         Ok(DriftCheckOutcome::Skipped { run, exit }) if failures.is_empty() => {
             ui.print(&format!(
-                "Check skipped: a run is in progress on {run}, and its changes would look like drift.\n"
+                "Drift check skipped: a run is in progress on {run}, and its changes would look like drift.\n"
             ))?;
             return Ok(exit);
         }
@@ -291,7 +291,7 @@ fn interrupted_restarts(
             id: format!("{host}/unit:{unit}"),
             host: host.clone(),
             what: vec![format!("pending {action}")],
-            why: "its configuration changed after it started".to_owned(),
+            why: "the configuration changed after the service started".to_owned(),
             diff: None,
         };
         facts.pending_restarts.iter().filter(|(unit, _)| is_selected(host, unit)).map(to_finding).collect()

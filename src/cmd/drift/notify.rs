@@ -71,10 +71,10 @@ impl<'a> Notifier<'a> {
         if earlier.count < 2 || seconds < STALLED_AFTER {
             return Ok(());
         }
-        let message = format!("no check has produced a result for {} minutes", seconds / 60);
+        let message = format!("no drift check has produced a result for {} minutes", seconds / 60);
         let stalled = Failure::new(Reason::Internal, message)
             .hint("checks are skipped while a run holds the lock; see `hacluster lock status`")
-            .hint("otherwise they hang or are killed; run `hacluster drift-check` by hand");
+            .hint("if no run holds the lock, the checks hang or are killed; run `hacluster drift-check` by hand");
         self.notify(None, &[stalled])
     }
 
@@ -111,12 +111,15 @@ impl<'a> Notifier<'a> {
                 let _ = self.store(UNDELIVERED, &undelivered);
             }
             let message = format!("cannot send the notification: `{}` {cause}", self.command);
-            return Err(Failure::new(Reason::Usage, message).hint("the next check sends it again"));
+            return Err(
+                Failure::new(Reason::Usage, message).hint("the next check sends the notification again")
+            );
         }
         let _ = fs::remove_file(self.state.join(UNDELIVERED));
         replace_file(&self.state.join(DELIVERED), &current.fingerprint).map_err(|error| {
             let message = format!("cannot record the notification in {}: {error}", self.state.display());
-            Failure::new(Reason::Usage, message).hint("every check sends it again until this is fixed")
+            Failure::new(Reason::Usage, message)
+                .hint("every check repeats the notification until this is fixed")
         })
     }
 
@@ -296,7 +299,7 @@ mod tests {
         notifier.check_started().unwrap();
         assert_eq!(mailbox.take(), "", "one interrupted check is not a problem");
         (0..2).for_each(|_| notifier.check_started().unwrap());
-        assert_eq!(mailbox.take().matches("no check has produced a result").count(), 1);
+        assert_eq!(mailbox.take().matches("no drift check has produced a result").count(), 1);
         mailbox.check(&[]).unwrap();
         assert!(mailbox.take().contains("no drift"));
     }

@@ -101,7 +101,7 @@ impl Job {
                 .hint("scheduled checks will run, but no alert will arrive until this command works")
                 .hint("the command gets PATH and HOME, but no other variables from your shell")
                 .hint(
-                    "fix the command or the mail setup, then run `hacluster drift-check timer` with it again",
+                    "fix the command or the mail setup, then run `hacluster drift-check timer` with that command again",
                 )
         })
     }
@@ -124,7 +124,7 @@ fn absolute(path: &Path) -> Result<String, Failure> {
 }
 
 fn path_error(path: &Path, cause: &dyn std::fmt::Display) -> Failure {
-    Failure::new(Reason::Usage, format!("cannot schedule the check: {}: {cause}", path.display()))
+    Failure::new(Reason::Usage, format!("cannot schedule the drift check: {}: {cause}", path.display()))
 }
 
 fn is_root() -> bool {

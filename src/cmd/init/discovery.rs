@@ -78,7 +78,8 @@ fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -
                 "no interface on {0} has the address {0}: the inventory was not written",
                 machine.address
             );
-            Failure::new(Reason::Usage, message).hint("pass the node's own address on the LAN")
+            Failure::new(Reason::Usage, message)
+                .hint("pass the IP address that is configured on the node's LAN interface")
         })?;
         networks.push(network);
     }
@@ -89,7 +90,7 @@ fn record_network(draft: &mut InventoryDraft, facts: &BTreeMap<String, Facts>) -
             network.subnet, other.subnet
         );
         return Err(Failure::new(Reason::Usage, message)
-            .hint("a VIP requires a single LAN; for several, write the inventory manually with [[site]]"));
+            .hint("a VIP requires a single LAN; for nodes in several LANs, write the inventory manually with [[site]]"));
     }
     (draft.subnet, draft.gateway) = (network.subnet, network.gateway);
     let first = facts.get(&draft.machines[0].name);

@@ -118,7 +118,7 @@ fn backup_advice(draft: &InventoryDraft, recovery_key: Option<&Path>) -> String 
         }
         (None, None, None) => {
             "The first `plan` creates secrets.toml, which is not encrypted and must stay out of git.\n\
-             Store a copy of it and of the inventory offline."
+             Store a copy of that file and of the inventory offline."
                 .to_owned()
         }
     };
@@ -133,12 +133,12 @@ fn prompt_for_addresses(ui: &Ui) -> Result<Vec<Ipv4Addr>, Failure> {
         Failure::new(Reason::Usage, message)
             .hint("example: hacluster init 192.168.15.101 192.168.15.102 192.168.15.103")
     };
-    let answer = ui.prompt(question)?.ok_or_else(|| usage("no addresses given".to_owned()))?;
+    let answer = ui.prompt(question)?.ok_or_else(|| usage("no node addresses given".to_owned()))?;
     let words = answer.split([' ', ',']).filter(|word| !word.is_empty());
     let machines =
         words.map(|word| word.parse().map_err(|_| usage(format!("invalid IPv4 address {word:?}"))));
     let machines: Vec<Ipv4Addr> = machines.collect::<Result<_, _>>()?;
-    if machines.is_empty() { Err(usage("no addresses given".to_owned())) } else { Ok(machines) }
+    if machines.is_empty() { Err(usage("no node addresses given".to_owned())) } else { Ok(machines) }
 }
 
 /// Rejects duplicate addresses, and a cluster of exactly two machines, which has no quorum after a
@@ -152,7 +152,7 @@ fn check_addresses(machines: &[Ipv4Addr], args: &InitArgs) -> Result<(), Failure
         return Ok(());
     }
     let failure = Failure::new(Reason::Usage, "two nodes cannot keep a quorum if one of them fails");
-    Err(failure.hint("add a third node with --witness ADDRESS; it can be small and holds no database"))
+    Err(failure.hint("add a third node with --witness ADDRESS; a witness can be small and holds no database"))
 }
 
 /// Returns a draft of the inventory from the arguments alone, before any machine is probed.

@@ -25,7 +25,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, args: &KubeconfigArgs) -> Result<E
     let servers: Vec<&Host> = workspace.hosts.iter().filter(|host| host.has("k3s")).collect();
     if servers.is_empty() {
         let message = format!("Kubernetes is not configured in {}", globals.file.display());
-        return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable it"));
+        return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable Kubernetes"));
     }
     let name = args.context.as_deref().unwrap_or(workspace.name());
     let text =

@@ -24,7 +24,7 @@ pub(super) fn add(ui: &Ui, globals: &Globals, args: &AddArgs) -> Result<Exit, Fa
     let inventory = user_files::inventory(globals)?;
     if inventory.hosts().iter().any(|host| host.name == *name) {
         let failure = Failure::new(Reason::Usage, format!("{name} is already in {file_name}"));
-        return Err(failure.hint(format!("to trust its host key, run `hacluster hosts trust {name}`")));
+        return Err(failure.hint(format!("to trust the node's host key, run `hacluster hosts trust {name}`")));
     }
     let block = node_block(name, args.address, &args.role);
     let Some(text) = inventory.with_node(&block) else {

@@ -170,7 +170,7 @@ impl LeavingNode<'_> {
         let is_only_member =
             |group: &GroupId| is_leader(group) && group.tally(view).is_some_and(|tally| tally.total == 1);
         if let Some(group) = self.formed_groups().iter().find(|group| is_only_member(group)) {
-            return Err(self.refusal(&format!("it is the only member of {}", group.name())));
+            return Err(self.refusal(&format!("the node is the only member of {}", group.name())));
         }
         let find_refusal = |group: GroupId| {
             group.blocks_disruption(self.name, None, view).or_else(|| self.plan_handover(group).err())

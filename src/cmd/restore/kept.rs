@@ -37,7 +37,7 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
             Reason::Usage,
             "nothing to undo: no reachable node has a data directory kept by a restore",
         )
-        .hint("restore to a time just before that restore instead; `hacluster history` shows when it ran")
+        .hint("to reverse an earlier restore, restore to a time just before it ran; `hacluster history` shows that time")
     })?;
     let (slot, member, ttl) = (&newest.0, newest.1, session.setting("ttl"));
     session.members.check_switchable(member, ttl).await?;
@@ -57,7 +57,7 @@ pub(super) async fn undo(session: &mut Session<'_>, args: &RestoreArgs) -> Resul
     if reopened.map_err(|failure| failure.hint("nothing was changed"))?.is_none() {
         return Ok(Exit::Interrupted);
     }
-    session.report("the kept data starts and answers queries");
+    session.report("PostgreSQL starts with the kept data and answers queries");
     // The members already have the timeline history files, so an undo works without the backup repository.
     Switch { member, history_files: BTreeMap::new(), highest_timeline: 1 }.run(session, &mut stops).await
 }

@@ -63,7 +63,7 @@ pub(super) async fn restore(
         (None, _) => "nothing was changed".to_owned(),
         (Some(_), 1) => "the data directory may be partly overwritten: restore again".to_owned(),
         (Some(_), _) => format!(
-            "the other nodes keep their data, and {} is cloned again",
+            "the other nodes keep their data, and {} is cloned from them again",
             session.members.states[member].host
         ),
     };

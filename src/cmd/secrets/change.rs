@@ -66,7 +66,8 @@ fn start_ca_rotation(loaded: &LoadedSecrets, secrets: &Secrets) -> Result<Secret
 pub(super) fn rekey(ui: &Ui, loaded: &LoadedSecrets) -> Result<(), Failure> {
     if loaded.store.form()? != Some(SecretsFileForm::Encrypted) {
         let message = format!("{} is not encrypted", loaded.display_path());
-        return Err(Failure::new(Reason::Secrets, message).hint("encrypt it with `hacluster secrets init`"));
+        return Err(Failure::new(Reason::Secrets, message)
+            .hint("encrypt the secrets file with `hacluster secrets init`"));
     }
     loaded.save(ui, &loaded.secrets, &[])?;
     let recipients = &loaded.inventory.secrets.recipients;

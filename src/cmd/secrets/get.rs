@@ -10,7 +10,7 @@ pub(super) fn run(ui: &Ui, loaded: &LoadedSecrets, name: &str) -> Result<(), Fai
     let Some(value) = loaded.secrets.get(name) else {
         if loaded.known_names().iter().any(|known| known == name) {
             let failure = Failure::new(Reason::Secrets, format!("{name} has no value yet"));
-            return Err(failure.hint("the next `hacluster plan` generates it"));
+            return Err(failure.hint("the next `hacluster plan` generates the value"));
         }
         return Err(loaded.unknown_secret_error(name));
     };

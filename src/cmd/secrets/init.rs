@@ -17,10 +17,12 @@ pub(super) fn run(ui: &Ui, globals: &Globals) -> Result<Exit, Failure> {
     let workspace = Workspace::load(globals, SecretsAccess::Required)?;
     match (&workspace.secrets, workspace.store.form()?) {
         (Some(_), Some(SecretsFileForm::Encrypted)) => {
-            let message =
-                format!("{} already exists; nothing was changed", workspace.secrets_path().display());
+            let message = format!(
+                "the secrets file {} already exists; nothing was changed",
+                workspace.secrets_path().display()
+            );
             Err(Failure::new(Reason::Secrets, message)
-                .hint("to encrypt it to the current recipients, run `hacluster secrets rekey`"))
+                .hint("to re-encrypt the secrets file for the keys listed in `recipients` in [secrets], run `hacluster secrets rekey`"))
         }
         (Some(_), Some(SecretsFileForm::Plain)) => encrypt(ui, &workspace),
         _ => create_secrets(ui, workspace),
@@ -31,8 +33,10 @@ fn encrypt(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
     let (from, to) =
         (workspace.store.file(SecretsFileForm::Plain), workspace.store.file(SecretsFileForm::Encrypted));
     if workspace.inventory.secrets.recipients.is_empty() {
-        let message =
-            format!("{} already exists and cannot be encrypted: [secrets] has no recipients", from.display());
+        let message = format!(
+            "the secrets file {} already exists and cannot be encrypted: [secrets] has no recipients",
+            from.display()
+        );
         return Err(Failure::new(Reason::Secrets, message).hint(recipients_hint()));
     }
     let _lock = workspace.store.lock()?;

@@ -64,9 +64,9 @@ impl LoadedSecrets {
         let store = secrets_access::secrets_store(globals, &inventory);
         let guard = if is_for_writing { Some(store.lock()?) } else { None };
         let Some(secrets) = store.load()? else {
-            let message = format!("{} does not exist", store.path().display());
+            let message = format!("the secrets file {} does not exist", store.path().display());
             return Err(Failure::new(Reason::Secrets, message)
-                .hint("copy it from the machine that set up this cluster; for a new cluster, `hacluster secrets init` or the first `plan` creates it")
+                .hint("copy the secrets file from the machine that set up this cluster; for a new cluster, `hacluster secrets init` or the first `plan` creates it")
 .hint(RECOVER_HINT));
         };
         Ok(Self { inventory, store, secrets, _lock: guard })

@@ -116,7 +116,7 @@ fn state(unit: &Unit, facts: &Facts) -> (Health, String) {
         }
         (Some(Fact::Present(_)), None | Some(Some(Fact::Present(0)))) => (Health::Well, "runs"),
         (Some(Fact::Present(_)), Some(Some(Fact::Present(_) | Fact::Absent))) => {
-            (Health::Broken, "runs and fails its check")
+            (Health::Broken, "is running but fails its health check")
         }
         (Some(Fact::Absent), _) => (Health::Broken, "is not installed"),
         _ => return unknown(),

@@ -253,5 +253,8 @@ fn split_brain_is_refused() {
     check_single_cluster(&view("171")).unwrap();
     let failure = check_single_cluster(&view("9")).unwrap_err();
     assert_eq!((failure.exit(), failure.reason), (Exit::Error, Reason::SplitBrain));
-    assert_eq!(failure.hints[0], "2 separate etcd clusters are running, by cluster ID: 9 on n2; ab on n1");
+    assert_eq!(
+        failure.hints[0],
+        "2 separate etcd clusters are running (listed by cluster ID): 9 on n2; ab on n1"
+    );
 }

@@ -118,7 +118,7 @@ async fn change_to_a_planned_resource_makes_the_plan_stale() {
     let case = SavedPlanFixture::new();
     case.save("", &[("n1", FILE_EDITED), ("n2", &[])]).await;
     let error = case.apply(&[("n1", FILE_EDITED_AGAIN), ("n2", &[])]).await.unwrap_err();
-    insta::assert_snapshot!(error, @"the saved plan is stale, so nothing was changed: these resources have changed since it was saved: n1/file:/etc/route");
+    insta::assert_snapshot!(error, @"the saved plan is stale, so nothing was changed: these resources have changed since the plan was saved: n1/file:/etc/route");
 }
 
 #[tokio::test]
@@ -148,7 +148,7 @@ async fn configuration_change_makes_the_plan_stale_but_a_comment_does_not() {
     case.project.edit("gateway = \"10.0.0.1\"", "gateway = \"10.0.0.2\"");
     let template = case.project.file().with_file_name("templates/own/route.j2");
     fs::write(&template, "via {{ network.gateway }}\n").unwrap();
-    insta::assert_snapshot!(case.apply(&hosts).await.unwrap_err(), @"the saved plan is stale, so nothing was changed: the configuration has changed since it was created: network.gateway (cluster.toml:8), template own/route.j2");
+    insta::assert_snapshot!(case.apply(&hosts).await.unwrap_err(), @"the saved plan is stale, so nothing was changed: the configuration has changed since the plan was created: network.gateway (cluster.toml:8), template own/route.j2");
 }
 
 #[tokio::test]
@@ -163,7 +163,7 @@ async fn different_secrets_make_the_plan_stale() {
     let error = case.apply(&hosts).await.unwrap_err();
     assert_eq!(
         error,
-        "the saved plan is stale, so nothing was changed: it was created with different secrets"
+        "the saved plan is stale, so nothing was changed: the plan was created with different secrets"
     );
 }
 

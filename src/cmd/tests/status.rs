@@ -235,6 +235,6 @@ fn service_is_healthy_if_it_runs_and_passes_its_check() {
         format!("{line} | {}", troubles.join("; "))
     };
     insta::assert_snapshot!(redis_status("active", 0), @"redis           1 of 2 healthy: n2 could not be checked |");
-    insta::assert_snapshot!(redis_status("active", 1), @"redis           0 of 2 healthy | redis-server.service on n1 runs and fails its check");
+    insta::assert_snapshot!(redis_status("active", 1), @"redis           0 of 2 healthy | redis-server.service on n1 is running but fails its health check");
     insta::assert_snapshot!(redis_status("failed", 0), @"redis           0 of 2 healthy: n1 is failed, n2 could not be checked | redis-server.service on n1 is failed");
 }

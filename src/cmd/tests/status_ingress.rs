@@ -216,12 +216,12 @@ fn certificate_is_a_warning_before_expiry_and_a_problem_after() {
     ];
     insta::assert_snapshot!(all.join("\n"), @"
     valid until 2027-01-21 | Some(Normal) | 
-    expires on 2027-01-20: run `hacluster apply` to renew it | Some(Warning) | 
+    expires on 2027-01-20: run `hacluster apply` to renew the certificate | Some(Warning) | 
     expires on 2027-01-02: provide a new certificate | Some(Warning) | 
     expired on 2026-12-21: provide a new certificate | Some(Critical) | the ingress certificate expired on 2026-12-21
     valid until 2027-01-20 | Some(Normal) | 
-    expires on 2027-01-18: cert-manager did not renew it | Some(Warning) | 
-    expired on 2026-12-20: cert-manager did not renew it | Some(Critical) | the ingress certificate expired on 2026-12-20
+    expires on 2027-01-18: cert-manager did not renew the certificate | Some(Warning) | 
+    expired on 2026-12-20: cert-manager did not renew the certificate | Some(Critical) | the ingress certificate expired on 2026-12-20
      | None | cert-manager has not issued the ingress certificate yet
      | None | the ingress has no certificate on n1; the ingress has no certificate on n2; the ingress has no certificate on n3; the ingress has no certificate on n4
     ");

@@ -127,7 +127,7 @@ impl Upgrade<'_> {
         self.members.stop().await?;
         if let Err(failure) = self.run_upgrade_script(UpgradeMode::Upgrade).await {
             self.members.start("true").await?;
-            return Err(failure.hint("the old version was restarted with its data intact"));
+            return Err(failure.hint("the old PostgreSQL version was restarted with its data intact"));
         }
         self.members.report_done(&format!("{}: upgraded the data", self.from_to), started)?;
         self.upgrade_stanza().await;
@@ -199,7 +199,9 @@ async fn start_analyze(ui: &Ui, workspace: &Workspace) -> Result<(), Failure> {
             Reason::Host,
             format!("PostgreSQL is running, but ANALYZE did not start on {leader}: {why}"),
         )
-        .hint("queries are slow until you run `vacuumdb --all --analyze-in-stages` there, as postgres")
+        .hint(
+            "queries are slow until you run `vacuumdb --all --analyze-in-stages` on the primary, as postgres",
+        )
     };
     let output = hosts.run(&leader, ANALYZE_SCRIPT, SCRIPT_TIMEOUT).await.map_err(failed)?;
     if !output.success() {

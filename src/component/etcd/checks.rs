@@ -76,8 +76,10 @@ pub(crate) fn too_many_members(inventory: &Inventory) -> Vec<Problem> {
     }
     let message =
         format!("{total} etcd members; more than {MAX_MEMBERS} slow down every write for little benefit");
-    let help =
-        format!("remove {} of them by setting roles = [\"-etcd\"] for those nodes", total - MAX_MEMBERS);
+    let help = format!(
+        "remove {} of the etcd members by setting roles = [\"-etcd\"] for those nodes",
+        total - MAX_MEMBERS
+    );
     vec![inventory.problem("HAC-W042", "node", message).warning().help(help)]
 }
 

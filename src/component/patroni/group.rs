@@ -136,7 +136,7 @@ impl Group for PatroniGroup {
         };
         let members: Vec<MemberSummary> = patroni.members.iter().map(member).collect();
         if members.is_empty() {
-            return "no member is responding yet".to_owned();
+            return "no Patroni member is responding yet".to_owned();
         }
         let leader = patroni.leader_host().filter(|host| patroni.is_healthy(host)).unwrap_or("none");
         format!("{} members healthy, leader {leader}", summarize_members(&members))
@@ -237,7 +237,7 @@ impl Group for PatroniGroup {
         }
         let Some((_, _, to)) = candidates.into_iter().min() else {
             let reasons = if rejections.is_empty() {
-                "no other member could be probed".to_owned()
+                "no other Patroni member could be probed".to_owned()
             } else {
                 rejections.join(", ")
             };

@@ -227,7 +227,7 @@ fn describe_step(current: &RestartStep, next: Option<&RestartStep>, view: &View)
             let suffix = if restarts_next { String::new() } else { format!(", which restarts {from}") };
             format!("a {operation} from {from} to {to}{suffix}")
         }
-        RestartStep::Stop(reason) => format!("a stop, because {reason}"),
+        RestartStep::Stop(reason) => format!("the rolling restart stops, because {reason}"),
     }
 }
 

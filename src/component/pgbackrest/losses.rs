@@ -32,7 +32,7 @@ pub(crate) fn outcomes_without(inventory: &Inventory, lost: &[&str]) -> Vec<Loss
         format!("backups and WAL archiving continue to {repository}")
     } else {
         format!(
-            "no new backups of PostgreSQL without a primary; existing backups remain in the repository ({repository})"
+            "no new backups are taken because PostgreSQL has no primary; existing backups remain in the repository ({repository})"
         )
     };
     vec![LossOutcome { component: COMPONENT, description }]

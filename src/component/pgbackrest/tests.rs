@@ -238,7 +238,7 @@ fn status_requires_a_backup_in_the_current_history_and_all_wal_since() {
     assert!(fails(verdict(&catalog, id, 19), &name(3, 17)));
     assert!(fails(verdict(&catalog, "7", 17), "hacluster restore latest"));
     catalog["info"]["backup"][0]["annotation"] = json!({ "spoiled": "yes" });
-    assert!(fails(verdict(&catalog, id, 17), "no backup lies in its history"));
+    assert!(fails(verdict(&catalog, id, 17), "no backup belongs to the history of this timeline"));
 }
 
 #[test]

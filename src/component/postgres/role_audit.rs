@@ -128,7 +128,7 @@ impl ResourceKind for PostgresRoleAudit {
         let declare =
             if found.iter().any(|(_, privileges)| privileges.iter().any(|privilege| *privilege != BYPASSRLS))
             {
-                "declare them in [[postgres.user]], or "
+                "declare the privileges in [[postgres.user]], or "
             } else {
                 ""
             };

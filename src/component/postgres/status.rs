@@ -40,7 +40,9 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
     }
     if !undeclared.is_empty() {
         let names = undeclared.join(", ");
-        let text = format!("{names}: not in [[postgres.slot]], so dropped when the consumer disconnects");
+        let text = format!(
+            "{names}: not declared in [[postgres.slot]], so each slot is dropped when its consumer disconnects"
+        );
         section.lines.push(("logical slots", text, LineSeverity::Warning));
     }
     section

@@ -167,7 +167,7 @@ async fn unreadable_resource_is_not_applied() {
     let summary = lab.run().await.unwrap();
     assert_eq!(ids(&summary.failed), ["n1/command:command", "n2/command:command"]);
     let why = &summary.failed[0].1;
-    assert!(why.contains("the state is still unknown") && why.contains("timed out"), "{summary:?}");
+    assert!(why.contains("state is still unknown") && why.contains("timed out"), "{summary:?}");
     assert_eq!(lab.read("n1", "root/done"), None);
 }
 

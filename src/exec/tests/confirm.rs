@@ -148,7 +148,7 @@ async fn locked_out_host_reverts_and_other_hosts_are_skipped() {
     let other = if first == "n1" { "n2" } else { "n1" };
     let both = |host: &str| ["one", "two"].map(|name| format!("{host}/file:/hac-test-root/{name}"));
     assert_eq!(ids(&summary.failed), both(first), "{summary:?}");
-    insta::assert_snapshot!(summary.failed[0].1.replace(first, "n1"), @"cannot open a new connection within 2 s (Connection refused): n1 rolled back the change and is reachable again");
+    insta::assert_snapshot!(summary.failed[0].1.replace(first, "n1"), @"cannot open a new SSH connection within 2 s (Connection refused): n1 rolled back the change and is reachable again");
     assert_eq!(ids(&summary.skipped), both(other));
     assert!(summary.unconverged.is_empty(), "{summary:?}");
     for host in ["n1", "n2"] {

@@ -143,7 +143,10 @@ async fn unassessed_steps_fail_and_their_dependents_are_skipped() {
         [
             (file, failed("no")),
             (unit, skipped),
-            (other, failed("the step was not assessed before it was scheduled"))
+            (
+                other,
+                failed("internal error: the step was scheduled without a planned change; please report this")
+            )
         ]
     );
 }

@@ -67,7 +67,9 @@ impl Worker<'_> {
             Change::None => Err(Outcome::Unchanged),
             Change::Refused(why) => Err(Outcome::Failed { why }),
             Change::Late(why) | Change::Unreadable(why) => {
-                let why = format!("the state is still unknown after its dependencies were applied: {why}");
+                let why = format!(
+                    "the resource's state is still unknown after its dependencies were applied: {why}"
+                );
                 Err(Outcome::Failed { why })
             }
             _ => match self.precheck_change(&assessment).await {

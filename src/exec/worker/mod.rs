@@ -201,9 +201,11 @@ impl Worker<'_> {
                 (Some(Change::Late(why) | Change::Unreadable(why) | Change::Refused(why)), _) => {
                     Outcome::Failed { why }
                 }
-                (None, _) => {
-                    Outcome::Failed { why: "the step was not assessed before it was scheduled".to_owned() }
-                }
+                (None, _) => Outcome::Failed {
+                    why:
+                        "internal error: the step was scheduled without a planned change; please report this"
+                            .to_owned(),
+                },
                 _ => continue,
             };
             out.push((*index, outcome));
@@ -343,13 +345,13 @@ impl Worker<'_> {
                     return self.handle_confirm_response(
                         host,
                         &response,
-                        "the confirmation arrived too late",
+                        "hacluster reconnected too late to confirm the change",
                     );
                 }
                 Err(error) => why = error,
             }
         }
-        let seen = format!("cannot open a new connection, so the node will roll back the change: {why}");
+        let seen = format!("cannot open a new SSH connection, so the node will roll back the change: {why}");
         self.sink.event(Event::waiting(host, seen));
         sleep_until((armed_at + Duration::from_secs(REVERT_SECONDS + 1)).into()).await;
         for _ in 0..ATTEMPTS_AFTER_REVERT {
@@ -359,18 +361,18 @@ impl Worker<'_> {
             sleep(TENTH * 20).await;
         }
         Err(format!(
-            "cannot open a new connection ({why}), and {host} is still unreachable: check its console"
+            "cannot open a new SSH connection ({why}), and {host} is still unreachable: check its console"
         ))
     }
 
     fn handle_confirm_response(&self, host: &str, response: &str, why: &str) -> Result<(), String> {
         match response {
             "reverted" => Err(format!(
-                "cannot open a new connection within {REVERT_SECONDS} s ({why}): \
+                "cannot open a new SSH connection within {REVERT_SECONDS} s ({why}): \
                  {host} rolled back the change and is reachable again"
             )),
             "confirmed" => {
-                let text = format!("{host}: a new connection succeeded, so the change is confirmed");
+                let text = format!("{host}: a new SSH connection succeeded, so the change is confirmed");
                 self.sink.event(Event::Note { text });
                 Ok(())
             }
@@ -392,7 +394,7 @@ impl Worker<'_> {
         }
         let (began, all_resources) = (Instant::now(), self.resources_for_final_probe(host, &verifiable));
         if let Err(why) = self.reprobe(host, all_resources.as_ref().unwrap_or(&verifiable)).await {
-            let why = format!("applied, but the result could not be verified: {why}");
+            let why = format!("the change was applied, but the result could not be verified: {why}");
             outcomes
                 .extend(verifiable.into_iter().map(|index| (index, Outcome::Failed { why: why.clone() })));
             return outcomes;
@@ -406,7 +408,7 @@ impl Worker<'_> {
                 Ok(assessment) => Outcome::Failed {
                     why: self.rollback_reason(index, host).unwrap_or_else(|| {
                         format!(
-                            "applied, but the resource still differs: {}",
+                            "the change was applied, but the resource still differs: {}",
                             describe_difference(&assessment)
                         )
                     }),

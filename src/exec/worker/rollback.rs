@@ -186,7 +186,7 @@ impl Worker<'_> {
         }
         let resource = &self.planner.resources[task.index];
         let text = format!(
-            "{} was rolled back because not all members were healthy with it; restored: {}",
+            "{} was rolled back because not all members were healthy with the change; restored: {}",
             resource.id, task.change.previous_settings
         );
         self.sink.event(Event::Note { text });
@@ -346,8 +346,10 @@ impl Worker<'_> {
         };
         for (unit, result) in units.iter().zip(results).filter(|(_, result)| !result.lines.is_empty()) {
             lock(&self.failed_units).insert((host.to_owned(), unit.clone()));
-            let text =
-                format!("{host}: rollback before {unit} loaded the change: {}", result.lines.join("; "));
+            let text = format!(
+                "{host}: rolled back a change that {unit} had not loaded yet: {}",
+                result.lines.join("; ")
+            );
             self.sink.event(Event::Note { text });
         }
     }

@@ -17,9 +17,9 @@ pub(crate) fn known_codes(inventory: &Inventory) -> Vec<Problem> {
         let help = match suggestion {
             Some(suggestion) => format!("write {suggestion:?}"),
             None if code.starts_with("HAC-E") => {
-                "remove it from the list; an error must be corrected".to_owned()
+                "remove the code from `acknowledged_warnings`; errors cannot be acknowledged and must be corrected".to_owned()
             }
-            None => "remove it from the list, or copy the code that `hacluster validate` shows".to_owned(),
+            None => "remove the code from `acknowledged_warnings`, or copy the code that `hacluster validate` shows".to_owned(),
         };
         let path = format!("cluster.acknowledged_warnings[{index}]");
         inventory.problem("HAC-E017", &path, format!("{code:?} is not the code of a warning")).help(help)

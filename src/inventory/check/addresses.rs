@@ -112,7 +112,7 @@ pub(crate) fn in_dhcp_range(inventory: &Inventory) -> Vec<Problem> {
     let problem = |machine: MachineAddress| {
         let message = format!("{} of {} is in the DHCP range {range}", machine.address, machine.description);
         let problem = inventory.problem("HAC-W025", &machine.path, message).warning();
-        let help = "reserve the address in the DHCP server, or it may be leased to another machine";
+        let help = "reserve the address in the DHCP server, or the address may be leased to another machine";
         problem.also(inventory.span("network.dhcp_range"), "the DHCP range").help(help)
     };
     inside.map(problem).collect()

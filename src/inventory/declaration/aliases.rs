@@ -31,9 +31,9 @@ pub(in crate::inventory) fn read_aliases(
     for (alias, span) in &aliases {
         if let Some(message) = alias_error(alias, table) {
             let problem = Problem::error(source, "HAC-E097", span.clone(), message);
-            return Err(
-                problem.help("an alias has the form OLD = \"NEW\", and only NEW exists in this playbook")
-            );
+            return Err(problem.help(
+                "an alias has the form OLD = \"NEW\", where NEW is a setting of this playbook and OLD is not",
+            ));
         }
     }
     Ok(aliases.into_iter().map(|(alias, _)| alias).collect())

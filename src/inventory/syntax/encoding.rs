@@ -27,7 +27,7 @@ pub fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Problem> {
         let source = Source::new(name, text);
         let message = format!("byte {at} is 0x{:02X}, which is not UTF-8 (Latin-1?)", bytes[at]);
         Problem::error(&source, "HAC-E003", at..at + '\u{fffd}'.len_utf8(), message)
-            .help("save it as UTF-8, or convert it: iconv -f latin1 -t utf-8")
+            .help("save the file as UTF-8, or convert it: iconv -f latin1 -t utf-8")
     })
 }
 
@@ -40,7 +40,9 @@ fn encoding_problem(name: &str, bytes: &[u8]) -> Option<Problem> {
     {
         let message = format!("{name} is encoded as UTF-{bits} ({order} endian), but TOML requires UTF-8");
         let ending = if order == "little" { "le" } else { "be" };
-        return Some(problem(message).help(format!("convert it: iconv -f utf-{bits}{ending} -t utf-8")));
+        return Some(
+            problem(message).help(format!("convert the file: iconv -f utf-{bits}{ending} -t utf-8")),
+        );
     }
     let at = bytes.iter().position(|byte| *byte == 0)?;
     let line = bytes[..at].split(|byte| *byte == b'\n').count();
@@ -109,7 +111,7 @@ pub fn language(source: &Arc<Source>, wanted: ExpectedFile) -> Option<Problem> {
         return None;
     };
     let message = format!("this file looks like {found}, but {} must be TOML", wanted.what);
-    let help = format!("write it as TOML: {}", wanted.start);
+    let help = format!("write the file as TOML: {}", wanted.start);
     Some(Problem::error(source, "HAC-E001", span, message).help(help))
 }
 

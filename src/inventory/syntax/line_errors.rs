@@ -132,7 +132,7 @@ fn incomplete_header(parse_error: &ParseError<'_>) -> Option<Problem> {
 fn unterminated_multi_line_string(parse_error: &ParseError<'_>) -> Option<Problem> {
     let message = format!("the multi-line string of `{}` is not closed", parse_error.line.key);
     let problem = || parse_error.error(parse_error.span.clone(), message);
-    let help = "close it with the same three quotes, or use a single-line string";
+    let help = "close the string with the same three quotes, or use a single-line string";
     parse_error.message.contains("multi-line").then(|| problem().help(help))
 }
 
@@ -243,5 +243,5 @@ fn unquoted_string(parse_error: &ParseError<'_>) -> Option<Problem> {
 fn malformed_list(parse_error: &ParseError<'_>) -> Option<Problem> {
     let message = "a list is not closed, or two of its items have no comma between them".to_owned();
     let problem = || parse_error.error(parse_error.span.clone(), message);
-    parse_error.message.contains("array").then(|| problem().help("write it like [\"a\", \"b\"]"))
+    parse_error.message.contains("array").then(|| problem().help("write the list like [\"a\", \"b\"]"))
 }

@@ -205,7 +205,7 @@ fn duplicate_error(source: &Arc<Source>, document: &DeTable<'_>, span: Range<usi
     let what = if table { line.to_owned() } else { format!("`{key}`") };
     let Some(first) = first else {
         return Problem::error(source, "HAC-E002", span, format!("{what} is defined twice"))
-            .help("remove one of them");
+            .help("remove one of the definitions");
     };
     let (number, _) = source.line_column(first.start);
     let fix = if table {

@@ -39,6 +39,7 @@ fn check_list(
     let first = single.next().filter(|_| all.len() > 1)?;
     let message = format!("[{list}] defines a single table, but the file has {} of them", all.len());
     let problem = Problem::error(source, "HAC-E012", first, message);
-    let problem = single.take(MAX_LABELS - 1).fold(problem, |problem, span| problem.also(span, "here too"));
+    let problem =
+        single.take(MAX_LABELS - 1).fold(problem, |problem, span| problem.also(span, "also defined here"));
     Some((problem.help(format!("write [[{list}]] with double brackets for each entry")), all))
 }

@@ -182,7 +182,7 @@ fn octet_error(text: &str) -> InvalidValue {
     let invalid = |why: String| InvalidValue::new(CODE, format!("is {text:?}: {why}"));
     if octets.len() != 4 || octets.iter().any(|octet| octet.is_empty()) {
         return invalid("an IPv4 address must have four octets".into())
-            .help("write it like \"192.168.15.101\"");
+            .help("write the address like \"192.168.15.101\"");
     }
     if let Some(octet) = octets.iter().find(|octet| octet.parse::<u8>().is_err()) {
         return invalid(format!("{octet} is greater than 255")).help("each octet must be from 0 to 255");

@@ -69,7 +69,9 @@ pub(crate) fn at_most(text: &str, limit: usize, what: &str) -> Result<(), Invali
     if length > limit {
         let start: String = text.chars().take(16).collect();
         let message = format!("is \"{start}…\" with {length} characters; the limit for {what} is {limit}");
-        return Err(InvalidValue::new("HAC-E030", message).help(format!("shorten it to {limit} characters")));
+        return Err(
+            InvalidValue::new("HAC-E030", message).help(format!("shorten the value to {limit} characters"))
+        );
     }
     Ok(())
 }

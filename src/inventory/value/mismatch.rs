@@ -36,7 +36,7 @@ pub(crate) fn explain(
     match suggestion {
         Some(fixed) if unquoted => invalid.help(format!("write {}, without quotes", assignment(&fixed))),
         Some(fixed) => invalid.help(format!("write {}", assignment(&fixed))),
-        None if expects == "a table" => invalid.help(format!("write it as a table, [{path}]")),
+        None if expects == "a table" => invalid.help(format!("write the value as a table, [{path}]")),
         None => {
             match first_quoted_value(expects)
                 .or_else(|| schema.default_of(path))

@@ -11,7 +11,7 @@ pub(crate) fn package_version(text: &str) -> Result<(), InvalidValue> {
     if !text.starts_with(|c: char| c.is_ascii_digit()) {
         let message = format!("is {}; a package version must start with a digit", quoted(text));
         return Err(InvalidValue::new("HAC-E030", message)
-            .help("copy it from `apt-cache policy PACKAGE` on a node, such as \"17.6-0+deb13u1\""));
+            .help("copy the version from `apt-cache policy PACKAGE` on a node, such as \"17.6-0+deb13u1\""));
     }
     Ok(())
 }

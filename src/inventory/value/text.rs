@@ -142,7 +142,9 @@ fn word(text: &str) -> Result<(), InvalidValue> {
     // The value becomes a command argument, where it could be mistaken for an option or a path.
     if let Some(first) = text.chars().next().filter(|c| ['-', '/', '.', ':'].contains(c)) {
         let message = format!("is {}; an identifier cannot start with {first}", quoted(text));
-        return Err(InvalidValue::new("HAC-E030", message).help("start it with a letter or digit"));
+        return Err(
+            InvalidValue::new("HAC-E030", message).help("start the identifier with a letter or digit")
+        );
     }
     only(text, |c| c.is_ascii_alphanumeric() || "-_.+:/@".contains(c), "letters, digits and - _ . + : / @")
 }

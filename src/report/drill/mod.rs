@@ -122,7 +122,7 @@ impl DrillReport {
             (0, _) => "none".to_owned(),
             (lost, true) => format!("{lost}, despite synchronous = true"),
             (lost, false) => {
-                format!("{lost}. Synchronous replication prevents this while a replica is available")
+                format!("{lost}. Synchronous replication prevents such losses while a replica is available")
             }
         };
         let rows =
@@ -187,7 +187,7 @@ mod tests {
           20.2 s  node2 is the primary
 
         Write downtime: 21.0 s (expected: at most 31 s).
-        20 rows acknowledged, lost: 1. Synchronous replication prevents this while a replica is available.
+        20 rows acknowledged, lost: 1. Synchronous replication prevents such losses while a replica is available.
         Drill passed.
         ");
         assert!(drill(false, Some(31)).has_passed() && drill(false, None).has_passed());

@@ -62,7 +62,7 @@ fn check_hardening_and_restore(stage: &mut Stage) -> Result<String> {
     let snapshot_line = snapshot_line.ok_or(format!("the bucket has no snapshot: {list}"))?;
     let name = snapshot_line.split_whitespace().next().unwrap_or_default().to_owned();
     let status = stage.expect(0, &["status"])?.stdout;
-    ensure!(status.contains("newest in the bucket 0 min ago"), "{status}");
+    ensure!(status.contains("newest snapshot in the bucket is from 0 min ago"), "{status}");
 
     stage.lab.control(&[&["reset"][..], &NODES].concat())?;
     bucket.install_ca(stage)?;

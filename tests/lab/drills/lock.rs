@@ -150,7 +150,7 @@ fn take_over_run(stage: &mut Stage, playbook: &str, stopped: Instant) -> Result<
     let busy = stage.expect(1, &["apply", "--auto-approve"])?;
     ensure!(busy.combined().contains("holds the lock"), "{}", busy.describe());
     let drift = stage.expect(0, &["drift-check"])?;
-    ensure!(drift.stdout.contains("Check skipped: a run is in progress"), "{}", drift.describe());
+    ensure!(drift.stdout.contains("Drift check skipped: a run is in progress"), "{}", drift.describe());
     wait_for("a free lock", seconds(45), seconds(1), || {
         let status = stage.expect(0, &["lock", "status"])?.stdout;
         let free = status.matches("free, but interrupted run ").count();

@@ -78,7 +78,7 @@ fn check_lockout_protection(stage: &mut Stage) -> Result<String> {
 }
 
 const DROP_IN: &str = "/etc/systemd/system/ssh.service.d";
-const CONFIRMED: &str = "a new connection succeeded, so the change is confirmed";
+const CONFIRMED: &str = "a new SSH connection succeeded, so the change is confirmed";
 
 /// Checks that a run reconnects, confirms and continues when its own step restarts sshd and closes
 /// all connections. Returns the duration of the apply in seconds.

@@ -86,7 +86,7 @@ fn major_upgrade(stage: &mut Stage) -> Result<String> {
     let leader = stage.cluster()?.leader("node1")?;
     stage.lab.sh(&leader, BREAK_PG_UPGRADE)?;
     let failed = stage.expect(1, &["upgrade", "--confirm", "cold"])?;
-    ensure!(failed.combined().contains("the old version was restarted"), "{}", failed.describe());
+    ensure!(failed.combined().contains("the old PostgreSQL version was restarted"), "{}", failed.describe());
     ensure_rows_and_version(stage, "100000|5000050000|15", "after a failure")?;
     stage.lab.sh(&leader, "cd /usr/lib/postgresql/17/bin && mv pg_upgrade.real pg_upgrade")?;
 

@@ -134,7 +134,7 @@ fn check_removal(stage: &mut Stage) -> Result<f64> {
         "- file:/etc/systemd/system/drill.service, on all 4 nodes",
         "- directory:/etc/drill, on all 4 nodes",
         "- package:libjq1, on node2, node3, nas",
-        ". package:sudo will be left in place and no longer managed, on all 4 nodes (it existed before hacluster managed it)",
+        ". package:sudo will be left in place and no longer managed, on all 4 nodes (the resource existed before hacluster managed it)",
         "node1 keeps package:libjq1 (no longer declared): its removal would also remove jq",
         "it holds data; `apply --allow-destroy` removes it",
         &format!(". file:{FOREIGN_FILE} will be left in place and no longer managed, on node3"),

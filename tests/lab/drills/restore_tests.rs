@@ -32,7 +32,7 @@ pub fn check_restore_tests(stage: &mut Stage) -> Result<String> {
     let output =
         stage.lab.sh(HOST, &format!("{FAKE_FULL_DISK}\n{RUN_RESTORE_TEST}\nrm /usr/local/bin/df"))?;
     ensure!(output.contains("nothing was restored: 2 MB are free"), "{output}");
-    ensure_reported(stage, "pgbackrest-test.timer on node3 runs and fails its check")?;
+    ensure_reported(stage, "pgbackrest-test.timer on node3 is running but fails its health check")?;
     stage.lab.sh(HOST, RUN_RESTORE_TEST)?;
     stage.expect(0, &["status"])?;
 

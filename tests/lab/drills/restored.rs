@@ -57,7 +57,8 @@ pub(super) fn enable_bucket_backups(stage: &mut Stage) -> Result<S3Server> {
 /// that hangs.
 fn check_archive_failures(stage: &mut Stage) -> Result {
     let wait_for_status = |stage: &Stage, tells: bool| {
-        let failure_message = format!("{} runs and fails its check", stage.cluster()?.leader("node1")?);
+        let failure_message =
+            format!("{} is running but fails its health check", stage.cluster()?.leader("node1")?);
         wait_for("status to report it", seconds(200), seconds(3), || {
             let output = stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?;
             ensure!(output.stdout.contains(&failure_message) == tells, "{}", output.describe());

@@ -37,7 +37,7 @@ fn check_split_brain(stage: &mut Stage) -> Result<String> {
         let (foreign_cluster, original_cluster) =
             (format!("{foreign_id:x} on {host}"), format!("{original_id:x} on nas, node1, node"));
         let expected = [
-            "2 separate etcd clusters are running, by cluster ID: ",
+            "2 separate etcd clusters are running (listed by cluster ID): ",
             &foreign_cluster,
             &original_cluster,
             "do not form a single cluster; nothing was changed",

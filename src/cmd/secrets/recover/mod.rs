@@ -70,7 +70,7 @@ pub(super) fn run(ui: &Ui, globals: &Globals, allow_missing: bool) -> Result<Exi
 fn load_existing(ui: &Ui, workspace: &Workspace) -> Result<Option<Secrets>, Failure> {
     match workspace.store.load() {
         Err(error) if error.is_lost() => {
-            ui.note(&format!("The existing file cannot be used: {error}"));
+            ui.note(&format!("The existing secrets file cannot be used: {error}"));
             Ok(None)
         }
         loaded => Ok(loaded?),
@@ -88,8 +88,8 @@ fn recipients_failure(workspace: &Workspace, error: SecretsError) -> Failure {
         workspace.file.display()
     );
     Failure::new(Reason::Secrets, message).hint(match operator_key::default_public_key() {
-        Some(key) => format!("replace the lost key in that list with your new one: \"{key}\""),
-        None => "create a key with `ssh-keygen -t ed25519`, and replace the lost key in that list with it"
+        Some(key) => format!("replace the lost key in `recipients` with your new one: \"{key}\""),
+        None => "create a key with `ssh-keygen -t ed25519`, and replace the lost key in `recipients` with the new public key"
             .to_owned(),
     })
 }
@@ -153,7 +153,7 @@ fn unread_failure(name: &str, files: &[String]) -> Failure {
     let message =
         format!("cannot recover {name}: it is stored only in {}, which cannot be read", files.join(", "));
     Failure::new(Reason::Unreachable, message)
-        .hint("nothing was written; find out why with `hacluster status`, and run this command again")
+        .hint("nothing was written; find out why the host cannot be read with `hacluster status`, and run this command again")
         .hint("if the host is lost for good, `hacluster secrets recover --allow-missing` recovers the rest")
 }
 

@@ -42,7 +42,9 @@ impl CertificateExpiry {
                 Self::from_cert_manager(cluster)
             }
             Certificate::Dns01 => (None, HealthFindings::default()),
-            Certificate::SelfSigned => Self::from_files(cluster, "run `hacluster apply` to renew it"),
+            Certificate::SelfSigned => {
+                Self::from_files(cluster, "run `hacluster apply` to renew the certificate")
+            }
             Certificate::Provided => Self::from_files(cluster, "provide a new certificate"),
         }
     }
@@ -58,7 +60,10 @@ impl CertificateExpiry {
             return (None, condition);
         };
         let due = issued.renewal.map_or(ends.saturating_sub(RENEWAL_DAYS * DAY), |renewal| renewal + DAY);
-        (Some(Self::new(ends, now, (now > due).then_some("cert-manager did not renew it"))), condition)
+        (
+            Some(Self::new(ends, now, (now > due).then_some("cert-manager did not renew the certificate"))),
+            condition,
+        )
     }
 
     fn from_files(cluster: &StatusContext<'_>, advice: &'static str) -> (Option<Self>, HealthFindings) {

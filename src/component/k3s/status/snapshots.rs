@@ -33,8 +33,9 @@ fn describe_snapshots(
         minutes @ 0..120 => format!("{minutes} min ago"),
         minutes => format!("{} h ago", minutes / 60),
     };
-    let newest = newest_uploaded
-        .map_or("none in the bucket".to_owned(), |time| format!("newest in the bucket {}", ago(time)));
+    let newest = newest_uploaded.map_or("no snapshot in the bucket".to_owned(), |time| {
+        format!("newest snapshot in the bucket is from {}", ago(time))
+    });
     let overdue = oldest_pending.filter(|time| time + UPLOAD_TIMEOUT_SECONDS < now);
     let problem = overdue.map(|time| {
         format!("the K3s snapshot from {} was not uploaded to S3: see the K3s log on its server", ago(time))
@@ -52,10 +53,13 @@ mod tests {
         let describe = |newest_uploaded, oldest_pending| {
             describe_snapshots(SnapshotTimes { newest_uploaded, oldest_pending }, now)
         };
-        assert_eq!(describe(Some(now - 600), None), ("newest in the bucket 10 min ago".to_owned(), None));
+        assert_eq!(
+            describe(Some(now - 600), None),
+            ("newest snapshot in the bucket is from 10 min ago".to_owned(), None)
+        );
         assert_eq!(describe(Some(now - 600), Some(now - 60)).1, None, "it is on its way");
         let (newest, problem) = describe(Some(now - 5 * 3600), Some(now - 4 * 3600));
-        assert_eq!(newest, "newest in the bucket 5 h ago");
+        assert_eq!(newest, "newest snapshot in the bucket is from 5 h ago");
         assert!(problem.unwrap().starts_with("the K3s snapshot from 4 h ago was not uploaded to S3"));
     }
 }

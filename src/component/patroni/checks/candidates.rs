@@ -48,6 +48,6 @@ pub(crate) fn no_failover_candidate(inventory: &Inventory) -> Vec<Problem> {
     vec![
         inventory
             .problem("HAC-E044", &path, message)
-            .help("remove the line from the nodes; the default is 100"),
+            .help("remove failover_priority from the nodes; the default is 100"),
     ]
 }

@@ -70,7 +70,7 @@ pub(crate) fn standby_count(inventory: &Inventory) -> Vec<Problem> {
 pub(crate) fn unused_nosync(inventory: &Inventory) -> Vec<Problem> {
     let problem = |host: &Host| {
         let reason = match (host.has("patroni"), is_enabled(inventory)) {
-            (false, _) => "it does not run PostgreSQL",
+            (false, _) => "the node does not run PostgreSQL",
             (true, false) => "`postgres.synchronous` is off",
             (true, true) => return None,
         };

@@ -66,7 +66,7 @@ fn primary_and_replicas(members: &[(String, AdoptionState)]) -> Result<(String, 
     let refused = |message: String| Failure::new(Reason::Unsafe, format!("{message}: nothing was changed"));
     if members.iter().all(|(_, seen)| seen.patroni == Some(PatroniOwner::Ours)) {
         let failure = Failure::new(Reason::Usage, "this cluster is already managed by hacluster");
-        return Err(failure.hint("use `hacluster apply` to change it"));
+        return Err(failure.hint("use `hacluster apply` to change the cluster"));
     }
     if members.iter().all(|(_, seen)| seen.leads.is_none()) {
         let failure = refused("PostgreSQL is not responding on any node".to_owned());

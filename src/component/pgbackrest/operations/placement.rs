@@ -25,7 +25,12 @@ fn required_bytes(backup_size: u64) -> u64 {
 fn shortage(state: &MemberState, free: u64, backup_size: u64) -> Option<String> {
     let required = required_bytes(backup_size);
     (free < required).then(|| {
-        format!("{} has {} free, and a copy needs {}", state.host, format_bytes(free), format_bytes(required))
+        format!(
+            "{} has {} free, but a restored copy of the data needs {}",
+            state.host,
+            format_bytes(free),
+            format_bytes(required)
+        )
     })
 }
 

@@ -106,7 +106,9 @@ impl RecoveryAgent {
 
     async fn exit_failure(&mut self) -> Failure {
         self.heartbeat.abort();
-        let Some(process) = self.process.take() else { return self.failure("the connection was lost") };
+        let Some(process) = self.process.take() else {
+            return self.failure("the connection to the recovery agent was lost");
+        };
         match process.close().await {
             Ok(output) => {
                 self.failure(&format!("the recovery agent failed: {}", output.redacted_error_text()))

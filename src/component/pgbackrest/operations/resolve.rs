@@ -59,7 +59,7 @@ impl<'a> Request<'a> {
         let zone = zone.map_err(usage)?;
         let time = written.resolve(&zone, now.round(jiff::Unit::Second).unwrap_or(now)).map_err(usage)?;
         if time > now + 1.minute() {
-            let message = format!("{} is in the future", format_time(time, &zone));
+            let message = format!("the recovery target {} is in the future", format_time(time, &zone));
             return Err(
                 usage(message).hint("check the time zone; `latest` restores everything that is archived")
             );
@@ -89,7 +89,7 @@ impl<'a> Request<'a> {
         }
         if let Some(segment) = &plan.gap {
             warnings.push(format!(
-                "the archive lacks WAL segment {segment}; recovery fails if the target is later"
+                "the archive lacks WAL segment {segment}; recovery fails if the target is later than that segment"
             ));
         }
         let (argument, description) = self.describe(&plan);
@@ -232,11 +232,12 @@ impl Search<'_> {
             (None, None) => Ok(RecoveryPlan::to_backup(catalog, &backup.label)?),
             (last, Some(gap)) => {
                 let name = catalog.segment_size.name(gap);
-                let mut error =
-                    Unresolvable::new(format!("cannot reach the end of the archive: it lacks {name}"));
+                let mut error = Unresolvable::new(format!(
+                    "cannot restore to the end of the WAL archive: segment {name} is missing"
+                ));
                 if let Some(lsn) = last {
                     error.hint = format!(
-                        "to restore everything before the gap, use the target {lsn} --timeline {timeline}"
+                        "to restore all data up to the missing WAL segment, run `hacluster restore` with the target {lsn} --timeline {timeline}"
                     );
                 }
                 Err(error.into())

@@ -51,7 +51,7 @@ impl Switch {
         let second_press = async {
             wait_for_signals(stops, 1).await;
             ui.print_error(
-                "finishing the switch; press Ctrl-C again to exit and let the nodes finish or revert it",
+                "finishing the switch to the restored data; press Ctrl-C again to exit and let the nodes finish or revert it",
             );
             wait_for_signals(stops, 1).await;
         };
@@ -63,7 +63,7 @@ impl Switch {
             Some(timeline) => tokio::select! {
                 () = self.rejoin_and_back_up(session, timeline) => Exit::Clean,
                 () = wait_for_signals(stops, 1) => {
-                    ui.print_error("the data is restored; check `hacluster status`, and `reinit` a replica that does not stream");
+                    ui.print_error("the data is restored; check `hacluster status`, and run `hacluster reinit` for any replica that does not stream");
                     Exit::Interrupted
                 }
             },
@@ -200,7 +200,7 @@ impl Switch {
 fn leave_to_the_nodes(session: &mut Session<'_>, failure: Failure) -> Failure {
     session.members.agents.clear();
     failure.hint(
-        "the nodes either finish the switch or start with their previous data; check `hacluster status`",
+        "the nodes either finish the switch to the restored data or start with their previous data; check `hacluster status`",
     )
 }
 

@@ -50,7 +50,7 @@ impl Restorability {
                 ))
             }
             _ if catalog.backups.is_empty() => Verdict::NoBackupYet,
-            None => lacks("no backup lies in its history".to_owned()),
+            None => lacks("no backup belongs to the history of this timeline".to_owned()),
             Some(backup) => match catalog.first_missing(&history, backup) {
                 missing if missing.number < horizon => {
                     lacks(format!("the archive lacks WAL segment {}", catalog.segment_size.name(missing)))

@@ -18,7 +18,7 @@ const FORBIDDEN_VALUES: &[ForbiddenValue] = &[
         "wal_log_hints",
         is_off,
         "wal_log_hints is off, but pg_rewind requires it to rejoin a former primary",
-        "remove the line: Patroni sets it",
+        "remove the line: Patroni sets this parameter",
     ),
     (
         "fsync",

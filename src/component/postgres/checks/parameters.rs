@@ -184,7 +184,7 @@ pub(crate) fn bad_values(inventory: &Inventory) -> Vec<Problem> {
     let problem = |(name, value, path): (&str, &Scalar, String)| {
         let setting = setting(inventory, name)?;
         let invalid = setting.validation_error(&value.to_string())?;
-        let message = format!("`{path}` is {}; it needs {}", display_value(value), invalid.expected);
+        let message = format!("`{path}` is {}; the value must be {}", display_value(value), invalid.expected);
         let words = || nearest(&value.to_string(), setting.keywords().into_iter()).map(str::to_owned);
         let suggestion = setting.suggest_correction(&value.to_string()).or_else(words);
         let help = match suggestion.filter(|suggestion| setting.validation_error(suggestion).is_none()) {
@@ -248,7 +248,7 @@ pub(crate) fn below_patroni_minimum(inventory: &Inventory) -> Vec<Problem> {
             // Only `postgres.max_connections` is reported here, because the `bad_values` rule
             // covers the keys of `[postgres.parameters]`.
             Some(invalid) if path == "postgres.max_connections" => {
-                format!("`{path}` is {text}; it needs {}", invalid.expected)
+                format!("`{path}` is {text}; the value must be {}", invalid.expected)
             }
             None if setting.parse_amount(&text) < setting.parse_amount(minimum) => {
                 format!("`{path}` is {}; Patroni ignores values below {minimum}", display_value(value))

@@ -64,8 +64,11 @@ fn check(inventory: &Inventory, path: &str, (name, value): (&str, &Json), major:
     let invalid = setting.validation_error(&text).filter(|_| !is_other_spelling(setting, &text))?;
     let example = setting.suggest_correction(&text).filter(|fixed| setting.validation_error(fixed).is_none());
     let example = literal(&example.unwrap_or_else(|| setting.example()));
-    let problem =
-        inventory.problem("HAC-E051", path, format!("`{path}` is {value}; it needs {}", invalid.expected));
+    let problem = inventory.problem(
+        "HAC-E051",
+        path,
+        format!("`{path}` is {value}; the value must be {}", invalid.expected),
+    );
     Some(problem.help(format!("write for example {} = {example}", key(name))))
 }
 
