@@ -82,7 +82,7 @@ fn read_toml<T: DeserializeOwned>(path: &str) -> T {
 
 fn render_page() -> String {
     let promises: Promises = read_toml("tests/promises.toml");
-    let measurements: MeasurementsByDrill = read_toml("tests/lab/figures.toml");
+    let measurements: MeasurementsByDrill = read_toml("tests/lab/measurements.toml");
     let mut page = PAGE_HEADER.to_owned();
     for promise in &promises.promise {
         page += &render_row(promise, measurements.get(&promise.drill));

@@ -182,7 +182,7 @@ fn set_reads_the_value_only_from_stdin() {
 
 /// Each reason why the secrets cannot be read produces its own clear error.
 #[test]
-fn what_cannot_be_read_is_told_apart() {
+fn unreadable_secrets_files_have_distinct_errors() {
     let fixture = SecretsFixture::encrypted(&[]);
     generate_key(&fixture.project, "stranger");
     let ciphertext = fs::read_to_string(fixture.file("secrets.age")).unwrap();

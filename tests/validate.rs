@@ -56,7 +56,7 @@ fn one_run_names_what_is_wrong_in_every_file() {
 }
 
 #[test]
-fn a_playbook_is_told_of_as_an_inventory_is() {
+fn playbook_errors_are_reported_like_inventory_errors() {
     let of = |playbook: &[u8]| problem_lines(&with_playbook(VALID_INVENTORY, playbook)).join("\n");
     let changed = |from: &str, to: &str| of(MINE.replace(from, to).as_bytes());
     let utf16: Vec<u8> = MINE.encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -127,7 +127,7 @@ fn a_secret_that_nobody_made_is_refused_and_one_that_is_made_is_not() {
 }
 
 #[test]
-fn a_release_that_hosts_cannot_fetch_is_told_at_once() {
+fn unpinned_release_is_reported_by_validate() {
     let project = TestProject::new(&format!("{VALID_INVENTORY}[k3s]\nversion = \"v1.36.9+k3s1\"\n"));
     insta::assert_snapshot!(problem_lines(&project).join("\n"), @r#"HAC-E099 cluster.toml:30 cannot download version v1.36.9+k3s1: step "binary" has no pinned checksum for it | use one of v1.37.2+k3s1, v1.36.6+k3s1, v1.36.3+k3s1, v1.35.10+k3s1, or add this version's SHA-256 to the playbook"#);
     let project =
@@ -150,12 +150,11 @@ fn a_component_of_the_users_own_has_a_table_like_any_other() {
         project
     };
     assert_eq!(problem_lines(&with("[rsyncd]\nslots = 7\n")), Vec::<String>::new());
-    let wrong = problem_lines(&with(
-        "[rsyncd]\nslots = 700\nport = 5432\nfolder = \"files\"\nhosts = [\"nobody\"]\n",
-    ));
+    let wrong =
+        problem_lines(&with("[rsyncd]\nslots = 700\nport = 5432\npath = \"files\"\nhosts = [\"nobody\"]\n"));
     insta::assert_snapshot!(wrong.join("\n"), @r#"
     HAC-E098 cluster.toml:30 `rsyncd.slots` is 700: more than 100 copies at once leave the disk no time for anything else | write slots = 4
-    HAC-E034 cluster.toml:32 `rsyncd.folder` is "files"; a path on a node must start with / | write "/files"
+    HAC-E034 cluster.toml:32 `rsyncd.path` is "files"; a path on a node must start with / | write "/files"
     HAC-E043 cluster.toml:33 `rsyncd.hosts[0]` is "nobody", which is not a node in the inventory | nodes in the inventory: node1, node2, node3
     "#);
     let clash = problem_lines(&with("[rsyncd]\nport = 5432\n"));

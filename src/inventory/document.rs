@@ -46,10 +46,11 @@ pub(super) fn read(
         Ok(text) => text,
         Err(problem) => return (None, vec![problem]),
     };
-    let mended = line_end::replace_bare_cr(text);
-    let (text, found) = literal_secrets::redact(mended.as_ref().map_or(text, |(text, _)| text));
+    let repaired = line_end::replace_bare_cr(text);
+    let (text, found) = literal_secrets::redact(repaired.as_ref().map_or(text, |(text, _)| text));
     let source = Source::new(name, text);
-    let mut early: Vec<Problem> = mended.map(|(_, at)| line_end::problem(&source, at)).into_iter().collect();
+    let mut early: Vec<Problem> =
+        repaired.map(|(_, at)| line_end::problem(&source, at)).into_iter().collect();
     for secret in found.into_iter().take(MAX_PROBLEMS) {
         let message = format!("`{}` contains a literal secret", secret.key);
         early.push(

@@ -64,11 +64,11 @@ pub(crate) fn mark_adopted(workspace: &mut Workspace, paths: &[String]) -> Resul
             }
             // `--adopt all` never revokes a PostgreSQL role's privileges, because a client may be using that
             // role.
-            if let Kind::PostgresRoleAudit(powers) = &mut resource.kind
+            if let Kind::PostgresRoleAudit(audit) = &mut resource.kind
                 && !path.contains('/')
                 && path != "all"
             {
-                powers.adopt.push(path.clone());
+                audit.adopt.push(path.clone());
                 found = true;
             }
             let is_selected = |own: &String| path == "all" || own == path;

@@ -101,7 +101,7 @@ fn describe_resource(resource: &Resource, has_own_playbooks: bool, out: &mut Str
     let rolls = if resource.rolling { ", one at a time" } else { "" };
     let Kind::Gone(orphan) = &resource.kind else {
         if has_own_playbooks && matches!(resource.kind, Kind::Unit(_)) {
-            let _ = writeln!(out, "    {},", toml_string(&format!("{id} is asked for")));
+            let _ = writeln!(out, "    {},", toml_string(&format!("{id} is declared")));
         }
         return;
     };

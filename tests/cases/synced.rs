@@ -15,7 +15,7 @@ fn strace_command(into: &Path, program: &str) -> Command {
     command
 }
 
-/// Reduces a trace to `name` for each successful rename, and `sync content` or `sync folder` for
+/// Reduces a trace to `name` for each successful rename, and `sync content` or `sync directory` for
 /// each sync within `dir`.
 fn traced_calls(trace: &Path, dir: &Path) -> Vec<String> {
     let (text, within) = (fs::read_to_string(trace).unwrap(), dir.to_str().unwrap());
@@ -26,19 +26,19 @@ fn traced_calls(trace: &Path, dir: &Path) -> Vec<String> {
         }
         let file = call.split_once('<')?.1.split_once('>')?.0;
         let file = file.strip_prefix(within)?.trim_start_matches('/');
-        Some(format!("sync {}", if file.is_empty() { "folder" } else { "content" }))
+        Some(format!("sync {}", if file.is_empty() { "directory" } else { "content" }))
     };
     text.lines().filter_map(call).collect()
 }
 
-const ORDER: [&str; 3] = ["sync content", "name", "sync folder"];
+const ORDER: [&str; 3] = ["sync content", "name", "sync directory"];
 
 #[test]
 fn files_on_hosts_are_written_durably() {
     let (dir, trace) = (tempfile::tempdir().unwrap(), tempfile::NamedTempFile::new().unwrap());
     let script = format!("printf x | hac_put '{}/file' 0640 \"$me\" \"$mine\"", dir.path().display());
     // On the second write, the old content is first renamed into the saved previous versions.
-    for order in [&ORDER[..], &["sync content", "name", "name", "sync folder"]] {
+    for order in [&ORDER[..], &["sync content", "name", "name", "sync directory"]] {
         assert_success(&run_command(strace_command(trace.path(), "sh").arg("-s"), dir.path(), &script));
         assert_eq!(traced_calls(trace.path(), dir.path()), order);
     }

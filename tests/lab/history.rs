@@ -24,7 +24,7 @@ fn first_anomaly(acks: &[Ack], lists: &[Vec<u64>]) -> Option<String> {
             |ack: &&&Ack| ack.position.checked_sub(1).and_then(|at| list.get(at)) != Some(&ack.id);
         if let Some(ack) = appends.iter().find(is_misplaced) {
             return Some(format!(
-                "{} was said to be number {} of its list, and is not",
+                "{} was acknowledged at position {} of its list, but is not there",
                 ack.id, ack.position
             ));
         }
@@ -33,8 +33,7 @@ fn first_anomaly(acks: &[Ack], lists: &[Vec<u64>]) -> Option<String> {
         appends.iter().rev().find_map(|ack| {
             let is_reordered = earliest_ack < ack.sent_at;
             earliest_ack = earliest_ack.min(ack.acked_at);
-            is_reordered
-                .then(|| format!("{} comes before one that was answered before it was asked for", ack.id))
+            is_reordered.then(|| format!("{} comes before one that was answered before it was sent", ack.id))
         })
     })
 }

@@ -1,4 +1,4 @@
-//! Records the durations that drills measure in `figures.toml`, from which `docs/reference/guarantees.md` is
+//! Records the durations that drills measure in `measurements.toml`, from which `docs/reference/guarantees.md` is
 //! generated.
 
 use std::env;
@@ -23,12 +23,12 @@ impl Stage {
     }
 }
 
-/// Appends the measurements of a passed drill to `figures.toml` if `HACLUSTER_LAB_RECORD=1` is set.
+/// Appends the measurements of a passed drill to `measurements.toml` if `HACLUSTER_LAB_RECORD=1` is set.
 pub fn record(result: &DrillResult) -> Result {
     if result.verdict != Verdict::Passed || !env::var("HACLUSTER_LAB_RECORD").is_ok_and(|v| v == "1") {
         return Ok(());
     }
-    let path = repository_root().join("tests/lab/figures.toml");
+    let path = repository_root().join("tests/lab/measurements.toml");
     let describe_error = |error: std::io::Error| format!("{}: {error}", path.display());
     // Another lab may write to the file at the same time.
     let lock = OpenOptions::new().create(true).append(true).open(&path).map_err(describe_error)?;

@@ -1,4 +1,4 @@
-//! The schema of `figures.toml`, which holds the measurements of drills over several runs.
+//! The schema of `measurements.toml`, which holds the measurements of drills over several runs.
 
 use std::collections::BTreeMap;
 

@@ -29,11 +29,11 @@ const VERIFY: &str = "verify";
 /// Verifies all backups. Returns `Exit::Differs` if any is damaged.
 pub(crate) fn verify(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, Failure> {
     let results = block_on(run_maintenance(ui, workspace, names, VERIFY))??;
-    for MaintenanceResult { name, messages: told } in &results {
-        ui.json(&json!({ "type": "verified", "name": name, "wrong": told }))?;
+    for MaintenanceResult { name, messages } in &results {
+        ui.json(&json!({ "type": "verified", "name": name, "wrong": messages }))?;
         let success = format!("{name}: all backups passed verification\n");
-        let problems = || told.iter().map(|problem| format!("{name}: {problem}\n")).collect();
-        ui.print(&if told.is_empty() { success } else { problems() })?;
+        let problems = || messages.iter().map(|problem| format!("{name}: {problem}\n")).collect();
+        ui.print(&if messages.is_empty() { success } else { problems() })?;
     }
     if results.iter().all(|result| result.messages.is_empty()) {
         return Ok(Exit::Clean);
@@ -44,11 +44,9 @@ pub(crate) fn verify(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<E
 
 /// Removes expired backups and prints which were removed.
 pub(crate) fn expire(ui: &Ui, workspace: &Workspace, names: &[&str]) -> Result<Exit, Failure> {
-    for MaintenanceResult { name, messages: told } in
-        block_on(run_maintenance(ui, workspace, names, "expire"))??
-    {
-        ui.json(&json!({ "type": "expired", "name": name, "removed": told }))?;
-        let removed = if told.is_empty() { "nothing".to_owned() } else { told.join(", ") };
+    for MaintenanceResult { name, messages } in block_on(run_maintenance(ui, workspace, names, "expire"))?? {
+        ui.json(&json!({ "type": "expired", "name": name, "removed": messages }))?;
+        let removed = if messages.is_empty() { "nothing".to_owned() } else { messages.join(", ") };
         ui.print(&format!("{name}: removed {removed}\n"))?;
     }
     Ok(Exit::Clean)

@@ -192,7 +192,7 @@ fn unannounced_vip_is_a_problem() {
 fn certificate_is_a_warning_before_expiry_and_a_problem_after() {
     let line = |status: &ClusterStatus| {
         let line = status.lines.iter().find(|(title, ..)| *title == "ingress cert");
-        let (text, tone) = line.map_or((String::new(), None), |(_, said, tone)| (said.clone(), Some(*tone)));
+        let (text, tone) = line.map_or((String::new(), None), |(_, text, tone)| (text.clone(), Some(*tone)));
         format!("{text} | {tone:?} | {}", problems_and_unknowns(status).concat())
     };
     let file = |kind: &str, days: u64| line(&cluster_status(kind, &[], certificate_expiring_in(days)));

@@ -261,7 +261,7 @@ pub(super) mod tests {
         let parameter_change = change(&[("postgresql.parameters.huge_pages", "on", "")]);
         let repair = |change: &Change, state: &str| {
             let repair = config(&json!({})).config_repair(change, &view(false, &[member(state, false)]));
-            repair.map(|cure| cure.can_wait)
+            repair.map(|repair| repair.can_wait)
         };
         for (state, may_wait) in [
             ("start failed", Some(false)),

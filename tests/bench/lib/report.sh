@@ -27,7 +27,7 @@ row() {
 
 report_noop() {
     printf '\nFour hosts, 44 steps (51 resources) each, nothing to do; medians of %d runs, of the other tools %d.\n\n' "$ROUNDS" "$ROUNDS_RIVALS"
-    printf '| tool | no-op apply | × hacluster | check, dry run or plan | × hacluster | × the floor |\n|---|---|---|---|---|---|\n'
+    printf '| tool | no-op apply | × hacluster | check, dry run or plan | × hacluster | × the baseline |\n|---|---|---|---|---|---|\n'
     row 'hacluster `apply`, `plan`' apply plan
     row 'hacluster `drift-check`' none drift-check
     if have ansible; then
@@ -37,10 +37,10 @@ report_noop() {
         target 'no-op plan, in pyinfra dry runs (1/25)' 0.04 "$(ratio plan pyinfra-dry)" 4 ' ×'
         target 'no-op plan, in Ansible checks (1/180)' 0.00556 "$(ratio plan ansible-check)" 5 ' ×'
     fi
-    row 'the floor: `ssh HOST sh -s` with a probe by hand, all at once, cold' none floor
+    row 'the baseline: `ssh HOST sh -s` with a probe by hand, all at once, cold' none floor
     row 'one `ssh HOST true`, cold' none true
-    target 'no-op plan against the floor' 0.4 "$(ratio plan floor)" 2 ' ×'
-    target 'drift-check against the floor' 1 "$(ratio drift-check floor)" 2 ' ×'
+    target 'no-op plan against the baseline' 0.4 "$(ratio plan floor)" 2 ' ×'
+    target 'drift-check against the baseline' 1 "$(ratio drift-check floor)" 2 ' ×'
 }
 
 # pair TEXT OURS THEIRS LIMIT: prints a row that compares two measurements, and records their ratio
@@ -72,7 +72,7 @@ slope() { awk -v a="$(median "$1-$3-$2")" -v b="$(median "$1-$4-$2")" -v n=$(($4
 
 report_scale() {
     local steps count
-    printf '\n| hosts × steps | no-op plan | the floor | | plan, a host | peak memory |\n|---|---|---|---|---|---|\n'
+    printf '\n| hosts × steps | no-op plan | the baseline | | plan, a host | peak memory |\n|---|---|---|---|---|---|\n'
     for steps in "${STEPS[@]}"; do
         for count in "${COUNTS[@]}" "${MANY[@]}"; do
             have "plan-$count-$steps" || continue
@@ -85,13 +85,13 @@ report_scale() {
     done
     for steps in "${STEPS[@]}"; do
         have "plan-64-$steps" || continue
-        target "each host more, $steps steps: plan against the floor" 0.6 \
+        target "each host more, $steps steps: plan against the baseline" 0.6 \
             "$(of "$(slope plan "$steps" 4 64)" "$(slope floor "$steps" 4 64)")" 2 ' ×'
         target "growth from 16 to 64 hosts against 4 to 16, $steps steps" 1 \
             "$(of "$(slope plan "$steps" 16 64)" "$(slope plan "$steps" 4 16)")" 2 ' ×'
         target "memory at 64 hosts, $steps steps" 48 "$(megabytes "64-$steps")" 1 ' MB'
     done
-    ! have plan-4-440 || target 'no-op plan, 4 hosts with 440 steps, against the floor' 0.6 "$(ratio plan-4-440 floor-4-440)" 2 ' ×'
+    ! have plan-4-440 || target 'no-op plan, 4 hosts with 440 steps, against the baseline' 0.6 "$(ratio plan-4-440 floor-4-440)" 2 ' ×'
     report_many
 }
 

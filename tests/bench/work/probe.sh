@@ -1,4 +1,4 @@
-# The baseline ("floor" in the report): a minimal hand-written script that reads, in one pass, all
+# The baseline ("floor" in the scripts): a minimal hand-written script that reads, in one pass, all
 # the state that determines whether a host has converged. It is read-only, and must be kept as fast
 # as possible.
 # shellcheck shell=sh

@@ -8,7 +8,7 @@ use crate::runner::{Drill, Tier};
 use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "spoiled",
+    name: "backup-faults",
     cases: &["F79", "F80"],
     tier: Tier::Full,
     start_state: StartState::Synchronous,
@@ -45,7 +45,7 @@ const FAULTS: [BackupFault; 5] = [
         ],
     },
     BackupFault {
-        name: "a file of changes that is missing",
+        name: "a missing WAL segment",
         inject: "f=$(runuser -u postgres -- pgbackrest --stanza=cold --output=json info | sed 's/.*\"stop\":\"\\([0-9A-F]*\\)\".*/\\1/')
             f=$(ls $backups/archive/cold/17-1/*/$f-*); echo $f >/root/name; mv $f /root/spoiled",
         undo: "mv /root/spoiled $(cat /root/name)",

@@ -14,7 +14,7 @@ use crate::runner::{Drill, Tier};
 use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "told",
+    name: "diagnostics",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,

@@ -72,5 +72,5 @@ fn run_builtin_drills(stage: &mut Stage, names: &[&str]) -> Result<String> {
     let check_no_leftovers = "! nft list table inet hacluster_drill 2>/dev/null && test -z \"$(systemctl list-timers --no-legend 'hacluster-drill*')\"";
     stage.lab.on_all(&HOSTS, check_no_leftovers)?;
     stage.expect_converged()?;
-    Ok(format!("without a write: {}", results.join(", ")))
+    Ok(format!("write downtime: {}", results.join(", ")))
 }

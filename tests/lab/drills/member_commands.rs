@@ -10,7 +10,7 @@ use crate::runner::{Drill, Tier};
 use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "members-asked",
+    name: "member-commands",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,

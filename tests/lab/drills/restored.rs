@@ -56,12 +56,12 @@ pub(super) fn enable_bucket_backups(stage: &mut Stage) -> Result<S3Server> {
 /// The first case is a new primary that has never archived a segment. The second is a backup server
 /// that hangs.
 fn check_archive_failures(stage: &mut Stage) -> Result {
-    let wait_for_status = |stage: &Stage, tells: bool| {
+    let wait_for_status = |stage: &Stage, is_reported: bool| {
         let failure_message =
             format!("{} is running but fails its health check", stage.cluster()?.leader("node1")?);
         wait_for("status to report it", seconds(200), seconds(3), || {
             let output = stage.workdir.hacluster(&stage.lab, seconds(30), &["status"]).run()?;
-            ensure!(output.stdout.contains(&failure_message) == tells, "{}", output.describe());
+            ensure!(output.stdout.contains(&failure_message) == is_reported, "{}", output.describe());
             Ok(())
         })
     };
@@ -116,7 +116,7 @@ fn restore_dropped_table(stage: &mut Stage) -> Result<String> {
     ensure!(query_primary(stage, COUNT_ROWS)? == "1000", "{}", refused.describe());
     let timescaledb_secs = timescaledb::restore_dropped_hypertable(stage)?;
     restore_into_new_cluster(stage)?;
-    stage.figure("until the cluster's data is back", restore.took.as_secs_f64());
-    stage.figure("until TimescaleDB's data is back", timescaledb_secs);
+    stage.figure("cluster restore time", restore.took.as_secs_f64());
+    stage.figure("TimescaleDB restore time", timescaledb_secs);
     Ok(format!("back in {:.0} s, TimescaleDB in {timescaledb_secs:.0} s", restore.took.as_secs_f64()))
 }

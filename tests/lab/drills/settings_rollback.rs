@@ -15,7 +15,7 @@ use crate::stage::{APPLY_TIMEOUT, Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[
     Drill {
-        name: "way-back",
+        name: "settings-rollback",
         cases: &[],
         tier: Tier::Full,
         start_state: StartState::Applied,

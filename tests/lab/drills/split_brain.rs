@@ -6,7 +6,7 @@ use crate::runner::{Drill, Tier};
 use crate::stage::{Stage, StartState};
 
 pub const DRILLS: &[Drill] = &[Drill {
-    name: "divided-clusters",
+    name: "split-brain",
     cases: &[],
     tier: Tier::Full,
     start_state: StartState::Applied,
