@@ -92,13 +92,7 @@ fn parse_node(events: &mut Events<'_>, depth: usize) -> Result<Node, Finding> {
             events.next();
             Value::Table(table)
         }
-        _ => {
-            return Err(Finding::new(
-                line,
-                "YAML aliases are not supported",
-                "replace the alias with the value that it refers to",
-            ));
-        }
+        _ => return Err(Finding::new(line, "YAML aliases are not supported", "write the value in full")),
     };
     Ok(Node { line, value })
 }
