@@ -1,10 +1,12 @@
 //! Installs K3s on hosts that cannot download it. An operator playbook overrides the built-in one,
-//! and pins either the binaries and images from the artifacts directory or the mock in
-//! `tests/lab/k3s`.
+//! and pins either the binaries and images from the artifacts directory or the stand-in in
+//! `tests/lab/k3s`, which runs upstream Kubernetes.
+
+use std::path::PathBuf;
 
 use crate::artifacts::{self, Artifact};
 use crate::command::{Result, TimedCommand};
-use crate::lab::{repository_root, seconds};
+use crate::lab::{NODES, repository_root, seconds};
 use crate::operator_dir::read;
 use crate::stage::Stage;
 
@@ -28,25 +30,26 @@ each     = "IMAGES"
 download = { path = "/var/lib/rancher/k3s/agent/images/{{ it|replace('/', '-') }}.tar", version = "{{ it }}", files = [PINS] }
 "#;
 
-/// Extra playbook steps that install the mock's dependencies on hosts that are not database
-/// members. Debian's own etcd service stays masked.
+/// Extra playbook steps that install the stand-in's dependencies. Debian's own services stay masked.
+/// Database members already have etcd.
 const MOCK_K3S_STEPS: &str = r#"
 [[step]]
 name  = "ready for K3s"
 phase = "prepare"
 when  = "not etcd.enabled"
-unit  = { name = "etcd.service", masked = true }
+each  = "['etcd.service', 'containerd.service']"
+unit  = { name = "{{ it }}", masked = true }
 
 [[step]]
 name    = "more for K3s"
 when    = "not etcd.enabled"
 after   = ["ready for K3s"]
-package = ["etcd-server", "etcd-client", "python3-yaml", "openssl"]
+package = ["etcd-server", "etcd-client", "python3-yaml", "openssl", "containerd", "runc", "containernetworking-plugins", "iptables"]
 "#;
 
 const MOCK_FILE_NAME: &str = "k3s-stand-in";
 
-fn is_mock(servers: &[Artifact]) -> bool {
+pub fn is_mock(servers: &[Artifact]) -> bool {
     servers.iter().all(|server| server.file.ends_with(MOCK_FILE_NAME))
 }
 
@@ -56,8 +59,16 @@ pub fn servers(stage: &Stage) -> Result<Vec<Artifact>> {
     if artifacts::directory().is_some() { Artifact::all_named("k3s") } else { mock_servers(stage) }
 }
 
-/// Builds mock K3s binaries for hosts that cannot run containers.
+/// Installs the upstream Kubernetes programs on the nodes, and returns the directory in which the
+/// lab caches them. The long timeout allows for the first download.
+fn install_programs(stage: &Stage) -> Result<PathBuf> {
+    let installed = stage.lab.run(seconds(900), &[&["kubernetes"][..], &NODES].concat())?;
+    Ok(PathBuf::from(installed.stdout.trim()))
+}
+
+/// Builds the K3s stand-in under two version numbers, and installs the programs that it runs.
 pub fn mock_servers(stage: &Stage) -> Result<Vec<Artifact>> {
+    install_programs(stage)?;
     let (from, file) = (repository_root().join("tests/lab/k3s"), stage.workdir.path(MOCK_FILE_NAME));
     let (from, file) = (from.to_string_lossy(), file.to_string_lossy().into_owned());
     let pack = ["python3", "-m", "zipapp", &from, "--output", &file, "--python", "/usr/bin/python3"];
@@ -106,5 +117,5 @@ fn image_preload_steps(stage: &Stage, images: &[&str]) -> Result<String> {
 /// Returns a label for the servers in the results table: the oldest version, or a note that they
 /// are mocks.
 pub fn version_label(servers: &[Artifact]) -> &str {
-    if is_mock(servers) { "a stand-in" } else { &servers[0].version }
+    if is_mock(servers) { "stand-in with upstream Kubernetes" } else { &servers[0].version }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::artifacts;
 use crate::cluster::ClusterClient;
 use crate::command::{Output, Result};
-use crate::lab::{HOSTS, HostOs, Lab, seconds};
+use crate::lab::{HOSTS, HostOs, Lab, can_run_containers, seconds};
 use crate::observed::OutageLimits;
 use crate::operator_dir::{OperatorDir, Secrets};
 use crate::secret_scanner::SecretScanner;
@@ -17,7 +17,7 @@ use crate::secret_scanner::SecretScanner;
 pub enum StartState {
     /// Freshly installed hosts.
     Fresh,
-    /// Freshly installed hosts that can run containers if the real artifacts are available.
+    /// Freshly installed hosts that can run containers, if this machine supports that.
     FreshWithContainers,
     /// Freshly installed Debian 12 hosts.
     Bookworm,
@@ -103,7 +103,7 @@ impl Stage {
     pub fn prepare(&mut self, state: StartState, modifies_hosts: bool) -> Result {
         self.use_os(match state {
             StartState::Bookworm => HostOs::Bookworm,
-            StartState::FreshWithContainers if artifacts::directory().is_some() => {
+            StartState::FreshWithContainers if artifacts::directory().is_some() || can_run_containers() => {
                 HostOs::TrixieWithContainers
             }
             _ => HostOs::Trixie,

@@ -5,6 +5,7 @@
 
 use crate::command::{Result, ensure};
 use crate::kubernetes;
+use crate::lab::NODES;
 use crate::operator_dir::read;
 use crate::runner::{Drill, Tier};
 use crate::stage::{Stage, StartState};
@@ -12,7 +13,7 @@ use crate::stage::{Stage, StartState};
 pub const DRILLS: &[Drill] = &[Drill {
     name: "k3s-objects",
     cases: &[],
-    tier: Tier::Quick,
+    tier: Tier::Full,
     start_state: StartState::FreshWithContainers,
     modifies_hosts: true,
     expected: "three servers form one cluster and an empty one joins; objects are planned, created, repaired and deleted",
@@ -57,8 +58,8 @@ metadata:
   namespace: shop
 ";
 
-/// A custom resource with a validating webhook. The stand-in rejects the resource for the first
-/// seconds after the webhook is created, and the real K3s ignores the unreachable webhook.
+/// A custom resource with a validating webhook. The webhook is unreachable, so the API server
+/// rejects the resource for as long as its namespace has the label `closed`.
 const WITH_WEBHOOK: &str = r#"---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -74,7 +75,8 @@ kind: ValidatingWebhookConfiguration
 metadata: { name: signs.lab.invalid }
 webhooks:
 - name: signs.lab.invalid
-  failurePolicy: Ignore
+  failurePolicy: Fail
+  namespaceSelector: { matchLabels: { closed: "true" } }
   sideEffects: None
   admissionReviewVersions: [v1]
   clientConfig: { url: "https://127.0.0.1:1/" }
@@ -84,6 +86,23 @@ apiVersion: lab.invalid/v1
 kind: Sign
 metadata: { name: open, namespace: shop }
 "#;
+
+/// A script that removes the label `closed` some seconds after the webhook is created.
+const OPEN_NAMESPACE_LATER: &str = "kubectl wait --for=create --timeout=100s validatingwebhookconfiguration/signs.lab.invalid
+sleep 12 && kubectl label namespace shop closed-";
+const PRINT_REJECTIONS: &str =
+    "kubectl get --raw /metrics | grep '^apiserver_admission_webhook_rejection_count.*signs.lab.invalid' || :";
+
+/// Checks that `apply` retries an object until its webhook stops failing.
+fn apply_with_failing_webhook(stage: &mut Stage) -> Result {
+    stage.lab.sh("node3", "kubectl label namespace shop closed=true")?;
+    let opener = stage.lab.start("node3", OPEN_NAMESPACE_LATER)?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    opener.wait()?.ok()?;
+    let rejections = stage.lab.on_all(&NODES, PRINT_REJECTIONS)?.concat();
+    ensure!(rejections.contains("calling_webhook_error"), "the webhook never failed: {rejections:?}");
+    Ok(())
+}
 
 /// Checks that the output of `plan` contains each of `lines`.
 fn ensure_plan_shows(stage: &mut Stage, lines: &[&str]) -> Result {
@@ -122,7 +141,7 @@ fn check_object_lifecycle(stage: &mut Stage) -> Result {
     write_playbook(stage, EXTRA_CONFIG_MAP)?;
     check_ownership_conflict(stage)?;
     write_playbook(stage, &format!("{EXTRA_CONFIG_MAP}{WITH_WEBHOOK}"))?;
-    stage.expect(0, &["apply", "--auto-approve"])?;
+    apply_with_failing_webhook(stage)?;
     stage.expect_converged()?;
     stage.lab.sh("node3", "kubectl -n shop patch configmap app -p '{\"data\": {\"colour\": \"red\"}}'")?;
     let drift = stage.expect(2, &["drift-check"])?;

@@ -112,10 +112,9 @@ pub fn lanes() -> [Vec<Drill>; 2] {
 /// The drills that run last in each lab, because they inspect the output of all earlier drills.
 pub const LAST: &[Drill] = secret_leaks::DRILLS;
 
-/// The drills of the first of the two parallel labs. The K3s drill and the first apply both need
-/// fresh hosts, so they come first.
+/// The drills of the first of the two parallel labs. The first apply needs fresh hosts, so it
+/// comes first.
 const FIRST_LANE: &[&[Drill]] = &[
-    k3s_objects::DRILLS,
     database::DRILLS,
     idempotent::DRILLS,
     readonly::DRILLS,
@@ -160,6 +159,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     adopt::DRILLS,
     major_upgrade::DRILLS,
     bookworm::DRILLS,
+    k3s_objects::DRILLS,
     k3s::DRILLS,
     k3s_bundled::DRILLS,
     k3s_hardened::DRILLS,

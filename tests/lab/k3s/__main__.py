@@ -1,21 +1,29 @@
-"""Stands in for K3s where the real program cannot be had, such as in CI. Its etcd is the real
-one, and its servers join, leave, and learn tokens as those of K3s 1.35 do. Objects of Kubernetes
-are kept with their managed fields. It runs no pods: each counts as ready at once."""
+"""A stand-in for K3s, whose release files the lab cannot download. It follows K3s v1.35.
+
+The stand-in implements what is specific to K3s: bootstrapping, joining, the token and snapshots.
+It runs upstream programs for everything else: etcd, kubectl, kube-apiserver and
+kube-controller-manager, and on hosts that can run containers also kube-scheduler, containerd, the
+kubelet and kube-proxy. `lab kubernetes` installs the Kubernetes programs.
+
+`pod_network` replaces flannel, and the CoreDNS pod only sleeps. Agents, the Helm controller,
+secrets encryption, scheduled snapshots and S3 are not implemented."""
 import os
 import sys
 
-import kubectl
-import server
-import snapshot
+from programs import exec_kubectl
 
 words = sys.argv[1:]
 if os.path.basename(sys.argv[0]) == "kubectl":
-    sys.exit(kubectl.main(words))
+    exec_kubectl(words)
+
+import server
+import snapshot
+
 match words:
     case ["kubectl", *rest]:
-        sys.exit(kubectl.main(rest))
-    case ["server", "--cluster-reset", path]:
-        snapshot.restore(path.partition("=")[2])
+        exec_kubectl(rest)
+    case ["server", "--cluster-reset", path] | ["server", "--cluster-reset", path, "--etcd-s3=false"]:
+        snapshot.restore(path.removeprefix("--cluster-reset-restore-path="))
     case ["server"]:
         server.run()
     case ["etcd-snapshot", "save", *rest]:

@@ -6,8 +6,19 @@ from etcd import DATA
 
 TLS = f"{DATA}/tls"
 CA = (f"{TLS}/server-ca.crt", f"{TLS}/server-ca.key")
-PAIRS = {"client-admin": "system:admin", "serving-kube-apiserver": "k3s", "etcd/client": "etcd"}
-CONFIG = "/etc/rancher/k3s/k3s.yaml"
+SERVICE_KEY = f"{TLS}/service.key"
+# The subject of each certificate, by file name. NODE is the node's name.
+PAIRS = {
+    "client-admin": "system:admin/O=system:masters",
+    "client-controller": "system:kube-controller-manager",
+    "client-kube-apiserver": "system:apiserver/O=system:masters",
+    "client-kube-proxy": "system:kube-proxy",
+    "client-kubelet": "system:node:NODE/O=system:nodes",
+    "client-scheduler": "system:kube-scheduler",
+    "etcd/client": "etcd",
+    "serving-kube-apiserver": "kube-apiserver",
+    "serving-kubelet": "NODE",
+}
 
 
 def _sign(path, name, *more):
@@ -20,12 +31,13 @@ def found():
     """A new cluster's."""
     os.makedirs(f"{TLS}/etcd", 0o700, exist_ok=True)
     _sign(f"{TLS}/server-ca", "k3s-server-ca", "-addext", "keyUsage=critical,keyCertSign,digitalSignature")
+    subprocess.run(["openssl", "genrsa", "-traditional", "-out", SERVICE_KEY, "2048"], check=True)
 
 
 def bootstrap():
     """What a server that joins is given."""
     files = {}
-    for path in CA:
+    for path in (*CA, SERVICE_KEY):
         with open(path, encoding="utf-8") as file:
             files[path] = file.read()
     return files
@@ -38,27 +50,28 @@ def take(files):
             file.write(text)
 
 
-def issue(address, names):
+def issue(node, names):
     """This server's own, made at each start."""
     crt, key = CA
-    all_names = {"127.0.0.1", "localhost", address, *names}
+    all_names = {"127.0.0.1", "localhost", *names}
     kind = {name: "IP" if name.replace(".", "").isdigit() else "DNS" for name in all_names}
     names = ",".join(f"{kind[name]}:{name}" for name in sorted(all_names))
     for path, name in PAIRS.items():
-        _sign(f"{TLS}/{path}", name, "-CA", crt, "-CAkey", key, "-addext", f"subjectAltName={names}",
+        _sign(f"{TLS}/{path}", name.replace("NODE", node), "-CA", crt, "-CAkey", key,
+              "-addext", f"subjectAltName={names}",
               "-addext", "extendedKeyUsage=serverAuth,clientAuth", "-addext", "basicConstraints=critical,CA:FALSE")
     subprocess.run(["cp", crt, f"{TLS}/etcd/server-ca.crt"], check=True)
 
 
-def kubeconfig(port):
-    """For people, as K3s writes it."""
+def kubeconfig(target, url, identity):
+    """Writes a kubeconfig in the format of K3s. `identity` is a key of `PAIRS`."""
     def data(path):
         return subprocess.run(["base64", "-w0", path], check=True, capture_output=True, text=True).stdout
     text = f"""apiVersion: v1
 clusters:
 - cluster:
     certificate-authority-data: {data(CA[0])}
-    server: https://127.0.0.1:{port}
+    server: {url}
   name: default
 contexts:
 - context:
@@ -70,8 +83,9 @@ kind: Config
 users:
 - name: default
   user:
-    client-certificate-data: {data(f"{TLS}/client-admin.crt")}
-    client-key-data: {data(f"{TLS}/client-admin.key")}
+    client-certificate-data: {data(f"{TLS}/{identity}.crt")}
+    client-key-data: {data(f"{TLS}/{identity}.key")}
 """
-    with open(CONFIG, "w", encoding="utf-8", opener=lambda path, how: os.open(path, how, 0o600)) as file:
+    os.makedirs(os.path.dirname(target), 0o700, exist_ok=True)
+    with open(target, "w", encoding="utf-8", opener=lambda path, how: os.open(path, how, 0o600)) as file:
         file.write(text)

@@ -1,14 +1,14 @@
 """The etcd within a server: Debian's program, with the ports and files that K3s gives it."""
 import base64
-import ctypes
 import json
 import os
 import secrets
-import signal
 import ssl
 import subprocess
 import time
 import urllib.request
+
+from programs import exit_with_parent
 
 DATA = "/var/lib/rancher/k3s/server"
 DB = f"{DATA}/db/etcd"
@@ -77,11 +77,6 @@ def promote():
         pass
 
 
-def _ends_with_us():
-    """systemd ends K3s alone, and its etcd is no process of its own there."""
-    ctypes.CDLL(None).prctl(1, signal.SIGKILL)
-
-
 def start(node, address, join, words):
     """`join` is a member's address. Without data and without one, a new cluster begins."""
     peer, state = f"https://{address}:2380", []
@@ -104,4 +99,4 @@ def start(node, address, join, words):
         f"--listen-client-urls=https://127.0.0.1:2379,https://{address}:2379",
         f"--listen-client-http-urls={GATEWAY}", "--listen-metrics-urls=http://127.0.0.1:2381",
         f"--advertise-client-urls=https://{address}:2379", f"--listen-peer-urls={peer}",
-        f"--initial-advertise-peer-urls={peer}"], preexec_fn=_ends_with_us)
+        f"--initial-advertise-peer-urls={peer}"], preexec_fn=exit_with_parent)

@@ -1,5 +1,6 @@
 """What `config.yaml` and its drop-ins ask for."""
 import glob
+import ipaddress
 
 import yaml
 
@@ -12,3 +13,8 @@ def read():
         with open(path, encoding="utf-8") as file:
             found |= yaml.safe_load(file) or {}
     return found
+
+
+def service_address(config, index):
+    """Returns an address of the service network: the API has index 1, and the cluster's DNS has index 10."""
+    return str(ipaddress.ip_network(config["service-cidr"])[index])

@@ -6,6 +6,7 @@ import time
 
 import etcd
 import settings
+from bootstrap import fatal
 
 FOLDER = f"{etcd.DATA}/db/snapshots"
 
@@ -20,7 +21,10 @@ def save(name):
 def restore(path):
     asked = settings.read()
     name, peer = f"{asked['node-name']}-reset000", f"https://{asked['node-ip']}:2380"
-    subprocess.run(["rm", "-rf", etcd.DB], check=True)
+    if not os.path.isfile(path):
+        fatal(f"etcd: snapshot path does not exist: {path}")
+    if os.path.isdir(etcd.DB):
+        os.rename(etcd.DB, f"{etcd.DB}-old-{int(time.time())}")
     subprocess.run([
         "etcdctl", "snapshot", "restore", path, f"--data-dir={etcd.DB}", f"--name={name}",
         f"--initial-cluster={name}={peer}", f"--initial-advertise-peer-urls={peer}"], check=True)

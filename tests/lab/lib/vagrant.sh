@@ -134,6 +134,7 @@ lab_status() {
 
 network_exists() { [[ -d $RUN/hosts ]]; }
 enter_host() { cannot "way in beside their network"; }
+install_kubernetes() { cannot "K3s stand-in"; }
 root_of() { cannot "disk that can be read while they are on"; }
 
 # The functions below do nothing under Vagrant, because only containers need them.

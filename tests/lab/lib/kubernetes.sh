@@ -1,0 +1,93 @@
+# Provides the upstream programs that the K3s stand-in runs: conda-forge's builds of Kubernetes and
+# Traefik, and container images built from them and from busybox. They are cached like the hosts'
+# image, under the hash of their recipe.
+# shellcheck shell=bash
+
+KUBERNETES_VERSION=1.34.3
+TRAEFIK_VERSION=3.7.1
+KUBERNETES_PROGRAMS=(kubectl kube-apiserver kube-controller-manager kube-scheduler kubelet kube-proxy)
+
+kubernetes_recipe() {
+    say "$KUBERNETES_VERSION $TRAEFIK_VERSION ${KUBERNETES_PROGRAMS[*]}"
+    declare -f fetch_kubernetes pack_image build_container_images
+}
+
+# fetch_kubernetes PREFIX: installs the conda-forge packages in PREFIX.
+fetch_kubernetes() {
+    command -v micromamba >/dev/null ||
+        die "cannot download Kubernetes $KUBERNETES_VERSION for the K3s stand-in: micromamba is not in PATH; install micromamba and run the drill again"
+    note "downloading Kubernetes $KUBERNETES_VERSION and Traefik $TRAEFIK_VERSION from conda-forge (220 MB) ..."
+    micromamba create --yes --quiet --prefix "$1" --override-channels --channel conda-forge \
+        kubernetes-{server,node,client}="$KUBERNETES_VERSION" traefik="$TRAEFIK_VERSION" </dev/null >&2 ||
+        die "cannot download Kubernetes $KUBERNETES_VERSION: micromamba failed"
+}
+
+# pack_image ARCHIVE REFERENCE ROOT ENTRYPOINT...: writes an image with one layer, in the format of
+# `docker save`.
+pack_image() {
+    local archive=$1 reference=$2 root=$3 parts=$1.parts digest
+    shift 3
+    mkdir "$parts"
+    tar -C "$root" --owner=0 --group=0 -cf "$parts/layer.tar" .
+    digest=$(sha256sum <"$parts/layer.tar")
+    jq -n --arg layer "sha256:${digest%% *}" --arg arch "$(dpkg --print-architecture)" \
+        '{os: "linux", architecture: $arch, rootfs: {type: "layers", diff_ids: [$layer]},
+          config: {Env: ["PATH=/bin"], Entrypoint: $ARGS.positional}}' --args -- "$@" >"$parts/config.json"
+    jq -n --arg tag "$reference" '[{Config: "config.json", RepoTags: [$tag], Layers: ["layer.tar"]}]' >"$parts/manifest.json"
+    tar -C "$parts" -cf "$archive" manifest.json config.json layer.tar
+    rm -r "$parts"
+}
+
+# build_container_images DIRECTORY PREFIX HOST_IMAGE: builds the images. The application serves its
+# version and the name of its pod.
+build_container_images() {
+    local out=$1 prefix=$2 root=$2/busybox applet version
+    dpkg-deb --extract "$3"/srv/repo/busybox-static_*.deb "$prefix/deb"
+    install -D "$prefix/deb/usr/bin/busybox" "$root/bin/busybox"
+    install -d -m 1777 "$root/tmp"
+    for applet in sh sleep hostname httpd wget; do ln -s busybox "$root/bin/$applet"; done
+    pack_image "$out/nodes/pause.tar" lab.invalid/pause:1 "$root" sh -c 'trap exit TERM; sleep infinity & wait'
+    pack_image "$out/nodes/busybox.tar" docker.io/library/busybox:1.36 "$root" sh
+    for version in 1 2; do
+        pack_image "$out/app-$version.tar" "lab.invalid/app:$version" "$root" sh -c \
+            "echo $version \$HOSTNAME >/tmp/index.html; trap exit TERM; httpd -f -p \$PORT -h /tmp & wait"
+    done
+    mkdir "$prefix/traefik"
+    strip -o "$prefix/traefik/traefik" "$prefix/bin/traefik"
+    pack_image "$out/traefik.tar" "docker.io/library/traefik:v$TRAEFIK_VERSION" "$prefix/traefik" /traefik
+}
+
+# Prints the cache directory, and fills it first if necessary. Its `nodes` directory holds the files
+# that every node needs.
+ensure_kubernetes() {
+    local path image program one work=$IMAGES/kubernetes-building
+    path=$IMAGES/kubernetes-$(kubernetes_recipe | sha256sum | cut -c1-16)
+    image=$(SUITE=trixie ensure_image)
+    exec {one}>"$IMAGES/kubernetes.lock"
+    flock "$one"
+    if [[ ! -d $path ]]; then
+        rm -rf --one-file-system "$IMAGES"/kubernetes-*
+        mkdir -p "$work/out/nodes"
+        fetch_kubernetes "$work/prefix"
+        for program in "${KUBERNETES_PROGRAMS[@]}"; do install "$work/prefix/bin/$program" "$work/out/nodes/"; done
+        build_container_images "$work/out" "$work/prefix" "$image"
+        mv "$work/out" "$path"
+        rm -rf --one-file-system "$work"
+    fi
+    exec {one}>&-
+    say "$path"
+}
+
+has_kubernetes() { [[ -d $(upper_of "$1")/opt/kubernetes ]]; }
+
+# install_kubernetes HOST...: copies the programs to the hosts, and prints the cache directory.
+install_kubernetes() {
+    local path host
+    path=$(ensure_kubernetes)
+    for host; do
+        has_kubernetes "$host" && continue
+        mount_root "$host"
+        cp -r "$path/nodes" "$(root_of "$host")/opt/kubernetes"
+    done
+    say "$path"
+}
