@@ -4,11 +4,12 @@
 //! SHA-256 checksum of each artifact.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use crate::command::Result;
+use crate::command::{Result, TimedCommand};
+use crate::lab::seconds;
 use crate::operator_dir::{OperatorDir, read};
 
 /// An entry of the artifact index.
@@ -35,6 +36,14 @@ pub fn directory() -> Option<PathBuf> {
 }
 
 impl Artifact {
+    /// Describes a file that is not in the index, such as a stand-in. `path` must be absolute.
+    pub fn from_file(name: &str, version: &str, path: &Path) -> Result<Self> {
+        let file = path.to_string_lossy().into_owned();
+        let sum = TimedCommand::new(seconds(20), ["sha256sum", &file]).run()?.ok()?.stdout;
+        let sha256 = sum.split_whitespace().next().unwrap_or_default().to_owned();
+        Ok(Self { name: name.to_owned(), version: version.to_owned(), file, sha256 })
+    }
+
     /// Returns all artifacts with this name in index order, which is oldest first. Fails if there
     /// are none.
     pub fn all_named(name: &str) -> Result<Vec<Self>> {

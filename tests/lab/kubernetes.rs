@@ -69,19 +69,25 @@ fn install_programs(stage: &Stage) -> Result<PathBuf> {
 /// Builds the K3s stand-in under two version numbers, and installs the programs that it runs.
 pub fn mock_servers(stage: &Stage) -> Result<Vec<Artifact>> {
     install_programs(stage)?;
-    let (from, file) = (repository_root().join("tests/lab/k3s"), stage.workdir.path(MOCK_FILE_NAME));
-    let (from, file) = (from.to_string_lossy(), file.to_string_lossy().into_owned());
+    let (sources, archive) = (repository_root().join("tests/lab/k3s"), stage.workdir.path(MOCK_FILE_NAME));
+    let (from, file) = (sources.to_string_lossy(), archive.to_string_lossy());
     let pack = ["python3", "-m", "zipapp", &from, "--output", &file, "--python", "/usr/bin/python3"];
     TimedCommand::new(seconds(20), pack).run()?.ok()?;
-    let sum = TimedCommand::new(seconds(20), ["sha256sum", &file]).run()?.ok()?.stdout;
-    let sha256 = sum.split_whitespace().next().unwrap_or_default().to_owned();
-    let program = |version: &str| Artifact {
-        name: "k3s".to_owned(),
-        version: version.to_owned(),
-        file: file.clone(),
-        sha256: sha256.clone(),
-    };
-    Ok(vec![program("v1.35.10+k3s1"), program("v1.36.6+k3s1")])
+    ["v1.35.10+k3s1", "v1.36.6+k3s1"]
+        .iter()
+        .map(|version| Artifact::from_file("k3s", version, &archive))
+        .collect()
+}
+
+/// Adds images that the lab has built to the operator's offline bundle. Each entry is an image
+/// reference and the name of its archive in the lab's cache.
+pub fn bundle_lab_images(stage: &Stage, images: &[(&str, &str)]) -> Result {
+    let (cache, bundle) = (install_programs(stage)?, stage.workdir.path("bundle"));
+    std::fs::create_dir_all(&bundle).map_err(|e| e.to_string())?;
+    images.iter().try_for_each(|(image, archive)| {
+        let name = format!("{}.x86_64.tar", image.replace('/', "+").replace(':', "="));
+        std::fs::copy(cache.join(archive), bundle.join(name)).map(drop).map_err(|e| format!("{archive}: {e}"))
+    })
 }
 
 /// Writes an operator playbook that is the built-in K3s playbook with `servers` as its pinned
@@ -95,8 +101,13 @@ pub fn write_playbook(stage: &Stage, servers: &[Artifact], images: &[&str]) -> R
         if is_mock(servers) { MOCK_K3S_STEPS.to_owned() } else { image_preload_steps(stage, images)? };
     let steps = after.replace("after      = [", "after      = [\"ready for K3s\", \"more for K3s\", ");
     let text = format!("{before}files = [{}]\n{extra_steps}{steps}", download_entries(servers));
+    override_playbook(stage, "k3s", &text)
+}
+
+/// Writes an operator playbook that replaces the built-in playbook `name`.
+pub fn override_playbook(stage: &Stage, name: &str, text: &str) -> Result {
     std::fs::create_dir_all(stage.workdir.path("playbooks")).map_err(|e| e.to_string())?;
-    stage.workdir.write("playbooks/k3s.toml", &text).map(drop)
+    stage.workdir.write(&format!("playbooks/{name}.toml"), text).map(drop)
 }
 
 fn download_entries(programs: &[Artifact]) -> String {

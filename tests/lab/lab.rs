@@ -31,7 +31,8 @@ pub fn seconds(count: u64) -> Duration {
 /// Returns whether lab hosts can run containers, which requires cgroup v1 on this machine and is
 /// not set up for Vagrant's virtual machines.
 pub fn can_run_containers() -> bool {
-    Path::new("/sys/fs/cgroup/memory").is_dir() && !env::var("HACLUSTER_LAB").is_ok_and(|lab| lab == "vagrant")
+    Path::new("/sys/fs/cgroup/memory").is_dir()
+        && !env::var("HACLUSTER_LAB").is_ok_and(|lab| lab == "vagrant")
 }
 
 /// The operating system variant that lab hosts run.

@@ -39,6 +39,7 @@ mod json_fields;
 mod kubernetes;
 mod lab;
 mod matrix;
+mod metallb;
 mod observed;
 mod operator;
 mod page;

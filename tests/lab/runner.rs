@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::artifacts;
 use crate::command::Result;
+use crate::lab::can_run_containers;
 use crate::matrix;
 use crate::measurements;
 use crate::observed::{self, run_with_checks};
@@ -19,6 +20,8 @@ pub enum Tier {
     Quick,
     /// The drill is slow, so it runs only if the full tier is selected.
     Full,
+    /// The drill belongs to the full tier, and needs a machine whose lab hosts can run containers.
+    Pods,
     /// The drill runs only if `HACLUSTER_LAB_ARTIFACTS` provides the required programs.
     Artifacts,
 }
@@ -159,7 +162,8 @@ fn run_drill(stage: &mut Stage, drill: Drill, tier: Tier) -> DrillResult {
 /// Returns the reason why `drill` is skipped in a run of `tier`, or `None` if it runs.
 fn skip_reason(drill: &Drill, tier: Tier) -> Option<&'static str> {
     match drill.tier {
-        Tier::Full if tier == Tier::Quick => Some("full tier only"),
+        Tier::Full | Tier::Pods if tier == Tier::Quick => Some("full tier only"),
+        Tier::Pods if !can_run_containers() => Some("pods need container hosts on a machine with cgroup v1"),
         Tier::Artifacts if artifacts::directory().is_none() => Some("no HACLUSTER_LAB_ARTIFACTS"),
         _ => None,
     }

@@ -1,9 +1,11 @@
-//! Drills that run the real K3s and a sample application on three hosts.
+//! Drills that run K3s and a sample application on three hosts.
+//!
+//! Without artifacts, the drill for servers uses the K3s stand-in with real kubelets.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use crate::artifacts::Artifact;
+use crate::artifacts::{self, Artifact};
 use crate::command::{Result, ensure, wait_for};
 use crate::kubernetes;
 use crate::lab::{NODES, repository_root, seconds};
@@ -15,7 +17,7 @@ pub const DRILLS: &[Drill] = &[
     Drill {
         name: "k3s",
         cases: &[],
-        tier: Tier::Artifacts,
+        tier: Tier::Pods,
         start_state: StartState::FreshWithContainers,
         modifies_hosts: true,
         expected: "three servers and their pods start, survive a power cut and an empty disk, and are removed",
@@ -42,7 +44,7 @@ pub(super) fn write_k3s_inventory(stage: &Stage, version: &str) -> Result {
 }
 
 /// Waits until all three nodes are healthy and every pod responds to a client on the LAN, and
-/// returns the seconds that this took. Also checks cluster DNS.
+/// returns the seconds that this took. Also checks that a pod reaches the service.
 pub(super) fn wait_until_serving(stage: &Stage) -> Result<f64> {
     let start = Instant::now();
     wait_for("K3s is healthy", seconds(180), seconds(1), || {
@@ -57,9 +59,9 @@ pub(super) fn wait_until_serving(stage: &Stage) -> Result<f64> {
     })?;
     let took = start.elapsed().as_secs_f64();
     stage.lab.sh("node1", WAIT_FOR_NODES)?;
-    wait_for("a pod finds others by name", seconds(120), seconds(1), || {
-        stage.lab.sh("node1", FETCH_BY_SERVICE_NAME)
-    })?;
+    // The stand-in has no cluster DNS.
+    let fetch = if artifacts::directory().is_some() { FETCH_BY_SERVICE_NAME } else { FETCH_BY_CLUSTER_IP };
+    wait_for("a pod reaches the service", seconds(120), seconds(1), || stage.lab.sh("node1", fetch))?;
     Ok(took)
 }
 
@@ -67,6 +69,8 @@ const WAIT_FOR_NODES: &str =
     "kubectl wait --for=condition=Ready --timeout=50s node/node1 node/node2 node/node3";
 const FETCH_BY_SERVICE_NAME: &str =
     "kubectl exec deployment/web -- wget -T 3 -qO- http://web.default.svc.cluster.local";
+const FETCH_BY_CLUSTER_IP: &str = "kubectl exec deployment/web -- \
+    wget -T 3 -qO- http://$(kubectl get service web -o jsonpath={.spec.clusterIP})";
 
 /// Destroys the cluster and checks that no K3s process, network interface or mount remains.
 fn destroy_and_check(stage: &mut Stage) -> Result {
@@ -79,7 +83,7 @@ fn destroy_and_check(stage: &mut Stage) -> Result {
 }
 
 fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
-    let servers = Artifact::all_named("k3s")?;
+    let servers = kubernetes::servers(stage)?;
     kubernetes::write_playbook(stage, &servers, &IMAGES)?;
     stage.workdir.write("playbooks/web.toml", include_str!("k3s_web.toml"))?;
     write_k3s_inventory(stage, &servers[0].version)?;
@@ -100,11 +104,14 @@ fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
     let proof = stage.lab.sh("node1", "kubectl get configmap proof -o jsonpath={.data.a}")?;
     ensure!(proof.trim() == "b", "node1 has another cluster: '{proof}'");
 
+    // The stand-in runs the same Kubernetes under every version number.
+    let print_version =
+        if kubernetes::is_mock(&servers) { "readlink /usr/local/bin/k3s" } else { "kubectl version -o json" };
     let mut upgraded = String::new();
     for newer in &servers[1..] {
         write_k3s_inventory(stage, &newer.version)?;
         let rolled = stage.expect(0, &["apply", "--auto-approve", "-v"])?;
-        let output = stage.lab.sh("node1", "kubectl version -o json")?;
+        let output = stage.lab.sh("node1", print_version)?;
         ensure!(output.contains(&newer.version), "node1 does not run {}: {output}", newer.version);
         let snapshots =
             stage.lab.on_all(&NODES, "ls /var/lib/rancher/k3s/server/db/snapshots || true")?.concat();
@@ -114,7 +121,8 @@ fn check_server_lifecycle(stage: &mut Stage) -> Result<String> {
     }
     destroy_and_check(stage)?;
     Ok(format!(
-        "applied in {:.0} s; well {recovery_secs:.0} s after a power cut{upgraded}",
+        "{}: applied in {:.0} s; well {recovery_secs:.0} s after a power cut{upgraded}",
+        kubernetes::version_label(&servers),
         applied.took.as_secs_f64()
     ))
 }

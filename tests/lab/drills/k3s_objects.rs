@@ -88,10 +88,10 @@ metadata: { name: open, namespace: shop }
 "#;
 
 /// A script that removes the label `closed` some seconds after the webhook is created.
-const OPEN_NAMESPACE_LATER: &str = "kubectl wait --for=create --timeout=100s validatingwebhookconfiguration/signs.lab.invalid
+const OPEN_NAMESPACE_LATER: &str =
+    "kubectl wait --for=create --timeout=100s validatingwebhookconfiguration/signs.lab.invalid
 sleep 12 && kubectl label namespace shop closed-";
-const PRINT_REJECTIONS: &str =
-    "kubectl get --raw /metrics | grep '^apiserver_admission_webhook_rejection_count.*signs.lab.invalid' || :";
+const PRINT_REJECTIONS: &str = "kubectl get --raw /metrics | grep '^apiserver_admission_webhook_rejection_count.*signs.lab.invalid' || :";
 
 /// Checks that `apply` retries an object until its webhook stops failing.
 fn apply_with_failing_webhook(stage: &mut Stage) -> Result {

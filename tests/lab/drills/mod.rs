@@ -49,6 +49,7 @@ mod k3s;
 mod k3s_bundled;
 mod k3s_hardened;
 mod k3s_availability;
+mod k3s_ingress;
 mod k3s_objects;
 mod killed;
 mod last_man_standing;
@@ -164,6 +165,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     k3s_bundled::DRILLS,
     k3s_hardened::DRILLS,
     k3s_availability::DRILLS,
+    k3s_ingress::DRILLS,
     url::DRILLS,
     public_certificate::DRILLS,
     truenas::DRILLS,

@@ -41,7 +41,7 @@ pack_image() {
 # build_container_images DIRECTORY PREFIX HOST_IMAGE: builds the images. The application serves its
 # version and the name of its pod.
 build_container_images() {
-    local out=$1 prefix=$2 root=$2/busybox applet version
+    local out=$1 prefix=$2 root=$2/busybox applet version loader
     dpkg-deb --extract "$3"/srv/repo/busybox-static_*.deb "$prefix/deb"
     install -D "$prefix/deb/usr/bin/busybox" "$root/bin/busybox"
     install -d -m 1777 "$root/tmp"
@@ -52,7 +52,9 @@ build_container_images() {
         pack_image "$out/app-$version.tar" "lab.invalid/app:$version" "$root" sh -c \
             "echo $version \$HOSTNAME >/tmp/index.html; trap exit TERM; httpd -f -p \$PORT -h /tmp & wait"
     done
-    mkdir "$prefix/traefik"
+    # Traefik needs no shared library, but its ELF header names the dynamic loader.
+    loader=$(readelf --program-headers "$prefix/bin/traefik" | sed -n 's/.*interpreter: \(.*\)]/\1/p')
+    install -D "$loader" "$prefix/traefik$loader"
     strip -o "$prefix/traefik/traefik" "$prefix/bin/traefik"
     pack_image "$out/traefik.tar" "docker.io/library/traefik:v$TRAEFIK_VERSION" "$prefix/traefik" /traefik
 }
