@@ -23,11 +23,7 @@ HAC_LEFT='
 !was { now[object] = 1; next }
 NF && !(object in now)'
 HAC_LABEL=app.kubernetes.io/managed-by=hacluster
-# An awk program that extracts the records from the ConfigMaps. The field separator is `"`.
-# shellcheck disable=SC2016
-HAC_RECORDS='
-$2 ~ /^(name|digest|owned)$/ { of[$2] = $4 }
-$2 == "owned" { gsub(/\\n/, "\n", of["owned"]); print "= " of["name"] " " of["digest"] "\n" of["owned"] }'
+HAC_RECORDS='{range .items[*]}= {.metadata.name} {.data.digest}{"\n"}{.data.owned}{"\n"}{end}'
 # An awk program that compares objects with their records. The input is the live objects, an empty
 # line, and the records.
 # shellcheck disable=SC2016
@@ -84,23 +80,19 @@ hac_record() {
 
 # hac_leads: succeeds if the local K3s etcd member is the leader.
 hac_leads() {
-    curl -qs -m 3 --cacert etcd/server-ca.crt --cert etcd/client.crt --key etcd/client.key -d '{}' \
-        https://127.0.0.1:2382/v3/maintenance/status | grep -q '"member_id":"\([0-9]*\)".*"leader":"\1"'
+    curl -qs -m 3 http://127.0.0.1:2381/metrics | grep -qx 'etcd_server_is_leader 1'
 }
 
-# hac_records: prints each manifest's record, starting with `= hacluster-NAME DIGEST`. It uses curl
-# because kubectl takes ten times as long to start.
+# hac_records: prints each manifest's record, starting with `= hacluster-NAME DIGEST`.
 hac_records() {
-    hac_said=$(curl -qsf -m 20 --cacert server-ca.crt --cert client-admin.crt --key client-admin.key \
-        "https://127.0.0.1:6443/api/v1/namespaces/kube-system/configmaps?pretty=true&labelSelector=$HAC_LABEL") &&
-        printf '%s\n' "$hac_said" | awk -F '"' "$HAC_RECORDS"
+    hac_kube -n kube-system get configmap -l "$HAC_LABEL" -o "jsonpath=$HAC_RECORDS"
 }
 
 # hac_manifests_seen: on the etcd leader only, reports the state of all applied manifests. Each has
 # a line `= hacluster-NAME DIGEST`, followed by one line per modified object and one per workload
 # with unready pods, such as `pods Deployment shop app: 1 of 2`.
 hac_manifests_seen() {
-    if ! cd /var/lib/rancher/k3s/server/tls 2>/dev/null || ! hac_leads; then
+    if ! hac_leads; then
         echo elsewhere
         return 0
     fi
