@@ -2,7 +2,7 @@
 # Applies Kubernetes manifests and detects drift. A ConfigMap records each manifest's digest and,
 # for each object, the length of the list of fields that hacluster manages. A field that another
 # manager sets leaves that list, and other managers never add to it, so the length is enough to
-# detect a change.
+# detect a change. A field that was added manually is detected by its field manager.
 
 # Two objects that always exist and belong to no manifest. They force kubectl to print a list,
 # because it formats a single object differently.
@@ -12,7 +12,9 @@ HAC_MORE='
 ---
 {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "kube-node-lease"}}
 '
-HAC_FIELDS='{range .items[*]}{.apiVersion}|{.kind}|{.metadata.namespace}|{.metadata.name}|{.spec.replicas}{.status.desiredNumberScheduled}|{.status.readyReplicas}{.status.numberReady}|{.metadata.managedFields[?(@.manager=="hacluster")].fieldsV1}{"\n"}{end}'
+HAC_FIELDS='{range .items[*]}{.apiVersion}|{.kind}|{.metadata.namespace}|{.metadata.name}|{.spec.replicas}{.status.desiredNumberScheduled}|{.status.readyReplicas}{.status.numberReady}|{.metadata.managedFields[?(@.manager=="hacluster")].fieldsV1}{range .metadata.managedFields[*]}{"\t"}{.manager}/{.operation}/{.subresource}{end}{"\n"}{end}'
+# The field managers of manual edits. `manual_edits.rs` has the same list and explains it.
+HAC_MANUAL='kubectl/Apply kubectl-annotate kubectl-client-side-apply kubectl-edit kubectl-label kubectl-patch kubectl-replace kubectl-set'
 HAC_WAITING='{range .items[*]}{.metadata.name}: {.status.conditions[?(@.reason=="Unschedulable")].message}{range .status.containerStatuses[*]}{.state.waiting.reason} {.state.waiting.message}{end}{"\n"}{end}'
 # An awk program that prints the recorded objects that are no longer in the manifest. The API
 # version is not part of an object's identity.
@@ -30,10 +32,10 @@ HAC_RECORDS='{range .items[*]}= {.metadata.name} {.data.digest}{"\n"}{.data.owne
 HAC_COMPARE='
 !was && !NF { was = 1; next }
 { object = $1 FS $2 FS $3 FS $4 }
-!was { now[object] = $5; want[object] = $6; ready[object] = $7; next }
+!was { now[object] = $5; want[object] = $6; ready[object] = $7; edits[object] = $8; next }
 /^= / { print; next }
 NF && !(object in now) && $2 ~ /^(Deployment|DaemonSet|StatefulSet)$/ { print "pods " $2, $3, $4 ": gone" }
-NF && now[object] != $5 { print $2, $3, $4 }
+NF && (now[object] != $5 || edits[object] != "") { print $2, $3, $4 }
 NF && ready[object] + 0 < want[object] + 0 { printf "pods %s %s %s: %d of %d\n", $2, $3, $4, ready[object], want[object] }'
 # The seconds to wait for a new webhook or resource kind to become available.
 HAC_NEW_WEBHOOK=180
@@ -43,19 +45,30 @@ hac_kube() {
     kubectl --request-timeout=20s "$@"
 }
 
-# An awk program that replaces each field list with its length, and skips the HAC_MORE objects.
+# An awk program that summarizes each line of HAC_FIELDS, and skips the HAC_MORE objects. The input
+# is separated by tabs, which neither a field list nor a manager's name can contain.
 # shellcheck disable=SC2016
-HAC_LENGTHS='
-NF < 7 || ($2 == "Namespace" && $4 ~ /^kube-(public|node-lease)$/) { next }
-{ fields = $0; for (i = 1; i < 7; i++) sub(/[^|]*[|]/, "", fields); print $1, $2, $3, $4, length(fields), $5, $6 }'
+HAC_SUMMARY='
+split($1, of, "|") < 7 || (of[2] == "Namespace" && of[4] ~ /^kube-(public|node-lease)$/) { next }
+{
+    fields = $1; edits = ""
+    for (i = 1; i < 7; i++) sub(/[^|]*[|]/, "", fields)
+    for (i = 2; i <= NF; i++) {
+        if (split($i, entry, "/") != 3 || entry[3] != "" || entry[1] ~ / /) continue
+        if (index(manual, " " entry[1] " ") || index(manual, " " entry[1] "/" entry[2] " "))
+            edits = edits (edits == "" ? "" : " ") (i - 2) ":" entry[1]
+    }
+    print of[1], of[2], of[3], of[4], length(fields), of[5], of[6], edits
+}'
 
 # hac_owned <MANIFEST: prints one line per object: API version, kind, namespace, name, length of the
-# managed field list, desired pods and ready pods.
+# managed field list, desired pods, ready pods, and the manual edits. Each edit is `INDEX:MANAGER`,
+# with its index in `managedFields`.
 hac_owned() {
     hac_all=$(cat && printf %s "$HAC_MORE")
     hac_all=$(printf %s "$hac_all" | hac_kube get --ignore-not-found --show-managed-fields -o "jsonpath=$HAC_FIELDS" -f - 2>&1) ||
         hac_only_kinds "$hac_all" || return 1
-    printf '%s\n' "$hac_all" | awk -F '|' -v OFS='|' "$HAC_LENGTHS"
+    printf '%s\n' "$hac_all" | awk -F '\t' -v OFS='|' -v manual=" $HAC_MANUAL " "$HAC_SUMMARY"
 }
 
 # hac_only_kinds OUTPUT: succeeds if kubectl's only errors are about kinds that no longer exist.
@@ -137,6 +150,36 @@ hac_apply() {
     done
 }
 
+# hac_revert_edit <LINES: removes the fields that only the first manual edit of each object in lines
+# from hac_owned set. Server-side apply deletes a field when its last manager stops applying it, so
+# the edit is relabeled as an apply and then applied again without any fields.
+hac_revert_edit() {
+    while IFS= read -r hac_line; do
+        hac_edit=${hac_line##*|} && hac_edit=${hac_edit%% *}
+        [ -n "$hac_edit" ] || continue
+        hac_entry=/metadata/managedFields/${hac_edit%%:*} hac_manager=${hac_edit#*:}
+        hac_patch=$(printf '[{"op": "test", "path": "%s/manager", "value": "%s"}, {"op": "replace", "path": "%s/operation", "value": "Apply"}]' \
+            "$hac_entry" "$hac_manager" "$hac_entry")
+        hac_bare=$(printf '%s\n' "$hac_line" | hac_named)
+        printf '%s\n' "$hac_bare" | hac_kube patch --type=json --field-manager=hacluster -p "$hac_patch" -f - >/dev/null &&
+            printf '%s\n' "$hac_bare" | hac_kube apply --server-side --field-manager="$hac_manager" -f - >/dev/null ||
+            return 1
+    done
+}
+
+# hac_revert_edits FILE: removes the manually added fields of the objects in hac_now, and updates
+# hac_now. The manifest is applied again, because an edit can own a key of a Secret that the manifest
+# sets through `stringData`.
+hac_revert_edits() {
+    for _ in $HAC_MANUAL last; do
+        printf '%s\n' "$hac_now" | grep -q '[^|]$' || return 0
+        printf '%s\n' "$hac_now" | hac_revert_edit && hac_apply --force-conflicts -f "$1" &&
+            hac_now=$(hac_owned <"$1") && [ -n "$hac_now" ] || return 1
+    done
+    echo 'cannot remove the manually added fields, because kubectl keeps modifying the objects' >&2
+    return 1
+}
+
 # hac_rolled_out SECONDS <LINES: waits for the rollout of the workloads in lines from hac_owned. On
 # timeout, prints why each pod is not ready.
 hac_rolled_out() {
@@ -167,7 +210,7 @@ hac_last_words() {
 
 # hac_manifest NAME DIGEST FILE SECONDS: applies the manifest, deletes the objects that were removed
 # from it, and waits up to SECONDS for its pods (0 skips the wait). Changes by other managers are
-# overwritten, except on the first apply, where they are a conflict.
+# overwritten, except on the first apply, where they are a conflict. Manually added fields are removed.
 hac_manifest() {
     hac_was=$(hac_record "$1" owned) || return 1
     hac_apply ${hac_was:+--force-conflicts} -f "$3" || return 1
@@ -176,6 +219,7 @@ hac_manifest() {
         echo 'the manifest was applied, but the Kubernetes API then stopped responding: no obsolete objects were deleted' >&2
         return 1
     }
+    hac_revert_edits "$3" || return 1
     hac_now=$(printf '%s\n' "$hac_now" | cut -d '|' -f 1-5)
     { printf '%s\n' "$hac_now" && echo && printf '%s\n' "$hac_was"; } |
         awk -F '|' "$HAC_LEFT" | hac_named | hac_delete || return 1

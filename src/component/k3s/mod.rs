@@ -17,6 +17,7 @@ pub mod images;
 pub(crate) mod kubeconfig;
 pub(crate) mod losses;
 pub mod manifest;
+mod manual_edits;
 pub mod member;
 pub mod members;
 mod objects;

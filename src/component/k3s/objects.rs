@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use super::manual_edits::without_manual_edits;
 use crate::redact::redact_text;
 use crate::resource::change::{ActualState, Change, DiffPart, FieldChange, Fields, compare_exact};
 
@@ -88,14 +89,21 @@ fn diff_object(
     let Some(live) = live else {
         return (!is_first_apply).then(|| DiffPart { title: format!("+{name}"), fields: Vec::new() });
     };
-    let others = displaced_managers(live, planned).join(", ");
-    let title = match &*others {
+    let mut managers = displaced_managers(live, planned);
+    let is_conflict = is_first_apply && !managers.is_empty();
+    let (reverted, editors) = without_manual_edits(planned);
+    if reverted != *planned {
+        managers.extend(editors);
+        managers.sort_unstable();
+        managers.dedup();
+    }
+    let title = match &*managers.join(", ") {
         "" if is_first_apply => return None,
         "" => format!("@@ {name} @@"),
-        others if is_first_apply => format!("@@ {name}: conflict with {others} @@"),
+        others if is_conflict => format!("@@ {name}: conflict with {others} @@"),
         others => format!("@@ {name}, changed by {others} @@"),
     };
-    let fields = changed_fields(live, planned);
+    let fields = changed_fields(live, &reverted);
     (!fields.is_empty()).then_some(DiffPart { title, fields })
 }
 
