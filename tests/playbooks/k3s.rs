@@ -23,7 +23,8 @@ fn k3s_cluster(from: &str, to: &str) -> Cluster {
 fn assertion_passes(cluster: &Cluster, id: &str, root: &tempfile::TempDir) -> bool {
     let Kind::Assert(assertion) = cluster.resolved_kind(id, |_| ()) else { panic!("{id} is not an assert") };
     let mut check = assertion.check.clone();
-    for path in ["/usr/local/bin", "/etc/rancher", "/etc/resolv.conf", "/run/systemd", "/var/lib/rancher"] {
+    let paths = ["/usr/local/bin", "/etc/rancher", "/etc/resolv.conf", "/run/systemd", "/var/lib/rancher"];
+    for path in paths.into_iter().chain(["/sys/fs", "/proc/cgroups"]) {
         check = check.replace(path, &format!("{}{path}", root.path().display()));
     }
     Command::new("sh").args(["-c", &check]).status().unwrap().success()
@@ -88,4 +89,22 @@ fn pods_get_a_reachable_name_server() {
     let text = named.file_text("node1/file:/etc/rancher/k3s/resolv.conf");
     assert_eq!(text, "nameserver 192.168.15.1\nnameserver 192.168.15.2\n");
     assert!(named.file_text("node1/file:/etc/rancher/k3s/config.yaml").contains("resolv-conf: /etc/rancher"));
+}
+
+#[test]
+fn a_node_needs_the_memory_cgroup() {
+    let cluster = k3s_cluster("", "");
+    for (version_2, version_1, is_enabled) in [
+        ("cpuset cpu io memory pids\n", "", true),
+        ("", "memory\t4\t12\t1\n", true),
+        ("cpuset cpu io pids\n", "memory\t0\t91\t0\n", false),
+        ("cpuset cpu io pids\n", "memory\t0\t91\t1\n", false),
+        ("cpuset cpu io pids\n", "cpu\t0\t91\t1\n", false),
+    ] {
+        let host = host_root(&["sys/fs/cgroup", "proc"]);
+        std::fs::write(host.path().join("sys/fs/cgroup/cgroup.controllers"), version_2).unwrap();
+        std::fs::write(host.path().join("proc/cgroups"), version_1).unwrap();
+        let passes = assertion_passes(&cluster, "node1/assert:memory-cgroup", &host);
+        assert_eq!(passes, is_enabled, "{version_2:?} {version_1:?}");
+    }
 }
