@@ -108,3 +108,11 @@ fn a_node_needs_the_memory_cgroup() {
         assert_eq!(passes, is_enabled, "{version_2:?} {version_1:?}");
     }
 }
+
+#[test]
+fn coredns_is_scaled_unless_it_is_disabled() {
+    let is_scaled =
+        |cluster: Cluster| cluster.resources.iter().any(|r| r.id == "cluster/command:coredns-replicas");
+    assert!(is_scaled(k3s_cluster("", "")));
+    assert!(!is_scaled(k3s_cluster("\"servicelb\"", "\"servicelb\", \"coredns\"")));
+}
