@@ -55,7 +55,10 @@ const CODES: &[(&str, &str)] = &[
         "A name or string contains a character that is not allowed in the files, commands or templates that use it.",
     ),
     ("HAC-E031", "A character is a Unicode lookalike of an ASCII letter or digit."),
-    ("HAC-E032", "Two nodes, a node and an etcd member, two users or two databases have the same name."),
+    (
+        "HAC-E032",
+        "Two nodes, a node and an etcd member, two users, databases or registries have the same name.",
+    ),
     ("HAC-E033", "A name is reserved by hacluster, /etc/hosts or PostgreSQL."),
     ("HAC-E034", "A path is relative, contains .. components, or is not in canonical form."),
     (

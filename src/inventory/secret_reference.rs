@@ -54,6 +54,7 @@ impl Inventory {
         ];
         let is_needed = |reference: &SecretReference| {
             needed.contains(&(reference.path.as_str(), true))
+                || reference.path.starts_with("k3s.registry[")
                 || self.enabled_components().any(|component| component.is_given(&reference.path))
         };
         self.secrets_referred().into_iter().filter(is_needed).collect()

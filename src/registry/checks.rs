@@ -51,6 +51,7 @@ const RULES: &[Rule] = &[
     etcd::etcd_layout,
     etcd::too_many_members,
     k3s::even_k3s_servers,
+    k3s::duplicate_registries,
     patroni::candidates::no_failover_candidate,
     references::unknown_nodes,
     references::unknown_roles,

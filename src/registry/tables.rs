@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::component::cloudflare::config::Cloudflare;
 use crate::component::etcd::config::Etcd;
 use crate::component::ingress::config::Ingress;
-use crate::component::k3s::config::K3s;
+use crate::component::k3s::config::{K3s, K3sRegistry};
 use crate::component::metallb::config::Metallb;
 use crate::component::postgres::config::Postgres;
 use crate::component::postgres::config::objects::{
@@ -82,6 +82,7 @@ pub(crate) const TABLES: &[(&str, &[Key])] = &[
     ("postgres.slot", PostgresSlot::KEYS),
     ("s3", S3::KEYS),
     ("k3s", K3s::KEYS),
+    ("k3s.registry", K3sRegistry::KEYS),
     ("metallb", Metallb::KEYS),
     ("ingress", Ingress::KEYS),
     ("cloudflare", Cloudflare::KEYS),

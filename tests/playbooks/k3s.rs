@@ -116,3 +116,36 @@ fn coredns_is_scaled_unless_it_is_disabled() {
     assert!(is_scaled(k3s_cluster("", "")));
     assert!(!is_scaled(k3s_cluster("\"servicelb\"", "\"servicelb\", \"coredns\"")));
 }
+
+const REGISTRY: &str =
+    "[[k3s.registry]]\nhost = \"HOST\"\nusername = \"you\"\npassword = \"secret://pull\"\n";
+
+fn inventory_with_registries(hosts: &[&str]) -> String {
+    let tables: Vec<String> = hosts.iter().map(|host| REGISTRY.replace("HOST", host)).collect();
+    format!("{}{}", example_inventory("lab-k3s.toml").source().text, tables.concat())
+}
+
+#[test]
+fn registry_credentials_are_given_secrets_and_reach_every_node() {
+    let text = inventory_with_registries(&["ghcr.io", "docker.io"]);
+    let cluster = Cluster::from_inventory(parse("kube.toml", text.as_bytes()).unwrap());
+    assert!(cluster.inventory.secrets_given().iter().any(|secret| secret.name == "pull"));
+    let file = cluster.file_text("node3/file:/etc/rancher/k3s/registries.yaml");
+    for host in ["ghcr.io", "docker.io", "registry-1.docker.io"] {
+        let entry =
+            format!("  \"{host}\":\n    auth:\n      username: \"you\"\n      password: \"(pull)\"\n");
+        assert!(file.contains(&entry), "{file}");
+    }
+}
+
+#[test]
+fn a_registry_is_a_host_that_is_listed_once() {
+    for (hosts, code) in [
+        (&["ghcr.io/you"][..], "HAC-E030"),
+        (&["https://ghcr.io"], "HAC-E030"),
+        (&["ghcr.io", "ghcr.io"], "HAC-E032"),
+    ] {
+        let problems = parse("kube.toml", inventory_with_registries(hosts).as_bytes()).err().unwrap();
+        assert!(problems.0.iter().any(|problem| problem.code == code), "{problems}");
+    }
+}

@@ -16,6 +16,22 @@ pub(crate) fn even_k3s_servers(inventory: &Inventory) -> Vec<Problem> {
     vec![inventory.problem("HAC-W044", "k3s", message).warning().help(help)]
 }
 
+pub(crate) fn duplicate_registries(inventory: &Inventory) -> Vec<Problem> {
+    let registries = &inventory.k3s.registry;
+    let path = |index: usize| format!("k3s.registry[{index}].host");
+    let mut problems = Vec::new();
+    for (index, registry) in registries.iter().enumerate() {
+        let Some(first) = registries[..index].iter().position(|one| one.host == registry.host) else {
+            continue;
+        };
+        let message = format!("registry {} is listed twice", registry.host);
+        let problem = inventory.problem("HAC-E032", &path(index), message);
+        let problem = problem.also(inventory.span(&path(first)), "the first entry");
+        problems.push(problem.help("keep one entry, with an account that can pull all of your images"));
+    }
+    problems
+}
+
 pub(crate) fn overlapping_k3s_networks(inventory: &Inventory) -> Vec<Problem> {
     if !inventory.k3s.enabled.on() {
         return Vec::new();

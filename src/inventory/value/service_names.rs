@@ -47,6 +47,14 @@ pub(crate) fn url(text: &str) -> Result<(), InvalidValue> {
     only(text, is_allowed, "the characters of a URL; write others as %XX")
 }
 
+/// Checks the registry part of an image reference, which has neither a scheme nor a path.
+pub(crate) fn registry_host(text: &str) -> Result<(), InvalidValue> {
+    if text.contains('/') || endpoint(text).is_err() {
+        return Err(invalid(text, "the host and optional port of a registry", "ghcr.io"));
+    }
+    Ok(())
+}
+
 pub(crate) fn image(text: &str) -> Result<(), InvalidValue> {
     only(text, |c| c.is_ascii_alphanumeric() || "-_./:@[]".contains(c), "letters, digits and - _ . / : @ [ ]")
 }

@@ -12,7 +12,7 @@ use super::dns_name::{dns_name, label};
 use super::invalid::InvalidValue;
 use super::path::{host_path, local_path, normal};
 use super::schedule::{calendar, cron};
-use super::service_names::{endpoint, image, quantity, s3_name, url};
+use super::service_names::{endpoint, image, quantity, registry_host, s3_name, url};
 use super::system_names::{interface, package_version, postgres_name, proxy, user};
 use super::time_zone::time_zone;
 use super::versions::{email, k3s, release, size};
@@ -114,6 +114,8 @@ text! {
     Url, "a URL in quotes, such as \"https://192.168.15.2\"", url;
     /// A reference to a container image.
     Image, "an image in quotes, such as \"ghcr.io/you/shop:1.4\"", image;
+    /// The host and optional port of a container registry.
+    RegistryHost, "a registry in quotes, such as \"ghcr.io\"", registry_host;
     /// An amount of CPU or memory, as Kubernetes writes it.
     Quantity, "a Kubernetes quantity in quotes, such as \"1\"", quantity;
     /// An identifier, such as the name of an object, an account or a method.

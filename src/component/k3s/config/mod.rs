@@ -5,7 +5,7 @@ pub(crate) mod reserved_memory;
 use crate::inventory::table::table;
 use crate::inventory::value::Switch;
 use crate::inventory::value::address::Cidr;
-use crate::inventory::value::text::{Cron, DnsName, K3sRelease, SecretName, Size, Word};
+use crate::inventory::value::text::{Cron, DnsName, K3sRelease, RegistryHost, SecretName, Size, Text, Word};
 use std::net::Ipv4Addr;
 
 fn network_16(a: u8, b: u8) -> Cidr {
@@ -47,5 +47,19 @@ table! {
         nameservers: Vec<Ipv4Addr>;
         /// secret that holds the join token for servers and agents; generated automatically
         token: SecretName = "secret://k3s-token".into();
+        /// credentials for private container registries
+        registry: Vec<K3sRegistry>;
+    }
+}
+
+table! {
+    /// `[[k3s.registry]]`: the credentials with which every node pulls images from one registry.
+    K3sRegistry {
+        /// registry host and optional port, as written in image references
+        host: RegistryHost;
+        /// user name at the registry
+        username: Text;
+        /// secret that holds the password or access token
+        password: SecretName;
     }
 }
