@@ -52,7 +52,7 @@ class Quiet(BaseHTTPRequestHandler):
 
 class Pod(Quiet):
     def do_GET(self):
-        self.answer(200, self.server.name)
+        self.answer(200, self.headers["X-Forwarded-For"] if self.path == "/client" else self.server.name)
 
 
 class Api(Quiet):

@@ -26,15 +26,15 @@ struct IngressFixture {
 impl IngressFixture {
     /// Starts Traefik with the objects and files of `cold-storage.toml`.
     fn start() -> Self {
-        Self::start_with(&Cluster::from_inventory(example_inventory("cold-storage.toml")), "")
+        Self::start_with(&rendered_objects(&Cluster::from_inventory(example_inventory("cold-storage.toml"))))
     }
 
-    /// Starts Traefik with the objects of `cluster` and the additional YAML in `extra_objects`.
-    fn start_with(cluster: &Cluster, extra_objects: &str) -> Self {
+    /// Starts Traefik with the objects in a YAML stream.
+    fn start_with(objects: &str) -> Self {
         let settings = tempfile::tempdir().unwrap();
         let output = Command::new("sh").args(["-c", CERTIFICATE]).current_dir(&settings).output().unwrap();
         assert!(output.status.success(), "{output:?}");
-        fs::write(settings.path().join("objects"), rendered_objects(cluster) + extra_objects).unwrap();
+        fs::write(settings.path().join("objects"), objects).unwrap();
         let dir = settings.path().to_string_lossy();
         let (python, traefik) = (python_with(&["PyYAML==6.0.3"]), conda_program("traefik", VERSION, SHA256));
         let traefik = MockServer::start_with(&python, "traefik.py", &[&dir, &traefik]);
@@ -47,10 +47,16 @@ impl IngressFixture {
     /// Requests a URL as a client that trusts the certificate, and returns the body, the status and
     /// the redirect target.
     fn get(&self, url: &str) -> String {
+        self.get_with(url, &[])
+    }
+
+    /// Like `get`, with further options for curl.
+    fn get_with(&self, url: &str, options: &[&str]) -> String {
         let ports = [(443, &self.https), (80, &self.http)];
         let to = ports.map(|(known, real)| ["--connect-to".to_owned(), format!(":{known}:127.0.0.1:{real}")]);
         let mut curl = Command::new("curl");
         curl.args(["-sS", "-m", "10", "-w", " %{http_code} %{redirect_url}", "--cacert", "tls.crt"]);
+        curl.args(options);
         let output = curl.args(to.as_flattened()).arg(url).current_dir(&self.settings).output().unwrap();
         [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap()).concat()
     }
@@ -92,8 +98,24 @@ fn traefik_serves_an_ingress_written_for_nginx() {
         .text
         .replace("\n[ingress]\n", "\n[ingress]\nnginx = true\n");
     let inventory = inventory::parse("old.toml", text.as_bytes()).unwrap_or_else(|e| panic!("{e}"));
-    let ingress = IngressFixture::start_with(&Cluster::from_inventory(inventory), NGINX_INGRESS);
+    let ingress =
+        IngressFixture::start_with(&(rendered_objects(&Cluster::from_inventory(inventory)) + NGINX_INGRESS));
     assert_eq!(ingress.get("https://old.ailakshya.in/shop"), "app 200 ");
     let moved = ingress.get("https://old.ailakshya.in/");
     assert!(moved.ends_with(" 302 https://old.ailakshya.in/shop"), "{moved}");
+}
+
+#[test]
+fn traefik_keeps_the_forwarded_address_only_from_pods() {
+    let cluster = Cluster::from_inventory(example_inventory("cold-storage.toml"));
+    let pods = format!("trustedips={}", cluster.inventory.k3s.pod_cidr);
+    // A loopback address plays the part of the pod network.
+    let objects = rendered_objects(&cluster).replace(&pods, "trustedips=127.0.0.42/32");
+    let ingress = IngressFixture::start_with(&objects);
+    let forwarded_from = |source: &str| {
+        let options = ["--interface", source, "-H", "X-Forwarded-For: 203.0.113.7"];
+        ingress.get_with("https://app.ailakshya.in/client", &options)
+    };
+    assert_eq!(forwarded_from("127.0.0.42"), "203.0.113.7, 127.0.0.42 200 ");
+    assert_eq!(forwarded_from("127.0.0.1"), "127.0.0.1 200 ");
 }
