@@ -3,6 +3,7 @@
 //! Secrets are always masked in the output, so random values are used and the secrets file is not
 //! read.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::block_on;
@@ -97,8 +98,34 @@ fn resources_using_template<'w>(workspace: &'w Workspace, args: &RenderRequest<'
 
 /// Returns whether the template may read host facts, directly or through another template.
 fn may_use_facts(renderer: &Renderer, name: &str) -> bool {
-    let text = renderer.text(name).unwrap_or_default();
-    ["host.facts", "include", "import", "extends"].iter().any(|keyword| text.contains(keyword))
+    let (mut pending, mut seen) = (vec![name], BTreeSet::new());
+    while let Some(name) = pending.pop() {
+        if !seen.insert(name) {
+            continue;
+        }
+        let text = renderer.text(name).unwrap_or_default();
+        match referenced_templates(text) {
+            Some(names) if !text.contains("host.facts") => pending.extend(names),
+            _ => return true,
+        }
+    }
+    false
+}
+
+/// Returns the templates that `text` includes, imports or extends, or `None` if a name is computed.
+fn referenced_templates(text: &str) -> Option<Vec<&str>> {
+    let mut names = Vec::new();
+    for tag in text.split("{%").skip(1) {
+        let tag = tag.trim_start_matches(['-', '+']).trim_start();
+        let keywords = ["include", "import", "from", "extends"];
+        let Some(rest) = keywords.iter().find_map(|keyword| tag.strip_prefix(keyword)) else { continue };
+        let (name, rest) = rest.trim_start().strip_prefix(['"', '\''])?.split_once(['"', '\''])?;
+        let next = rest.split_whitespace().next()?;
+        let is_literal = ["import", "as", "ignore", "with", "without"].contains(&next)
+            || next.trim_start_matches(['-', '+']).starts_with("%}");
+        names.push(is_literal.then_some(name)?);
+    }
+    Some(names)
 }
 
 fn gather_facts(ui: &Ui, workspace: &Workspace, host: &str) -> Result<Facts, Failure> {
@@ -128,4 +155,24 @@ fn unknown_template_error(workspace: &Workspace, name: &str) -> Failure {
         near = workspace.renderer.names().collect();
     }
     failure.hint(format!("available templates include {}", near.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn facts_are_needed_only_if_an_included_template_reads_them() {
+        let renderer = Renderer::new(None, None);
+        assert!(!may_use_facts(&renderer, "ingress/objects.yaml.j2"));
+        assert!(may_use_facts(&renderer, "k3s/config.yaml.j2"));
+    }
+
+    #[test]
+    fn only_literal_template_names_are_followed() {
+        let text = "include /etc/x\n{%- include 'a.j2' -%}{% from \"b.j2\" import c %}{% if d %}";
+        assert_eq!(referenced_templates(text), Some(vec!["a.j2", "b.j2"]));
+        assert_eq!(referenced_templates("{% include name %}"), None);
+        assert_eq!(referenced_templates("{% include \"own/\" ~ name %}"), None);
+    }
 }
