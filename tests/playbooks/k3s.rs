@@ -4,7 +4,7 @@ use std::os::unix::fs::symlink;
 use std::process::Command;
 
 use hacluster::inventory::parse;
-use hacluster::resource::Kind;
+use hacluster::resource::{Change, Kind, ResourceKind as _};
 
 use super::{Cluster, example_inventory};
 
@@ -148,4 +148,28 @@ fn a_registry_is_a_host_that_is_listed_once() {
         let problems = parse("kube.toml", inventory_with_registries(hosts).as_bytes()).err().unwrap();
         assert!(problems.0.iter().any(|problem| problem.code == code), "{problems}");
     }
+}
+
+#[test]
+fn cert_manager_checks_challenges_through_public_resolvers() {
+    let cluster = Cluster::from_inventory(example_inventory("cold-storage.toml"));
+    let Kind::Manifest(mut manifest) = cluster.resolved_kind("cluster/manifest:cert-manager", |_| ()) else {
+        panic!("cert-manager is not a manifest")
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let release = dir.path().join("release.yaml");
+    manifest.path = Some(release.display().to_string());
+    let applied_text = |text: &str| {
+        std::fs::write(&release, text).unwrap();
+        let script = manifest.apply_script(&Change::Create(Vec::new()));
+        // Omit the last line, which applies the prepared file.
+        let (prepare, _) = script.expose().trim_end().rsplit_once('\n').unwrap();
+        let status = Command::new("sh").args(["-c", prepare]).env("HAC_TMP", dir.path()).status().unwrap();
+        status.success().then(|| std::fs::read_to_string(dir.path().join("manifest")).unwrap())
+    };
+    assert_eq!(
+        applied_text("args:\n  - --v=2\n  - --max-concurrent-challenges=60\n").as_deref(),
+        Some("args:\n  - --v=2\n  - --dns01-recursive-nameservers=1.1.1.1:53,1.0.0.1:53\n")
+    );
+    assert_eq!(applied_text("args: []\n"), None);
 }

@@ -1,5 +1,7 @@
 //! The `[ingress]` table of the inventory.
 
+use std::net::Ipv4Addr;
+
 use crate::inventory::table::table;
 use crate::inventory::value::Switch;
 use crate::inventory::value::choice::choice;
@@ -25,6 +27,8 @@ table! {
         email: Option<Email>;
         /// secret that holds the Cloudflare API token for "dns01" challenges
         dns_token: SecretName = "secret://cloudflare-dns".into();
+        /// public DNS servers through which cert-manager checks "dns01" challenges; if empty, those of the pods
+        dns_resolvers: Vec<Ipv4Addr> = vec![Ipv4Addr::new(1, 1, 1, 1), Ipv4Addr::new(1, 0, 0, 1)];
         /// Traefik version
         version: Release = "v3.7.15".into();
         /// number of Traefik pods, each on a different node

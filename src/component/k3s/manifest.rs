@@ -30,6 +30,9 @@ pub struct Manifest {
     /// The path of a manifest on the host, such as a downloaded file.
     #[serde(default)]
     pub path: Option<String>,
+    /// A change to the text of the manifest at `path`. The file itself stays unmodified.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replace: Option<Replacement>,
     /// The seconds that pods may take to become ready. Pulling images can be slow.
     #[serde(default = "ready_timeout", deserialize_with = "crate::duration::seconds")]
     pub ready_timeout: u32,
@@ -42,6 +45,14 @@ pub struct Manifest {
     pub text: Option<Secret>,
     #[serde(skip)]
     digest: Option<String>,
+}
+
+/// A literal text within one line of a manifest, and its replacement.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Replacement {
+    pub from: String,
+    pub to: String,
 }
 
 fn ready_timeout() -> u32 {
@@ -101,6 +112,10 @@ impl Manifest {
             let message = format!("manifest {name:?} must have one source, but has {sources}");
             return Some((message, "set exactly one of: template, content, path"));
         }
+        if self.replace.as_ref().is_some_and(|replace| self.path.is_none() || replace.from.is_empty()) {
+            let message = format!("`replace` of manifest {name:?} needs `path` and a non-empty `from`");
+            return Some((message, "correct `from`, or remove `replace` and edit the template or content"));
+        }
         let is_alphanumeric = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit();
         let is_valid = name.starts_with(is_alphanumeric) && name.ends_with(is_alphanumeric);
         let is_valid =
@@ -114,6 +129,12 @@ impl Manifest {
     /// Returns the probe script. All manifests share one probe, because the API is slow.
     fn probe_script() -> String {
         format!("{FUNCTIONS}\nhac_manifests_seen")
+    }
+
+    /// Returns the command that prints the manifest at `path` with the replacement, if there is one.
+    fn replace_command(&self) -> Option<String> {
+        let (path, Replacement { from, to }) = self.path.as_ref().zip(self.replace.as_ref())?;
+        Some(format!("hac_replaced {} {} {}", quote(path), quote(from), quote(to)))
     }
 
     fn observed_state<'f>(&self, host: &'f Facts) -> Option<ManifestState<'f>> {
@@ -168,7 +189,11 @@ impl ResourceKind for Manifest {
         let file = self.path.as_ref().map(|path| format!(" <{}", quote(path)));
         let text = self.text.clone().or_else(|| file.as_ref().map(|_| Secret::new("")))?;
         let (name, file) = (quote(&self.name), file.unwrap_or_default());
-        Some((format!("{FUNCTIONS}\nhac_manifest_ahead {name}{file}"), text))
+        let command = match self.replace_command() {
+            Some(print) => format!("{print} | hac_manifest_ahead {name}"),
+            None => format!("hac_manifest_ahead {name}{file}"),
+        };
+        Some((format!("{FUNCTIONS}\n{command}"), text))
     }
 
     fn parse_diff_parts(&self, output: &str) -> Vec<DiffPart> {
@@ -182,14 +207,13 @@ impl ResourceKind for Manifest {
         }
         let digest = self.digest.as_deref().unwrap_or_default();
         let timeout = if self.wait { self.ready_timeout } else { 0 };
-        let (prelude, file) = match (&self.path, &self.text) {
-            (Some(path), _) => (String::new(), quote(path)),
-            (None, text) => {
-                let text = quote(text.as_ref().map_or("", Secret::expose));
-                (
-                    format!("(umask 077; printf %s {text} >\"$HAC_TMP/manifest\")\n"),
-                    "\"$HAC_TMP/manifest\"".to_owned(),
-                )
+        let copy = "\"$HAC_TMP/manifest\"".to_owned();
+        let (prelude, file) = match (self.replace_command(), &self.path) {
+            (Some(print), _) => (format!("(umask 077; {print} >{copy}) || exit 1\n"), copy),
+            (None, Some(path)) => (String::new(), quote(path)),
+            (None, None) => {
+                let text = quote(self.text.as_ref().map_or("", Secret::expose));
+                (format!("(umask 077; printf %s {text} >{copy})\n"), copy)
             }
         };
         Script::new(format!("{FUNCTIONS}\n{prelude}hac_manifest {name} {digest} {file} {timeout}\n"))
@@ -199,7 +223,10 @@ impl ResourceKind for Manifest {
         self.text = match (&self.path, &self.template, &self.content) {
             (Some(path), ..) => {
                 let hash = resolver.facts().hashes.get(path.as_str()).and_then(Fact::present);
-                self.digest = hash.cloned();
+                self.digest = hash.map(|hash| match &self.replace {
+                    Some(Replacement { from, to }) => sha256(&format!("{hash}\n{from}\n{to}")),
+                    None => hash.clone(),
+                });
                 return Ok(());
             }
             (None, Some(name), _) => Some(Secret::new(resolver.template(name)?)),

@@ -86,6 +86,18 @@ hac_named() {
     done
 }
 
+# hac_replaced FILE FROM TO: prints FILE with the first FROM of each line replaced by TO. Fails if no
+# line contains FROM.
+hac_replaced() {
+    grep -qF -e "$2" -- "$1" || {
+        printf '%s does not contain the text to replace: %s\n' "$1" "$2" >&2
+        return 1
+    }
+    from=$2 to=$3 awk '
+        (at = index($0, ENVIRON["from"])) { $0 = substr($0, 1, at - 1) ENVIRON["to"] substr($0, at + length(ENVIRON["from"])) }
+        { print }' <"$1"
+}
+
 # hac_record NAME KEY: prints one value from the record of the manifest's last apply.
 hac_record() {
     hac_kube -n kube-system get configmap "hacluster-$1" --ignore-not-found -o "jsonpath={.data.$2}"

@@ -42,6 +42,7 @@ const EXTRA_INVENTORY: &str = r#"
 [ingress]
 hostnames   = ["app.ailakshya.in"]
 certificate = "dns01"
+dns_resolvers = []
 
 [dns]
 resolver = "dnsmasq"
