@@ -11,6 +11,7 @@ use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
 use crate::cli::{BundleArgs, Globals};
+use crate::component::k3s::config::pinned_images::{digest_reference, is_digest_reference};
 use crate::component::k3s::images::{ARCHITECTURES, image_archive_name};
 use crate::error::{Exit, Failure, Reason};
 use crate::expand::Resource;
@@ -108,7 +109,9 @@ fn required_artifacts(resources: &[Resource]) -> Vec<BundleArtifact> {
                 let per_architecture = |image: &String| {
                     ARCHITECTURES.map(|(arch, _)| BundleArtifact::Image(image.clone(), arch))
                 };
-                images.list.iter().flat_map(per_architecture).collect()
+                // A pinned image is bundled under its tag, because an archive cannot be named by digest.
+                let tagged = images.list.iter().filter(|image| !is_digest_reference(image));
+                tagged.flat_map(per_architecture).collect()
             }
             _ => continue,
         };
@@ -128,7 +131,8 @@ fn pull_image(image: &str, arch: &str, destination: &Path) -> Result<(), Failure
     let _ = fs::remove_file(&part);
     let mut skopeo = Command::new("skopeo");
     skopeo.args(["copy", "--quiet", "--override-os", "linux", "--override-arch", oci_arch]);
-    skopeo.arg(format!("docker://{image}")).arg(format!("docker-archive:{}:{image}", part.display()));
+    let source = digest_reference(image).unwrap_or_else(|| image.to_owned());
+    skopeo.arg(format!("docker://{source}")).arg(format!("docker-archive:{}:{image}", part.display()));
     let failure =
         |why: String| Failure::new(Reason::Internal, format!("cannot pull {image} for {arch}: {why}"));
     let output = skopeo.output().map_err(|error| {
@@ -177,4 +181,22 @@ fn download_file(file: &PinnedFile, destination: &Path) -> Result<(), Failure> {
         return Err(failure("the SHA-256 checksum does not match the pinned checksum".to_owned()));
     }
     fs::rename(&part, destination).map_err(|error| failure(error.to_string()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cmd::tests::load_workspace;
+
+    #[test]
+    fn pinned_images_are_bundled_once_under_their_tag() {
+        let file = concat!(env!("CARGO_MANIFEST_DIR"), "/inventories/cold-storage.toml");
+        let artifacts = required_artifacts(&load_workspace(file.into()).resources);
+        let names = artifacts.iter().map(BundleArtifact::file_name);
+        let traefik: Vec<String> = names.filter(|name| name.contains("traefik")).collect();
+        assert_eq!(
+            traefik,
+            ["x86_64", "aarch64"].map(|arch| format!("docker.io+library+traefik=v3.7.15.{arch}.tar"))
+        );
+    }
 }

@@ -11,6 +11,7 @@ use super::value::service_names::endpoint_authority;
 use super::virtual_router::VirtualRouter;
 use crate::registry::config::Contents;
 use crate::registry::config::PostgresInstance;
+use crate::registry::config::image_digests;
 use crate::registry::config::reserved_memory;
 
 /// Builds the template context: every table with its defaults, plus `hosts` and `computed`.
@@ -44,6 +45,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "k3s_cluster": servers.join(","),
         "k3s_addresses": addresses,
         "ingress_nodes": ingress_nodes(tables, hosts),
+        "image_digests": image_digests(tables),
         "with": roles.collect::<Map<_, _>>(),
         "virtual_routers": virtual_routers(tables, hosts),
         "reach": reach(tables, hosts),

@@ -2,6 +2,7 @@
 //! package sources.
 
 pub(crate) use crate::component::ingress::config::Certificate;
+pub(crate) use crate::component::k3s::config::pinned_images::image_digests;
 pub(crate) use crate::component::k3s::config::reserved_memory::reserved_memory;
 pub(crate) use crate::component::postgres::config::Packages;
 pub(crate) use crate::component::postgres::config::contents::Contents;

@@ -6,6 +6,7 @@ use std::process::Command;
 use hacluster::inventory::parse;
 use hacluster::resource::{Change, Kind, ResourceKind as _};
 
+use super::schemas::rendered_objects;
 use super::{Cluster, example_inventory};
 
 const VERSION: &str = "node1/assert:upgrade-path";
@@ -172,4 +173,17 @@ fn cert_manager_checks_challenges_through_public_resolvers() {
         Some("args:\n  - --v=2\n  - --dns01-recursive-nameservers=1.1.1.1:53,1.0.0.1:53\n")
     );
     assert_eq!(applied_text("args: []\n"), None);
+}
+
+#[test]
+fn default_images_are_pinned_unless_they_come_from_archives() {
+    for (setting, pinned) in [("", 2), ("airgap = true\n", 0), ("pin_images = false\n", 0)] {
+        let text = example_inventory("cold-storage.toml")
+            .source()
+            .text
+            .replace("\n[k3s]\n", &format!("\n[k3s]\n{setting}"));
+        let objects =
+            rendered_objects(&Cluster::from_inventory(parse("cold.toml", text.as_bytes()).unwrap()));
+        assert_eq!(objects.matches("@sha256:").count(), pinned, "{setting}");
+    }
 }

@@ -71,7 +71,10 @@ fn write_inventory(stage: &Stage) -> Result {
         .try_for_each(|manifest| manifest.add_to_bundle(&stage.workdir))?;
     super::k3s::write_k3s_inventory(stage, &servers[0].version)?;
     stage.workdir.edit("[vip]\n", "[vip]\ningress    = \"192.168.15.100\"\n")?;
-    stage.workdir.edit("[k3s]\n", "[k3s]\nnameservers = [\"192.168.15.101\", \"192.168.15.102\"]\n")?;
+    stage.workdir.edit(
+        "[k3s]\n",
+        "[k3s]\npin_images = false\nnameservers = [\"192.168.15.101\", \"192.168.15.102\"]\n",
+    )?;
     stage
         .workdir
         .edit("[firewall]\n", &format!("[firewall]\n{}", EXTRA_INVENTORY.replace("ADDRESS", ADDRESS)))

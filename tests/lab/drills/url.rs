@@ -37,7 +37,10 @@ const SHOP_PAGE: WebPage<'_> = WebPage { name: "shop.ailakshya.in", path: "/heal
 /// The inventory edits, as old and new text, that enable the components which the lab normally
 /// disables.
 const INVENTORY_EDITS: [(&str, &str); 6] = [
-    ("[k3s]\nenabled = false", "[k3s]\nversion = \"VERSION\"\ndisable = [\"servicelb\", \"local-storage\"]"),
+    (
+        "[k3s]\nenabled = false",
+        "[k3s]\nversion = \"VERSION\"\npin_images = false\ndisable = [\"servicelb\", \"local-storage\"]",
+    ),
     ("[metallb]\nenabled = false", "[metallb]"),
     (
         "[ingress]\nenabled = false",

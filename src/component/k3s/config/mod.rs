@@ -1,5 +1,6 @@
 //! The `[k3s]` table of the inventory.
 
+pub(crate) mod pinned_images;
 pub(crate) mod reserved_memory;
 
 use crate::inventory::table::table;
@@ -39,6 +40,8 @@ table! {
         snapshot_retention: u32 = 48;
         /// install the K3s images from an air-gap archive, for nodes without Internet access
         airgap: bool = false;
+        /// run the default Traefik and cloudflared images by digest, unless `airgap` is set
+        pin_images: bool = true;
         /// apply the CIS benchmark settings that K3s does not enable by default
         hardened: bool = false;
         /// memory reserved for the system on each node; PostgreSQL's buffers are reserved in addition
