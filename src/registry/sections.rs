@@ -19,7 +19,7 @@ pub(crate) const SECTIONS: [fn(&StatusContext<'_>) -> StatusSection; 7] = [
 
 /// Adds the probes that `status` needs on a host beyond those that the steps request.
 pub(crate) fn add_status_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
-    k3s::status::add_needs(inventory, needs);
+    k3s::status::add_needs(inventory, host, needs);
     ingress::status::add_needs(inventory, host, needs);
     patroni::promotion_hook::add_needs(host, needs);
     pgbackrest::status::add_needs(inventory, host, needs);

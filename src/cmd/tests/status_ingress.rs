@@ -226,3 +226,23 @@ fn certificate_is_a_warning_before_expiry_and_a_problem_after() {
      | None | the ingress has no certificate on n1; the ingress has no certificate on n2; the ingress has no certificate on n3; the ingress has no certificate on n4
     ");
 }
+
+#[test]
+fn k3s_certificates_are_a_warning_and_then_a_problem() {
+    let status_with = |days: u64| {
+        cluster_status("self-signed", &[], |kubernetes, facts| {
+            certificate_expiring_in(days)(kubernetes, facts);
+            let expiring = facts.contents[FILE].clone();
+            facts.contents.insert("/var/lib/rancher/k3s/agent/client-kubelet.crt".to_owned(), expiring);
+            certificate_expiring_in(60)(kubernetes, facts);
+        })
+    };
+    let text = |days: u64| status_with(days).text(OutputStyle::default());
+    assert!(text(200).contains("valid until 2027-07-09"), "{}", text(200));
+    assert!(text(100).contains("on n1 expires on 2027-03-31"), "{}", text(100));
+    assert_eq!(status_with(100).troubles, [""; 0]);
+    let urgent = status_with(10);
+    assert_eq!(urgent.troubles.len(), 4, "{:?}", urgent.troubles);
+    assert!(urgent.troubles[3].contains("systemctl restart k3s-agent"), "{:?}", urgent.troubles);
+    assert_eq!(urgent.json()["k3s_certificates"][0]["days_left"], 10);
+}

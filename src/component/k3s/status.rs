@@ -1,5 +1,6 @@
 //! The K3s section of `status`: servers, votes and problems.
 
+mod certificates;
 mod nodes;
 mod snapshots;
 
@@ -12,9 +13,10 @@ use crate::facts::{Health, Needs, ObservedHealth};
 use crate::inventory::{Host, Inventory};
 use crate::report::section::{HealthFindings, LineSeverity, StatusContext, StatusSection};
 
-/// Adds the Kubernetes queries for nodes and snapshots, which `status` needs but the playbook steps
-/// do not request.
-pub(crate) fn add_needs(inventory: &Inventory, needs: &mut Needs) {
+/// Adds the Kubernetes queries for nodes and snapshots, and the certificate files, which `status`
+/// needs but the playbook steps do not request.
+pub(crate) fn add_needs(inventory: &Inventory, host: &Host, needs: &mut Needs) {
+    certificates::add_needs(host, needs);
     if let Some(k3s) = &mut needs.services.k3s {
         k3s.extra_paths.push(NODES);
         k3s.extra_paths.extend(inventory.s3.enabled.on().then_some(SNAPSHOTS));
@@ -49,6 +51,7 @@ pub(crate) fn section(cluster: &StatusContext<'_>) -> StatusSection {
         nodes::add_to_section(cluster, &mut section);
         snapshots::add_to_section(cluster, &mut section);
     }
+    certificates::add_to_section(cluster, &mut section);
     section
 }
 
