@@ -9,6 +9,7 @@ mod destroy;
 mod drill;
 mod help;
 mod hosts;
+mod k3s_snapshot;
 mod leader;
 mod init;
 mod lock;
@@ -33,6 +34,7 @@ pub use destroy::DestroyArgs;
 pub use drill::{DrillArgs, Fault, FaultSelection};
 pub use hosts::{HostsCommand, TrustArgs};
 pub use init::InitArgs;
+pub use k3s_snapshot::{K3sRestoreArgs, K3sSnapshotCommand};
 pub use leader::{MaintenanceCommand, ReinitArgs, RestartArgs, SwitchoverArgs};
 pub use lock::LockCommand;
 pub use node::{AddArgs, DrainArgs, NodeCommand, RemoveArgs};
@@ -223,6 +225,8 @@ pub enum Command {
     Maintenance(MaintenanceCommand),
     Upgrade(UpgradeArgs),
     Drill(DrillArgs),
+    #[command(subcommand)]
+    K3sSnapshot(K3sSnapshotCommand),
     Exec(ExecArgs),
     Ssh(SshArgs),
     Kubeconfig(KubeconfigArgs),

@@ -5,11 +5,12 @@
 use clap::Command;
 
 /// The heading and the commands of each group, in display order.
-const GROUPS: [(&str, &[&str]); 7] = [
+const GROUPS: [(&str, &[&str]); 8] = [
     ("Set up", &["init", "adopt", "validate", "fmt", "bundle"]),
     ("Make changes", &["plan", "apply", "rollback", "upgrade", "destroy"]),
     ("Monitor", &["status", "drift-check", "history", "lock"]),
     ("Operate PostgreSQL", &["switchover", "restart", "reinit", "maintenance", "backup", "restore", "drill"]),
+    ("Operate Kubernetes", &["k3s-snapshot"]),
     ("Manage nodes", &["node", "hosts", "ssh", "exec"]),
     ("Manage credentials", &["secrets", "kubeconfig"]),
     ("Reference", &["explain", "graph", "render", "schema", "completions"]),

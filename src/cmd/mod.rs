@@ -21,6 +21,7 @@ mod graph;
 mod history;
 mod hosts;
 mod init;
+mod k3s_snapshot;
 mod kubeconfig;
 mod leader;
 mod lock;
@@ -129,6 +130,7 @@ fn run(ui: &Ui, cli: &Cli) -> Result<Exit, Failure> {
             leader::run(ui, globals, leader::LeaderAction::Maintenance(*command))
         }
         Command::Drill(args) => drill::run(ui, globals, args),
+        Command::K3sSnapshot(command) => k3s_snapshot::run(ui, globals, command),
         Command::Exec(args) => exec::run(ui, globals, args),
         Command::Ssh(args) => ssh::run(ui, globals, args),
         Command::Upgrade(args) => upgrade::run(ui, globals, args),

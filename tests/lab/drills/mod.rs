@@ -51,6 +51,7 @@ mod k3s_hardened;
 mod k3s_availability;
 mod k3s_ingress;
 mod k3s_objects;
+mod k3s_operations;
 mod killed;
 mod last_man_standing;
 mod lock;
@@ -166,6 +167,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     k3s_hardened::DRILLS,
     k3s_availability::DRILLS,
     k3s_ingress::DRILLS,
+    k3s_operations::DRILLS,
     url::DRILLS,
     public_certificate::DRILLS,
     truenas::DRILLS,

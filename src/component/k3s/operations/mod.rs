@@ -1,3 +1,6 @@
-//! Operations that commands perform for K3s, outside a plan. `kubectl` updates the user's kubeconfig.
+//! Operations that commands perform for K3s, outside a plan. `kubectl` updates the user's kubeconfig,
+//! `snapshots` finds etcd snapshots, and `restore` restores one.
 
 pub(crate) mod kubectl;
+pub(crate) mod restore;
+pub(crate) mod snapshots;

@@ -1,0 +1,123 @@
+//! The `k3s-snapshot` command, which lists the snapshots of K3s's etcd and restores one. After a
+//! restore, it runs `apply` to join the other servers.
+
+use std::collections::BTreeMap;
+
+use super::{apply, block_on, consent};
+use crate::cli::{ApplyArgs, Globals, K3sRestoreArgs, K3sSnapshotCommand, SelectArgs};
+use crate::component::k3s::operations::restore::SnapshotRestore;
+use crate::component::k3s::operations::snapshots::{
+    LIST_QUERY, SnapshotFile, find_snapshot, parse_snapshots,
+};
+use crate::connection::connect;
+use crate::error::{Exit, Failure, Reason};
+use crate::exec::{LockedHosts, Operation, OperationOutcome};
+use crate::facts::Needs;
+use crate::pipeline::snapshot::reachability_exit;
+use crate::report::Reporter;
+use crate::report::plan::tagged_json;
+use crate::report::table::format_table;
+use crate::report::ui::Ui;
+use crate::workspace::Workspace;
+use crate::workspace::secrets_access::SecretsAccess;
+use crate::workspace::state_dir::inventory_state_dir;
+
+pub(super) fn run(ui: &Ui, globals: &Globals, command: &K3sSnapshotCommand) -> Result<Exit, Failure> {
+    let K3sSnapshotCommand::Restore(args) = command else {
+        return list(ui, &Workspace::load(globals, SecretsAccess::Skip)?);
+    };
+    // The restore itself needs no secrets, but it must not begin unless `apply` can follow.
+    let workspace = Workspace::load(globals, SecretsAccess::Required)?;
+    crate::workspace::overrides::check(&workspace)?;
+    block_on(restore(ui, &workspace, args))??;
+    let select = SelectArgs { target: vec!["k3s".to_owned()], ..SelectArgs::default() };
+    let rejoin = ApplyArgs { auto_approve: true, no_diff: true, select, ..ApplyArgs::default() };
+    apply::run(ui, globals, &rejoin).map_err(|failure| {
+        failure.hint("the snapshot is restored; run `hacluster apply` to join the other servers")
+    })
+}
+
+/// Returns the names of the K3s servers, or an error if there are none.
+fn server_names(workspace: &Workspace) -> Result<Vec<&str>, Failure> {
+    let servers = workspace.hosts.iter().filter(|host| host.has("k3s"));
+    let names: Vec<&str> = servers.map(|host| host.name.as_str()).collect();
+    if names.is_empty() {
+        let message = format!("Kubernetes is not configured in {}", workspace.file.display());
+        return Err(Failure::new(Reason::Usage, message).hint("add a [k3s] table to enable it"));
+    }
+    Ok(names)
+}
+
+fn listing_needs(servers: &[&str]) -> BTreeMap<String, Needs> {
+    let needs = Needs { queries: [LIST_QUERY.to_owned()].into(), ..Needs::default() };
+    servers.iter().map(|name| ((*name).to_owned(), needs.clone())).collect()
+}
+
+fn list(ui: &Ui, workspace: &Workspace) -> Result<Exit, Failure> {
+    let servers = server_names(workspace)?;
+    let reporter = Reporter::for_read_only(ui);
+    let observed = block_on(async {
+        let reached = connect::connect_probers(workspace, &servers, &reporter).await?;
+        connect::observe(workspace, &reached, &listing_needs(&servers), &reporter).await
+    });
+    reporter.finish();
+    let observed = observed??;
+    let mut rows = Vec::new();
+    for file in parse_snapshots(&observed.facts)? {
+        ui.json(&tagged_json("k3s_snapshot", &file))?;
+        let (created, size) = (file.created_text(), format!("{} MiB", file.bytes.div_ceil(1 << 20)));
+        rows.push(vec![file.name, file.host, created, size]);
+    }
+    if rows.is_empty() {
+        ui.print("No reachable K3s server has a snapshot.\n")?;
+    } else {
+        ui.print(&format_table(&["SNAPSHOT", "NODE", "CREATED", "SIZE"], &rows))?;
+    }
+    for host in observed.unreachable.keys() {
+        ui.print_error(&format!("warning: {host} is unreachable, so its snapshots are not listed"));
+    }
+    Ok(reachability_exit(&observed))
+}
+
+async fn restore(ui: &Ui, workspace: &Workspace, args: &K3sRestoreArgs) -> Result<(), Failure> {
+    let servers = server_names(workspace)?;
+    workspace.check_hosts(&args.on)?;
+    let (reached, observed) =
+        connect::connect_and_observe_all(ui, workspace, &listing_needs(&servers)).await?;
+    // A server that keeps running with the old data could become a second cluster.
+    if let Some(missing) = servers.iter().find(|name| !observed.facts.contains_key(**name)) {
+        let message = format!("cannot restore {}: K3s server {missing} is unreachable", args.name);
+        let hint =
+            format!("start or reinstall {missing}; if it is permanently lost, remove it from the inventory");
+        return Err(Failure::new(Reason::Unreachable, message).hint(hint));
+    }
+    let snapshot = find_snapshot(parse_snapshots(&observed.facts)?, &args.name, args.on.as_deref())?;
+    let hosts = LockedHosts::lock(&reached.ok, "k3s-snapshot restore").await?;
+    let restore = SnapshotRestore::new(hosts, &servers, &snapshot);
+    restore.check().await?;
+    show_plan(ui, &snapshot, &restore.kept_path())?;
+    consent::confirm_cluster_name(ui, workspace.name(), args.confirm.as_deref())?;
+
+    let command = format!("k3s-snapshot restore {}", snapshot.name);
+    let operation = Operation::start(&inventory_state_dir(&workspace.file), workspace.name(), command);
+    let result = restore.run().await;
+    let outcome = if result.is_ok() { OperationOutcome::Succeeded } else { OperationOutcome::Failed };
+    if let Err(error) = operation.and_then(|operation| operation.finish(outcome)) {
+        ui.print_error(&format!("warning: cannot record this run in the history: {error}"));
+    }
+    result?;
+    Ok(ui.print_success(&format!("Restored {} on {}.\n\n", snapshot.name, snapshot.host))?)
+}
+
+fn show_plan(ui: &Ui, snapshot: &SnapshotFile, kept_path: &str) -> Result<(), Failure> {
+    ui.json(&tagged_json("k3s_restore_plan", snapshot))?;
+    Ok(ui.print(&format!(
+        "Restore Kubernetes:\n  snapshot  {}\n  created   {}\n  node      {}\n\n\
+         All later changes to Kubernetes objects are lost, and the API is unavailable during the restore.\n\
+         Each server keeps its previous data in {kept_path}.\n\
+         The changes in `hacluster plan --target k3s` are also applied.\n",
+        snapshot.name,
+        snapshot.created_text(),
+        snapshot.host,
+    ))?)
+}

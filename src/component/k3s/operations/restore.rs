@@ -1,0 +1,84 @@
+//! Replaces K3s's etcd with a snapshot, which leaves a cluster of one server.
+//!
+//! The other servers give up their data before the reset. An interrupted restore therefore never
+//! leaves two clusters, and can be run again.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+
+use super::snapshots::SnapshotFile;
+use crate::error::{Failure, Reason};
+use crate::exec::LockedHosts;
+use crate::shell::words;
+
+const FUNCTIONS: &str = include_str!("restore.sh");
+/// The timeout for one step, which is longer than the timeouts in the script.
+const STEP_TIMEOUT: Duration = Duration::from_mins(15);
+
+pub(crate) struct SnapshotRestore<'a> {
+    hosts: LockedHosts,
+    servers: &'a [&'a str],
+    snapshot: &'a SnapshotFile,
+    /// The name of the directory in which each server keeps its previous state.
+    kept: String,
+}
+
+impl<'a> SnapshotRestore<'a> {
+    pub(crate) fn new(hosts: LockedHosts, servers: &'a [&'a str], snapshot: &'a SnapshotFile) -> Self {
+        let kept = jiff::Timestamp::now().strftime("server-before-%Y%m%dT%H%M%SZ").to_string();
+        Self { hosts, servers, snapshot, kept }
+    }
+
+    /// Returns the path at which each server keeps its previous state.
+    pub(crate) fn kept_path(&self) -> String {
+        format!("/var/lib/rancher/k3s/{}", self.kept)
+    }
+
+    /// Fails unless the snapshot is intact and belongs to the server's token. Changes nothing.
+    pub(crate) async fn check(&self) -> Result<(), Failure> {
+        let checked = self.call(&self.snapshot.host, &["hac_check_snapshot", &self.snapshot.path]).await;
+        checked.map_err(|failure| failure.hint("nothing was changed"))
+    }
+
+    /// Restores the snapshot and starts its server. If the reset fails, all servers start again
+    /// with their previous data.
+    pub(crate) async fn run(&self) -> Result<(), Failure> {
+        let kept = self.kept_path();
+        if let Err(failure) = self.reset().await {
+            return Err(match self.call_on(self.servers, &["hac_roll_back", &self.kept]).await {
+                Ok(()) => failure.hint("all servers were started again with their previous data"),
+                Err(second) => failure
+                    .hint(format!("the rollback also failed: {}", second.message))
+                    .hint(format!("run the restore again; the previous data is in {kept}")),
+            });
+        }
+        self.call(&self.snapshot.host, &["hac_start"]).await.map_err(|failure| {
+            failure
+                .hint("run `hacluster apply` when the API is ready, or restore another snapshot")
+                .hint(format!("the previous data is in {kept} on each server"))
+        })
+    }
+
+    async fn reset(&self) -> Result<(), Failure> {
+        let SnapshotFile { host, path, .. } = self.snapshot;
+        let others: Vec<&str> = self.servers.iter().copied().filter(|server| server != host).collect();
+        self.call_on(self.servers, &["hac_stop"]).await?;
+        self.call_on(&others, &["hac_set_aside", &self.kept]).await?;
+        self.call(host, &["hac_reset", &self.kept, path]).await
+    }
+
+    /// Runs a function of the script on all `hosts` at once, and waits for all of them.
+    async fn call_on(&self, hosts: &[&str], command: &[&str]) -> Result<(), Failure> {
+        join_all(hosts.iter().map(|host| self.call(host, command))).await.into_iter().collect()
+    }
+
+    async fn call(&self, host: &str, command: &[&str]) -> Result<(), Failure> {
+        let script = format!("{FUNCTIONS}\n{}\n", words(command.iter().copied()));
+        let failed = |why: String| {
+            Failure::new(Reason::Host, format!("cannot restore {}: {host}: {why}", self.snapshot.name))
+        };
+        let output = self.hosts.run(host, &script, STEP_TIMEOUT).await.map_err(failed)?;
+        if output.success() { Ok(()) } else { Err(failed(output.redacted_error_text())) }
+    }
+}

@@ -1,0 +1,113 @@
+//! Drill for operating a K3s cluster whose API is not on the default port: CoreDNS, manual edits,
+//! certificate expiry and the restore of a snapshot.
+
+use crate::command::{Result, ensure};
+use crate::kubernetes;
+use crate::lab::NODES;
+use crate::runner::{Drill, Tier};
+use crate::stage::{Stage, StartState};
+
+pub const DRILLS: &[Drill] = &[Drill {
+    name: "k3s-operations",
+    cases: &[],
+    tier: Tier::Full,
+    start_state: StartState::FreshWithContainers,
+    modifies_hosts: true,
+    expected: "on port 7443, CoreDNS has two replicas, an added field is removed, and only an intact snapshot is restored",
+    run: check_operations,
+}];
+
+const PLAYBOOK: &str = r#"[playbook]
+name  = "shop"
+title = "a workload without pods"
+on    = "k3s"
+needs = ["k3s"]
+group = "k3s"
+
+[[step]]
+name = "objects"
+once = "leader"
+[step.manifest]
+name    = "shop"
+wait    = false
+content = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: app, namespace: default}
+spec:
+  replicas: 0
+  selector: {matchLabels: {app: app}}
+  template:
+    metadata: {labels: {app: app}}
+    spec:
+      containers:
+        - {name: app, image: "lab.invalid/app:1", env: [{name: PORT, value: "80"}]}
+"""
+"#;
+const SNAPSHOTS: &str = "/var/lib/rancher/k3s/server/db/snapshots";
+
+fn check_added_field(stage: &mut Stage) -> Result {
+    stage.lab.sh("node2", "kubectl set env deployment/app DEBUG=1")?;
+    let drift = stage.expect(2, &["drift-check"])?;
+    ensure!(drift.stdout.contains("Deployment default app"), "the edit is not named: {}", drift.describe());
+    let plan = stage.expect(0, &["plan"])?;
+    let is_shown = plan.stdout.contains("changed by kubectl-set") && plan.stdout.contains("env.DEBUG");
+    ensure!(is_shown, "the added field is not shown: {}", plan.describe());
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    let read = "kubectl get deployment app -o 'jsonpath={.spec.template.spec.containers[0].env[*].name}'";
+    let variables = stage.lab.sh("node2", read)?;
+    ensure!(variables.trim() == "PORT", "the variables are {variables}");
+    Ok(())
+}
+
+/// Checks that a missing snapshot, a corrupt snapshot and a missing confirmation stop no server.
+fn check_refusals(stage: &mut Stage, snapshot: &str) -> Result {
+    let show_process = "systemctl show -P MainPID k3s";
+    let before = stage.lab.on_all(&NODES, show_process)?;
+    stage.lab.sh("node2", &format!("cd {SNAPSHOTS} && head -c 8192 {snapshot} >cut"))?;
+    for (name, confirmation, reason) in [
+        ("missing", "kube", "is not on any K3s server"),
+        ("cut", "kube", "checksum does not match"),
+        (snapshot, "other", "name does not match"),
+    ] {
+        let refused = stage.expect(1, &["k3s-snapshot", "restore", name, "--confirm", confirmation])?;
+        ensure!(refused.combined().contains(reason), "{name}: {}", refused.describe());
+    }
+    let after = stage.lab.on_all(&NODES, show_process)?;
+    ensure!(before == after, "K3s ran as {before:?}, and now runs as {after:?}");
+    Ok(())
+}
+
+fn check_restore(stage: &mut Stage) -> Result<f64> {
+    let save = format!(
+        "kubectl create configmap proof --from-literal=a=b >&2 &&
+         k3s etcd-snapshot save --etcd-server https://127.0.0.1:7443 --name kept >&2 &&
+         kubectl delete configmap proof >&2 && cd {SNAPSHOTS} && ls kept*"
+    );
+    let snapshot = stage.lab.sh("node2", &save)?.trim().to_owned();
+    let listed = stage.expect(0, &["k3s-snapshot", "list"])?;
+    ensure!(listed.stdout.contains(&snapshot), "{snapshot} is not listed: {}", listed.describe());
+    check_refusals(stage, &snapshot)?;
+    let restored = stage.expect(0, &["k3s-snapshot", "restore", &snapshot, "--confirm", "kube"])?;
+    let proofs = stage.lab.on_all(&NODES, "kubectl get configmap proof -o jsonpath={.data.a}")?;
+    ensure!(proofs.iter().all(|proof| proof.trim() == "b"), "the servers have {proofs:?}");
+    stage.expect_converged()?;
+    Ok(restored.took.as_secs_f64())
+}
+
+fn check_operations(stage: &mut Stage) -> Result<String> {
+    let servers = kubernetes::servers(stage)?;
+    kubernetes::write_playbook(stage, &servers, &[])?;
+    super::k3s::write_k3s_inventory(stage, &servers[0].version)?;
+    stage.workdir.edit("[k3s]\n", "[k3s]\nport = 7443\n")?;
+    stage.workdir.write("playbooks/shop.toml", PLAYBOOK)?;
+    stage.expect(0, &["apply", "--auto-approve"])?;
+    let replicas = stage
+        .lab
+        .sh("node1", "kubectl -n kube-system get deployment coredns -o jsonpath={.spec.replicas}")?;
+    ensure!(replicas.trim() == "2", "CoreDNS has {replicas} replicas");
+    let status = stage.expect(0, &["status"])?;
+    ensure!(status.stdout.contains("K3s certs"), "no certificate expiry: {}", status.describe());
+    check_added_field(stage)?;
+    Ok(format!("restored in {:.0} s", check_restore(stage)?))
+}
