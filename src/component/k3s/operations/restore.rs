@@ -82,3 +82,28 @@ impl<'a> SnapshotRestore<'a> {
         if output.success() { Ok(()) } else { Err(failed(output.redacted_error_text())) }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    /// Creates a server's files in the current directory, and a K3s whose reset fails after it has
+    /// replaced them.
+    const SERVER: &str = "HAC_K3S=$PWD; mkdir -p server/db/etcd server/db/snapshots server/tls
+        for file in db/etcd/data db/snapshots/one tls/ca; do echo old >server/$file; done
+        timeout() { echo new | tee server/db/etcd/data server/tls/ca server/db/reset-flag; return 1; }
+        systemctl() { echo \"$1\"; }";
+
+    #[test]
+    fn a_rollback_returns_the_previous_files_after_each_step() {
+        for step in [":", "hac_set_aside kept", "(hac_reset kept one) && exit 1"] {
+            let dir = tempfile::tempdir().unwrap();
+            let script = format!("{FUNCTIONS}\n{SERVER}\n{step}\nhac_roll_back kept && grep -r . | sort");
+            let output = Command::new("sh").args(["-c", &script]).current_dir(&dir).output().unwrap();
+            let expected = "start\nserver/db/etcd/data:old\nserver/db/snapshots/one:old\nserver/tls/ca:old\n";
+            assert_eq!(String::from_utf8_lossy(&output.stdout), expected, "{step}: {output:?}");
+        }
+    }
+}
