@@ -32,9 +32,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         members().map(|(host, member)| format!("{}:{}", host.address, member.client_port)).collect();
     let cluster: Vec<String> =
         members().map(|(_, member)| format!("{}={}", member.name, member.peer_url)).collect();
-    let servers = hosts.iter().filter(|host| host.has("k3s"));
-    let servers: Vec<String> = servers.map(|host| format!("{}={}", host.name, host.address)).collect();
-    let addresses: Vec<_> = hosts.iter().filter(|host| host.has("k3s")).map(|host| host.address).collect();
+    let servers = || hosts.iter().filter(|host| host.has("k3s"));
     let roles = tables.catalog.roles().map(|role| (role.to_owned(), hosts_with_role(hosts, role)));
     let votes = Votes::of(hosts);
     let (postgres, etcd) = (&tables.postgres, &tables.etcd);
@@ -42,8 +40,8 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "etcd_endpoints": endpoints,
         "etcd_initial_cluster": cluster.join(","),
         "subnets": tables.lans().map(|lan| lan.subnet).collect::<Vec<_>>(),
-        "k3s_cluster": servers.join(","),
-        "k3s_addresses": addresses,
+        "k3s_cluster": servers().map(|host| format!("{}={}", host.name, host.address)).collect::<Vec<_>>().join(","),
+        "k3s_addresses": servers().map(|host| host.address).collect::<Vec<_>>(),
         "ingress_nodes": ingress_nodes(tables, hosts),
         "image_digests": image_digests(tables),
         "with": roles.collect::<Map<_, _>>(),

@@ -1,4 +1,4 @@
-//! Drill for operating a K3s cluster whose API is not on the default port: CoreDNS, manual edits,
+//! Drill for operating a K3s cluster whose API is not on the default port: DNS replicas, manual edits,
 //! certificate expiry and the restore of a snapshot.
 
 use crate::command::{Result, ensure};
