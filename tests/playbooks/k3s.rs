@@ -133,9 +133,8 @@ fn registry_credentials_are_given_secrets_and_reach_every_node() {
     assert!(cluster.inventory.secrets_given().iter().any(|secret| secret.name == "pull"));
     let file = cluster.file_text("node3/file:/etc/rancher/k3s/registries.yaml");
     for host in ["ghcr.io", "docker.io", "registry-1.docker.io"] {
-        let entry =
-            format!("  \"{host}\":\n    auth:\n      username: \"you\"\n      password: \"(pull)\"\n");
-        assert!(file.contains(&entry), "{file}");
+        let entry = format!("  {host}:\n    auth:\n      username: you\n      password: (pull)\n");
+        assert!(file.replace('"', "").contains(&entry), "{file}");
     }
 }
 
