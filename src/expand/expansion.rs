@@ -13,7 +13,7 @@ use crate::playbook::{Playbook, Step, StepKind};
 use crate::problem::{Problem, Problems};
 use crate::render::Renderer;
 use crate::resource::paths::path_error;
-use crate::resource::{Kind, OnChange};
+use crate::resource::{Kind, OnChange, Unit};
 use crate::shared::Shared;
 use crate::span::{Source, SourceLocation};
 
@@ -119,10 +119,12 @@ impl<'a> Expansion<'a> {
             return Ok(());
         }
         let kinds = self.kinds(instance)?;
-        let notifies = self.notified_units(instance)?;
+        let units = self.notified_units(instance)?;
         for kind in kinds {
             check_paths(instance.step, &kind)?;
-            self.add_resource(instance, kind, notifies.clone())?;
+            let action = |unit: &Unit| (unit.full_name(), unit.action_for(&kind.manage().paths()));
+            let notifies = units.iter().map(action).collect();
+            self.add_resource(instance, kind, notifies)?;
         }
         Ok(())
     }
@@ -201,7 +203,7 @@ impl<'a> Expansion<'a> {
         .into())
     }
 
-    fn notified_units(&self, instance: &StepInstance<'_>) -> Result<Vec<(String, OnChange)>, Problems> {
+    fn notified_units(&self, instance: &StepInstance<'_>) -> Result<Vec<Unit>, Problems> {
         let mut found = Vec::new();
         for (name, _) in &instance.step.notify {
             let Some(target) = instance.playbook.steps().iter().find(|s| &s.name == name) else { continue };
@@ -217,13 +219,10 @@ impl<'a> Expansion<'a> {
                 let playbook = instance.playbook;
                 for item in self.each_items(playbook.each.as_ref(), &playbook.source, &instance.context)? {
                     let context = with_item(&item, &instance.context);
-                    found.push((self.fill(unit, &target.location, &context)?.full_name(), unit.on_change));
+                    found.push(self.fill::<Unit>(unit, &target.location, &context)?);
                 }
             } else {
-                found.push((
-                    self.fill(unit, &target.location, &instance.context)?.full_name(),
-                    unit.on_change,
-                ));
+                found.push(self.fill::<Unit>(unit, &target.location, &instance.context)?);
             }
         }
         Ok(found)

@@ -44,10 +44,38 @@ pub fn describe_effects(plan: &Plan, resources: &[Resource], view: &View) -> Vec
     messages.extend(RESTART_PREDICTOR.describe_setting_restarts(plan, resources, view));
     messages.extend(member_removal::describe_removals(plan, resources, view));
     messages.extend(package_updates::describe_updates(plan, resources, view));
+    messages.extend(describe_client_impact(plan, resources));
     if reloads > 0 {
         messages.push(format!("units that reload their configuration without a restart: {reloads}"));
     }
     messages
+}
+
+/// Describes each restart or reload of a unit that declares an effect on clients.
+fn describe_client_impact(plan: &Plan, resources: &[Resource]) -> Vec<String> {
+    let mut hosts: BTreeMap<(String, &str, &str, bool), Vec<&str>> = BTreeMap::new();
+    for assessment in plan.changes() {
+        let Kind::Unit(unit) = &assessment.kind else { continue };
+        // A unit that is not running has no clients.
+        if assessment.change.new_value("state").is_some() {
+            continue;
+        }
+        let (verb, impact) = match assessment.pending_action().and_then(|f| parse_pending_action(&f.from)) {
+            Some("restart") => ("restarts", &unit.restart_impact),
+            Some("reload") => ("reloads", &unit.reload_impact),
+            _ => continue,
+        };
+        if let Some(impact) = impact {
+            let key = (unit.full_name(), verb, impact.as_str(), resources[assessment.index].serial);
+            hosts.entry(key).or_default().push(&assessment.host);
+        }
+    }
+    let describe = |((unit, verb, impact, is_serial), mut hosts): ((String, &str, &str, bool), Vec<&str>)| {
+        hosts.sort_unstable();
+        let order = if is_serial && hosts.len() > 1 { ", one node at a time" } else { "" };
+        format!("{unit} {verb} on {}{order}: {impact}", hosts.join(", "))
+    };
+    hosts.into_iter().map(describe).collect()
 }
 
 /// Describes how the members of `group` are started or restarted. `assessed` has one entry per

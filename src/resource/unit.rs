@@ -27,6 +27,18 @@ pub struct Unit {
     /// The action that the unit takes when a step notifies it.
     #[serde(default)]
     pub on_change: OnChange,
+    /// The files whose change restarts the unit, whatever `on_change` is.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restart_for: Vec<String>,
+    /// The files whose change only reloads the unit, whatever `on_change` is.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub reload_for: Vec<String>,
+    /// The effect of a restart on clients, for the plan's impact section.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restart_impact: Option<String>,
+    /// The effect of a reload on clients, for the plan's impact section.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reload_impact: Option<String>,
     /// A read-only check that must pass after a start, restart or reload.
     #[serde(default)]
     pub healthy: Option<String>,
@@ -68,6 +80,18 @@ impl Unit {
     /// Returns the unit's name with its suffix, which defaults to `.service`.
     pub fn full_name(&self) -> String {
         if self.name.contains('.') { self.name.clone() } else { format!("{}.service", self.name) }
+    }
+
+    /// Returns the action that the unit takes if a step that manages `paths` notifies it.
+    pub fn action_for(&self, paths: &[&str]) -> OnChange {
+        let is_listed = |listed: &[String]| listed.iter().any(|path| paths.contains(&path.as_str()));
+        if is_listed(&self.restart_for) {
+            OnChange::Restart
+        } else if is_listed(&self.reload_for) {
+            OnChange::Reload
+        } else {
+            self.on_change
+        }
     }
 
     /// Returns whether the unit counts as enabled at boot.

@@ -202,6 +202,22 @@ fn changed_file_causes_the_configured_restart_or_reload() {
 }
 
 #[test]
+fn listed_file_overrides_the_action_and_its_impact_is_described() {
+    let steps = STEPS
+        .replace(
+            r#"name = "a", state"#,
+            r#"name = "a", reload_for = ["/etc/a"], reload_impact = "slow", state"#,
+        )
+        .replace(
+            r#"name = "b", state"#,
+            r#"name = "b", restart_for = ["/etc/b"], restart_impact = "cut", state"#,
+        );
+    let cluster = TestModel::tiny(&steps, None);
+    assert_eq!(plan_after_edit(&cluster, "n1/file:/etc/a").effects[0], "a.service reloads on n1: slow");
+    assert_eq!(plan_after_edit(&cluster, "n1/file:/etc/b").effects, ["b.service restarts on n1: cut"]);
+}
+
+#[test]
 fn command_is_late_only_if_its_own_dependency_changes() {
     let cluster = TestModel::tiny(STEPS, None);
     let late = |plan: &Plan| matches!(find_assessment(plan, "n1/command:guarded").change, Change::Late(_));
