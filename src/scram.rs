@@ -80,6 +80,16 @@ pub fn desired_verifier(
     Ok(compute_verifier(password.expose(), &salt[..SALT_BYTES], ITERATIONS))
 }
 
+/// Returns a verifier that depends only on its arguments, for a role whose verifier is also stored
+/// outside PostgreSQL.
+///
+/// A connection pooler can log in with a client's SCRAM proof only if it has the same salt as the
+/// server. The salt is therefore not derived from the CA key, which changes in a rotation.
+pub fn reproducible_verifier(password: &str, cluster: &str, user: &str) -> Secret {
+    let salt = Sha256::digest(format!("hacluster scram salt\0{cluster}\0{user}"));
+    compute_verifier(password, &salt[..SALT_BYTES], ITERATIONS)
+}
+
 /// Returns whether `verifier` was derived from `password`, using the salt and iteration count that
 /// it contains.
 fn matches_password(verifier: &Secret, password: &Secret) -> bool {

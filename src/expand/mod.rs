@@ -157,6 +157,11 @@ struct ResourceResolver<'a> {
 }
 
 impl Resolver for ResourceResolver<'_> {
+    fn setting(&self, table: &str, key: &str) -> serde_json::Value {
+        let value = self.resource.context.get_attr(table).and_then(|table| table.get_attr(key));
+        value.ok().and_then(|value| serde_json::to_value(&value).ok()).unwrap_or_default()
+    }
+
     fn template(&self, name: &str) -> Result<String, ResolveError> {
         self.resource.render(self.renderer, name, self.facts).map_err(|error| match error {
             RenderError::Problems(problems) => ResolveError::Render(problems),

@@ -16,6 +16,10 @@ pub trait Resolver {
     fn facts(&self) -> &Facts;
     /// Returns the current Unix time in seconds.
     fn now(&self) -> u64;
+    /// Returns the inventory's value of `table.key`, or null if the inventory has no such key.
+    fn setting(&self, _table: &str, _key: &str) -> serde_json::Value {
+        serde_json::Value::Null
+    }
 }
 
 #[derive(Debug, thiserror::Error)]

@@ -70,6 +70,16 @@ impl PostgresUser {
         self.attributes.split_whitespace().any(|name| name == attribute)
     }
 
+    /// Returns the verifier in the `auth_file` of `PgBouncer`, if `PgBouncer` connects to this role's
+    /// server. The role must have exactly that verifier.
+    fn pooled_verifier(&self, resolver: &dyn Resolver) -> Option<Secret> {
+        let is_pooled = resolver.setting("pgbouncer", "enabled") == true
+            && resolver.setting("postgres", "port").as_u64() == self.server.port.parse().ok();
+        let password = resolver.secrets()?.get(&self.password).filter(|_| is_pooled)?;
+        let cluster = resolver.setting("cluster", "name");
+        Some(scram::reproducible_verifier(password.expose(), cluster.as_str()?, &self.name))
+    }
+
     /// Returns the role options to set: all of them for a new role, and otherwise the changed ones.
     fn options(&self, change: &Change) -> Vec<String> {
         let mut options: Vec<String> = Vec::new();
@@ -180,7 +190,8 @@ impl ResourceKind for PostgresUser {
         if self.absent || self.password.is_empty() {
             return Ok(());
         }
-        self.verifier = Some(role_verifier(&self.server, &self.name, &self.password, resolver)?);
+        let verifier = role_verifier(&self.server, &self.name, &self.password, resolver)?;
+        self.verifier = Some(self.pooled_verifier(resolver).unwrap_or(verifier));
         Ok(())
     }
 

@@ -62,6 +62,7 @@ pub(super) const TYPES: &[Type] = &[
     named::<Text>("text"),
     named::<Word>("identifier"),
     named::<Scalar>("value"),
+    named::<BTreeMap<String, Scalar>>("table"),
     named::<Name>("name"),
     named::<Name>("host"),
     named::<Ipv4Addr>("address"),

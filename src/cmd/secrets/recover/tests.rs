@@ -110,13 +110,14 @@ fn reports_the_source_of_every_secret() {
 
 #[test]
 fn reads_back_values_that_templates_quote() {
-    let names = ["postgres.rewind", "postgres-app", "backup-cipher"];
+    let names = ["postgres.rewind", "backup-cipher"];
     let cluster = Cluster::new(
         |text| text.replace("[pgbouncer]\nenabled = false", "[pgbouncer]"),
         |secrets| names.iter().fold(secrets, |secrets, name| secrets.set(name, Secret::new(AWKWARD))),
     );
     let recovered = cluster.recover(None, false).unwrap().secrets;
-    assert_eq!(names.map(|name| recovered.get(name).unwrap().expose()), [AWKWARD; 3]);
+    assert_eq!(names.map(|name| recovered.get(name).unwrap().expose()), [AWKWARD; 2]);
+    assert_ne!(recovered.get("postgres-app"), cluster.lost.get("postgres-app"), "PgBouncer has the password");
 }
 
 #[test]
