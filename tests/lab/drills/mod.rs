@@ -24,6 +24,7 @@ mod s3_faults;
 mod disruption_budget;
 mod secret_canary;
 mod public_certificate;
+mod clients;
 mod components;
 mod confirmation;
 mod partition;
@@ -141,6 +142,7 @@ const FIRST_LANE: &[&[Drill]] = &[
     diagnostics::DRILLS,
     secret_canary::DRILLS,
     components::DRILLS,
+    clients::DRILLS,
     disruption_budget::DRILLS,
     sentinel::DRILLS,
     sentinel::start_guard::DRILLS,
