@@ -65,7 +65,7 @@ fn layer_of_path(name: &str) -> &str {
 /// The layers of product and registry files, by file or directory name. Unlisted files belong to the
 /// `resource` layer.
 const COMPONENT_LAYERS: [(&str, &[&str]); 6] = [
-    ("inventory", &["checks", "config", "defaults", "tables"]),
+    ("inventory", &["checks", "config", "defaults", "service_parameters", "tables"]),
     ("facts", &["facts", "services", "services_view", "peers", "rest"]),
     ("group", &["group", "groups", "restart_sequence", "pending_setting"]),
     ("plan", &["peer_probe", "planning", "restarts", "systems"]),

@@ -19,6 +19,7 @@ mod cloudflare;
 mod k3s;
 mod keepalived;
 mod problems;
+mod proxies;
 mod patroni;
 mod pihole;
 mod pgdg;

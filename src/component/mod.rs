@@ -12,6 +12,7 @@
 
 pub mod cloudflare;
 pub mod etcd;
+pub(crate) mod haproxy;
 pub mod metallb;
 pub(crate) mod peer_probe;
 pub mod ingress;
@@ -20,6 +21,8 @@ pub(crate) mod keepalived;
 pub mod patroni;
 pub mod peers;
 pub mod pgbackrest;
+pub(crate) mod pgbouncer;
 pub mod postgres;
 mod rest;
 pub(crate) mod sentinel;
+pub(crate) mod service_parameters;

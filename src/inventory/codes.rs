@@ -149,7 +149,18 @@ const CODES: &[(&str, &str)] = &[
     ("HAC-W102", "An app has one replica, so it is down for a minute or more if its node fails."),
     ("HAC-W103", "No dump host runs TimescaleDB, so it is not dumped."),
     ("HAC-W104", "No dump host runs Redis, so its persistent data is not dumped."),
-    ("HAC-W105", "One PgBouncer can open more connections than `postgres.max_connections` allows."),
+    (
+        "HAC-E078",
+        "A setting for PgBouncer, HAProxy, Redis or Sentinel is unknown, is managed by hacluster, or has an invalid value.",
+    ),
+    (
+        "HAC-W138",
+        "A pg_hba rule does not hold on HAProxy's ports, because PostgreSQL sees only HAProxy's address.",
+    ),
+    (
+        "HAC-W105",
+        "All PgBouncer instances together can open more connections than `postgres.max_connections` allows.",
+    ),
     ("HAC-W106", "Redis runs on several nodes without Sentinel, so each node has a separate cache."),
     ("HAC-W107", "Redis is persistent, but its eviction policy discards data when memory is full."),
     ("HAC-W108", "`vip.ingress` has no effect without [ingress], [metallb] or [dns]."),

@@ -1,11 +1,14 @@
 //! The list of inventory rules. `inventory::check` describes the conventions that they follow.
 
 use crate::component::etcd::checks as etcd;
+use crate::component::haproxy::checks as haproxy;
 use crate::component::ingress::checks as ingress;
 use crate::component::k3s::checks as k3s;
 use crate::component::metallb::checks as metallb;
 use crate::component::patroni::checks as patroni;
+use crate::component::pgbouncer::checks as pgbouncer;
 use crate::component::postgres::checks as postgres;
+use crate::component::service_parameters;
 use crate::inventory::Inventory;
 use crate::inventory::check::free::FreeAddresses;
 use crate::inventory::check::{
@@ -111,6 +114,11 @@ const RULES: &[Rule] = &[
     postgres::hba::addresses,
     postgres::hba::unknown_references,
     postgres::hba::without_tls,
+    haproxy::unenforced_rules,
+    service_parameters::names_and_values,
+    pgbouncer::unknown_references,
+    pgbouncer::untrackable_parameters,
+    pgbouncer::capacity,
     postgres::failover::forbidden_parameters,
     postgres::directories::overlapping,
     postgres::directories::package_homes,
