@@ -101,15 +101,16 @@ fn explain_dns_prints_the_records_for_an_external_resolver() {
     insta::assert_snapshot!(by_hand, @r#"
      or your LAN's DNS server. For dnsmasq, as on OpenWrt:
 
-    # Nothing of this name is asked elsewhere: neither IPv6 addresses nor HTTPS records.
+    host-record=app.example.org,192.168.15.100
+    # This name has no AAAA or HTTPS record. Its subdomains are forwarded.
     local=/app.example.org/
-    address=/app.example.org/192.168.15.100
+    server=/*.app.example.org/#
 
     For Unbound, as on OPNsense:
 
     server:
-        # Nothing of this name is asked elsewhere: neither IPv6 addresses nor HTTPS records.
-        local-zone: "app.example.org." redirect
+        # This name has no AAAA or HTTPS record. Its subdomains are forwarded.
+        local-zone: "app.example.org." transparent
         local-data: "app.example.org. 60 IN A 192.168.15.100"
 
     On any other DNS server, give each name an A record, and no AAAA or HTTPS record.

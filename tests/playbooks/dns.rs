@@ -1,11 +1,11 @@
-//! Tests of the script that checks whether a resolver returns the right address for the cluster's
-//! names.
+//! Tests of the resolvers' records, and of the script that checks whether a resolver returns the
+//! right address for the cluster's names.
 
 use std::net::UdpSocket;
 use std::process::{Command, Stdio};
 use std::{io::Write as _, thread};
 
-use super::Cluster;
+use super::{Cluster, lab_with};
 
 /// Starts a minimal DNS server (RFC 1035) that answers every query with `address`, and returns its
 /// port.
@@ -43,4 +43,29 @@ fn a_resolver_is_healthy_only_if_it_returns_the_right_address() {
     );
     let free = UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     assert_eq!(check_stderr(free), "nobody answers: Connection refused\n");
+}
+
+#[test]
+fn a_name_captures_no_subdomain_and_an_apex_no_other_record_type() {
+    let config = |resolver: &str, path: &str| {
+        let table = format!(
+            "resolver = \"{resolver}\"\npassthrough = [\"example.co.uk\"]\n\
+             names = [\"app.example.org\", \"example.org\", \"example.co.uk\", \"nas.lan\"]"
+        );
+        let cluster = lab_with("resolver = \"dnsmasq\"\nnames    = [\"app.ailakshya.in\"]", &table);
+        cluster.file_text(&format!("node1/file:/etc/{path}/hacluster.conf"))
+    };
+    let (dnsmasq, unbound) = (config("dnsmasq", "dnsmasq.d"), config("unbound", "unbound/unbound.conf.d"));
+    for (name, is_apex) in
+        [("app.example.org", false), ("nas.lan", false), ("example.org", true), ("example.co.uk", true)]
+    {
+        assert!(dnsmasq.contains(&format!("\nhost-record={name},192.168.15.100\n")), "{dnsmasq}");
+        assert_eq!(
+            dnsmasq.contains(&format!("\nlocal=/{name}/\nserver=/*.{name}/#\n")),
+            !is_apex,
+            "{dnsmasq}"
+        );
+        let zone_type = if is_apex { "typetransparent" } else { "transparent" };
+        assert!(unbound.contains(&format!("local-zone: \"{name}.\" {zone_type}\n")), "{unbound}");
+    }
 }
