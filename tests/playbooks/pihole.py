@@ -1,7 +1,9 @@
-"""Stands in for the part of Pi-hole's API that names need, as FTL 6.4.1 answers. It keeps its
-settings, and starts anew after each change. `--read-only` is an application's password without
-`app_sudo`. Prints its port, then its names after each change."""
+"""Stands in for the part of Pi-hole's API that DNS records need, as of FTL 6.7.1. The responses follow
+the source of 6.4.1; the refusal of `misc.dnsmasq_lines`, new in 6.7.1, reuses that version's response
+for a read-only setting. `--read-only` is an application password without `app_sudo`, and `--tls PEM`
+serves HTTPS. Prints its port, then its records after each change."""
 import json
+import ssl
 import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
@@ -39,10 +41,12 @@ class Api(BaseHTTPRequestHandler):
             case "PATCH", "/api/config" if "--read-only" in sys.argv:
                 message = "Unable to change configuration (read-only)"
                 return self.answer(403, {"error": {"key": "forbidden", "message": message, "hint": HINT}})
+            case "PATCH", "/api/config" if "dnsmasq_lines" in sent["config"].get("misc", {}):
+                message = "This config option can only be set in pihole.toml, not via the API"
+                return self.answer(400, {"error": {"key": "bad_request", "message": message, "hint": "misc.dnsmasq_lines"}})
             case "PATCH", "/api/config":
                 for part, values in sent["config"].items():
                     config[part].update(values)
-                sessions.clear()
                 print(", ".join(config["dns"]["hosts"] + config["misc"]["dnsmasq_lines"]), flush=True)
                 return self.answer(200, {"config": config})
         return self.answer(404, {"error": {"key": "not_found", "message": "Not found", "hint": self.path}})
@@ -54,5 +58,9 @@ class Api(BaseHTTPRequestHandler):
 
 
 server = HTTPServer(("127.0.0.1", 0), Api)
+if "--tls" in sys.argv:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(sys.argv[sys.argv.index("--tls") + 1])
+    server.socket = context.wrap_socket(server.socket, server_side=True)
 print(server.server_port, flush=True)
 server.serve_forever()

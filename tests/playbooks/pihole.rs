@@ -1,6 +1,7 @@
 //! Tests of the script that registers names in a Pi-hole, against a mock of its API.
 
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use hacluster::inventory;
@@ -57,12 +58,12 @@ fn inventory_names_are_added_next_to_the_piholes_own() {
     let (one, other) = (r#"["app.example.org"]"#, r#"["shop.example.org"]"#);
     assert!(!node.run("check", one, "right").0, "nothing is there yet");
     assert_eq!(node.run("make", one, "right"), (true, String::new()));
-    let expected = "192.168.15.2 pi.hole, 192.168.15.100 app.example.org, local=/app.example.org/";
+    let expected = "192.168.15.2 pi.hole, 192.168.15.100 app.example.org";
     assert_eq!(node.pihole.read_line(), expected);
     assert_eq!(node.run("check", one, "right"), (true, String::new()));
     assert!(!node.run("check", other, "right").0, "the file has another name");
     assert!(node.run("make", other, "right").0);
-    let expected = "192.168.15.2 pi.hole, 192.168.15.100 shop.example.org, local=/shop.example.org/";
+    let expected = "192.168.15.2 pi.hole, 192.168.15.100 shop.example.org";
     assert_eq!(node.pihole.read_line(), expected);
     // While the Pi-hole is unreachable, the check passes for the names that were last registered.
     node.pihole.stop();
@@ -70,18 +71,57 @@ fn inventory_names_are_added_next_to_the_piholes_own() {
     assert!(!node.run("check", one, "right").0, "these names were never applied");
 }
 
-/// The Pi-hole must forward ACME challenge queries. Otherwise a cluster that uses the Pi-hole could
-/// never see the public challenge record.
+/// Creates `NAME.crt`, and `NAME.pem` with its key, for a certificate that has only the given
+/// alternative name. Returns the certificate's fingerprint.
+fn create_certificate(dir: &Path, name: &str, alternative_name: &str) -> String {
+    let script = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test \
+        -addext subjectAltName=$1 -keyout $0.pem -out $0.crt && cat $0.crt >>$0.pem && \
+        openssl x509 -in $0.crt -noout -fingerprint -sha256";
+    let mut command = Command::new("sh");
+    let output = command.args(["-c", script, name, alternative_name]).current_dir(dir).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap().split_once('=').unwrap().1.trim().to_owned()
+}
+
 #[test]
-fn acme_challenge_queries_are_forwarded_upstream() {
-    let mut node = PiholeFixture::new(&[]);
-    let ingress = "[vip]\ningress = \"192.168.15.100\"\n[k3s]\n[metallb]\n\
-        [ingress]\nhostnames = [\"app.example.org\"]\n";
-    let file = CLUSTER.replace("names = NAMES\n", ingress);
-    assert_eq!(node.run_with("make", &file, "right"), (true, String::new()));
-    let expected = "192.168.15.2 pi.hole, 192.168.15.100 app.example.org, local=/app.example.org/, \
-        server=/_acme-challenge.app.example.org/#";
-    assert_eq!(node.pihole.read_line(), expected);
+fn the_certificate_is_verified_by_ca_or_fingerprint() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join(name).display().to_string();
+    let other = create_certificate(dir.path(), "other", "DNS:pi.hole");
+    for alternative_name in ["DNS:pi.hole", "IP:127.0.0.1"] {
+        let own = create_certificate(dir.path(), "own", alternative_name);
+        let node = PiholeFixture::new(&["--tls", &path("own.pem")]);
+        let run = |action: &str, key: &str, value: &str| {
+            let file = CLUSTER.replace("http:", "https:").replace("NAMES", "[\"app.example.org\"]");
+            node.run_with(action, &format!("{file}{key} = \"{value}\"\n"), "right")
+        };
+        assert_eq!(run("make", "ca", &path("own.crt")), (true, String::new()));
+        assert_eq!(run("check", "fingerprint", &own), (true, String::new()));
+        // The records are in place, but a wrong certificate must not pass as an unreachable Pi-hole.
+        for (key, value, message) in [
+            ("ca", path("other.crt"), "cannot verify the certificate"),
+            ("ca", path("missing.crt"), "cannot read"),
+            ("fingerprint", other.clone(), "has the fingerprint"),
+        ] {
+            let (succeeded, stderr) = run("check", key, &value);
+            assert!(!succeeded && stderr.contains(message), "{key}: {stderr}");
+        }
+    }
+}
+
+#[test]
+fn unusable_certificate_settings_are_rejected() {
+    let file = CLUSTER.replace("PORT", "80").replace("NAMES", "[\"app.example.org\"]");
+    let https = file.replace("http:", "https:");
+    for (text, message) in [
+        (format!("{file}ca = \"/etc/ca.crt\"\n"), "no certificate to verify"),
+        (format!("{https}ca = \"ca.crt\"\n"), "not an absolute path"),
+        (format!("{https}fingerprint = \"AB:CD\"\n"), "64 hexadecimal digits"),
+        (format!("{https}fingerprint = \"{}\"\n", "g".repeat(64)), "64 hexadecimal digits"),
+    ] {
+        let problems = inventory::parse("cluster.toml", text.as_bytes()).err().unwrap().to_string();
+        assert!(problems.contains(message), "{problems}");
+    }
 }
 
 #[test]
