@@ -45,7 +45,9 @@ fn check_input_chain(chain: &Block, text: &str, target: &SshTarget) -> Option<Fi
         return None;
     }
     // Variables, named sets, jumps and includes are not followed, so such a chain cannot be assessed.
-    if text.contains(['$', '@']) || has(&["jump"]) || has(&["goto"]) || has(&["include"]) {
+    // A rule that excludes SYN packets admits no new connection, so its set does not matter.
+    let is_opaque = |line: &str| line.contains('$') || line.contains('@') && !line.contains("!= syn");
+    if text.lines().any(is_opaque) || has(&["jump"]) || has(&["goto"]) || has(&["include"]) {
         return None;
     }
     let ssh = target.port.to_string();

@@ -19,12 +19,17 @@ fn node_rules_match_the_snapshot() {
     delete table inet hacluster
 
     table inet hacluster {
+        # The TCP connections that were open when these rules were loaded: peer, peer's port, local port.
+        set existing4 { type ipv4_addr . inet_service . inet_service; }
+        set existing6 { type ipv6_addr . inet_service . inet_service; }
+
         chain input {
             type filter hook input priority filter; policy drop;
             iif lo accept
             ct state established,related accept
-            # Connections from before these rules go on: only what opens one is judged.
-            tcp flags & (fin | syn | rst | ack) != syn accept
+            tcp flags & (syn | ack) != syn ip saddr . tcp sport . tcp dport @existing4 accept
+            tcp flags & (syn | ack) != syn ip6 saddr . tcp sport . tcp dport @existing6 accept
+            ct state invalid drop
             # ICMP and ICMPv6: not every host has /etc/protocols, where names stand.
             meta l4proto { 1, 58 } accept
             # An IPv6 address by DHCP: asked for by multicast, so it is no answer.

@@ -172,7 +172,7 @@ fn check_rollback(stage: &mut Stage, path: &str, playbook: &str) -> Result<f64> 
 fn check_firewall_rollback(stage: &mut Stage) -> Result<f64> {
     let (lab_network, other_network) = ("ssh_from = [\"192.168.15.0/24\"]", "ssh_from = [\"10.99.0.0/24\"]");
     stage.workdir.edit(lab_network, other_network)?;
-    let rules = "nft -s list table inet hacluster; sha256sum /etc/hacluster-firewall.nft";
+    let rules = "nft -s list chain inet hacluster input; sha256sum /etc/hacluster-firewall.nft";
     let before = stage.lab.on_all(&HOSTS, rules)?;
     let applied = stage.expect(1, &["apply", "--auto-approve"])?;
     let took = applied.took.as_secs_f64();
