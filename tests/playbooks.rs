@@ -24,6 +24,7 @@ mod patroni;
 mod pihole;
 mod pgdg;
 mod readers;
+mod restart_policy;
 mod rotation;
 mod schemas;
 mod shell;

@@ -38,12 +38,9 @@ newer() {
 for name in postgresql-17 patroni etcd-server keepalived; do newer "$name" hac1; done
 newer postgresql-17 hac2"#;
 
-/// The start of a script that installs packages without restarting their services, as an
-/// administrator might. The caller appends the package names.
-const INSTALL_WITHOUT_RESTART: &str = r"set -e
-printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
-chmod +x /usr/sbin/policy-rc.d
-trap 'rm /usr/sbin/policy-rc.d' EXIT
+/// The start of a script that installs packages, as an administrator would. The caller appends the
+/// package names.
+const INSTALL_BY_HAND: &str = r"set -e
 export DEBIAN_FRONTEND=noninteractive
 apt-get -q update
 apt-get -q -y install";
@@ -149,7 +146,7 @@ fn check_manual_update(stage: &mut Stage, old: &[(&str, String)]) -> Result<f64>
     stage.expect_converged()?;
     let leader = stage.cluster()?.leader("node1")?;
     let version = format!("{}+hac2", old[0].1);
-    stage.lab.sh(&leader, &format!("{INSTALL_WITHOUT_RESTART} postgresql-17={version}"))?;
+    stage.lab.sh(&leader, &format!("{INSTALL_BY_HAND} postgresql-17={version}"))?;
     let restart_reason = format!("postgresql-17 was updated to {version} after it started");
     let output = stage.expect(0, &["status"])?.stdout;
     ensure!(

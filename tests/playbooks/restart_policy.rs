@@ -1,0 +1,64 @@
+//! Tests of the files that keep package scripts and needrestart from restarting cluster services.
+
+use std::process::Command;
+
+use hacluster::inventory;
+use hacluster::resource::Kind;
+
+use super::{Cluster, inventory_with_every_component};
+
+/// The services whose restart neither interrupts a client nor affects a quorum.
+const UNPROTECTED: [&str; 5] = [
+    "chrony.service",
+    "prometheus-node-exporter.service",
+    "prometheus-postgres-exporter.service",
+    "ssh.service",
+    "timescaledb-exporter.service",
+];
+
+fn policy_status(cluster: &Cluster, host: &str, args: &[&str]) -> i32 {
+    let script = cluster.file_text(&format!("{host}/file:/usr/local/sbin/hacluster-policy-rc.d"));
+    let output = Command::new("sh").args(["-c", &script, "policy-rc.d"]).args(args).output().unwrap();
+    output.status.code().unwrap()
+}
+
+fn needrestart_skips(cluster: &Cluster, host: &str, unit: &str) -> bool {
+    let config = cluster.file_text(&format!("{host}/file:/etc/needrestart/conf.d/hacluster.conf"));
+    let program = format!("{config}\nprint grep {{ $ARGV[0] =~ $_ }} keys %{{ $nrconf{{override_rc}} }}");
+    let output = Command::new("perl").args(["-e", &program, unit]).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    !output.stdout.is_empty()
+}
+
+/// A new service must be added to `templates/base/protected-units.j2` or to `UNPROTECTED`.
+#[test]
+fn every_cluster_service_is_protected() {
+    let text = inventory_with_every_component();
+    let cluster = Cluster::from_inventory(inventory::parse("cluster.toml", text.as_bytes()).unwrap());
+    let mut checked = 0;
+    for resource in &cluster.resources {
+        let Kind::Unit(unit) = &resource.kind else { continue };
+        let (host, name) = (&resource.hosts[0], unit.full_name());
+        if unit.masked || !name.ends_with(".service") {
+            continue;
+        }
+        let is_protected = !UNPROTECTED.contains(&name.as_str());
+        let expected = if is_protected { 101 } else { 0 };
+        assert_eq!(policy_status(&cluster, host, &[&name, "restart"]), expected, "{}", resource.id);
+        assert_eq!(needrestart_skips(&cluster, host, &name), is_protected, "{}", resource.id);
+        checked += 1;
+    }
+    assert!(checked > 20, "{checked} services");
+}
+
+#[test]
+fn only_disruptive_actions_on_the_nodes_own_services_are_denied() {
+    let cluster = Cluster::lab();
+    for action in ["stop", "restart", "(restart)", "try-restart", "force-reload"] {
+        assert_eq!(policy_status(&cluster, "node1", &["--quiet", "patroni", action, "5"]), 101, "{action}");
+    }
+    for action in ["start", "(start)", "reload"] {
+        assert_eq!(policy_status(&cluster, "node1", &["patroni", action, "5"]), 0, "{action}");
+    }
+    assert_eq!(policy_status(&cluster, "node2", &["redis-server", "restart"]), 0, "node2 has no [redis]");
+}
