@@ -28,7 +28,7 @@ pub struct OsRelease {
 pub const RELEASES: &[OsRelease] = &[
     OsRelease { system: "debian12", postgres: 15, patroni: (3, 0), unavailable_roles: &["timescaledb"] },
     OsRelease { system: "debian13", postgres: 17, patroni: (4, 0), unavailable_roles: &[] },
-    OsRelease { system: "ubuntu2404", postgres: 16, patroni: (3, 2), unavailable_roles: &[] },
+    OsRelease { system: "ubuntu2404", postgres: 16, patroni: (3, 2), unavailable_roles: &["timescaledb"] },
 ];
 
 /// The Patroni version in the PostgreSQL project's repository (PGDG) as of 2026-08-17, which is the

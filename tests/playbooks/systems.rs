@@ -62,10 +62,25 @@ fn unavailable_packages_are_rejected_with_a_hint() {
     lab.toml:44:11: error[HAC-E056]: `postgres.version` is 17, but Ubuntu 24.04 (node3) provides PostgreSQL 16
       set version = 16, or packages = "pgdg" to use the PostgreSQL project's repository
     lab.toml:47:1: error[HAC-E056]: TimescaleDB is enabled on node1, but Debian 12 has no package for it
-      remove [timescaledb], or set packages = "pgdg" in [postgres]
+      remove [timescaledb] and the timescaledb extension, or set packages = "pgdg" in [postgres]
     Patroni 3.0 (node1, node2) does not support failover_priority, which was added in 3.2: any of the most up-to-date replicas can be promoted, including the NAS
     Patroni 3.0, 3.2 (node1, node2, node3) does not support member_slots_ttl, which was added in 4.0: the replication slot of an offline member is dropped, so a replica that falls behind by more than wal_keep_size must be reinitialized
     "#);
+}
+
+#[test]
+fn timescaledb_is_refused_on_ubuntu_unless_it_is_installed() {
+    let is_refused = |cluster: &Cluster, package: Option<Fact<PackageFact>>| {
+        let mut facts = host_facts(cluster, |_| UBUNTU_2404);
+        let node1 = facts.get_mut("node1").unwrap();
+        node1.packages.extend(package.map(|fact| ("postgresql-16-timescaledb".to_owned(), fact)));
+        diagnostics(cluster, &facts).contains("TimescaleDB is enabled on node1, but Ubuntu 24.04")
+    };
+    let installed = PackageFact { version: "2.19.3".into(), status: "ii".into(), unpacked_at: None };
+    assert!(is_refused(&Cluster::lab(), None));
+    assert!(!is_refused(&Cluster::lab(), Some(Fact::Present(installed))));
+    assert!(!is_refused(&postgres_15_cluster(), None));
+    assert!(is_refused(&postgres_15_cluster(), Some(Fact::Absent)), "as an extension of the cluster");
 }
 
 #[test]

@@ -74,7 +74,7 @@ impl<'a> SystemCompatibility<'a> {
             if release.postgres != wanted && !is_installed(facts) {
                 other_version.entry((system.clone(), release.postgres)).or_default().push(&host.name);
             }
-            if release.unavailable_roles.iter().any(|role| host.has(role)) {
+            if release.unavailable_roles.contains(&"timescaledb") && must_install_timescaledb(host, facts) {
                 without_extension.entry(system).or_default().push(&host.name);
             }
         }
@@ -91,7 +91,7 @@ impl<'a> SystemCompatibility<'a> {
         let extension = |(system, hosts): (String, Vec<&str>)| {
             let message =
                 format!("TimescaleDB is enabled on {}, but {system} has no package for it", hosts.join(", "));
-            let help = "remove [timescaledb], or set packages = \"pgdg\" in [postgres]";
+            let help = "remove [timescaledb] and the timescaledb extension, or set packages = \"pgdg\" in [postgres]";
             self.problem("timescaledb", message).help(help)
         };
         other_version.into_iter().map(version).chain(without_extension.into_iter().map(extension)).collect()
@@ -180,6 +180,16 @@ impl<'a> SystemCompatibility<'a> {
             )
         })
     }
+}
+
+/// Returns whether the host needs TimescaleDB, for the separate instance or as an extension of the
+/// cluster, and no other source has provided the package. The probe lists only the packages in use.
+fn must_install_timescaledb(host: &Host, facts: &Facts) -> bool {
+    let probed: Vec<&String> = facts.packages.keys().filter(|name| name.ends_with("-timescaledb")).collect();
+    if probed.is_empty() {
+        return host.has("timescaledb");
+    }
+    probed.iter().any(|name| !is_package_installed(facts, name))
 }
 
 fn is_package_installed(facts: &Facts, package: &str) -> bool {
