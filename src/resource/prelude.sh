@@ -29,7 +29,8 @@ hac_paid() {
 hac_remove() {
     hac_package=$1
     hac_apt_turn || return 1
-    hac_goes=$(apt-get -s -q remove "$hac_package" | sed -n 's/^Remv \([^ ]*\).*/\1/p') || return 1
+    hac_goes=$(apt-get -s -q remove "$hac_package") || return 1
+    hac_goes=$(printf '%s\n' "$hac_goes" | sed -n 's/^Remv \([^ ]*\).*/\1/p')
     for hac_one in $hac_goes; do
         case " $* " in
         *" $hac_one "*) ;;

@@ -173,6 +173,10 @@ fn a_package_is_removed_only_if_its_dependents_may_be_removed() {
         let stderr = String::from_utf8_lossy(&refused.stderr);
         assert!(stderr.contains("libapp was not removed: its removal would also remove game"), "{stderr}");
         assert!(!done.exists());
+        fs::write(&apt, APT.replace("printf 'Remv", "exit 100; printf 'Remv")).unwrap();
+        let unknown = run(shell, dir.path(), &format!("{path}\nhac_remove libapp game app"));
+        assert!(!unknown.status.success() && !done.exists(), "the simulation failed");
+        fs::write(&apt, APT).unwrap();
         assert_success(&run(shell, dir.path(), &format!("{path}\nhac_remove libapp game app")));
         assert!(fs::read_to_string(&done).unwrap().ends_with("remove libapp\n"));
     }
