@@ -42,8 +42,8 @@ sub disks {
     my @mounts;
     for (lines('/proc/1/mounts')) {
         my (undef, $point, $type, $options) = split ' ';
-        next if $point !~ m{^/(etc|var|run|var/lib(/[^/]+)?)?$};
-        push @points, $point if $point =~ m|^/var/lib/|;
+        next if $point !~ m{^/(etc|usr|var|run|var/lib(/[^/]+)?)?$};
+        push @points, $point if $point =~ m{^/(usr$|var/lib/)};
         push @mounts, "mount=$point $options\n";
         $statfs = 0 if $type !~ /^(ext4|xfs|btrfs|tmpfs|overlay)$/;
     }

@@ -120,7 +120,7 @@ async fn run_preflight_checks(
     reached: &HostResults<Prober>,
     sink: &dyn EventSink,
 ) {
-    let (conflicts, first_run_refusals) = tokio::join!(
+    let (conflicts, probed) = tokio::join!(
         address_conflicts::find_conflicts(
             workspace,
             &reading.observed,
@@ -128,7 +128,7 @@ async fn run_preflight_checks(
             reached,
             sink
         ),
-        probe::find_blockers(workspace, &reading.observed, reading.selected_changes(), reached),
+        probe::probe_hosts(workspace, &reading.observed, reading.selected_changes(), reached),
     );
     reading.refusals = checks::failed_assertions(reading.plan.changes());
     reading.refusals.extend(checks::host_blockers(&reading.observed, reading.selected_changes()));
@@ -138,7 +138,7 @@ async fn run_preflight_checks(
         &reading.observed,
         reading.selected_changes(),
     ));
-    reading.refusals.extend(first_run_refusals);
+    reading.refusals.extend(probed.blockers);
     reading.refusals.extend(requirements::lost_timescaledb_extension(workspace, &reading.observed));
     reading.refusals.extend(requirements::major_version_mismatch(
         workspace,
@@ -146,6 +146,7 @@ async fn run_preflight_checks(
         reading.selected_changes(),
     ));
     reading.effects.extend(conflicts.remarks);
+    reading.effects.extend(probed.remarks);
 }
 
 /// Adds the orphaned resources to the graph and probes their current state.

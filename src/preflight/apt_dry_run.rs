@@ -1,17 +1,11 @@
 //! Simulates package installation with apt, to find blockers before the first change is made.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::facts::{Fact, Facts};
 use crate::shell::words;
 
-/// A script that prints a line for each package that is on hold in apt, then simulates the installation.
-///
-/// Packages that apt does not know yet are skipped, because a later step adds their repository.
-const DRY_RUN_SCRIPT: &str = r#"known=$(apt-cache policy "$@" 2>/dev/null | awk '/^[^ ]/ { name = $1; sub(/:$/, "", name) } $1 == "Candidate:" && $2 != "(none)" { print name }')
-apt-mark showhold | sed 's/^/held /'
-apt-get -s -q -y --no-install-recommends install $known 2>&1
-:"#;
+const DRY_RUN_SCRIPT: &str = include_str!("apt_dry_run.sh");
 
 const HELD_HEADING: &str = "The following held packages will be changed:";
 const UNMET_HEADING: &str = "The following packages have unmet dependencies:";
@@ -54,6 +48,48 @@ pub(crate) fn install_blockers(host: &str, packages: &[&str], facts: &Facts) -> 
     blockers
 }
 
+/// The packages that apt removes from each host in order to install the planned packages.
+#[derive(Debug, Default)]
+pub(crate) struct ImpliedRemovals<'a> {
+    /// The hosts on which apt removes a list of packages, by that list.
+    removed: BTreeMap<String, Vec<&'a str>>,
+    /// The hosts without a complete simulation, by the reason.
+    unknown: BTreeMap<&'static str, Vec<&'a str>>,
+}
+
+impl<'a> ImpliedRemovals<'a> {
+    /// Records the simulation of installing `packages` on `host`. `facts` is `None` if the probe failed.
+    pub(crate) fn add(&mut self, host: &'a str, packages: &[&str], facts: Option<&Facts>) {
+        if packages.is_empty() {
+            return;
+        }
+        let output = facts.and_then(|facts| facts.query_outputs.get(&dry_run_query(packages))?.present());
+        let Some(output) = output else {
+            self.unknown.entry("apt's simulation did not finish").or_default().push(host);
+            return;
+        };
+        if output.lines().any(|line| line.starts_with("unlisted ")) {
+            self.unknown.entry("apt's package lists are incomplete").or_default().push(host);
+        }
+        let removed = output.lines().filter_map(|line| line.strip_prefix("Remv ")?.split(' ').next());
+        let removed: Vec<&str> = removed.collect::<BTreeSet<_>>().into_iter().collect();
+        if !removed.is_empty() {
+            self.removed.entry(removed.join(", ")).or_default().push(host);
+        }
+    }
+
+    /// Returns the sentences for the plan.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let removed = self.removed.iter().map(|(packages, hosts)| {
+            format!("apt removes conflicting packages on {}: {packages}", hosts.join(", "))
+        });
+        let unknown = self.unknown.iter().map(|(reason, hosts)| {
+            format!("it is unknown whether apt removes packages on {}, because {reason}", hosts.join(", "))
+        });
+        removed.chain(unknown).collect()
+    }
+}
+
 /// Returns the indented lines that follow `heading` in apt's output.
 fn lines_under_heading<'s>(output: &'s str, heading: &str) -> Vec<&'s str> {
     let rest = output.lines().skip_while(|line| *line != heading).skip(1);
@@ -63,6 +99,30 @@ fn lines_under_heading<'s>(output: &'s str, heading: &str) -> Vec<&'s str> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn implied_removals_are_listed_or_reported_as_unknown() {
+        let facts = |answer: Fact<String>| Facts {
+            query_outputs: [(dry_run_query(&["chrony"]), answer)].into(),
+            ..Facts::default()
+        };
+        let output = |text: &str| facts(Fact::Present(text.to_owned()));
+        let conflict = output("Remv systemd-timesyncd [257.13-1]\nInst chrony (4.6.1-3)\n");
+        let mut removals = ImpliedRemovals::default();
+        removals.add("idle", &[], None);
+        removals.add("clean", &["chrony"], Some(&output("Inst chrony (4.6.1-3)\n")));
+        removals.add("a", &["chrony"], Some(&conflict));
+        removals.add("b", &["chrony"], Some(&conflict));
+        removals.add("new", &["chrony"], Some(&output("unlisted chrony\n")));
+        removals.add("slow", &["chrony"], Some(&facts(Fact::Unreadable("status 124".to_owned()))));
+        removals.add("lost", &["chrony"], None);
+        let expected = [
+            "apt removes conflicting packages on a, b: systemd-timesyncd",
+            "it is unknown whether apt removes packages on new, because apt's package lists are incomplete",
+            "it is unknown whether apt removes packages on slow, lost, because apt's simulation did not finish",
+        ];
+        assert_eq!(removals.remarks(), expected);
+    }
 
     /// The sample texts in this test are output of apt 3.0 on Debian 13.
     #[test]

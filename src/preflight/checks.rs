@@ -56,8 +56,10 @@ pub(crate) fn failed_assertions<'a>(changes: impl Iterator<Item = &'a Assessment
 fn changed_hosts<'a>(chosen: impl Iterator<Item = &'a Assessment>) -> ChangedHosts<'a> {
     let mut hosts = ChangedHosts::new();
     for assessment in chosen {
-        let installs =
-            matches!((&assessment.kind, &assessment.change), (Kind::Package(_), Change::Create(_)));
+        let installs = matches!(
+            (&assessment.kind, &assessment.change),
+            (Kind::Package(_), Change::Create(_) | Change::Update(_))
+        );
         *hosts.entry(assessment.host.as_str()).or_default() |= installs;
     }
     hosts
@@ -82,6 +84,7 @@ fn blockers_on_hosts(observed: &ObservedState, changed: &ChangedHosts<'_>) -> Ve
             identity
                 .disks
                 .iter()
+                .filter(|disk| *installs || disk.path != "/usr")
                 .filter_map(|disk| disk_problem(host, disk, required_free_mib(disk, *installs))),
         );
         blockers.extend(local_clock_skew(host, identity, observed.view.now));
@@ -231,6 +234,16 @@ mod tests {
         assert!(enough.iter().all(|(path, free)| passes(path, *free)));
         let short = [("/run", 15), ("/etc", 63), ("/", 1023), ("/var/lib", 1023)];
         assert!(!short.iter().any(|(path, free)| passes(path, *free)));
+    }
+
+    #[test]
+    fn a_read_only_usr_blocks_only_package_installation() {
+        let disks = vec![Disk { path: "/usr".into(), mount: "/usr".into(), ..disk(5000, None, true) }];
+        let facts = [host("a", |identity| identity.disks = disks)];
+        let observed = ObservedState::new(facts.into(), BTreeMap::new(), 1_000_000);
+        let blockers = |installs| blockers_on_hosts(&observed, &[("a", installs)].into()).join("\n");
+        assert!(blockers(true).contains("/usr is mounted read-only"), "{}", blockers(true));
+        assert_eq!(blockers(false), "");
     }
 
     #[test]

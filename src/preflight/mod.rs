@@ -11,3 +11,4 @@ pub(crate) mod data_dirs;
 pub(crate) mod port_conflicts;
 pub(crate) mod probe;
 pub(crate) mod requirements;
+pub(crate) mod sysctl_overrides;
