@@ -44,6 +44,7 @@ mod drift_timer;
 mod faults;
 mod rolling_degraded;
 mod hand_back;
+mod host;
 mod idempotent;
 mod init;
 mod k3s;
@@ -200,6 +201,7 @@ const SECOND_LANE: &[&[Drill]] = &[
     quorum_lost::DRILLS,
     promotion_hook::DRILLS,
     alter_system::DRILLS,
+    host::DRILLS,
     lockout::DRILLS,
     file_rollback::DRILLS,
     rotate::DRILLS,
