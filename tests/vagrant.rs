@@ -19,6 +19,7 @@ fn vagrant_settings(inventory: &Path, key: &str) -> String {
     fs::write(home.path().join(".ssh/id_ed25519.pub"), key).unwrap();
     let mut ruby = Command::new("ruby");
     ruby.arg(root().join("tests/vagrant/record.rb")).arg(root().join("vagrant/Vagrantfile"));
+    ruby.env_remove("VAGRANT_BOX");
     let output = ruby.env("HOME", home.path()).env("HACLUSTER_FILE", inventory).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
@@ -53,4 +54,12 @@ fn vagrant_starts_the_machines_of_an_inventory() {
         assert_eq!(found, hosts, "{}", path.display());
         assert!(output.contains("echo 'ssh-ed25519 AAAA operator' >/root/.ssh/authorized_keys"), "{output}");
     }
+}
+
+#[test]
+fn the_default_box_is_the_local_file_that_the_box_script_builds() {
+    let output = vagrant_settings(&root().join("vagrant/cluster.toml"), "ssh-ed25519 AAAA operator");
+    let url = output.lines().find_map(|line| line.strip_prefix("vm box_url= file://"));
+    assert!(url.is_some_and(|path| path.ends_with("/vagrant/hacluster.box")), "{output}");
+    assert!(output.lines().any(|line| line == "vm box= hacluster"), "{output}");
 }

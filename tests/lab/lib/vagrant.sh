@@ -28,10 +28,11 @@ write_machines() {
     done >>"$RUN/machines.toml"
 }
 
-# Prints the Vagrant box to use as the image: VAGRANT_BOX, or Debian's official box for the release.
+# Prints the Vagrant box to use as the image: VAGRANT_BOX, or the box that vagrant/box builds.
 ensure_image() {
-    [[ -z ${VAGRANT_BOX:-} || $SUITE == trixie ]] || cannot "$SUITE in the box $VAGRANT_BOX"
-    say "${VAGRANT_BOX:-debian/${SUITE}64}"
+    local box=${VAGRANT_BOX:-hacluster}
+    [[ $SUITE == trixie ]] || cannot "$SUITE in the box $box"
+    say "$box"
 }
 
 make_host() {
