@@ -12,11 +12,14 @@ use super::{Cluster, example_inventory};
 const KUBECTL: &str = r#"#!/bin/sh
 case "$*" in
 *' get secret made-tunnel '*) cat "$KEPT" 2>/dev/null || : ;;
-'apply '*) jq -j .data.token >"$KEPT"; echo kept >>"$KEPT.log" ;;
+*' get daemonset cloudflared '*) cat "$KEPT.pods" 2>/dev/null || : ;;
+'apply '*) cat >"$KEPT"; echo kept >>"$KEPT.log" ;;
 *' rollout restart '*) echo restarted >>"$KEPT.log" ;;
 *) echo "kubectl does not know: $*" >&2; exit 1 ;;
 esac
 "#;
+
+const HOSTNAME: &str = "hostname = \"app.ailakshya.in\"";
 
 struct CloudflareFixture {
     server: MockServer,
@@ -25,14 +28,44 @@ struct CloudflareFixture {
 
 impl CloudflareFixture {
     fn new(faults: &[&str]) -> Self {
-        let dir = tempfile::tempdir().unwrap();
-        let script = Cluster::from_inventory(example_inventory("cold-storage.toml"))
-            .file_text("node1/file:/usr/local/sbin/cloudflare-tunnel");
-        for (name, text) in [("cloudflare-tunnel", script.as_str()), ("kubectl", KUBECTL)] {
-            fs::write(dir.path().join(name), text).unwrap();
-            fs::set_permissions(dir.path().join(name), fs::Permissions::from_mode(0o755)).unwrap();
-        }
-        Self { server: MockServer::start("cloudflare.py", faults), dir }
+        let fixture =
+            Self { server: MockServer::start("cloudflare.py", faults), dir: tempfile::tempdir().unwrap() };
+        fixture.install("kubectl", KUBECTL);
+        fixture.configure(HOSTNAME);
+        fixture
+    }
+
+    fn install(&self, name: &str, text: &str) {
+        fs::write(self.dir.path().join(name), text).unwrap();
+        fs::set_permissions(self.dir.path().join(name), fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    /// Installs the script for an inventory that has `settings` in `[cloudflare]`.
+    fn configure(&self, settings: &str) {
+        let text = example_inventory("cold-storage.toml").source().text.clone();
+        let text = text.replace(&format!("[cloudflare]\n{HOSTNAME}"), &format!("[cloudflare]\n{settings}"));
+        let cluster =
+            Cluster::from_inventory(hacluster::inventory::parse("cluster.toml", text.as_bytes()).unwrap());
+        self.install("cloudflare-tunnel", &cluster.file_text("node1/file:/usr/local/sbin/cloudflare-tunnel"));
+    }
+
+    /// Changes the state of the mock API.
+    fn control(&self, json: &str) {
+        let url = format!("http://127.0.0.1:{}/control", self.server.port);
+        let output = Command::new("curl").args(["-qsSf", "-d", json, &url]).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+
+    /// Asserts that `check` fails, that `make` succeeds, and that `check` then passes.
+    fn assert_converges(&self) {
+        assert!(!self.run("check", "right").0);
+        assert_eq!(self.run("make", "right"), (true, String::new()));
+        assert_eq!(self.run("check", "right"), (true, String::new()));
+    }
+
+    fn assert_refused(&self, reason: &str) {
+        let (succeeded, stderr) = self.run("make", "right");
+        assert!(!succeeded && stderr.contains(reason), "{stderr}");
     }
 
     /// Runs the script, and returns whether it succeeded and its standard error.
@@ -97,4 +130,76 @@ fn an_existing_foreign_record_is_not_replaced() {
         "{stderr}"
     );
     assert_eq!(api.kubectl_log(), "");
+}
+
+#[test]
+fn a_name_that_universal_ssl_does_not_cover_needs_another_certificate() {
+    let nested = "hostname = \"shop.home.ailakshya.in\"";
+    let api = CloudflareFixture::new(&[]);
+    api.configure(nested);
+    api.assert_refused("advanced_certificate");
+    api.configure(&format!("{nested}\nadvanced_certificate = true"));
+    api.assert_converges();
+    // A record that exists keeps working without the key.
+    api.configure(nested);
+    assert!(api.run("check", "right").0 && api.run("make", "right").0);
+    api.control(r#"{"zone_type": "partial"}"#);
+    api.configure("hostname = \"other.home.ailakshya.in\"");
+    api.assert_converges();
+}
+
+#[test]
+fn an_outage_of_the_api_is_not_drift() {
+    let api = CloudflareFixture::new(&[]);
+    api.assert_converges();
+    for (status, passes) in [(429, true), (503, true), (403, false)] {
+        api.control(&format!(r#"{{"outage": {status}}}"#));
+        assert_eq!(api.run("check", "right").0, passes, "{status}");
+    }
+}
+
+#[test]
+fn only_a_refreshed_token_restarts_the_pods() {
+    let api = CloudflareFixture::new(&[]);
+    api.assert_converges();
+    // Earlier releases stored only the token.
+    let token = data_encoding::BASE64.encode(b"token of t1");
+    fs::write(api.dir.path().join("kept"), format!(r#"{{"data": {{"token": "{token}"}}}}"#)).unwrap();
+    api.assert_converges();
+    assert_eq!(api.kubectl_log(), "kept\nkept\n");
+    api.control(r#"{"token": "refreshed"}"#);
+    api.assert_converges();
+    assert_eq!(api.kubectl_log(), "kept\nkept\nkept\nrestarted\n");
+}
+
+#[test]
+fn the_record_of_a_previous_hostname_is_deleted() {
+    let mut api = CloudflareFixture::new(&[]);
+    api.assert_converges();
+    api.configure("hostname = \"shop.ailakshya.in\"");
+    api.assert_converges();
+    api.server.stop();
+    let changes = [(); 4].map(|()| api.server.read_line());
+    assert_eq!(
+        changes[2..],
+        ["record CNAME shop.ailakshya.in t1.cfargotunnel.com", "deleted app.ailakshya.in"]
+    );
+}
+
+#[test]
+fn a_tunnel_that_another_cluster_runs_is_not_shared() {
+    let api = CloudflareFixture::new(&[]);
+    let forget_secret = || fs::remove_file(api.dir.path().join("kept")).unwrap();
+    api.assert_converges();
+    forget_secret();
+    api.control(r#"{"tunnel_status": "healthy"}"#);
+    api.assert_refused("another cluster");
+    // A rebuilt cluster finds its tunnel disconnected.
+    api.control(r#"{"tunnel_status": "down"}"#);
+    api.assert_converges();
+    // The connections are the cluster's own if its pods are ready.
+    forget_secret();
+    api.control(r#"{"tunnel_status": "healthy"}"#);
+    fs::write(api.dir.path().join("kept.pods"), r#"{"status": {"numberReady": 3}}"#).unwrap();
+    api.assert_converges();
 }

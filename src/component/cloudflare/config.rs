@@ -17,6 +17,8 @@ table! {
         enabled: Switch;
         /// public host name of the application
         hostname: DnsName;
+        /// whether an Advanced Certificate at Cloudflare covers `hostname`; required two or more levels below the zone
+        advanced_certificate: bool = false;
         /// cloudflared version
         version: Release = "2026.8.2".into();
         /// protocol that the tunnel uses to connect to Cloudflare
