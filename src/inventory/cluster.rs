@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 
 use super::jump::JumpHost;
 use super::table::table;
+use super::time_count::Days;
 use super::value::Switch;
 use super::value::address::{AddressRange, Cidr};
 use super::value::choice::{Period, choice};
@@ -141,6 +142,8 @@ table! {
         runs_on: Option<Ipv4Addr>;
         /// path of the TrueNAS dataset that stores the NAS node
         dataset: HostPath = "/mnt/tank/hacluster".into();
+        /// how long TrueNAS keeps hourly ZFS snapshots of the database and the backups; 0 takes no snapshots
+        snapshot_retention_days: Days = Days(0);
         /// number of etcd members (votes) on the NAS; use 2 with three other nodes
         etcd_members: u32 = 2;
         /// failover priority among equally up-to-date replicas; the highest wins, and 0 is never promoted

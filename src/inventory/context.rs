@@ -48,6 +48,7 @@ fn computed(tables: &Tables, hosts: &[Host]) -> Value {
         "virtual_routers": virtual_routers(tables, hosts),
         "reach": reach(tables, hosts),
         "s3_host": endpoint_authority(&tables.s3.endpoint),
+        "step_timeout": tables.ssh.step_timeout.length().as_secs(),
         "ttl": postgres.ttl,
         "loop_wait": postgres.loop_wait,
         "retry_timeout": postgres.retry_timeout,

@@ -122,6 +122,7 @@ const RULES: &[Rule] = &[
     postgres::failover::forbidden_parameters,
     postgres::directories::overlapping,
     postgres::directories::package_homes,
+    postgres::directories::outside_snapshots,
     postgres::directories::user_homes,
     acknowledged::known_codes,
 ];

@@ -36,6 +36,13 @@ const UNUSED_KEYS: &[UnusedKey] = &[
         "`truenas.dataset` has no effect because hacluster creates no machine on TrueNAS without `runs_on`",
         "add runs_on with the address of TrueNAS, or remove the line",
     ),
+    (
+        "truenas.snapshot_retention_days",
+        "HAC-W110",
+        |i| i.truenas.enabled.on() && i.truenas.runs_on.is_none(),
+        "`truenas.snapshot_retention_days` has no effect because hacluster does not manage TrueNAS without `runs_on`",
+        "add runs_on with the address of TrueNAS, or remove the line",
+    ),
 ];
 
 pub(crate) fn warnings(inventory: &Inventory) -> Vec<Problem> {

@@ -37,7 +37,13 @@ rm /var/lib/rancher/debian.tar
 install -m 0755 /srv/brought/midclt /usr/local/bin/midclt"#;
 
 const NAS_ADDRESS: &str = "address      = \"192.168.15.50\"";
-const APP_ADDRESS: &str = "address      = \"192.168.15.51\"\nruns_on      = \"192.168.15.50\"";
+const APP_ADDRESS: &str =
+    "address      = \"192.168.15.51\"\nruns_on      = \"192.168.15.50\"\nsnapshot_retention_days = 7";
+
+/// A script for TrueNAS that prints the datasets with a snapshot task, and the PostgreSQL and etcd
+/// data that it finds in the database's dataset.
+const LIST_SNAPSHOT_CONTENTS: &str = r#"midclt call pool.snapshottask.query | grep -o '"dataset": "[^"]*"'
+find /mnt/tank/hacluster/postgres -name pg_control -printf '%f\n' -o -name member -printf '%f\n'"#;
 
 /// Copies `files` to `/srv/brought` on `host`.
 fn copy_to_host(stage: &Stage, host: &str, files: &[&Path]) -> Result {
@@ -64,6 +70,8 @@ fn check_truenas_member(stage: &mut Stage) -> Result<String> {
     stage.expect_converged()?;
     let status = stage.expect(0, &["status"])?.stdout;
     ensure!(status.contains("nas"), "{status}");
+    let contents = stage.lab.enter("nas", LIST_SNAPSHOT_CONTENTS)?;
+    ensure!(contents.trim() == "\"dataset\": \"tank/hacluster/postgres\"\npg_control", "{contents}");
 
     let leader = stage.cluster()?.wait_healthy(&HOSTS, seconds(90))?;
     let primary_cut = cut_power(stage, &[&leader])?;

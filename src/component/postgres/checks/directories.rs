@@ -58,6 +58,25 @@ pub(crate) fn package_homes(inventory: &Inventory) -> Vec<Problem> {
     problems
 }
 
+/// Reports a data directory that the ZFS snapshots on TrueNAS would omit.
+pub(crate) fn outside_snapshots(inventory: &Inventory) -> Vec<Problem> {
+    const DATASET_PATH: &str = "/var/lib/postgresql";
+    let nas = &inventory.truenas;
+    let has_snapshots = nas.runs_on.is_some() && nas.snapshot_retention_days.0 > 0;
+    if !has_snapshots || !inventory.hosts().iter().any(|host| host.is_nas && host.has("postgres")) {
+        return Vec::new();
+    }
+    let is_outside = |(key, path): &(&str, String)| *key == "postgres.data" && !within(path, DATASET_PATH);
+    let problem = |(key, path): (&str, String)| {
+        let message = format!("`{key}` is {path}, but the snapshots on TrueNAS contain only {DATASET_PATH}");
+        inventory
+            .problem("HAC-E035", key, message)
+            .also(inventory.span("truenas.snapshot_retention_days"), "snapshots are enabled here")
+            .help("remove `snapshot_retention_days`, or remove `data` if the cluster is new")
+    };
+    data_dirs(inventory).into_iter().filter(is_outside).map(problem).collect()
+}
+
 /// Reports a data directory directly below `/home`, because it may be a user's home directory.
 pub(crate) fn user_homes(inventory: &Inventory) -> Vec<Problem> {
     let is_home =
